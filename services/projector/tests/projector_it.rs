@@ -1,6 +1,7 @@
 //! Tests of the projector on a real TCP port, with an in-memory log and with a real broker.
 //!
 //! * [`story`]: histories as the deciders write them
+//! * [`queries`]: common set-up and queries
 //! * [`world`]: an in-process projector and its callers
 #![allow(
     clippy::unwrap_used,
@@ -41,6 +42,7 @@ mod projector_it {
     mod own;
     mod pages;
     mod progress;
+    mod queries;
     mod rebuilding;
     mod sessions;
     mod sign_in_flow;

@@ -1,7 +1,7 @@
 //! Archiving of events that have left the live window, with `kill -9` at every stage. Readers must see no
 //! difference.
 
-use std::{path::PathBuf, process::Command, sync::Arc, time::Duration};
+use std::{path::PathBuf, process::Command, time::Duration};
 
 use contracts::{
     event::{Event, EventName},
@@ -20,13 +20,12 @@ use journal::{
     stored::Entry,
     tail::Scope,
 };
-use policy::defaults::default_bundle;
 use serde_json::{Value, json};
 use testkit::process::{Process, binary};
 use tokio::task::JoinSet;
 
 use super::{
-    broker::Broker,
+    broker::{Broker, terminate},
     story::{Story, chained, echo, faulty},
 };
 
@@ -67,8 +66,7 @@ impl World {
             ..InstallOptions::new(StreamCount::ONE)
         })
         .await;
-        let story = Story::new(Arc::clone(&broker.journal));
-        story.activate(&default_bundle()).await;
+        let story = broker.story().await;
         let mut all = vec![story.submitted(Mode::Assist, &echo()).await];
         for _ in 0..4 {
             for steps in [echo(), chained(), faulty()] {
@@ -140,8 +138,8 @@ impl World {
     async fn until_purged(&self, projectors: &[&Process], sequence: u64) {
         // A previously killed projector may already have purged everything.
         if self.first_live().await != json!(sequence + 1) {
-            let said = format!("sequence={sequence}");
-            let lines = projectors.iter().map(|it| Box::pin(it.line(&said)));
+            let output = format!("sequence={sequence}");
+            let lines = projectors.iter().map(|it| Box::pin(it.line(&output)));
             futures::future::select_all(lines).await;
         }
         assert_eq!(self.first_live().await, json!(sequence + 1));
@@ -150,8 +148,8 @@ impl World {
     async fn first_live(&self) -> Value {
         let client = self.broker.server.client().await;
         let subject = "$JS.API.STREAM.INFO.CONTROL_PLANE_00";
-        let answer = client.request(subject, "".into()).await.unwrap();
-        let info: Value = serde_json::from_slice(&answer.payload).unwrap();
+        let response = client.request(subject, "".into()).await.unwrap();
+        let info: Value = serde_json::from_slice(&response.payload).unwrap();
         info["state"]["first_seq"].clone()
     }
 
@@ -164,11 +162,8 @@ impl World {
         let mut histories = Vec::new();
         for id in &self.all {
             let aggregate = self.story.aggregate(*id);
-            let history = self
-                .broker
-                .journal
-                .load(&aggregate, ReadConsistency::Confirmed)
-                .await;
+            let journal = &self.broker.journal;
+            let history = journal.load(&aggregate, ReadConsistency::Confirmed).await;
             let history = history.unwrap().into_iter();
             histories.push(history.map(|(position, _)| position).collect());
         }
@@ -194,8 +189,8 @@ impl World {
         let output = tokio::task::spawn_blocking(move || command.output());
         let output = output.await.unwrap().unwrap();
         let text = String::from_utf8(output.stdout).unwrap();
-        let said = String::from_utf8_lossy(&output.stderr);
-        serde_json::from_str(&text).unwrap_or_else(|error| panic!("{error}: {text} {said}"))
+        let output = String::from_utf8_lossy(&output.stderr);
+        serde_json::from_str(&text).unwrap_or_else(|error| panic!("{error}: {text} {output}"))
     }
 }
 
@@ -224,8 +219,7 @@ async fn killed_at(failpoint: &str) {
     let again = world.archiver("again", &[]);
     world.until_purged(&[&again], purged).await;
     assert_eq!(world.seen(&again).await, before);
-    again.term();
-    assert!(again.wait(Duration::from_secs(20)).await.success());
+    terminate(&again).await;
     // This read model was built from both archived and live events.
     let stored = Broker::stored_in(&world.database("again.db")).await;
     let end = i64::try_from(end).unwrap();
@@ -308,13 +302,13 @@ async fn unconsumed_events_are_not_purged() {
     ];
     world.see(|event| !everywhere.contains(&event));
     for next in everywhere {
-        assert!(!says(&projector, "archived and purged"));
+        assert!(!has_logged(&projector, "archived and purged"));
         world.see(|event| event == next);
     }
     world.until_purged(&[&projector], purged).await;
 }
 
-fn says(process: &Process, text: &str) -> bool {
+fn has_logged(process: &Process, text: &str) -> bool {
     process.output().iter().any(|line| line.contains(text))
 }
 
@@ -328,15 +322,15 @@ async fn archive_mismatch_raises_an_incident_and_stops_only_archiving() {
         .prefix()
         .replacen("controlPlane.", "cp.archive.", 1);
     let client = world.broker.server.client().await;
-    let answer = client
+    let response = client
         .request(format!("{part}.1"), "something else".into())
         .await;
-    let answer: Value = serde_json::from_slice(&answer.unwrap().payload).unwrap();
-    assert!(answer.get("error").is_none(), "{answer}");
+    let response: Value = serde_json::from_slice(&response.unwrap().payload).unwrap();
+    assert!(response.get("error").is_none(), "{response}");
     let before = world.end().await;
     let projector = world.archiver("projector", &[]);
-    let said = projector.line("purging is suspended for this stream").await;
-    assert!(said.contains(&format!("{part}.1")), "{said}");
+    let output = projector.line("purging is suspended for this stream").await;
+    assert!(output.contains(&format!("{part}.1")), "{output}");
     let incidents = AggregateId::incident(aggregate.workspace().clone(), aggregate.id());
     let (beginning, scope) = (Positions::start(), Scope::Aggregate(incidents));
     let mut tail = world.broker.journal.tail(&beginning, scope).await.unwrap();
@@ -355,10 +349,9 @@ async fn archive_mismatch_raises_an_incident_and_stops_only_archiving() {
     let failing = "control_plane_archive_failing{service=\"projector\"} 1";
     assert!(metrics.as_str().unwrap().contains(failing), "{metrics}");
     assert_eq!(caller.get("/readyz").await.0, 200);
-    let end = world.story.end().await;
-    let list = caller.ok(&format!("/v1/executions?atLeast={end}")).await;
+    let list = caller.list(&world.story).await;
     assert_eq!(list["total"], json!(world.all.len()));
-    assert!(!says(&projector, "archived and purged"));
+    assert!(!has_logged(&projector, "archived and purged"));
 }
 
 #[tokio::test]

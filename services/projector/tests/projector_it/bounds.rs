@@ -1,6 +1,6 @@
 //! Individual and shared limits on feed readers: memory, read model time, and turns to read stored events.
 
-use std::{fmt::Write as _, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
 use contracts::{
     event::{EventName, Service},
@@ -11,7 +11,6 @@ use contracts::{
     time::Timestamp,
 };
 use journal::{Aggregates as _, Streams as _, history::ReadConsistency};
-use policy::defaults::default_bundle;
 use projector::{
     database::{
         Database,
@@ -27,15 +26,16 @@ use projector::{
         watch::{FellBehind, NewEvent, Watches},
     },
 };
-use sqlx::{AssertSqlSafe, Connection as _, SqliteConnection};
+use sqlx::AssertSqlSafe;
 use telemetry::metrics::Metrics;
-use tokio::io::AsyncReadExt as _;
+use tokio::{io::AsyncReadExt as _, net::TcpStream};
 
 use super::{
     engines::principal,
     feeds::{slow_reader, slow_reader_as},
+    queries::connect,
     story::{Story, echo, workspace},
-    world::{AUDITOR, Caller, READER, STRANGER, VOTER, World},
+    world::{AUDITOR, Caller, Projector, READER, STRANGER, VOTER, World},
 };
 
 const MIB: usize = 1024 * 1024;
@@ -168,16 +168,24 @@ async fn large_event_after_a_small_one_does_not_drop_an_active_reader() {
     assert_eq!(reading.await.unwrap(), Ok(()));
 }
 
+async fn open_reader(world: &World) -> Reader {
+    let url = format!("sqlite://{}", world.database().display());
+    let readers = Database::open(&url).await.unwrap().readers;
+    Reader::new(readers, world.story.journal.streams())
+}
+
+/// Runs a projector until it has stored the whole log.
+async fn project(world: &World) {
+    let (projector, caller) = world.projector_for(READER).await;
+    caller.list(&world.story).await;
+    projector.stop().await;
+}
+
 /// Appends filler rows to the workspace's events.
 async fn padded(world: &World, stream: StreamId, rows: u32) {
     // The projector has to store the real events first, so that the new rows follow them.
-    let projector = world.projector().await;
-    let end = world.story.end().await;
-    let caller = projector.caller(READER);
-    caller.ok(&format!("/v1/executions?atLeast={end}")).await;
-    projector.stop().await;
-    let url = format!("sqlite://{}", world.database().display());
-    let mut database = SqliteConnection::connect(&url).await.unwrap();
+    project(world).await;
+    let mut database = connect(&world.database()).await;
     let insert = format!(
         "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < {rows}) \
          INSERT INTO events (ordinal, stream, sequence, subject, workspace, kind, aggregate, \
@@ -194,14 +202,11 @@ async fn padded(world: &World, stream: StreamId, rows: u32) {
 
 #[tokio::test]
 async fn page_scans_a_bounded_number_of_events_and_reports_its_progress() {
-    let world = World::new();
-    world.story.activate(&default_bundle()).await;
+    let world = World::with_policy().await;
     world.story.submitted(Mode::Autonomous, &echo()).await;
     padded(&world, StreamId::Log(0), 2 * SCAN_LIMIT + 5).await;
 
-    let url = format!("sqlite://{}", world.database().display());
-    let readers = Database::open(&url).await.unwrap().readers;
-    let reader = Reader::new(readers, world.story.journal.streams());
+    let reader = open_reader(&world).await;
     for aggregate in [None, Some("none".to_owned())] {
         let wanted = EventFilter {
             workspace: workspace(),
@@ -210,7 +215,7 @@ async fn page_scans_a_bounded_number_of_events_and_reports_its_progress() {
             statuses: None,
         };
         let mut place = reader.cursor_after(&Positions::start()).await.unwrap();
-        let mut looked_at = Vec::new();
+        let mut scanned = Vec::new();
         let pages = loop {
             let page = reader.events(&wanted, place).await.unwrap();
             assert!(page.events.is_empty());
@@ -218,24 +223,21 @@ async fn page_scans_a_bounded_number_of_events_and_reports_its_progress() {
             place = page.cursor;
             if page.end.is_some() {
                 assert_eq!(page.scanned_to, None);
-                break looked_at.len() + 1;
+                break scanned.len() + 1;
             }
-            looked_at.push(page.scanned_to.unwrap().sequence);
+            scanned.push(page.scanned_to.unwrap().sequence);
         };
-        assert_eq!(pages, 3, "{looked_at:?}");
-        assert!(looked_at[0] < looked_at[1], "{looked_at:?}");
+        assert_eq!(pages, 3, "{scanned:?}");
+        assert!(scanned[0] < scanned[1], "{scanned:?}");
     }
 }
 
 /// The pages are full. If the end of the scan range were not kept, each page would recompute it from its own start.
 #[tokio::test]
 async fn scan_range_is_kept_across_pages_until_it_is_exhausted() {
-    let world = World::new();
-    world.story.activate(&default_bundle()).await;
+    let world = World::with_policy().await;
     padded(&world, StreamId::Log(0), 2 * SCAN_LIMIT + 5).await;
-    let url = format!("sqlite://{}", world.database().display());
-    let readers = Database::open(&url).await.unwrap().readers;
-    let reader = Reader::new(readers, world.story.journal.streams());
+    let reader = open_reader(&world).await;
     let wanted = EventFilter {
         workspace: workspace(),
         events: [EventName::StepStarted].into(),
@@ -243,23 +245,22 @@ async fn scan_range_is_kept_across_pages_until_it_is_exhausted() {
         statuses: None,
     };
     let mut place = reader.cursor_after(&Positions::start()).await.unwrap();
-    let mut looked_at = Vec::new();
+    let mut scanned = Vec::new();
     loop {
         let page = reader.events(&wanted, place).await.unwrap();
         place = page.cursor;
-        looked_at.extend(page.scanned_to.map(|position| position.sequence));
+        scanned.extend(page.scanned_to.map(|position| position.sequence));
         if page.end.is_some() {
             break;
         }
     }
     let portion = u64::from(SCAN_LIMIT);
-    assert_eq!(looked_at, [1_000_000 + portion, 1_000_000 + 2 * portion]);
+    assert_eq!(scanned, [1_000_000 + portion, 1_000_000 + 2 * portion]);
 }
 
 #[tokio::test]
 async fn feed_with_a_selective_filter_reports_its_progress() {
-    let world = World::new();
-    world.story.activate(&default_bundle()).await;
+    let world = World::with_policy().await;
     let before = world.story.end().await;
     let id = world.story.submitted(Mode::Assist, &echo()).await;
     let own = world
@@ -271,37 +272,43 @@ async fn feed_with_a_selective_filter_reports_its_progress() {
     let projector = world.projector().await;
     let path = format!("/v1/events?after={before}&type=execution.cancel.requested");
     let mut stream = slow_reader(&projector, &path).await;
-    let (mut said, mut piece) = (String::new(), [0; 4096]);
-    while said.matches(": heartbeat").count() < 2 {
+    let (mut output, mut piece) = (String::new(), [0; 4096]);
+    while output.matches(": heartbeat").count() < 2 {
         let read = stream.read(&mut piece).await.unwrap();
-        assert!(read > 0, "the feed has ended: {said}");
-        said.push_str(std::str::from_utf8(&piece[..read]).unwrap());
+        assert!(read > 0, "the feed has ended: {output}");
+        output.push_str(std::str::from_utf8(&piece[..read]).unwrap());
     }
-    let mut ids = said.lines().filter_map(|line| line.strip_prefix("id: "));
+    let mut ids = output.lines().filter_map(|line| line.strip_prefix("id: "));
     let first: Positions = ids.next().unwrap().parse().unwrap();
     let last: Positions = ids.next_back().unwrap().parse().unwrap();
-    assert!(last.covers(&first) && last != first, "{said}");
+    assert!(last.covers(&first) && last != first, "{output}");
     // The matching event is sent as soon as it is stored.
     world.story.cancel(id).await;
-    while !said.contains("execution.cancel.requested") {
+    while !output.contains("execution.cancel.requested") {
         let read = stream.read(&mut piece).await.unwrap();
-        assert!(read > 0, "the feed has ended: {said}");
-        said.push_str(std::str::from_utf8(&piece[..read]).unwrap());
+        assert!(read > 0, "the feed has ended: {output}");
+        output.push_str(std::str::from_utf8(&piece[..read]).unwrap());
     }
     projector.stop().await;
+}
+
+/// Opens a feed, checks that it was accepted, and stops reading after `bytes` bytes.
+async fn stalled_reader(projector: &Projector, name: &str, path: &str, bytes: usize) -> TcpStream {
+    let mut stream = slow_reader_as(projector, name, path).await;
+    let mut head = vec![0; bytes];
+    stream.read_exact(&mut head).await.unwrap();
+    assert!(head.starts_with(b"HTTP/1.1 200"), "{name} {path}");
+    stream
 }
 
 /// The readers consume nothing, so they stall partway through the stored events.
 #[tokio::test]
 async fn catch_up_feeds_are_limited_per_principal() {
-    let world = World::new();
-    world.story.activate(&default_bundle()).await;
+    let world = World::with_policy().await;
     let long = world.story.long(600).await;
-    let end = world.story.end().await;
     let of_one = format!("/v1/executions/{}/events", long.id);
-    let projector = world.projector().await;
-    let caller = projector.caller(READER);
-    caller.ok(&format!("/v1/executions?atLeast={end}")).await;
+    let (projector, caller) = world.projector_for(READER).await;
+    caller.list(&world.story).await;
     let mut readers = Vec::new();
     for number in 0..16 {
         let path = if number % 2 == 0 {
@@ -309,20 +316,16 @@ async fn catch_up_feeds_are_limited_per_principal() {
         } else {
             of_one.as_str()
         };
-        let mut stream = slow_reader(&projector, path).await;
-        let mut said = [0; 64];
-        stream.read_exact(&mut said).await.unwrap();
-        assert!(said.starts_with(b"HTTP/1.1 200"), "{number}");
-        readers.push(stream);
+        readers.push(stalled_reader(&projector, READER, path, 64).await);
     }
     for path in ["/v1/events?after=v1", of_one.as_str()] {
         let response = caller.open(path, None).await.response;
         assert_eq!(response.status(), 429, "{path}");
         assert!(response.headers().contains_key("retry-after"));
-        let answer: serde_json::Value = response.json().await.unwrap();
-        let answer = (429, answer);
-        Caller::refused(&answer, 429, "RATE_LIMITED");
-        let detail = answer.1["detail"].as_str().unwrap();
+        let problem: serde_json::Value = response.json().await.unwrap();
+        let problem = (429, problem);
+        Caller::refused(&problem, 429, "RATE_LIMITED");
+        let detail = problem.1["detail"].as_str().unwrap();
         assert!(
             detail.contains("reading past events (the limit is 16 ")
                 && detail.contains("per principal"),
@@ -350,31 +353,24 @@ async fn catch_up_feeds_are_limited_per_principal() {
 /// The limit holds however slow the readers are. Live events do not need a turn.
 #[tokio::test]
 async fn stalled_readers_in_one_workspace_leave_turns_for_others() {
-    let world = World::new();
-    world.story.activate(&default_bundle()).await;
+    let world = World::with_policy().await;
     let ours = world.story.long(600).await;
-    let other = world.other_workspace();
-    other.activate(&default_bundle()).await;
+    let other = world.other_workspace_with_policy().await;
     let theirs = other.long(1).await;
     let end = other.end().await;
-    let projector = world.projector().await;
-    let caller = projector.caller(READER);
-    caller.ok(&format!("/v1/executions?atLeast={end}")).await;
+    let (projector, caller) = world.projector_for(READER).await;
+    caller.list_at(&end).await;
     let path = format!("/v1/executions/{}/events", ours.id);
     let mut readers = Vec::new();
-    for (name, count) in [(READER, 12), (AUDITOR, 12)] {
-        for number in 0..count {
-            let mut stream = slow_reader_as(&projector, name, &path).await;
-            let mut said = [0; 12];
-            stream.read_exact(&mut said).await.unwrap();
-            assert_eq!(&said, b"HTTP/1.1 200", "{name} {number}");
-            readers.push(stream);
+    for name in [READER, AUDITOR] {
+        for _ in 0..12 {
+            readers.push(stalled_reader(&projector, name, &path, 12).await);
         }
     }
     let response = projector.caller(VOTER).open(&path, None).await.response;
     assert_eq!(response.status(), 429);
-    let answer: serde_json::Value = response.json().await.unwrap();
-    let detail = answer["detail"].as_str().unwrap();
+    let problem: serde_json::Value = response.json().await.unwrap();
+    let detail = problem["detail"].as_str().unwrap();
     assert!(
         detail.contains("reading past events (the limit is 24 ")
             && detail.contains("per workspace"),
@@ -393,20 +389,13 @@ async fn stalled_readers_in_one_workspace_leave_turns_for_others() {
 
 #[tokio::test]
 async fn read_model_returns_the_head_before_each_event() {
-    let world = World::new();
-    world.story.activate(&default_bundle()).await;
+    let world = World::with_policy().await;
     let long = world.story.long(1).await;
     let other = world.story.submitted(Mode::Assist, &echo()).await;
-    let end = world.story.end().await;
     let aggregate = world.story.aggregate(long.id);
     let other = world.story.aggregate(other);
-    let projector = world.projector().await;
-    let caller = projector.caller(READER);
-    caller.ok(&format!("/v1/executions?atLeast={end}")).await;
-    projector.stop().await;
-    let url = format!("sqlite://{}", world.database().display());
-    let readers = Database::open(&url).await.unwrap().readers;
-    let reader = Reader::new(readers, world.story.journal.streams());
+    project(&world).await;
+    let reader = open_reader(&world).await;
     let history = world.journal.load(&aggregate, ReadConsistency::Confirmed);
     let (mut before, history) = (None, history.await.unwrap());
     assert!(history.len() > 2);
@@ -434,12 +423,12 @@ async fn unconsumed_page_expires_and_releases_its_turn() {
     }
     assert!(place.acquire_first_permit().await.is_err());
     // A turn is released once the whole page is consumed.
-    let mut told = pages.remove(0);
+    let mut consumed = pages.remove(0);
     for next in [Some(1), Some(2)] {
-        assert_eq!(told.pop(), Ok(next));
+        assert_eq!(consumed.pop(), Ok(next));
         assert!(place.acquire_first_permit().await.is_err());
     }
-    assert_eq!(told.pop(), Ok(None));
+    assert_eq!(consumed.pop(), Ok(None));
     drop(place.acquire_first_permit().await.ok().unwrap());
     // The other turns are released when their readers time out.
     let half = pages[0].pop();
@@ -452,33 +441,23 @@ async fn unconsumed_page_expires_and_releases_its_turn() {
     for page in &mut pages {
         assert_eq!(page.pop(), Err(FellBehind));
     }
-    assert_eq!(told.pop(), Ok(None));
+    assert_eq!(consumed.pop(), Ok(None));
 }
 
 /// A reader can resume at any point in a history that spans many pages, without missing or repeating an event.
 #[tokio::test]
 async fn long_history_can_be_resumed_from_any_position() {
-    let world = World::new();
-    world.story.activate(&default_bundle()).await;
+    let world = World::with_policy().await;
     let mut long = world.story.long(300).await;
     let id = long.id.to_string();
-    let aggregate = world.story.aggregate(long.id);
-    let ids: Vec<String> = world
-        .story
-        .history(&aggregate)
-        .await
-        .iter()
-        .map(|recorded| recorded.id().to_string())
-        .collect();
-    let projector = world.projector().await;
-    let caller = projector.caller(READER);
+    let history = world.story.events(long.id).await;
+    let ids: Vec<_> = history.iter().map(|it| it.id().to_string()).collect();
+    let (projector, caller) = world.projector_for(READER).await;
     let mut feed = caller.watch(&id, None).await;
     let events = feed.some(ids.len()).await;
     let mut feeds = vec![feed];
-    let mut told = String::new();
     for (index, (_, event)) in events.iter().enumerate() {
         assert_eq!(event["id"], ids[index].as_str());
-        write!(told, "{} ", event["sequence"]).unwrap();
     }
     for from in [0, 62, 63, 64, 127, 128, 200, ids.len() - 2, ids.len() - 1] {
         let mut feed = caller.watch(&id, Some(&events[from].0)).await;
@@ -488,12 +467,12 @@ async fn long_history_can_be_resumed_from_any_position() {
     }
     // The feeds are live now, and only new events are left to send.
     long.goes_on().await;
-    let history = world.story.history(&aggregate).await;
+    let history = world.story.events(long.id).await;
     let new = &history[ids.len()..];
     assert!(!new.is_empty());
     for feed in &mut feeds {
-        let told = feed.some(new.len()).await;
-        for ((_, event), recorded) in told.iter().zip(new) {
+        let live = feed.some(new.len()).await;
+        for ((_, event), recorded) in live.iter().zip(new) {
             assert_eq!(event["id"], recorded.id().to_string());
         }
     }

@@ -17,7 +17,6 @@ use journal::{
     layout::StreamCount,
 };
 use policy::defaults::default_bundle;
-use sqlx::{Connection as _, SqliteConnection};
 use tempfile::TempDir;
 use testkit::{
     nats::{NatsServer, ServerOptions},
@@ -25,6 +24,7 @@ use testkit::{
 };
 
 use super::{
+    queries::{connect, items},
     story::{Story, chained, echo, faulty},
     world::{Caller, READER, principals},
 };
@@ -44,6 +44,11 @@ pub async fn address(process: &Process) -> SocketAddr {
     let (_, rest) = line.split_once("address=").unwrap();
     let address = rest.split_whitespace().next().unwrap();
     address.parse().unwrap()
+}
+
+pub async fn terminate(process: &Process) {
+    process.term();
+    assert!(process.wait(Duration::from_secs(20)).await.success());
 }
 
 fn options(server: &NatsServer, streams: StreamCount) -> ConnectOptions {
@@ -67,6 +72,13 @@ impl Broker {
             directory: tempfile::tempdir().unwrap(),
             install: wanted,
         }
+    }
+
+    /// Returns a writer for the log, in which the default policy is active.
+    pub async fn story(&self) -> Story {
+        let story = Story::new(Arc::clone(&self.journal));
+        story.activate(&default_bundle()).await;
+        story
     }
 
     /// Creates any missing streams.
@@ -113,13 +125,8 @@ impl Broker {
     }
 
     /// Returns the event count and the first and last sequence of each stream in the read model.
-    async fn stored(&self) -> BTreeMap<String, (i64, i64, i64)> {
-        Self::stored_in(&self.database()).await
-    }
-
     pub async fn stored_in(database: &Path) -> BTreeMap<String, (i64, i64, i64)> {
-        let url = format!("sqlite://{}", database.display());
-        let mut connection = SqliteConnection::connect(&url).await.unwrap();
+        let mut connection = connect(database).await;
         let rows: Vec<(String, i64, i64, i64)> = sqlx::query_as(
             "SELECT stream, COUNT(*), MIN(sequence), MAX(sequence) FROM events GROUP BY stream",
         )
@@ -135,8 +142,7 @@ impl Broker {
 #[tokio::test]
 async fn repeated_kills_neither_lose_nor_duplicate_events() {
     let broker = Broker::start().await;
-    let story = Story::new(Arc::clone(&broker.journal));
-    story.activate(&default_bundle()).await;
+    let story = broker.story().await;
     let mut all = Vec::new();
     for round in 0..6 {
         let projector = broker.projector(&format!("projector-{round}"));
@@ -158,21 +164,15 @@ async fn repeated_kills_neither_lose_nor_duplicate_events() {
     let projector = broker.projector("projector-last");
     let caller = Broker::caller(&projector).await;
     let end = story.end().await;
-    let list = caller.ok(&format!("/v1/executions?atLeast={end}")).await;
+    let list = caller.list_at(&end).await;
     assert_eq!(list["total"], all.len());
-    for (row, id) in list["items"]
-        .as_array()
-        .unwrap()
-        .iter()
-        .zip(all.iter().rev())
-    {
+    for (row, id) in items(&list).iter().zip(all.iter().rev()) {
         assert_eq!(row["executionId"], id.to_string());
         assert_eq!(row["status"], story.status(*id).await.as_str());
     }
-    projector.term();
-    assert!(projector.wait(Duration::from_secs(20)).await.success());
+    terminate(&projector).await;
 
-    let stored = broker.stored().await;
+    let stored = Broker::stored_in(&broker.database()).await;
     let reached: BTreeMap<String, (i64, i64, i64)> = end
         .iter()
         .map(|at| {
@@ -186,42 +186,31 @@ async fn repeated_kills_neither_lose_nor_duplicate_events() {
 #[tokio::test]
 async fn projection_resumes_after_a_broker_restart() {
     let mut broker = Broker::start().await;
-    let story = Story::new(Arc::clone(&broker.journal));
-    story.activate(&default_bundle()).await;
+    let story = broker.story().await;
     story.submitted(Mode::Autonomous, &echo()).await;
     let projector = broker.projector("projector");
     let caller = Broker::caller(&projector).await;
-    let end = story.end().await;
-    assert_eq!(
-        caller.ok(&format!("/v1/executions?atLeast={end}")).await["total"],
-        1
-    );
+    assert_eq!(caller.list(&story).await["total"], 1);
 
     broker.server.kill9().await;
     broker.server.restart().await;
     let id = story.submitted(Mode::Autonomous, &echo()).await;
-    let end = story.end().await;
-    let list = caller.ok(&format!("/v1/executions?atLeast={end}")).await;
+    let list = caller.list(&story).await;
     assert_eq!(list["total"], 2);
-    let mut feed = caller.watch(&id.to_string(), None).await;
-    assert_eq!(
-        feed.all().await.len(),
-        story.history(&story.aggregate(id)).await.len()
-    );
+    let mut feed = caller.events(id).await;
+    assert_eq!(feed.all().await.len(), story.events(id).await.len());
 }
 
 #[tokio::test]
 async fn read_model_from_another_broker_is_rejected() {
     let (first, second) = (Broker::start().await, Broker::start().await);
-    let story = Story::new(Arc::clone(&first.journal));
-    story.activate(&default_bundle()).await;
+    let story = first.story().await;
     let projector = first.projector("first");
     let caller = Broker::caller(&projector).await;
     caller
         .ok(&format!("/v1/skill.list?atLeast={}", story.end().await))
         .await;
-    projector.term();
-    assert!(projector.wait(Duration::from_secs(20)).await.success());
+    terminate(&projector).await;
 
     std::fs::copy(first.database(), second.database()).unwrap();
     let projector = second.projector("second");
@@ -235,18 +224,15 @@ async fn read_model_from_another_broker_is_rejected() {
 #[tokio::test]
 async fn queries_and_feeds_survive_a_broker_outage() {
     let mut broker = Broker::start().await;
-    let story = Story::new(Arc::clone(&broker.journal));
-    story.activate(&default_bundle()).await;
+    let story = broker.story().await;
     let id = story.submitted(Mode::Assist, &echo()).await;
     let before = story.end().await;
     let projector = broker.projector("projector");
     let caller = Broker::caller(&projector).await;
     let list = format!("/v1/executions?atLeast={before}");
     assert_eq!(caller.ok(&list).await["total"], 1);
-    let mut feed = caller.watch(&id.to_string(), None).await;
-    for _ in 0..5 {
-        feed.next().await.unwrap();
-    }
+    let mut feed = caller.events(id).await;
+    feed.some(5).await;
 
     let get = format!("/v1/executions/{id}");
     broker.server.kill9().await;
@@ -256,22 +242,22 @@ async fn queries_and_feeds_survive_a_broker_outage() {
     assert!(ready["reasons"]["log"].is_string(), "{ready}");
     assert_eq!(caller.get("/healthz").await.0, 200);
     assert_eq!(caller.ok(&list).await["total"], 1);
-    Caller::refused(&caller.get(&get).await, 503, "LOG_UNAVAILABLE");
+    caller.get_fails(&get, 503, "LOG_UNAVAILABLE").await;
     // These queries run while the broker restarts. Each is either answered correctly or rejected.
-    let asked = (0..16).map(|_| caller.get(&get));
-    let (answers, ()) = tokio::join!(futures::future::join_all(asked), broker.server.restart());
-    for answer in &answers {
-        match answer.0 {
-            200 => assert_eq!(answer.1["execution"]["status"], "blocked"),
-            _ => Caller::refused(answer, 503, "LOG_UNAVAILABLE"),
+    let requests = (0..16).map(|_| caller.get(&get));
+    let (responses, ()) =
+        tokio::join!(futures::future::join_all(requests), broker.server.restart());
+    for response in &responses {
+        match response.0 {
+            200 => assert_eq!(response.1["execution"]["status"], "blocked"),
+            _ => Caller::refused(response, 503, "LOG_UNAVAILABLE"),
         }
     }
 
     story.approve(id, "say").await;
     story.finish(id).await;
     assert_eq!(feed.all().await.len(), 4);
-    let end = story.end().await;
-    let list = caller.ok(&format!("/v1/executions?atLeast={end}")).await;
+    let list = caller.list(&story).await;
     assert_eq!(list["items"][0]["status"], "completed");
     assert_eq!(caller.get("/readyz").await.0, 200);
 }
@@ -281,13 +267,11 @@ async fn queries_and_feeds_survive_a_broker_outage() {
 #[tokio::test]
 async fn projector_exits_if_the_log_was_replaced_during_an_outage() {
     let mut broker = Broker::start().await;
-    let story = Story::new(Arc::clone(&broker.journal));
-    story.activate(&default_bundle()).await;
+    let story = broker.story().await;
     story.submitted(Mode::Autonomous, &echo()).await;
     let projector = broker.projector("projector");
     let caller = Broker::caller(&projector).await;
-    let end = story.end().await;
-    caller.ok(&format!("/v1/executions?atLeast={end}")).await;
+    caller.list(&story).await;
     let client = broker.server.client().await;
     for stream in broker.journal.streams() {
         let subject = format!("$JS.API.STREAM.DELETE.{}", stream.name());

@@ -36,9 +36,9 @@ async fn serve<Files: Embed + 'static>() -> SocketAddr {
     address
 }
 
-async fn ask(address: SocketAddr, path: &str, tag: &str) -> Response {
-    let asked = client().get(format!("http://{address}{path}"));
-    asked.header("if-none-match", tag).send().await.unwrap()
+async fn get(address: SocketAddr, path: &str, tag: &str) -> Response {
+    let request = client().get(format!("http://{address}{path}"));
+    request.header("if-none-match", tag).send().await.unwrap()
 }
 
 #[tokio::test]
@@ -54,7 +54,7 @@ async fn every_page_is_the_same_document() {
         "/incidents",
         "/sign-in",
     ] {
-        let page = ask(address, path, "").await;
+        let page = get(address, path, "").await;
         assert_eq!(page.status(), 200, "{path}");
         assert_eq!(page.headers()["content-type"], "text/html; charset=utf-8");
         assert_eq!(page.headers()["cross-origin-opener-policy"], "same-origin");
@@ -79,7 +79,7 @@ async fn assets_have_a_content_type_and_an_etag() {
         ("/assets/app.css", "text/css; charset=utf-8"),
         ("/assets/icon.svg", "image/svg+xml"),
     ] {
-        let file = ask(address, path, "\"another\"").await;
+        let file = get(address, path, "\"another\"").await;
         assert_eq!(
             (file.status().as_u16(), &file.headers()["content-type"]),
             (200, &kind.parse().unwrap())
@@ -87,7 +87,7 @@ async fn assets_have_a_content_type_and_an_etag() {
         assert_eq!(file.headers()["x-content-type-options"], "nosniff");
         assert_eq!(file.headers()["cache-control"], "no-cache");
         let tag = file.headers()["etag"].to_str().unwrap();
-        assert_eq!(ask(address, path, tag).await.status(), 304, "{path}");
+        assert_eq!(get(address, path, tag).await.status(), 304, "{path}");
     }
 }
 
@@ -102,7 +102,7 @@ async fn nothing_else_is_served() {
         "/index.html",
         "/executions/",
     ] {
-        assert_eq!(ask(address, path, "").await.status(), 404, "{path}");
+        assert_eq!(get(address, path, "").await.status(), 404, "{path}");
     }
     let posted = client().request(Method::POST, format!("http://{address}/approvals"));
     assert_eq!(posted.send().await.unwrap().status(), 405);
@@ -111,7 +111,7 @@ async fn nothing_else_is_served() {
 #[tokio::test]
 async fn projector_built_without_the_console_reports_that() {
     let address = serve::<Nothing>().await;
-    let page = ask(address, "/", "").await;
+    let page = get(address, "/", "").await;
     assert_eq!(page.status(), 404);
     assert!(page.text().await.unwrap().contains("without the console"));
 }
@@ -121,14 +121,14 @@ async fn projector_built_without_the_console_reports_that() {
 async fn the_projector_serves_the_console_and_the_api() {
     let world = World::new();
     let projector = world.projector().await;
-    let page = ask(projector.address, "/approvals", "").await;
+    let page = get(projector.address, "/approvals", "").await;
     assert_eq!(page.status(), 200);
     for file in ::console::Files::iter() {
         let path = file.replace("index.html", "");
-        let served = ask(projector.address, &format!("/{path}"), "").await;
+        let served = get(projector.address, &format!("/{path}"), "").await;
         assert_eq!(served.status(), 200, "{file}");
     }
-    let api = ask(projector.address, "/v1/executions", "").await;
+    let api = get(projector.address, "/v1/executions", "").await;
     assert_eq!(api.status(), 401);
     projector.stop().await;
 }

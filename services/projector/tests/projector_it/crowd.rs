@@ -3,15 +3,15 @@
 use std::{collections::BTreeMap, net::SocketAddr, sync::Arc, time::Duration};
 
 use contracts::{ids::ExecutionId, plan::Mode, position::StreamId};
-use policy::defaults::default_bundle;
-use serde_json::Value;
 use tokio::{
     sync::watch,
-    time::{Instant, timeout},
+    task::JoinHandle,
+    time::{Instant, timeout, timeout_at},
 };
 
 use super::{
     broker::{Broker, address},
+    queries::text,
     story::{Story, chained, echo},
     world::{CROWD, Caller, client},
 };
@@ -24,8 +24,8 @@ const EXECUTIONS: usize = 8;
 
 /// How many times the projector is killed, and how many messages the readers receive before each kill. Most readers
 /// are then partway through the stored events.
-const DEATHS: usize = 3;
-const DIES_AFTER: usize = 300;
+const KILLS: usize = 3;
+const KILL_AFTER: usize = 300;
 
 const PATIENCE: Duration = Duration::from_mins(1);
 
@@ -73,9 +73,9 @@ async fn read_all(
             let Some((_, event)) = next else { break };
             events += 1;
             total.send_modify(|total| *total += 1);
-            let text = |member: &str| event[member].as_str().unwrap().to_owned();
-            let place = (text("sequence").parse().unwrap(), text("id"));
-            read.entry(text("stream")).or_default().push(place);
+            let sequence = text(&event, "sequence").parse().unwrap();
+            let of_stream = read.entry(text(&event, "stream")).or_default();
+            of_stream.push((sequence, text(&event, "id")));
         }
         after = feed.at;
     }
@@ -84,11 +84,11 @@ async fn read_all(
 /// Runs the executions to completion while submitting others.
 async fn run(story: Arc<Story>, ids: Vec<ExecutionId>) {
     for round in 0.. {
-        let mut went_on = false;
+        let mut advanced = false;
         for id in &ids {
-            went_on |= story.goes_on(*id).await;
+            advanced |= story.advance(*id).await;
         }
-        if !went_on {
+        if !advanced {
             break;
         }
         if round % 4 == 0 {
@@ -118,29 +118,23 @@ async fn in_the_log(story: &Story) -> (Read, usize) {
 #[tokio::test]
 async fn two_hundred_readers_get_every_event_once_across_projector_kills() {
     let broker = Broker::start().await;
-    let story = Arc::new(Story::new(Arc::clone(&broker.journal)));
-    story.activate(&default_bundle()).await;
+    let story = Arc::new(broker.story().await);
     let mut ids = Vec::new();
     for _ in 0..EXECUTIONS {
         ids.push(story.received(Mode::Autonomous, &chained()).await.0);
     }
     let mut process = broker.projector("crowd-0");
-    let (tell, up) = watch::channel(Some(address(&process).await));
-    let (tell_count, count) = watch::channel(None);
+    let (set_address, up) = watch::channel(Some(address(&process).await));
+    let (set_count, count) = watch::channel(None);
     let (_of_one, never) = watch::channel(None);
     let total = Arc::new(watch::Sender::new(0));
     let client = client();
     let mut of_workspace = Vec::new();
     for number in 0..OF_WORKSPACE {
         let path = "/v1/events?after=v1".to_owned();
-        of_workspace.push(tokio::spawn(read_all(
-            client.clone(),
-            number,
-            path,
-            up.clone(),
-            count.clone(),
-            Arc::clone(&total),
-        )));
+        let (up, count, total) = (up.clone(), count.clone(), Arc::clone(&total));
+        let reading = read_all(client.clone(), number, path, up, count, total);
+        of_workspace.push(tokio::spawn(reading));
     }
     let mut of_executions = Vec::new();
     for number in 0..OF_EXECUTIONS {
@@ -153,49 +147,40 @@ async fn two_hundred_readers_get_every_event_once_across_projector_kills() {
 
     // Executions run while the projector is killed and restarted.
     let running = tokio::spawn(run(Arc::clone(&story), ids.clone()));
-    for death in 1..=DEATHS {
+    for kill in 1..=KILLS {
         let before = *total.borrow();
         let mut total = total.subscribe();
-        let enough = total.wait_for(|total| *total >= before + DIES_AFTER);
+        let enough = total.wait_for(|total| *total >= before + KILL_AFTER);
         timeout(PATIENCE, enough)
             .await
             .expect("the readers should make progress")
             .unwrap();
-        tell.send_replace(None);
+        set_address.send_replace(None);
         process.kill9().await;
-        process = broker.projector(&format!("crowd-{death}"));
-        tell.send_replace(Some(address(&process).await));
+        process = broker.projector(&format!("crowd-{kill}"));
+        set_address.send_replace(Some(address(&process).await));
     }
     running.await.unwrap();
 
     let (expected, all) = in_the_log(&story).await;
-    tell_count.send_replace(Some(all));
+    set_count.send_replace(Some(all));
     let end = Instant::now() + PATIENCE;
-    let left = || end.saturating_duration_since(Instant::now());
+    let finished = async |reading: JoinHandle<(Read, usize)>| {
+        let read = timeout_at(end, reading).await;
+        read.expect("the reader should receive every event")
+            .unwrap()
+    };
     let mut connections = 0;
     for reading in of_workspace {
-        let (read, opened) = timeout(left(), reading)
-            .await
-            .expect("the reader should receive every event")
-            .unwrap();
+        let (read, opened) = finished(reading).await;
         assert_eq!(read, expected);
         connections += opened;
     }
     for (id, reading) in of_executions {
-        let (read, opened) = timeout(left(), reading)
-            .await
-            .expect("the reader should receive every event")
-            .unwrap();
-        let history = story.history(&story.aggregate(id)).await;
-        let history: Vec<Value> = history
-            .iter()
-            .map(|it| it.id().to_string().into())
-            .collect();
-        let read: Vec<Value> = read
-            .into_values()
-            .flatten()
-            .map(|(_, id)| id.into())
-            .collect();
+        let (read, opened) = finished(reading).await;
+        let history = story.events(id).await;
+        let history: Vec<_> = history.iter().map(|it| it.id().to_string()).collect();
+        let read: Vec<_> = read.into_values().flatten().map(|(_, id)| id).collect();
         assert_eq!(read, history);
         connections += opened;
     }

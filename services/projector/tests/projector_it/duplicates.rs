@@ -4,6 +4,7 @@ use contracts::{ids::ExecutionId, plan::Mode};
 use serde_json::{Value, json};
 
 use super::{
+    queries::text,
     skills::{install, signed, trusting},
     world::{AUDITOR, Caller, REQUESTER, VOTER, World},
 };
@@ -28,7 +29,6 @@ async fn waiting(caller: &Caller, world: &World, id: ExecutionId) -> Value {
 }
 
 fn alike(item: &Value) -> Vec<(String, String)> {
-    let text = |step: &Value, member: &str| step[member].as_str().unwrap().to_owned();
     let steps = item["alike"].as_array().into_iter().flatten();
     steps
         .map(|step| (text(step, "executionId"), text(step, "status")))
@@ -38,21 +38,17 @@ fn alike(item: &Value) -> Vec<(String, String)> {
 #[tokio::test]
 async fn approver_sees_the_requested_action_and_identical_steps() {
     let world = World::new();
-    world.story.go_on_now();
+    world.story.use_system_time();
     world.story.activate(&trusting()).await;
     let manifest = signed("acme.refunds", "1.0.0", &refunds());
     world.story.install(&install(manifest)).await;
-    let ask = async |minor| {
-        world
-            .story
-            .submitted(Mode::Autonomous, &refund(minor))
-            .await
-    };
-    let done = ask(2450).await;
+    let story = &world.story;
+    let submit = async |minor| story.submitted(Mode::Autonomous, &refund(minor)).await;
+    let done = submit(2450).await;
     world.story.approve(done, "pay").await;
     world.story.finish(done).await;
-    let (one, other, more) = (ask(2450).await, ask(2450).await, ask(2451).await);
-    let cancelled = ask(2450).await;
+    let (one, other, more) = (submit(2450).await, submit(2450).await, submit(2451).await);
+    let cancelled = submit(2450).await;
     world.story.cancel(cancelled).await;
 
     let projector = world.projector().await;

@@ -1,26 +1,19 @@
 //! The threads that compute policy explanations, and the cache of bundles that they use.
 
-use std::{
-    collections::BTreeSet,
-    sync::{
-        Arc, Mutex,
-        atomic::{AtomicUsize, Ordering},
-        mpsc,
-    },
+use std::sync::{
+    Arc, Mutex,
+    atomic::{AtomicUsize, Ordering},
+    mpsc,
 };
 
 use auth::principals::Principal;
-use contracts::{
-    bundle::Bundle,
-    canonical::Digest,
-    facts::{Actor, ActorType},
-};
+use contracts::{bundle::Bundle, canonical::Digest};
 use policy::defaults::default_bundle;
 use projector::query::policy::engines::{
     self, CONCURRENT_EVALUATIONS_MAX, ENGINES_MAX, Engines, TEXT_BYTES_MAX,
 };
 
-use super::story::workspace;
+use super::story::{actor, workspace};
 
 /// Returns a bundle with this much padding. Each number gives a different bundle.
 fn numbered(number: usize, padding: usize) -> (Digest, String) {
@@ -37,12 +30,7 @@ fn numbered(number: usize, padding: usize) -> (Digest, String) {
 
 pub fn principal(name: &str) -> Principal {
     Principal {
-        actor: Actor {
-            id: name.parse().unwrap(),
-            kind: ActorType::User,
-            grants: BTreeSet::new(),
-            via: None,
-        },
+        actor: actor(name, &[]),
         workspace: workspace(),
     }
 }
@@ -54,8 +42,8 @@ async fn loads(engines: &Engines, (hash, json): (Digest, String)) -> bool {
     };
     let ann = principal("ann");
     let turn = engines.acquire_for_explanation(&ann).await.unwrap();
-    let judged = engines.evaluate(turn, Some(bundle), |engine| engine.is_some());
-    judged.await.unwrap()
+    let loaded = engines.evaluate(turn, Some(bundle), |engine| engine.is_some());
+    loaded.await.unwrap()
 }
 
 /// The first evaluation would block forever if it ran on the service's thread.
@@ -63,34 +51,34 @@ async fn loads(engines: &Engines, (hash, json): (Digest, String)) -> bool {
 async fn evaluations_have_bounded_concurrency_and_run_off_the_service_thread() {
     let engines = Arc::new(Engines::default());
     let (began, mut all_began) = tokio::sync::mpsc::unbounded_channel();
-    let (go_on, waits) = mpsc::channel::<()>();
+    let (release, waits) = mpsc::channel::<()>();
     let waits = Arc::new(Mutex::new(waits));
     let (running, most) = (Arc::new(AtomicUsize::new(0)), Arc::new(AtomicUsize::new(0)));
-    let questions = 4 * CONCURRENT_EVALUATIONS_MAX;
-    let mut judging = Vec::new();
-    for number in 0..questions {
-        let asking = principal(&format!("asks-{number}"));
+    let queries = 4 * CONCURRENT_EVALUATIONS_MAX;
+    let mut tasks = Vec::new();
+    for number in 0..queries {
+        let requester = principal(&format!("asks-{number}"));
         let (engines, began, waits) = (Arc::clone(&engines), began.clone(), Arc::clone(&waits));
         let (running, most) = (Arc::clone(&running), Arc::clone(&most));
-        judging.push(tokio::spawn(async move {
-            let judge = move |_: Option<&policy::engine::Engine>| {
+        tasks.push(tokio::spawn(async move {
+            let evaluate = move |_: Option<&policy::engine::Engine>| {
                 most.fetch_max(running.fetch_add(1, Ordering::SeqCst) + 1, Ordering::SeqCst);
                 began.send(()).unwrap();
                 waits.lock().unwrap().recv().unwrap();
                 running.fetch_sub(1, Ordering::SeqCst);
             };
-            let turn = engines.acquire_for_explanation(&asking).await.unwrap();
-            engines.evaluate(turn, None, judge).await.unwrap();
+            let turn = engines.acquire_for_explanation(&requester).await.unwrap();
+            engines.evaluate(turn, None, evaluate).await.unwrap();
         }));
     }
     for _ in 0..CONCURRENT_EVALUATIONS_MAX {
         all_began.recv().await.unwrap();
     }
-    for _ in 0..questions {
-        go_on.send(()).unwrap();
+    for _ in 0..queries {
+        release.send(()).unwrap();
     }
-    for judging in judging {
-        judging.await.unwrap();
+    for task in tasks {
+        task.await.unwrap();
     }
     assert_eq!(most.load(Ordering::SeqCst), CONCURRENT_EVALUATIONS_MAX);
 }
@@ -100,18 +88,18 @@ async fn evaluations_have_bounded_concurrency_and_run_off_the_service_thread() {
 async fn one_principals_queries_do_not_starve_another() {
     let engines = Arc::new(Engines::default());
     let (began, mut has_begun) = tokio::sync::mpsc::unbounded_channel();
-    let (go_on, waits) = mpsc::channel::<()>();
+    let (release, waits) = mpsc::channel::<()>();
     let waits = Arc::new(Mutex::new(waits));
-    let mut judging = Vec::new();
+    let mut tasks = Vec::new();
     for _ in 0..8 {
         let (engines, began, waits) = (Arc::clone(&engines), began.clone(), Arc::clone(&waits));
-        judging.push(tokio::spawn(async move {
-            let judge = move |_: Option<&policy::engine::Engine>| {
+        tasks.push(tokio::spawn(async move {
+            let evaluate = move |_: Option<&policy::engine::Engine>| {
                 began.send(()).unwrap();
                 waits.lock().unwrap().recv().unwrap();
             };
             let turn = engines.acquire_for_explanation(&principal("ann")).await?;
-            engines.evaluate(turn, None, judge).await
+            engines.evaluate(turn, None, evaluate).await
         }));
     }
     has_begun.recv().await.unwrap();
@@ -125,10 +113,10 @@ async fn one_principals_queries_do_not_starve_another() {
         .await
         .expect("another principal gets a turn while the first query is evaluated");
     for _ in 0..8 {
-        go_on.send(()).unwrap();
+        release.send(()).unwrap();
     }
-    for judging in judging {
-        judging.await.unwrap().unwrap();
+    for task in tasks {
+        task.await.unwrap().unwrap();
     }
 }
 

@@ -15,7 +15,6 @@ use domain::evidence::{
     tree::{self, IncrementalTree},
 };
 use journal::stored::Raw;
-use policy::defaults::default_bundle;
 use projector::database::{Database, read::Reader, write};
 
 use super::{
@@ -38,19 +37,17 @@ async fn of_the_log(story: &Story, checkpoint: &Checkpoint) -> BTreeMap<StreamId
     roots
 }
 
-async fn checkpoint(caller: &Caller, asked: &str) -> (Checkpoint, CheckpointOutput) {
-    let answer = caller.ok(&format!("/v1/checkpoint?{asked}")).await;
-    let answer: CheckpointOutput = serde_json::from_value(answer).unwrap();
-    let verifier: Verifier = answer.verifier.parse().unwrap();
-    (verifier.open(&answer.checkpoint).unwrap(), answer)
+async fn checkpoint(caller: &Caller, query: &str) -> (Checkpoint, CheckpointOutput) {
+    let response = caller.ok(&format!("/v1/checkpoint?{query}")).await;
+    let response: CheckpointOutput = serde_json::from_value(response).unwrap();
+    let verifier: Verifier = response.verifier.parse().unwrap();
+    (verifier.open(&response.checkpoint).unwrap(), response)
 }
 
 #[tokio::test]
 async fn checkpoints_match_the_log_and_stay_consistent_as_it_grows() {
-    let world = World::new();
-    world.story.activate(&default_bundle()).await;
-    let projector = world.projector().await;
-    let caller = projector.caller(READER);
+    let world = World::with_policy().await;
+    let (projector, caller) = world.projector_for(READER).await;
     let (mut last, _) = checkpoint(&caller, "").await;
     let mut long = world.story.long(240).await;
     // The log grows beyond the first stored subtree.
@@ -60,12 +57,12 @@ async fn checkpoints_match_the_log_and_stay_consistent_as_it_grows() {
         }
         world.story.submitted(Mode::Autonomous, &chained()).await;
         let (end, since) = (world.story.end().await, last.positions());
-        let asked = format!("atLeast={end}&since={since}");
-        let (next, answer) = checkpoint(&caller, &asked).await;
+        let query = format!("atLeast={end}&since={since}");
+        let (next, response) = checkpoint(&caller, &query).await;
         assert_eq!(next.positions(), end);
         let roots = next.trees.iter().map(|(stream, tree)| (*stream, tree.root));
         assert_eq!(of_the_log(&world.story, &next).await, roots.collect());
-        let proofs = answer.consistency.unwrap();
+        let proofs = response.consistency.unwrap();
         for (stream, old) in &last.trees {
             let (new, none) = (&next.trees[stream], Vec::new());
             let proof = proofs.get(&stream.name()).unwrap_or(&none);
@@ -81,9 +78,9 @@ async fn checkpoints_match_the_log_and_stay_consistent_as_it_grows() {
     assert!(largest > Some(256), "{last:#?}");
     // A request with a position beyond the end of the log returns without waiting for it.
     let beyond = last.positions().to_string().replace("c-", "c-f");
-    let (now, answer) = checkpoint(&caller, &format!("since={beyond}")).await;
+    let (now, response) = checkpoint(&caller, &format!("since={beyond}")).await;
     assert_eq!(now.trees, last.trees);
-    let proofs = answer.consistency.unwrap();
+    let proofs = response.consistency.unwrap();
     assert!(
         !proofs.contains_key("CONTROL_PLANE_CATALOGUE"),
         "{proofs:?}"
@@ -93,10 +90,8 @@ async fn checkpoints_match_the_log_and_stay_consistent_as_it_grows() {
 
 #[tokio::test]
 async fn evidence_proves_an_execution_and_the_policy_it_was_decided_on() {
-    let world = World::new();
-    world.story.activate(&default_bundle()).await;
-    let others = world.other_workspace();
-    others.activate(&default_bundle()).await;
+    let world = World::with_policy().await;
+    let others = world.other_workspace_with_policy().await;
     others.submitted(Mode::Autonomous, &echo()).await;
     let id = world.story.submitted(Mode::Autonomous, &chained()).await;
     world.story.submitted(Mode::Autonomous, &echo()).await;
@@ -132,7 +127,7 @@ async fn evidence_proves_an_execution_and_the_policy_it_was_decided_on() {
         );
         events.push(recorded);
     }
-    let history = world.story.history(&world.story.aggregate(id)).await;
+    let history = world.story.events(id).await;
     assert_eq!(
         events.len(),
         history.len() + 2,
@@ -141,10 +136,8 @@ async fn evidence_proves_an_execution_and_the_policy_it_was_decided_on() {
     assert_eq!(events[2..], history);
 
     let nobody = "0198f3b1-0000-7000-8000-000000000000";
-    let nobody = caller
-        .get(&format!("/v1/executions/{nobody}/evidence"))
-        .await;
-    Caller::refused(&nobody, 404, "EXECUTION_NOT_FOUND");
+    let target = format!("/v1/executions/{nobody}/evidence");
+    caller.get_fails(&target, 404, "EXECUTION_NOT_FOUND").await;
     let reader = projector.caller(READER).get(&path).await;
     Caller::refused(&reader, 403, "FORBIDDEN");
     projector.stop().await;
@@ -154,10 +147,9 @@ async fn evidence_proves_an_execution_and_the_policy_it_was_decided_on() {
 async fn evidence_is_unavailable_without_a_signing_key() {
     let world = World::unsigned();
     let id = world.story.submitted(Mode::Autonomous, &echo()).await;
-    let projector = world.projector().await;
-    let caller = projector.caller(AUDITOR);
+    let (projector, caller) = world.projector_for(AUDITOR).await;
     for path in ["/v1/checkpoint", &format!("/v1/executions/{id}/evidence")] {
-        Caller::refused(&caller.get(path).await, 501, "NOT_SIGNED");
+        caller.get_fails(path, 501, "NOT_SIGNED").await;
     }
     projector.stop().await;
 }
@@ -213,12 +205,15 @@ async fn proofs_are_valid_in_a_long_log() {
             roots.insert(sequence, growing.root());
         }
     }
-    let mut moment = reader.log_snapshot().await.unwrap();
-    let checkpoint = moment.checkpoint(Timestamp::from_millis(0)).await.unwrap();
+    let mut snapshot = reader.log_snapshot().await.unwrap();
+    let checkpoint = snapshot
+        .checkpoint(Timestamp::from_millis(0))
+        .await
+        .unwrap();
     let root = growing.root();
     assert_eq!(checkpoint.trees[&stream].root, root);
     for sequence in [1, 2, 256, 257, 40_000, 65_536, 65_537, count] {
-        let proof = moment
+        let proof = snapshot
             .inclusion_proof(Position { stream, sequence })
             .await
             .unwrap();
@@ -229,7 +224,7 @@ async fn proofs_are_valid_in_a_long_log() {
         );
     }
     for (sequence, old) in roots {
-        let proof = moment
+        let proof = snapshot
             .consistency_proof(Position { stream, sequence })
             .await
             .unwrap();

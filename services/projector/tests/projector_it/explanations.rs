@@ -11,7 +11,7 @@ use policy::defaults::default_bundle;
 
 use super::{
     story::{chained, echo, faulty},
-    world::{Caller, READER, World},
+    world::{READER, World},
 };
 
 #[tokio::test]
@@ -23,8 +23,7 @@ async fn verdict_is_explained_with_the_bundle_that_produced_it() {
     other.thresholds.insert("large_amount_minor".to_owned(), 7);
     let second = world.story.activate(&other).await;
     assert_ne!(first, second);
-    let projector = world.projector().await;
-    let caller = projector.caller(READER);
+    let (projector, caller) = world.projector_for(READER).await;
     let explained = caller
         .ok(&format!("/v1/policy.explain?executionId={id}"))
         .await;
@@ -55,7 +54,7 @@ async fn verdict_is_explained_with_the_bundle_that_produced_it() {
     assert_eq!(explained["facts"]["steps"]["repeat"]["inputsKnown"], true);
     assert!(!explained["reasons"].as_array().unwrap().is_empty());
     let path = format!("/v1/policy.explain?executionId={id}&stepId=third");
-    Caller::refused(&caller.get(&path).await, 404, "STEP_NOT_FOUND");
+    caller.get_fails(&path, 404, "STEP_NOT_FOUND").await;
     projector.stop().await;
 }
 
@@ -63,9 +62,9 @@ async fn verdict_is_explained_with_the_bundle_that_produced_it() {
 async fn explanation_reports_a_blocked_verdict_when_no_policy_is_active() {
     let world = World::new();
     let id = world.story.submitted(Mode::Autonomous, &echo()).await;
-    let projector = world.projector().await;
+    let (projector, caller) = world.projector_for(READER).await;
     let path = format!("/v1/policy.explain?executionId={id}");
-    let explained = projector.caller(READER).ok(&path).await;
+    let explained = caller.ok(&path).await;
     assert_eq!(explained["policyVersion"], "none");
     assert_eq!(explained["verdict"], "blocked");
     assert!(!explained["reasons"].as_array().unwrap().is_empty());
@@ -76,34 +75,30 @@ async fn explanation_reports_a_blocked_verdict_when_no_policy_is_active() {
 /// One verdict is forged rather than produced by the verifier, and another refers to a missing bundle.
 #[tokio::test]
 async fn verdict_that_cannot_be_reproduced_is_reported_as_different() {
-    let world = World::new();
-    world.story.activate(&default_bundle()).await;
+    let world = World::with_policy().await;
     let mut ids = Vec::new();
     for missing in [false, true] {
         let (id, _) = world.story.received(Mode::Autonomous, &echo()).await;
-        assert!(world.story.goes_on(id).await, "the plan should be compiled");
-        world
-            .story
-            .decide_with(id, |judged| {
-                for event in judged.iter_mut() {
-                    let Event::PlanVerified(verified) = event else {
-                        continue;
-                    };
-                    let verified = Arc::make_mut(verified);
-                    verified.risk_tier = RiskTier::Medium;
-                    for step in verified.steps.values_mut() {
-                        step.tier = RiskTier::Medium;
-                    }
-                    if missing {
-                        verified.policy_version = Some(Digest::of(b"another"));
-                    }
+        assert!(world.story.advance(id).await, "the plan should be compiled");
+        let forge = |events: &mut Vec<Event>| {
+            for event in events {
+                let Event::PlanVerified(verified) = event else {
+                    continue;
+                };
+                let verified = Arc::make_mut(verified);
+                verified.risk_tier = RiskTier::Medium;
+                for step in verified.steps.values_mut() {
+                    step.tier = RiskTier::Medium;
                 }
-            })
-            .await;
+                if missing {
+                    verified.policy_version = Some(Digest::of(b"another"));
+                }
+            }
+        };
+        world.story.decide_with(id, forge).await;
         ids.push(id);
     }
-    let projector = world.projector().await;
-    let caller = projector.caller(READER);
+    let (projector, caller) = world.projector_for(READER).await;
     let [forged, unknown] = [ids[0], ids[1]];
     for step in ["", "&stepId=say"] {
         let path = format!("/v1/policy.explain?executionId={forged}{step}");
@@ -123,12 +118,8 @@ async fn verdict_that_cannot_be_reproduced_is_reported_as_different() {
 async fn a_plan_without_a_verdict_has_no_explanation() {
     let world = World::new();
     let id = world.story.submitted(Mode::Autonomous, &faulty()).await;
-    let projector = world.projector().await;
+    let (projector, caller) = world.projector_for(READER).await;
     let path = format!("/v1/policy.explain?executionId={id}");
-    Caller::refused(
-        &projector.caller(READER).get(&path).await,
-        409,
-        "NOT_VERIFIED",
-    );
+    caller.get_fails(&path, 409, "NOT_VERIFIED").await;
     projector.stop().await;
 }

@@ -13,20 +13,19 @@ use contracts::{
     position::{Position, Positions, StreamId},
     record::{Cause, seal},
     subject::AggregateId,
+    time::Timestamp,
 };
-use journal::{Aggregates as _, Streams as _, stored::Raw};
-use policy::defaults::default_bundle;
+use journal::{Aggregates as _, Streams as _, history::ReadConsistency, stored::Raw};
 use serde_json::Value;
-use sqlx::{Connection as _, SqliteConnection};
 
 use super::{
+    queries::{connect, items},
     story::{actor, echo},
-    world::{Caller, READER, World},
+    world::{READER, World},
 };
 
 async fn count(world: &World, sql: &'static str) -> i64 {
-    let url = format!("sqlite://{}", world.database().display());
-    let mut connection = SqliteConnection::connect(&url).await.unwrap();
+    let mut connection = connect(&world.database()).await;
     sqlx::query_scalar(sql)
         .fetch_one(&mut connection)
         .await
@@ -49,38 +48,38 @@ async fn incidents(world: &World, about: &str) -> Vec<(String, String)> {
 
 /// Returns a log entry in its raw stored form.
 async fn stored(world: &World, aggregate: &AggregateId, version: u64) -> (StreamId, Raw) {
-    let history = world
-        .journal
-        .load(aggregate, journal::history::ReadConsistency::Confirmed)
-        .await
-        .unwrap();
-    let (position, _) = history
-        .into_iter()
-        .find(|(_, recorded)| recorded.version() == version)
-        .unwrap();
-    let entries = world
-        .journal
-        .read(position.stream, position.sequence - 1, 1)
-        .await
-        .unwrap();
-    (position.stream, entries.into_iter().next().unwrap().raw)
+    let history = world.journal.load(aggregate, ReadConsistency::Confirmed);
+    let mut history = history.await.unwrap().into_iter();
+    let (at, _) = history.find(|(_, it)| it.version() == version).unwrap();
+    let entries = world.journal.read(at.stream, at.sequence - 1, 1).await;
+    (at.stream, entries.unwrap().remove(0).raw)
 }
 
 fn row(list: &Value, id: ExecutionId) -> Value {
-    let id = id.to_string();
-    let items = list["items"].as_array().unwrap();
-    items
-        .iter()
-        .find(|item| item["executionId"] == id)
-        .unwrap()
-        .clone()
+    let mut rows = items(list).iter();
+    let row = rows.find(|row| row["executionId"] == id.to_string());
+    row.unwrap().clone()
+}
+
+fn paused(id: ExecutionId, at: Timestamp) -> Event {
+    Paused {
+        execution_id: id,
+        run_id: RunId {
+            execution: id,
+            number: 1,
+        },
+        by: actor("ann", &[]),
+        reason: None,
+        paused_at: at,
+        rules: RULES_VERSION,
+    }
+    .into()
 }
 
 #[tokio::test]
 async fn unreadable_event_is_stored_reported_and_skipped() {
-    let world = World::new();
+    let world = World::with_policy().await;
     let story = &world.story;
-    story.activate(&default_bundle()).await;
     let broken = story.submitted(Mode::Assist, &echo()).await;
     let aggregate = story.aggregate(broken);
     let (stream, mut raw) = stored(&world, &aggregate, 5).await;
@@ -89,23 +88,15 @@ async fn unreadable_event_is_stored_reported_and_skipped() {
     world.journal.store_raw(stream, raw.clone());
     let sound = story.submitted(Mode::Autonomous, &echo()).await;
 
-    let projector = world.projector().await;
-    let caller = projector.caller(READER);
-    let path = format!("/v1/executions?atLeast={}", story.end().await);
-    let list = caller.ok(&path).await;
+    let (projector, caller) = world.projector_for(READER).await;
+    let list = caller.list(story).await;
     assert_eq!(row(&list, broken)["status"], "corrupt");
     assert_eq!(row(&list, sound)["status"], "completed");
     let (status, ready) = caller.get("/readyz").await;
     assert_eq!(status, 200, "{ready}");
     projector.stop().await;
-    assert_eq!(
-        count(
-            &world,
-            "SELECT COUNT(*) FROM events WHERE fault IS NOT NULL"
-        )
-        .await,
-        1
-    );
+    let query = "SELECT COUNT(*) FROM events WHERE fault IS NOT NULL";
+    assert_eq!(count(&world, query).await, 1);
     assert_eq!(count(&world, "SELECT COUNT(*) FROM approvals").await, 0);
     let about = contracts::canonical::Digest::of(raw.subject.as_bytes()).to_string();
     let raised = incidents(&world, &about).await;
@@ -116,32 +107,19 @@ async fn unreadable_event_is_stored_reported_and_skipped() {
 /// Sending the ID of such an event would move the reader past the missing events.
 #[tokio::test]
 async fn feed_does_not_send_an_event_after_a_gap() {
-    let world = World::new();
+    let world = World::with_policy().await;
     let story = &world.story;
-    story.activate(&default_bundle()).await;
     let id = story.submitted(Mode::Assist, &echo()).await;
     let aggregate = story.aggregate(id);
     let history = story.history(&aggregate).await;
     let (stream, _) = stored(&world, &aggregate, 1).await;
-    let projector = world.projector().await;
-    let caller = projector.caller(READER);
-    let mut feed = caller.watch(&id.to_string(), None).await;
+    let (projector, caller) = world.projector_for(READER).await;
+    let mut feed = caller.events(id).await;
     assert_eq!(feed.some(history.len()).await.len(), history.len());
     let mut head = history.last().unwrap().head();
     let mut envelopes = Vec::new();
     for _ in 0..2 {
-        let event: Event = Paused {
-            execution_id: id,
-            run_id: RunId {
-                execution: id,
-                number: 1,
-            },
-            by: actor("ann", &[]),
-            reason: None,
-            paused_at: head.time,
-            rules: RULES_VERSION,
-        }
-        .into();
+        let event = paused(id, head.time);
         let (writer, cause) = (event.name().writers()[0], Cause::default());
         let (envelope, recorded) =
             seal(&aggregate, Some(&head), event, writer, &cause, head.time).unwrap();
@@ -155,9 +133,8 @@ async fn feed_does_not_send_an_event_after_a_gap() {
 
 #[tokio::test]
 async fn a_version_that_is_written_twice_is_an_incident() {
-    let world = World::new();
+    let world = World::with_policy().await;
     let story = &world.story;
-    story.activate(&default_bundle()).await;
     let id = story.submitted(Mode::Assist, &echo()).await;
     let aggregate = story.aggregate(id);
     let (stream, mut raw) = stored(&world, &aggregate, 3).await;
@@ -166,11 +143,8 @@ async fn a_version_that_is_written_twice_is_an_incident() {
     raw.payload = other.payload;
     raw.headers = other.headers;
     let at = world.journal.store_raw(stream, raw);
-    let projector = world.projector().await;
-    let caller = projector.caller(READER);
-    let list = caller
-        .ok(&format!("/v1/executions?atLeast={}", Positions::from(at)))
-        .await;
+    let (projector, caller) = world.projector_for(READER).await;
+    let list = caller.list_at(&at.into()).await;
     assert_eq!(row(&list, id)["status"], "corrupt");
     assert_eq!(row(&list, id)["errorCode"], "AGGREGATE_CORRUPT");
     let raised = incidents(&world, &id.to_string()).await;
@@ -185,11 +159,8 @@ async fn a_version_that_is_written_twice_is_an_incident() {
 
     // A rebuilt read model finds the same fork without raising a second incident.
     std::fs::remove_dir_all(world.database().parent().unwrap()).unwrap();
-    let projector = world.projector().await;
-    let caller = projector.caller(READER);
-    let again = caller
-        .ok(&format!("/v1/executions?atLeast={}", Positions::from(at)))
-        .await;
+    let (projector, caller) = world.projector_for(READER).await;
+    let again = caller.list_at(&at.into()).await;
     assert_eq!(row(&again, id), row(&list, id));
     assert_eq!(incidents(&world, &id.to_string()).await.len(), 1);
     projector.stop().await;
@@ -198,18 +169,15 @@ async fn a_version_that_is_written_twice_is_an_incident() {
 /// A new execution normally has no stored events, so none are looked up. This one has some.
 #[tokio::test]
 async fn first_version_written_again_after_completion_is_an_incident() {
-    let world = World::new();
+    let world = World::with_policy().await;
     let story = &world.story;
-    story.activate(&default_bundle()).await;
     let id = story.submitted(Mode::Autonomous, &echo()).await;
-    let projector = world.projector().await;
-    let caller = projector.caller(READER);
-    let path = format!("/v1/executions?atLeast={}", story.end().await);
-    assert_eq!(row(&caller.ok(&path).await, id)["status"], "completed");
+    let (projector, caller) = world.projector_for(READER).await;
+    assert_eq!(row(&caller.list(story).await, id)["status"], "completed");
     let (stream, raw) = stored(&world, &story.aggregate(id), 1).await;
     let at = world.journal.store_raw(stream, raw);
-    let path = format!("/v1/executions?atLeast={}", Positions::from(at));
-    assert_eq!(row(&caller.ok(&path).await, id)["status"], "corrupt");
+    let list = caller.list_at(&at.into()).await;
+    assert_eq!(row(&list, id)["status"], "corrupt");
     let raised = incidents(&world, &id.to_string()).await;
     assert_eq!(raised.len(), 1);
     assert_eq!(raised[0].0, "LOG_FORKED");
@@ -218,9 +186,8 @@ async fn first_version_written_again_after_completion_is_an_incident() {
 
 #[tokio::test]
 async fn headers_with_special_characters_are_stored_unchanged() {
-    let world = World::new();
+    let world = World::with_policy().await;
     let story = &world.story;
-    story.activate(&default_bundle()).await;
     let id = story.submitted(Mode::Assist, &echo()).await;
     let (stream, mut raw) = stored(&world, &story.aggregate(id), 1).await;
     raw.subject = "controlPlane.odd".to_owned();
@@ -233,13 +200,10 @@ async fn headers_with_special_characters_are_stored_unchanged() {
         raw.headers.push((name.to_owned(), value.to_owned()));
     }
     let at = world.journal.store_raw(stream, raw.clone());
-    let projector = world.projector().await;
-    let caller = projector.caller(READER);
-    let path = format!("/v1/executions?atLeast={}", Positions::from(at));
-    caller.ok(&path).await;
+    let (projector, caller) = world.projector_for(READER).await;
+    caller.list_at(&at.into()).await;
     projector.stop().await;
-    let url = format!("sqlite://{}", world.database().display());
-    let mut database = SqliteConnection::connect(&url).await.unwrap();
+    let mut database = connect(&world.database()).await;
     let json: String = sqlx::query_scalar("SELECT headers FROM events WHERE fault IS NOT NULL")
         .fetch_one(&mut database)
         .await
@@ -251,28 +215,9 @@ async fn headers_with_special_characters_are_stored_unchanged() {
 async fn an_event_that_is_illegal_in_its_state_is_an_incident() {
     let world = World::new();
     let (id, _) = world.story.received(Mode::Autonomous, &echo()).await;
-    let paused = world
-        .story
-        .decide(id, |_, now| {
-            vec![
-                Paused {
-                    execution_id: id,
-                    run_id: RunId {
-                        execution: id,
-                        number: 1,
-                    },
-                    by: actor("ann", &[]),
-                    reason: None,
-                    paused_at: now,
-                    rules: RULES_VERSION,
-                }
-                .into(),
-            ]
-        })
-        .await;
-    let projector = world.projector().await;
-    let caller = projector.caller(READER);
-    let list = caller.ok(&format!("/v1/executions?atLeast={paused}")).await;
+    let at = world.story.decide(id, |_, now| vec![paused(id, now)]).await;
+    let (projector, caller) = world.projector_for(READER).await;
+    let list = caller.list_at(&at).await;
     assert_eq!(row(&list, id)["status"], "corrupt");
     let got = caller.ok(&format!("/v1/executions/{id}")).await;
     assert_eq!(got["execution"]["status"], "corrupt");
@@ -288,20 +233,17 @@ async fn event_from_a_newer_version_pauses_the_read_model_and_fails_readiness() 
     let world = World::new();
     let story = &world.story;
     let (id, before) = story.received(Mode::Autonomous, &echo()).await;
-    let projector = world.projector().await;
-    let caller = projector.caller(READER);
-    let list = caller.ok(&format!("/v1/executions?atLeast={before}")).await;
+    let (projector, caller) = world.projector_for(READER).await;
+    let list = caller.list_at(&before).await;
     assert_eq!(list["total"], 1);
 
     let aggregate = story.aggregate(id);
     let (stream, mut raw) = stored(&world, &aggregate, 1).await;
     raw.subject = format!("{}.2.plan.dreamt", aggregate.prefix());
     let at = world.journal.store_raw(stream, raw);
-    let answer = caller
-        .get(&format!("/v1/executions?atLeast={}", Positions::from(at)))
-        .await;
-    Caller::refused(&answer, 503, "POSITION_NOT_REACHED");
-    let reached: Positions = answer.1["position"].as_str().unwrap().parse().unwrap();
+    let target = format!("/v1/executions?atLeast={}", Positions::from(at));
+    let problem = caller.get_fails(&target, 503, "POSITION_NOT_REACHED").await;
+    let reached: Positions = problem["position"].as_str().unwrap().parse().unwrap();
     assert!(reached.get(stream) < at.sequence);
     let (status, ready) = caller.get("/readyz").await;
     assert_eq!(status, 503);
@@ -320,10 +262,7 @@ async fn read_model_ahead_of_its_log_or_from_another_log_is_rejected() {
     let first = World::new();
     let (_, position) = first.story.received(Mode::Autonomous, &echo()).await;
     let projector = first.projector().await;
-    projector
-        .caller(READER)
-        .ok(&format!("/v1/executions?atLeast={position}"))
-        .await;
+    projector.caller(READER).list_at(&position).await;
     projector.stop().await;
 
     let empty = World::new();
@@ -348,11 +287,11 @@ async fn one_of_two_projectors_sharing_a_database_exits() {
     let world = World::new();
     let (mut first, mut second) = (world.projector().await, world.projector().await);
     let (id, _) = world.story.received(Mode::Autonomous, &echo()).await;
-    let (ended, first_goes_on) = tokio::select! {
+    let (ended, first_survives) = tokio::select! {
         ended = first.wait() => (ended, false),
         ended = second.wait() => (ended, true),
     };
-    let other = if first_goes_on { first } else { second };
+    let other = if first_survives { first } else { second };
     let error = format!("{:#}", ended.unwrap_err());
     assert!(
         error.contains("run only one projector per database"),
@@ -377,8 +316,7 @@ async fn database_files_are_accessible_only_to_their_owner() {
 
 #[tokio::test]
 async fn query_waits_for_a_position_in_the_catalog_stream_alone() {
-    let world = World::new();
-    world.story.activate(&default_bundle()).await;
+    let world = World::with_policy().await;
     let projector = world.projector().await;
     let end = Position {
         stream: StreamId::Catalogue,
@@ -387,14 +325,8 @@ async fn query_waits_for_a_position_in_the_catalog_stream_alone() {
     let path = format!("/v1/skill.list?atLeast={}", Positions::from(end));
     projector.caller(READER).ok(&path).await;
     projector.stop().await;
-    assert_eq!(
-        count(
-            &world,
-            "SELECT COUNT(*) FROM policies WHERE status = 'active'"
-        )
-        .await,
-        1
-    );
+    let query = "SELECT COUNT(*) FROM policies WHERE status = 'active'";
+    assert_eq!(count(&world, query).await, 1);
 }
 
 /// Older rules must not fold events decided under newer rules, regardless of the query.
@@ -402,26 +334,19 @@ async fn query_waits_for_a_position_in_the_catalog_stream_alone() {
 async fn execution_decided_under_newer_rules_is_not_served() {
     let world = World::new();
     let (id, _) = world.story.received(Mode::Autonomous, &echo()).await;
-    world
-        .story
-        .decide(id, |_, now| {
-            vec![
-                CancelRequested {
-                    execution_id: id,
-                    by: actor("ann", &[]),
-                    reason: None,
-                    requested_at: now,
-                    rules: RULES_VERSION + 1,
-                }
-                .into(),
-            ]
-        })
-        .await;
-    let projector = world.projector().await;
-    let caller = projector.caller(READER);
+    let cancel = |now| CancelRequested {
+        execution_id: id,
+        by: actor("ann", &[]),
+        reason: None,
+        requested_at: now,
+        rules: RULES_VERSION + 1,
+    };
+    let story = &world.story;
+    story.decide(id, |_, now| vec![cancel(now).into()]).await;
+    let (projector, caller) = world.projector_for(READER).await;
     for path in ["", "/trace", "/events"] {
-        let answer = caller.get(&format!("/v1/executions/{id}{path}")).await;
-        Caller::refused(&answer, 503, "LOG_UNAVAILABLE");
+        let target = format!("/v1/executions/{id}{path}");
+        caller.get_fails(&target, 503, "LOG_UNAVAILABLE").await;
     }
     projector.stop().await;
 }
@@ -429,18 +354,15 @@ async fn execution_decided_under_newer_rules_is_not_served() {
 /// A read model that is still being built lacks most of the data.
 #[tokio::test]
 async fn projector_is_ready_once_it_has_caught_up() {
-    let world = World::new();
-    world.story.activate(&default_bundle()).await;
+    let world = World::with_policy().await;
     world.projector().await.stop().await;
     world.story.submitted(Mode::Autonomous, &echo()).await;
     let end = world.story.end().await;
     // The trigger keeps the projector from storing anything for a while.
-    let url = format!("sqlite://{}", world.database().display());
-    let mut other = SqliteConnection::connect(&url).await.unwrap();
+    let mut other = connect(&world.database()).await;
     let hold = "CREATE TRIGGER held BEFORE INSERT ON events BEGIN SELECT RAISE(ABORT, 'held'); END";
     sqlx::query(hold).execute(&mut other).await.unwrap();
-    let projector = world.projector().await;
-    let caller = projector.caller(READER);
+    let (projector, caller) = world.projector_for(READER).await;
     let (status, ready) = caller.get("/readyz").await;
     assert_eq!(status, 503);
     assert!(ready["reasons"]["catching up"].is_string(), "{ready}");
@@ -451,7 +373,7 @@ async fn projector_is_ready_once_it_has_caught_up() {
         .execute(&mut other)
         .await
         .unwrap();
-    let list = caller.ok(&format!("/v1/executions?atLeast={end}")).await;
+    let list = caller.list_at(&end).await;
     assert_eq!(list["total"], 1);
     let (status, ready) = caller.get("/readyz").await;
     assert_eq!(status, 200, "{ready}");

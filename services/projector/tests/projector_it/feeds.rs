@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use contracts::plan::Mode;
 use host::clock::{Ambient as _, System};
-use policy::defaults::default_bundle;
 use serde_json::{Value, json};
 use testkit::issuer::{SigningKey, key_set};
 use tokio::{
@@ -13,39 +12,35 @@ use tokio::{
 };
 
 use super::{
-    story::{TEXT, echo},
+    queries::text,
+    story::{Long, TEXT, echo},
     world::{AUDITOR, Caller, ODD, Projector, READER, STRANGER, World, token_of},
 };
 
-fn types(events: &[(String, Value)]) -> Vec<String> {
-    let kind = |event: &Value| event["type"].as_str().unwrap().to_owned();
+/// Returns the type of each event, without the common prefix.
+pub fn types(events: &[(String, Value)]) -> Vec<String> {
+    let kind = |event| {
+        text(event, "type")
+            .strip_prefix("controlPlane.")
+            .unwrap()
+            .to_owned()
+    };
     events.iter().map(|(_, event)| kind(event)).collect()
 }
 
 #[tokio::test]
 async fn feed_sends_past_and_live_events_and_ends_with_the_execution() {
-    let world = World::new();
-    world.story.activate(&default_bundle()).await;
+    let world = World::with_policy().await;
     let id = world.story.submitted(Mode::Assist, &echo()).await;
-    let projector = world.projector().await;
-    let caller = projector.caller(AUDITOR);
-    let mut feed = caller.watch(&id.to_string(), None).await;
+    let (projector, caller) = world.projector_for(AUDITOR).await;
+    let mut feed = caller.events(id).await;
     assert_eq!(feed.response.headers()["content-type"], "text/event-stream");
-    let mut events = Vec::new();
-    for _ in 0..5 {
-        events.push(feed.next().await.unwrap());
-    }
-    assert_eq!(
-        types(&events).last().unwrap(),
-        "controlPlane.execution.step.blocked"
-    );
+    let mut events = feed.some(5).await;
+    assert_eq!(types(&events).last().unwrap(), "execution.step.blocked");
     world.story.approve(id, "say").await;
     world.story.finish(id).await;
     events.extend(feed.all().await);
-    assert_eq!(
-        types(&events).last().unwrap(),
-        "controlPlane.execution.completed"
-    );
+    assert_eq!(types(&events).last().unwrap(), "execution.completed");
     assert_eq!(events.len(), 9);
     let statuses = events
         .iter()
@@ -65,7 +60,7 @@ async fn feed_sends_past_and_live_events_and_ends_with_the_execution() {
         ]
     );
 
-    let history = world.story.history(&world.story.aggregate(id)).await;
+    let history = world.story.events(id).await;
     for ((_, event), recorded) in events.iter().zip(&history) {
         assert_eq!(event["specversion"], "1.0");
         assert_eq!(event["id"], recorded.id().to_string());
@@ -91,20 +86,11 @@ async fn feed_sends_past_and_live_events_and_ends_with_the_execution() {
 
 #[tokio::test]
 async fn a_feed_masks_what_its_reader_may_not_see() {
-    let world = World::new();
-    world.story.activate(&default_bundle()).await;
+    let world = World::with_policy().await;
     let id = world.story.submitted(Mode::Autonomous, &echo()).await;
-    let projector = world.projector().await;
-    let events = projector
-        .caller(READER)
-        .watch(&id.to_string(), None)
-        .await
-        .all()
-        .await;
-    assert_eq!(
-        types(&events).last().unwrap(),
-        "controlPlane.execution.completed"
-    );
+    let (projector, caller) = world.projector_for(READER).await;
+    let events = caller.events(id).await.all().await;
+    assert_eq!(types(&events).last().unwrap(), "execution.completed");
     for (_, event) in &events {
         let text = event.to_string();
         assert!(!text.contains(TEXT) && !text.contains("hello"), "{text}");
@@ -137,7 +123,7 @@ async fn feed_ends_when_its_signed_token_expires() {
         "roles": ["look"],
     }));
     let caller = Caller::with_token(projector.address, token);
-    let mut feed = caller.watch(&id.to_string(), None).await;
+    let mut feed = caller.events(id).await;
     assert!(feed.next().await.is_some());
     assert_eq!(feed.next().await, None);
     assert!(
@@ -152,8 +138,8 @@ async fn feed_ends_when_its_signed_token_expires() {
 async fn a_feed_ends_when_the_projector_stops() {
     let world = World::new();
     let (id, _) = world.story.received(Mode::Autonomous, &echo()).await;
-    let projector = world.projector().await;
-    let mut feed = projector.caller(READER).watch(&id.to_string(), None).await;
+    let (projector, caller) = world.projector_for(READER).await;
+    let mut feed = caller.events(id).await;
     assert!(feed.next().await.is_some());
     projector.stop().await;
     assert_eq!(feed.next().await, None);
@@ -162,16 +148,10 @@ async fn a_feed_ends_when_the_projector_stops() {
 /// A feed hides the same payloads as a trace.
 #[tokio::test]
 async fn payloads_in_feeds_also_require_the_trace_grant() {
-    let world = World::new();
-    world.story.activate(&default_bundle()).await;
+    let world = World::with_policy().await;
     let id = world.story.submitted(Mode::Autonomous, &echo()).await;
-    let projector = world.projector().await;
-    let events = projector
-        .caller(ODD)
-        .watch(&id.to_string(), None)
-        .await
-        .all()
-        .await;
+    let (projector, caller) = world.projector_for(ODD).await;
+    let events = caller.events(id).await.all().await;
     assert!(!events.is_empty());
     assert!(events.iter().all(|(_, event)| event["masked"] == true));
     projector.stop().await;
@@ -194,38 +174,46 @@ pub async fn slow_reader_as(projector: &Projector, name: &str, path: &str) -> Tc
     stream
 }
 
-/// The reader resumes with the last ID it received, like a browser.
-#[tokio::test]
-async fn slow_reader_is_disconnected_and_resumes_where_it_stopped() {
-    let world = World::new();
-    world.story.activate(&default_bundle()).await;
-    let mut long = world.story.long(1).await;
-    let projector = world.projector().await;
-    let path = format!("/v1/executions/{}/events", long.id);
-    let mut stream = slow_reader(&projector, &path).await;
-    let mut said = vec![0; 64];
-    stream.read_exact(&mut said).await.unwrap();
+/// Appends 1,802 events while a reader is stalled. Checks that it is disconnected, and returns what it received.
+pub async fn overflow(projector: &Projector, path: &str, long: &mut Long<'_>) -> String {
+    let mut stream = slow_reader(projector, path).await;
+    let mut output = vec![0; 64];
+    stream.read_exact(&mut output).await.unwrap();
     // These events overflow the reader's queue and all buffers in between.
     let mut end = long.goes_on().await;
     for _ in 0..900 {
         end = long.goes_on().await;
     }
-    let caller = projector.caller(READER);
-    caller.ok(&format!("/v1/executions?atLeast={end}")).await;
-    let reading = stream.read_to_end(&mut said);
+    projector.caller(READER).list_at(&end).await;
+    let reading = stream.read_to_end(&mut output);
     tokio::time::timeout(Duration::from_secs(20), reading)
         .await
         .expect("the feed should end")
         .unwrap();
-    let said = String::from_utf8(said).unwrap();
-    assert!(said.contains(": too slow: reconnect with `Last-Event-ID`"));
-    let ids: Vec<&str> = said
-        .lines()
-        .filter_map(|line| line.strip_prefix("id: "))
-        .collect();
+    let output = String::from_utf8(output).unwrap();
+    let notice = ": too slow: reconnect with `Last-Event-ID`";
+    assert!(output.contains(notice), "{}", output.len());
+    output
+}
 
-    let history = world.story.history(&world.story.aggregate(long.id)).await;
+pub fn event_ids(output: &str) -> Vec<&str> {
+    let lines = output.lines();
+    lines.filter_map(|line| line.strip_prefix("id: ")).collect()
+}
+
+/// The reader resumes with the last ID it received, like a browser.
+#[tokio::test]
+async fn slow_reader_is_disconnected_and_resumes_where_it_stopped() {
+    let world = World::with_policy().await;
+    let mut long = world.story.long(1).await;
+    let projector = world.projector().await;
+    let path = format!("/v1/executions/{}/events", long.id);
+    let output = overflow(&projector, &path, &mut long).await;
+    let ids = event_ids(&output);
+
+    let history = world.story.events(long.id).await;
     assert!((10..history.len()).contains(&ids.len()), "{}", ids.len());
+    let caller = projector.caller(READER);
     let mut feed = caller
         .watch(&long.id.to_string(), ids.last().copied())
         .await;
@@ -238,21 +226,13 @@ async fn slow_reader_is_disconnected_and_resumes_where_it_stopped() {
 
 #[tokio::test]
 async fn history_of_two_thousand_events_is_served_by_every_endpoint() {
-    let world = World::new();
-    world.story.activate(&default_bundle()).await;
+    let world = World::with_policy().await;
     let mut long = world.story.long(2000).await;
     let end = long.goes_on().await;
-    let (id, length) = (
-        long.id,
-        world
-            .story
-            .history(&world.story.aggregate(long.id))
-            .await
-            .len(),
-    );
-    let projector = world.projector().await;
-    let caller = projector.caller(READER);
-    let list = caller.ok(&format!("/v1/executions?atLeast={end}")).await;
+    let id = long.id;
+    let length = world.story.events(id).await.len();
+    let (projector, caller) = world.projector_for(READER).await;
+    let list = caller.list_at(&end).await;
     assert_eq!(list["items"][0]["status"], "verified");
     let record = caller
         .ok(&format!("/v1/executions/{id}?atLeast={end}"))
@@ -260,7 +240,7 @@ async fn history_of_two_thousand_events_is_served_by_every_endpoint() {
     assert_eq!(record["execution"]["version"], length);
     let trace = caller.ok(&format!("/v1/executions/{id}/trace")).await;
     assert_eq!(trace["entries"].as_array().unwrap().len(), length);
-    let mut feed = caller.watch(&id.to_string(), None).await;
+    let mut feed = caller.events(id).await;
     for version in 1..=length {
         let (_, event) = feed.next().await.unwrap();
         assert_eq!(event["aggregateversion"], version.to_string());
@@ -271,20 +251,14 @@ async fn history_of_two_thousand_events_is_served_by_every_endpoint() {
 /// A revoked credential ends the feed.
 #[tokio::test]
 async fn feed_ends_when_its_credential_is_revoked() {
-    let world = World::new();
-    world.story.activate(&default_bundle()).await;
+    let world = World::with_policy().await;
     let mut long = world.story.long(1).await;
-    let projector = world.projector().await;
-    let mut feed = projector
-        .caller(READER)
-        .watch(&long.id.to_string(), None)
-        .await;
+    let (projector, caller) = world.projector_for(READER).await;
+    let mut feed = caller.events(long.id).await;
     let (_, first) = feed.next().await.unwrap();
     assert_eq!(first["type"], "controlPlane.intent.received");
-    let told = world.story.history(&world.story.aggregate(long.id)).await;
-    for _ in 1..told.len() {
-        feed.next().await.unwrap();
-    }
+    let history = world.story.events(long.id).await;
+    feed.some(history.len() - 1).await;
     std::fs::write(world.directory.path().join("principals.json"), "").unwrap();
     // It can take this long to detect a file change.
     tokio::time::sleep(Duration::from_millis(1100)).await;
@@ -295,11 +269,9 @@ async fn feed_ends_when_its_credential_is_revoked() {
 
 #[tokio::test]
 async fn one_reader_cannot_take_all_feed_slots() {
-    let world = World::new();
-    world.story.activate(&default_bundle()).await;
+    let world = World::with_policy().await;
     let ours = world.story.long(1).await;
-    let other = world.other_workspace();
-    other.activate(&default_bundle()).await;
+    let other = world.other_workspace_with_policy().await;
     let theirs = other.long(1).await;
     let projector = world.projector().await;
     let path = format!("/v1/executions/{}/events", ours.id);
@@ -316,19 +288,13 @@ async fn one_reader_cannot_take_all_feed_slots() {
     }
     assert!(open.len() < 600);
     let stranger = projector.caller(STRANGER);
-    let feed = stranger.watch(&theirs.id.to_string(), None).await;
+    let feed = stranger.events(theirs.id).await;
     assert_eq!(feed.response.status(), 200);
     // A caller who closes a feed may open another one.
     drop(open);
     let caller = projector.caller(READER);
     let patience = tokio::time::Instant::now() + Duration::from_secs(20);
-    while caller
-        .watch(&ours.id.to_string(), None)
-        .await
-        .response
-        .status()
-        == 429
-    {
+    while caller.events(ours.id).await.response.status() == 429 {
         assert!(tokio::time::Instant::now() < patience);
     }
     drop(feed);

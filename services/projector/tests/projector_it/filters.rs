@@ -8,16 +8,16 @@ use policy::defaults::default_bundle;
 use serde_json::{Value, json};
 
 use super::{
+    queries::{column, execution_ids, finding_paths, items, text},
     story::{actor, chained, echo, faulty, submission},
     world::{Caller, READER, World},
 };
 
 /// Creates one execution of each kind. The names are used in the table below.
-async fn shelf(world: &World) -> BTreeMap<String, &'static str> {
+async fn samples(world: &World) -> BTreeMap<String, &'static str> {
     let story = &world.story;
     story.activate(&default_bundle()).await;
-    let other = world.other_workspace();
-    other.activate(&default_bundle()).await;
+    let other = world.other_workspace_with_policy().await;
     other.submitted(Mode::Autonomous, &echo()).await;
     let by_bea = Submission {
         actor: actor("bea", &["intent.submit"]),
@@ -35,95 +35,72 @@ async fn shelf(world: &World) -> BTreeMap<String, &'static str> {
         text: "something nobody has words for".to_owned(),
         ..submission(Start::Auto, Mode::Autonomous, &echo())
     };
-    let mut shelf = BTreeMap::new();
+    let mut samples = BTreeMap::new();
     let done = story.submitted(Mode::Autonomous, &echo()).await;
-    shelf.insert(done.to_string(), "done");
+    samples.insert(done.to_string(), "done");
     let blocked = story.submitted_as(&by_bea).await;
-    shelf.insert(blocked.to_string(), "blocked");
+    samples.insert(blocked.to_string(), "blocked");
     let later = story.submitted_as(&by_hand).await;
-    shelf.insert(later.to_string(), "later");
+    samples.insert(later.to_string(), "later");
     let drafting = story.submitted_as(&undrafted).await;
-    shelf.insert(drafting.to_string(), "drafting");
+    samples.insert(drafting.to_string(), "drafting");
     let refused = story.submitted(Mode::Autonomous, &faulty()).await;
-    shelf.insert(refused.to_string(), "refused");
+    samples.insert(refused.to_string(), "refused");
     let cancelled = story.submitted(Mode::Assist, &echo()).await;
     story.cancel(cancelled).await;
-    shelf.insert(cancelled.to_string(), "cancelled");
-    shelf
+    samples.insert(cancelled.to_string(), "cancelled");
+    samples
 }
 
-fn names<'a>(list: &Value, shelf: &BTreeMap<String, &'a str>) -> BTreeSet<&'a str> {
-    let items = list["items"].as_array().unwrap();
-    assert_eq!(list["total"], items.len());
-    items
-        .iter()
-        .map(|item| shelf[item["executionId"].as_str().unwrap()])
-        .collect()
+fn names<'a>(list: &Value, samples: &BTreeMap<String, &'a str>) -> BTreeSet<&'a str> {
+    let ids = execution_ids(list);
+    assert_eq!(list["total"], ids.len());
+    ids.iter().map(|id| samples[id]).collect()
 }
 
 /// An execution in observe mode completes like one that ran. Only its mode shows that it had no effect.
 #[tokio::test]
 async fn observed_executions_are_distinguishable_from_those_that_ran() {
-    let world = World::new();
-    world.story.activate(&default_bundle()).await;
+    let world = World::with_policy().await;
     let ran = world.story.submitted(Mode::Autonomous, &echo()).await;
     let observed = world.story.submitted(Mode::Observe, &echo()).await;
     let waits = world.story.submitted(Mode::Assist, &echo()).await;
-    let projector = world.projector().await;
-    let caller = projector.caller(READER);
+    let (projector, caller) = world.projector_for(READER).await;
     let end = world.story.end().await;
-    let told = async |query: &str| -> Vec<(String, String, String)> {
-        let list = caller
-            .ok(&format!("/v1/executions?atLeast={end}{query}"))
-            .await;
-        let text = |item: &Value, member: &str| item[member].as_str().unwrap().to_owned();
-        let items = list["items"].as_array().unwrap();
-        items
-            .iter()
-            .map(|item| {
-                (
-                    text(item, "executionId"),
-                    text(item, "status"),
-                    text(item, "mode"),
-                )
-            })
-            .collect()
+    let listed = async |query: &str| -> Vec<String> {
+        let path = format!("/v1/executions?atLeast={end}{query}");
+        let fields = ["executionId", "status", "mode"];
+        let summary = |item: &Value| fields.map(|field| text(item, field)).join(" ");
+        items(&caller.ok(&path).await).iter().map(summary).collect()
     };
-    let of = |id: contracts::ids::ExecutionId, status: &str, mode: &str| {
-        (id.to_string(), status.to_owned(), mode.to_owned())
-    };
-    let (ran, observed, waits) = (
-        of(ran, "completed", "autonomous"),
-        of(observed, "completed", "observe"),
-        of(waits, "blocked", "assist"),
-    );
+    let rows = [
+        format!("{waits} blocked assist"),
+        format!("{observed} completed observe"),
+        format!("{ran} completed autonomous"),
+    ];
+    assert_eq!(listed("").await, rows);
+    assert_eq!(listed("&mode=observe").await, rows[1..2]);
     assert_eq!(
-        told("").await,
-        [waits.clone(), observed.clone(), ran.clone()]
+        listed("&status=completed&mode=autonomous,assist").await,
+        rows[2..]
     );
-    assert_eq!(told("&mode=observe").await, std::slice::from_ref(&observed));
-    assert_eq!(
-        told("&status=completed&mode=autonomous,assist").await,
-        [ran]
-    );
-    let got = caller.ok(&format!("/v1/executions/{}", observed.0)).await;
+    let got = caller.ok(&format!("/v1/executions/{observed}")).await;
     assert_eq!(got["execution"]["mode"], "observe");
-    let answer = caller.get("/v1/executions?mode=asleep").await;
-    Caller::refused(&answer, 400, "INVALID_INPUT");
+    caller
+        .get_fails("/v1/executions?mode=asleep", 400, "INVALID_INPUT")
+        .await;
     projector.stop().await;
 }
 
 #[tokio::test]
 async fn each_filter_returns_exactly_the_matching_executions() {
     let world = World::new();
-    let shelf = shelf(&world).await;
-    let projector = world.projector().await;
-    let caller = projector.caller(READER);
-    let end = world.story.end().await;
-    let everything = caller.ok(&format!("/v1/executions?atLeast={end}")).await;
+    let samples = samples(&world).await;
+    let (projector, caller) = world.projector_for(READER).await;
+    let everything = caller.list(&world.story).await;
     assert_eq!(
-        names(&everything, &shelf),
-        shelf.values().copied().collect()
+        names(&everything, &samples),
+        samples.values().copied().collect()
     );
     for (query, expected) in [
         ("status=completed", "done"),
@@ -178,7 +155,7 @@ async fn each_filter_returns_exactly_the_matching_executions() {
     ] {
         let list = caller.ok(&format!("/v1/executions?{query}")).await;
         let expected: BTreeSet<&str> = expected.split_whitespace().collect();
-        assert_eq!(names(&list, &shelf), expected, "{query}");
+        assert_eq!(names(&list, &samples), expected, "{query}");
     }
     projector.stop().await;
 }
@@ -186,15 +163,17 @@ async fn each_filter_returns_exactly_the_matching_executions() {
 #[tokio::test]
 async fn executions_can_be_filtered_by_id() {
     let world = World::new();
-    let shelf = shelf(&world).await;
-    let projector = world.projector().await;
-    let caller = projector.caller(READER);
+    let samples = samples(&world).await;
+    let (projector, caller) = world.projector_for(READER).await;
     let end = world.story.end().await;
-    let ids: Vec<&String> = shelf.keys().take(2).collect();
+    let ids: Vec<&String> = samples.keys().take(2).collect();
     let (one, other) = (ids[0], ids[1]);
     let path = format!("/v1/executions?atLeast={end}&executionId={one},{other}");
     let found = caller.ok(&path).await;
-    assert_eq!(names(&found, &shelf), [shelf[one], shelf[other]].into());
+    assert_eq!(
+        names(&found, &samples),
+        [samples[one], samples[other]].into()
+    );
     let path = format!("/v1/executions?executionId={one}&executionId={other}&status=drafted");
     assert_eq!(caller.ok(&path).await["total"], 0);
     projector.stop().await;
@@ -203,11 +182,9 @@ async fn executions_can_be_filtered_by_id() {
 #[tokio::test]
 async fn counts_by_status_ignore_the_status_filter() {
     let world = World::new();
-    shelf(&world).await;
-    let projector = world.projector().await;
-    let caller = projector.caller(READER);
-    let end = world.story.end().await;
-    let plain = caller.ok(&format!("/v1/executions?atLeast={end}")).await;
+    samples(&world).await;
+    let (projector, caller) = world.projector_for(READER).await;
+    let plain = caller.list(&world.story).await;
     assert_eq!(plain.get("counts"), None);
     for (query, counts) in [
         (
@@ -228,16 +205,14 @@ async fn counts_by_status_ignore_the_status_filter() {
 
 #[tokio::test]
 async fn sorting_by_update_time_lists_the_most_recent_first() {
-    let world = World::new();
+    let world = World::with_policy().await;
     let story = &world.story;
-    story.activate(&default_bundle()).await;
     let mut ids = Vec::new();
     for _ in 0..3 {
         ids.push(story.submitted(Mode::Assist, &echo()).await.to_string());
     }
     story.approve(ids[0].parse().unwrap(), "say").await;
-    let projector = world.projector().await;
-    let caller = projector.caller(READER);
+    let (projector, caller) = world.projector_for(READER).await;
     let end = story.end().await;
     let mut path = format!("/v1/executions?atLeast={end}&sort=updatedAt&limit=1");
     let mut found = Vec::new();
@@ -251,38 +226,30 @@ async fn sorting_by_update_time_lists_the_most_recent_first() {
     }
     assert_eq!(found, [&*ids[0], &*ids[2], &*ids[1]]);
     let other = path.replace("updatedAt", "createdAt");
-    Caller::refused(&caller.get(&other).await, 400, "INVALID_INPUT");
+    caller.get_fails(&other, 400, "INVALID_INPUT").await;
     projector.stop().await;
 }
 
 #[tokio::test]
 async fn time_range_includes_its_start_and_excludes_its_end() {
     let world = World::new();
-    let shelf = shelf(&world).await;
-    let projector = world.projector().await;
-    let caller = projector.caller(READER);
-    let end = world.story.end().await;
-    let list = caller.ok(&format!("/v1/executions?atLeast={end}")).await;
-    for (member, from, to) in [
+    let samples = samples(&world).await;
+    let (projector, caller) = world.projector_for(READER).await;
+    let list = caller.list(&world.story).await;
+    for (field, from, to) in [
         ("createdAt", "createdFrom", "createdTo"),
         ("updatedAt", "updatedFrom", "updatedTo"),
     ] {
-        let mut instants: Vec<(String, &str)> = list["items"]
-            .as_array()
-            .unwrap()
-            .iter()
-            .map(|item| {
-                let at = item[member].as_str().unwrap().to_owned();
-                (at, shelf[item["executionId"].as_str().unwrap()])
-            })
-            .collect();
-        instants.sort();
-        let (begin, until) = (&instants[1].0, &instants[4].0);
+        let times = column(&list, field).into_iter();
+        let labels = execution_ids(&list).into_iter().map(|id| samples[&id]);
+        let mut sorted: Vec<_> = times.zip(labels).collect();
+        sorted.sort();
+        let (begin, until) = (&sorted[1].0, &sorted[4].0);
         let found = caller
             .ok(&format!("/v1/executions?{from}={begin}&{to}={until}"))
             .await;
-        let expected: BTreeSet<&str> = instants[1..4].iter().map(|(_, name)| *name).collect();
-        assert_eq!(names(&found, &shelf), expected, "{member}");
+        let expected: BTreeSet<&str> = sorted[1..4].iter().map(|(_, name)| *name).collect();
+        assert_eq!(names(&found, &samples), expected, "{field}");
     }
     projector.stop().await;
 }
@@ -291,8 +258,7 @@ async fn time_range_includes_its_start_and_excludes_its_end() {
 #[tokio::test]
 async fn all_filter_errors_are_reported_together() {
     let world = World::new();
-    let projector = world.projector().await;
-    let caller = projector.caller(READER);
+    let (projector, caller) = world.projector_for(READER).await;
     for (input, paths) in [
         (
             json!({ "statuses": ["sleeping"], "verdict": "maybe", "createdFrom": "yesterday" }),
@@ -308,20 +274,15 @@ async fn all_filter_errors_are_reported_together() {
         ),
         (json!({ "text": "x".repeat(201) }), &["/text"]),
     ] {
-        let answer = caller.post("execution.list", &input).await;
-        Caller::refused(&answer, 400, "INVALID_INPUT");
-        let findings = answer.1["findings"].as_array().unwrap();
-        let mut found: Vec<&str> = findings
-            .iter()
-            .map(|finding| finding["path"].as_str().unwrap())
-            .collect();
-        found.sort_unstable();
+        let response = caller.post("execution.list", &input).await;
+        Caller::refused(&response, 400, "INVALID_INPUT");
+        let mut found = finding_paths(&response.1);
         found.dedup();
-        assert_eq!(found, paths, "{input}: {findings:#?}");
+        assert_eq!(found, paths, "{input}: {:#}", response.1);
     }
     let asleep = json!({ "status": "sleeping" });
-    let (_, answer) = caller.post("execution.list", &asleep).await;
-    let message = answer["findings"][0]["message"].as_str().unwrap();
+    let (_, response) = caller.post("execution.list", &asleep).await;
+    let message = response["findings"][0]["message"].as_str().unwrap();
     for status in ["received", "completed", "blocked", "corrupt"] {
         assert!(message.contains(&format!("`{status}`")), "{message}");
     }

@@ -14,10 +14,9 @@ async fn held_execution_is_listed_with_who_placed_the_hold_and_why() {
     let world = World::new();
     let scope = HoldScope::Skill("core.echo".parse().unwrap());
     world.story.activate(&default_bundle()).await;
-    world.story.turn_hold(&scope).await;
+    world.story.toggle_hold(&scope).await;
     let id = world.story.submitted(Mode::Autonomous, &echo()).await;
-    let projector = world.projector().await;
-    let caller = projector.caller(READER);
+    let (projector, caller) = world.projector_for(READER).await;
     let holds = caller.ok("/v1/hold.list").await;
     let hold = &holds["holds"][0];
     assert_eq!(hold["scope"], "skill:core.echo");
@@ -36,14 +35,14 @@ async fn held_execution_is_listed_with_who_placed_the_hold_and_why() {
         found["execution"]["held"],
         json!([{ "hold": hold, "steps": ["say"] }])
     );
-    let said = &found["explanation"][0];
+    let explanation = &found["explanation"][0];
     let at = hold["placedAt"].as_str().unwrap();
     let text =
         format!("Skill `core.echo` has been on hold since {at}, placed by `root`: a bad day.");
-    assert_eq!(said["text"], text);
-    assert_eq!(said["operations"], json!(["controlPlane.hold.lift"]));
+    assert_eq!(explanation["text"], text);
+    assert_eq!(explanation["operations"], json!(["controlPlane.hold.lift"]));
 
-    world.story.turn_hold(&scope).await;
+    world.story.toggle_hold(&scope).await;
     world.story.finish(id).await;
     let end = world.story.end().await;
     let waiting = format!("/v1/executions?waitingFor=hold&atLeast={end}");

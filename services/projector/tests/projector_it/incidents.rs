@@ -9,19 +9,20 @@ use domain::incident::Incidents;
 use serde_json::{Value, json};
 
 use super::{
+    queries::column,
     story::{Story, actor},
-    world::{Caller, NOBODY, READER, STRANGER, World},
+    world::{NOBODY, READER, STRANGER, World},
 };
 
 const EXECUTION: &str = "0198f3b1-0000-7000-8000-000000000001";
 
 /// Raises an incident about an aggregate, or resolves all of its incidents with this code.
-async fn store(story: &Story, about: &str, code: &str, is_over: bool, at: i64) {
+async fn store(story: &Story, about: &str, code: &str, is_resolved: bool, at: i64) {
     let aggregate = AggregateId::incident(story.workspace.clone(), about);
     let history = story.history(&aggregate).await;
     let state = history.iter().fold(Incidents::default(), Incidents::evolve);
     let at = Timestamp::from_millis(at);
-    let event = if is_over {
+    let event = if is_resolved {
         IncidentResolved {
             code: code.to_owned(),
             by: actor("ann", &["incident.resolve"]),
@@ -45,9 +46,8 @@ async fn store(story: &Story, about: &str, code: &str, is_over: bool, at: i64) {
     story.append(&aggregate, state.head, vec![event]).await;
 }
 
-fn ids(found: &Value) -> Vec<&str> {
-    let items = found["items"].as_array().unwrap().iter();
-    items.map(|it| it["incidentId"].as_str().unwrap()).collect()
+fn ids(found: &Value) -> Vec<String> {
+    column(found, "incidentId")
 }
 
 #[tokio::test]
@@ -60,13 +60,10 @@ async fn incidents_are_listed_before_and_after_they_are_resolved() {
     store(story, "shop.refund", "POISON_MESSAGE", false, 3000).await;
     store(story, EXECUTION, "POISON_MESSAGE", true, 4000).await;
     store(story, EXECUTION, "POISON_MESSAGE", false, 5000).await;
-    let projector = world.projector().await;
-    let caller = projector.caller(READER);
+    let (projector, caller) = world.projector_for(READER).await;
     let list = async |mut input: Value| {
         input["atLeast"] = json!(story.end().await);
-        let (status, found) = caller.post("incident.list", &input).await;
-        assert_eq!(status, 200, "{found:#}");
-        found
+        caller.post_ok("incident.list", &input).await
     };
     let of = |version: u32| format!("{EXECUTION}:{version}");
     let all = list(json!({})).await;
@@ -85,21 +82,14 @@ async fn incidents_are_listed_before_and_after_they_are_resolved() {
         (&json!(2), &json!(2))
     );
 
-    let mut paged = Vec::new();
     let mut input = json!({ "limit": 2 });
-    loop {
-        let page = list(input.clone()).await;
-        paged.extend(ids(&page).into_iter().map(str::to_owned));
-        match page.get("nextCursor") {
-            Some(next) => input["cursor"] = next.clone(),
-            None => break,
-        }
-    }
-    assert_eq!(paged, ids(&all));
+    let pages = caller.pages("incident.list", &mut input).await;
+    let listed: Vec<_> = pages.iter().flat_map(ids).collect();
+    assert_eq!(listed, ids(&all));
 
     let elsewhere = projector.caller(STRANGER).ok("/v1/incidents").await;
     assert_eq!(elsewhere["total"], 0);
-    let refused = projector.caller(NOBODY).get("/v1/incidents").await;
-    Caller::refused(&refused, 403, "FORBIDDEN");
+    let nobody = projector.caller(NOBODY);
+    nobody.get_fails("/v1/incidents", 403, "FORBIDDEN").await;
     projector.stop().await;
 }

@@ -10,41 +10,27 @@ use policy::defaults::default_bundle;
 use serde_json::{Value, json};
 
 use super::{
+    queries::{execution_ids, items},
     story::{chained, echo, faulty},
-    world::{Caller, READER, World},
+    world::{READER, World},
 };
 
 /// Creates one execution for each way of finishing or waiting.
 async fn several(world: &World) -> Vec<(String, Status)> {
     let story = &world.story;
     story.activate(&default_bundle()).await;
-    let mut all = Vec::new();
     let (received, _) = story.received(Mode::Autonomous, &echo()).await;
-    all.push((received, Status::Received));
-    all.push((
-        story.submitted(Mode::Autonomous, &echo()).await,
-        Status::Completed,
-    ));
-    all.push((
-        story.submitted(Mode::Autonomous, &chained()).await,
-        Status::Completed,
-    ));
-    all.push((
-        story.submitted(Mode::Autonomous, &faulty()).await,
-        Status::Rejected,
-    ));
-    all.push((
-        story.submitted(Mode::Observe, &echo()).await,
-        Status::Completed,
-    ));
-    all.push((
-        story.submitted(Mode::Assist, &echo()).await,
-        Status::Blocked,
-    ));
-    let approved = story.submitted(Mode::Assist, &echo()).await;
-    story.approve(approved, "say").await;
-    story.finish(approved).await;
-    all.push((approved, Status::Completed));
+    let mut all = vec![(received, Status::Received)];
+    for (mode, steps, status) in [
+        (Mode::Autonomous, echo(), Status::Completed),
+        (Mode::Autonomous, chained(), Status::Completed),
+        (Mode::Autonomous, faulty(), Status::Rejected),
+        (Mode::Observe, echo(), Status::Completed),
+        (Mode::Assist, echo(), Status::Blocked),
+    ] {
+        all.push((story.submitted(mode, &steps).await, status));
+    }
+    all.push((story.approved(&echo()).await, Status::Completed));
     let cancelled = story.submitted(Mode::Assist, &echo()).await;
     story.cancel(cancelled).await;
     all.push((cancelled, Status::Failed));
@@ -59,7 +45,7 @@ async fn several(world: &World) -> Vec<(String, Status)> {
 fn row_of(record: &ExecutionRecord) -> Value {
     let record = serde_json::to_value(record).unwrap();
     let mut row = serde_json::Map::new();
-    for member in [
+    for field in [
         "executionId",
         "status",
         "updatedAt",
@@ -72,8 +58,8 @@ fn row_of(record: &ExecutionRecord) -> Value {
         "mode",
         "waitingFor",
     ] {
-        if let Some(value) = record.get(member) {
-            row.insert(member.to_owned(), value.clone());
+        if let Some(value) = record.get(field) {
+            row.insert(field.to_owned(), value.clone());
         }
     }
     row.insert("actorId".to_owned(), record["actor"]["id"].clone());
@@ -87,24 +73,12 @@ fn row_of(record: &ExecutionRecord) -> Value {
 async fn every_row_is_the_fold_of_its_events() {
     let world = World::new();
     let all = several(&world).await;
-    let projector = world.projector().await;
-    let caller = projector.caller(READER);
-    let list = caller
-        .ok(&format!(
-            "/v1/executions?atLeast={}",
-            world.story.end().await
-        ))
-        .await;
+    let (projector, caller) = world.projector_for(READER).await;
+    let list = caller.list(&world.story).await;
     assert_eq!(list["total"], all.len());
     assert_eq!(list["position"], world.story.end().await.to_string());
-    for (row, (id, status)) in list["items"]
-        .as_array()
-        .unwrap()
-        .iter()
-        .zip(all.iter().rev())
-    {
-        let aggregate = world.story.aggregate(id.parse().unwrap());
-        let history = world.story.history(&aggregate).await;
+    for (row, (id, status)) in items(&list).iter().zip(all.iter().rev()) {
+        let history = world.story.events(id.parse().unwrap()).await;
         let mut record = record::from_events(&history).unwrap();
         Progress::of(&history).annotate(&mut record);
         assert_eq!(*row, row_of(&record));
@@ -117,11 +91,9 @@ async fn every_row_is_the_fold_of_its_events() {
 
 #[tokio::test]
 async fn blocked_execution_includes_the_details_an_approver_needs() {
-    let world = World::new();
-    world.story.activate(&default_bundle()).await;
+    let world = World::with_policy().await;
     let id = world.story.submitted(Mode::Assist, &echo()).await;
-    let projector = world.projector().await;
-    let caller = projector.caller(READER);
+    let (projector, caller) = world.projector_for(READER).await;
     let get = |id| format!("/v1/execution.get?executionId={id}");
     let execution = &caller.ok(&get(id)).await["execution"];
     let step = &execution["steps"][0];
@@ -146,22 +118,13 @@ async fn blocked_execution_includes_the_details_an_approver_needs() {
 async fn list_is_filtered_paginated_and_sorted_newest_first() {
     let world = World::new();
     let all = several(&world).await;
-    let projector = world.projector().await;
-    let caller = projector.caller(READER);
+    let (projector, caller) = world.projector_for(READER).await;
     let at_least = world.story.end().await.to_string();
-    let ids = |list: &Value| -> Vec<String> {
-        let items = list["items"].as_array().unwrap();
-        items
-            .iter()
-            .map(|item| item["executionId"].as_str().unwrap().to_owned())
-            .collect()
-    };
     let newest_first: Vec<String> = all.iter().rev().map(|(id, _)| id.clone()).collect();
 
     let input = json!({ "limit": 3, "offset": 2, "atLeast": at_least });
-    let (status, list) = caller.post("controlPlane.execution.list", &input).await;
-    assert_eq!(status, 200);
-    assert_eq!(ids(&list), newest_first[2..5]);
+    let list = caller.post_ok("controlPlane.execution.list", &input).await;
+    assert_eq!(execution_ids(&list), newest_first[2..5]);
     assert_eq!(list["total"], all.len());
 
     let list = caller.ok("/v1/executions?status=completed&limit=2").await;
@@ -171,12 +134,9 @@ async fn list_is_filtered_paginated_and_sorted_newest_first() {
         .filter(|(_, status)| *status == Status::Completed)
         .map(|(id, _)| id.clone())
         .collect();
-    assert_eq!(ids(&list), completed[..2]);
+    assert_eq!(execution_ids(&list), completed[..2]);
     assert_eq!(list["total"], completed.len());
-    assert_eq!(
-        ids(&caller.ok("/v1/executions?offset=100").await),
-        Vec::<String>::new()
-    );
+    assert!(items(&caller.ok("/v1/executions?offset=100").await).is_empty());
     assert_eq!(
         caller.ok("/v1/executions?workspaceId=acme").await["total"],
         all.len()
@@ -191,30 +151,26 @@ async fn list_is_filtered_paginated_and_sorted_newest_first() {
         ("atLeast=yesterday", "INVALID_INPUT", 400),
         ("atLeast=v1.09-1", "INVALID_INPUT", 400),
     ] {
-        let answer = caller.get(&format!("/v1/executions?{query}")).await;
-        Caller::refused(&answer, http, code);
+        let target = format!("/v1/executions?{query}");
+        caller.get_fails(&target, http, code).await;
     }
     projector.stop().await;
 }
 
 #[tokio::test]
 async fn list_waits_for_the_requested_position() {
-    let world = World::new();
-    world.story.activate(&default_bundle()).await;
-    let projector = world.projector().await;
-    let caller = projector.caller(READER);
+    let world = World::with_policy().await;
+    let (projector, caller) = world.projector_for(READER).await;
     for count in 1..=20 {
         let (_, position) = world.story.received(Mode::Autonomous, &echo()).await;
-        let list = caller
-            .ok(&format!("/v1/executions?atLeast={position}"))
-            .await;
+        let list = caller.list_at(&position).await;
         assert_eq!(list["total"], count);
         let reached: Positions = list["position"].as_str().unwrap().parse().unwrap();
         assert!(reached.covers(&position));
     }
-    let answer = caller.get("/v1/executions?atLeast=v1.00-ffff").await;
-    Caller::refused(&answer, 503, "POSITION_NOT_REACHED");
-    assert_eq!(answer.1["position"], world.story.end().await.to_string());
+    let target = "/v1/executions?atLeast=v1.00-ffff";
+    let problem = caller.get_fails(target, 503, "POSITION_NOT_REACHED").await;
+    assert_eq!(problem["position"], world.story.end().await.to_string());
     projector.stop().await;
 }
 
@@ -227,14 +183,7 @@ async fn two_read_models_of_the_same_log_are_identical() {
         let path = world.directory.path().join(database);
         let projector = world.projector_at(&path).await.unwrap();
         let caller = projector.caller(READER);
-        lists.push(
-            caller
-                .ok(&format!(
-                    "/v1/executions?atLeast={}",
-                    world.story.end().await
-                ))
-                .await,
-        );
+        lists.push(caller.list(&world.story).await);
         projector.stop().await;
     }
     assert_eq!(lists[0], lists[1]);
@@ -244,11 +193,9 @@ async fn two_read_models_of_the_same_log_are_identical() {
 /// as current.
 #[tokio::test]
 async fn position_beyond_the_end_of_the_log_is_rejected() {
-    let world = World::new();
-    world.story.activate(&default_bundle()).await;
+    let world = World::with_policy().await;
     let id = world.story.submitted(Mode::Autonomous, &echo()).await;
-    let projector = world.projector().await;
-    let caller = projector.caller(READER);
+    let (projector, caller) = world.projector_for(READER).await;
     let paths = [
         format!("/v1/executions/{id}?"),
         format!("/v1/executions/{id}/trace?"),
@@ -256,9 +203,9 @@ async fn position_beyond_the_end_of_the_log_is_rejected() {
     ];
     for path in &paths {
         for beyond in ["v1.00-ffff", "v1.c-ffff"] {
-            let answer = caller.get(&format!("{path}atLeast={beyond}")).await;
-            Caller::refused(&answer, 503, "POSITION_NOT_REACHED");
-            let reached: Positions = answer.1["position"].as_str().unwrap().parse().unwrap();
+            let target = format!("{path}atLeast={beyond}");
+            let problem = caller.get_fails(&target, 503, "POSITION_NOT_REACHED").await;
+            let reached: Positions = problem["position"].as_str().unwrap().parse().unwrap();
             assert!(world.story.end().await.covers(&reached));
         }
     }
@@ -266,8 +213,8 @@ async fn position_beyond_the_end_of_the_log_is_rejected() {
     world.story.submitted(Mode::Autonomous, &echo()).await;
     let end = world.story.end().await;
     for path in &paths {
-        let answer = caller.ok(&format!("{path}atLeast={end}")).await;
-        let reflected: Positions = answer["position"].as_str().unwrap().parse().unwrap();
+        let response = caller.ok(&format!("{path}atLeast={end}")).await;
+        let reflected: Positions = response["position"].as_str().unwrap().parse().unwrap();
         assert!(reflected.covers(&end), "{path}");
     }
     projector.stop().await;

@@ -1,16 +1,14 @@
 //! The workspace event feed.
 
-use std::time::Duration;
-
 use contracts::{plan::Mode, position::Positions};
 use policy::defaults::default_bundle;
 use serde_json::Value;
-use tokio::io::AsyncReadExt as _;
 
 use super::{
-    feeds::slow_reader,
+    feeds::{event_ids, overflow, types},
+    queries::{finding_paths, text},
     story::{TEXT, chained, echo, faulty},
-    world::{AUDITOR, Caller, NOBODY, ODD, READER, STRANGER, World},
+    world::{AUDITOR, NOBODY, ODD, READER, STRANGER, World},
 };
 
 const ALL: &str = "/v1/events?after=v1";
@@ -23,11 +21,8 @@ async fn in_the_log(world: &World) -> Vec<(String, u64, String)> {
         for entry in entries {
             let recorded = entry.recorded.unwrap();
             if recorded.subject.aggregate.workspace() == &world.story.workspace {
-                events.push((
-                    stream.name(),
-                    entry.position.sequence,
-                    recorded.id().to_string(),
-                ));
+                let id = recorded.id().to_string();
+                events.push((stream.name(), entry.position.sequence, id));
             }
         }
     }
@@ -35,9 +30,8 @@ async fn in_the_log(world: &World) -> Vec<(String, u64, String)> {
     events
 }
 
-fn told(events: &[(String, Value)]) -> Vec<(String, u64, String)> {
-    let text = |event: &Value, member: &str| event[member].as_str().unwrap().to_owned();
-    let mut told: Vec<_> = events
+fn keys(events: &[(String, Value)]) -> Vec<(String, u64, String)> {
+    let mut found: Vec<_> = events
         .iter()
         .map(|(_, event)| {
             let sequence = text(event, "sequence").parse().unwrap();
@@ -45,68 +39,59 @@ fn told(events: &[(String, Value)]) -> Vec<(String, u64, String)> {
         })
         .collect();
     // The events of each stream must be in order.
-    let in_order = told.clone();
-    told.sort_by(|one, other| one.0.cmp(&other.0));
-    assert!(told.is_sorted(), "{in_order:?}");
-    told
+    let in_order = found.clone();
+    found.sort_by(|one, other| one.0.cmp(&other.0));
+    assert!(found.is_sorted(), "{in_order:?}");
+    found
 }
 
-async fn some_history(world: &World) {
+async fn world_with_history() -> World {
+    let world = World::with_policy().await;
     let story = &world.story;
-    story.activate(&default_bundle()).await;
-    let other = world.other_workspace();
-    other.activate(&default_bundle()).await;
+    let other = world.other_workspace_with_policy().await;
     for _ in 0..9 {
         story.submitted(Mode::Autonomous, &chained()).await;
         other.submitted(Mode::Autonomous, &echo()).await;
         story.submitted(Mode::Autonomous, &faulty()).await;
     }
+    world
 }
 
 #[tokio::test]
 async fn feed_from_the_beginning_sends_every_workspace_event_once() {
-    let world = World::new();
-    some_history(&world).await;
+    let world = world_with_history().await;
     let log = in_the_log(&world).await;
     // The log must be longer than a page.
     assert!(log.len() > 100, "{}", log.len());
-    let projector = world.projector().await;
-    let caller = projector.caller(AUDITOR);
-    caller
-        .ok(&format!(
-            "/v1/executions?atLeast={}",
-            world.story.end().await
-        ))
-        .await;
+    let (projector, caller) = world.projector_for(AUDITOR).await;
+    caller.list(&world.story).await;
     let mut feed = caller.open(ALL, None).await;
     assert_eq!(feed.response.headers()["content-type"], "text/event-stream");
     let mut events = feed.some(log.len()).await;
-    assert_eq!(told(&events), log);
+    assert_eq!(keys(&events), log);
     // New events follow the stored ones.
     world.story.submitted(Mode::Autonomous, &echo()).await;
     let more = in_the_log(&world).await.len() - log.len();
     events.extend(feed.some(more).await);
-    assert_eq!(told(&events), in_the_log(&world).await);
+    assert_eq!(keys(&events), in_the_log(&world).await);
     // A reader that resumes after any event gets the rest, using either the header or the query parameter.
     for index in [0, 1, 63, 64, 65, events.len() - 2] {
         let rest = &events[index + 1..];
         let mut resumed = caller.open("/v1/events", Some(&events[index].0)).await;
-        assert_eq!(told(&resumed.some(rest.len()).await), told(rest));
+        assert_eq!(keys(&resumed.some(rest.len()).await), keys(rest));
         let path = format!("/v1/events?after={}", events[index].0);
         let mut resumed = caller.open(&path, None).await;
-        assert_eq!(told(&resumed.some(rest.len()).await), told(rest));
+        assert_eq!(keys(&resumed.some(rest.len()).await), keys(rest));
     }
     projector.stop().await;
 }
 
 #[tokio::test]
 async fn feed_can_start_a_number_of_events_before_a_position() {
-    let world = World::new();
-    some_history(&world).await;
-    let projector = world.projector().await;
-    let caller = projector.caller(AUDITOR);
+    let world = world_with_history().await;
+    let (projector, caller) = world.projector_for(AUDITOR).await;
     let end = world.story.end().await;
-    caller.ok(&format!("/v1/executions?atLeast={end}")).await;
+    caller.list_at(&end).await;
     let log = in_the_log(&world).await;
     let begins = |events: u64, (stream, sequence, _): &(String, u64, String)| {
         let mut streams = end.iter();
@@ -121,21 +106,19 @@ async fn feed_can_start_a_number_of_events_before_a_position() {
         let wanted = log.iter().filter(|event| begins(events, event));
         let wanted: Vec<_> = wanted.cloned().collect();
         let mut feed = caller.open(&format!("/v1/events?{query}"), None).await;
-        assert_eq!(told(&feed.some(wanted.len()).await), wanted, "{query}");
+        assert_eq!(keys(&feed.some(wanted.len()).await), wanted, "{query}");
     }
-    let (status, problem) = caller.get("/v1/events?back=some").await;
-    assert_eq!((status, &problem["code"]), (400, &"INVALID_INPUT".into()));
+    let target = "/v1/events?back=some";
+    caller.get_fails(target, 400, "INVALID_INPUT").await;
     projector.stop().await;
 }
 
 #[tokio::test]
 async fn feed_without_a_position_sends_only_new_events() {
-    let world = World::new();
-    some_history(&world).await;
-    let projector = world.projector().await;
-    let caller = projector.caller(READER);
+    let world = world_with_history().await;
+    let (projector, caller) = world.projector_for(READER).await;
     let end = world.story.end().await;
-    caller.ok(&format!("/v1/executions?atLeast={end}")).await;
+    caller.list_at(&end).await;
     let mut feed = caller.open("/v1/events", None).await;
     let begun: Positions = feed.begun().await.parse().unwrap();
     assert_eq!(begun, end);
@@ -155,36 +138,18 @@ async fn feed_without_a_position_sends_only_new_events() {
 
 #[tokio::test]
 async fn feed_omits_events_that_do_not_match_the_filters() {
-    let world = World::new();
-    some_history(&world).await;
+    let world = world_with_history().await;
     let id = world.story.submitted(Mode::Assist, &echo()).await;
-    let projector = world.projector().await;
-    let caller = projector.caller(AUDITOR);
-    caller
-        .ok(&format!(
-            "/v1/executions?atLeast={}",
-            world.story.end().await
-        ))
-        .await;
-    let types = |events: &[(String, Value)]| -> Vec<String> {
-        let of =
-            |event: &Value| event["type"].as_str().unwrap()["controlPlane.".len()..].to_owned();
-        events.iter().map(|(_, event)| of(event)).collect()
-    };
+    let (projector, caller) = world.projector_for(AUDITOR).await;
+    caller.list(&world.story).await;
     let one = format!("{ALL}&executionId={id}");
     let mut feed = caller.open(&one, None).await;
-    let mut by_status = caller
-        .open(&format!("{ALL}&status=completed,failed"), None)
-        .await;
-    let mut by_type = caller
-        .open(
-            &format!(
-                "{ALL}&type=execution.step.*&type=controlPlane.plan.rejected&executionId={id}"
-            ),
-            None,
-        )
-        .await;
-    let history = world.story.history(&world.story.aggregate(id)).await;
+    let path = format!("{ALL}&status=completed,failed");
+    let mut by_status = caller.open(&path, None).await;
+    let path =
+        format!("{ALL}&type=execution.step.*&type=controlPlane.plan.rejected&executionId={id}");
+    let mut by_type = caller.open(&path, None).await;
+    let history = world.story.events(id).await;
     let names: Vec<String> = history
         .iter()
         .map(|it| it.event.name().to_string())
@@ -208,13 +173,12 @@ async fn feed_omits_events_that_do_not_match_the_filters() {
 
 #[tokio::test]
 async fn feed_shows_only_what_its_reader_is_allowed_to_see() {
-    let world = World::new();
-    some_history(&world).await;
+    let world = world_with_history().await;
     let projector = world.projector().await;
     let end = world.story.end().await;
     let [auditor, reader, odd, stranger, nobody] =
         [AUDITOR, READER, ODD, STRANGER, NOBODY].map(|name| projector.caller(name));
-    reader.ok(&format!("/v1/executions?atLeast={end}")).await;
+    reader.list_at(&end).await;
     let log = in_the_log(&world).await;
     let events = reader.open(ALL, None).await.some(log.len()).await;
     for (_, event) in &events {
@@ -249,20 +213,12 @@ async fn feed_shows_only_what_its_reader_is_allowed_to_see() {
 async fn invalid_feed_request_is_rejected_with_all_findings() {
     let world = World::new();
     let (id, _) = world.story.received(Mode::Autonomous, &echo()).await;
-    let projector = world.projector().await;
-    let caller = projector.caller(READER);
-    let answer = caller
-        .get("/v1/events?type=plan.eaten&type=x.*&status=asleep&executionId=7&after=v0&colour=red")
-        .await;
-    Caller::refused(&answer, 400, "INVALID_INPUT");
-    let findings = answer.1["findings"].as_array().unwrap();
-    let mut paths: Vec<_> = findings
-        .iter()
-        .map(|it| it["path"].as_str().unwrap())
-        .collect();
-    paths.sort_unstable();
+    let (projector, caller) = world.projector_for(READER).await;
+    let path =
+        "/v1/events?type=plan.eaten&type=x.*&status=asleep&executionId=7&after=v0&colour=red";
+    let problem = caller.get_fails(path, 400, "INVALID_INPUT").await;
     assert_eq!(
-        paths,
+        finding_paths(&problem),
         [
             "/after",
             "/colour",
@@ -279,8 +235,8 @@ async fn invalid_feed_request_is_rejected_with_all_findings() {
             ("v1.09-1", 400, "INVALID_INPUT"),
             ("v1.00-ffff", 503, "POSITION_NOT_REACHED"),
         ] {
-            let answer = caller.get(&format!("{path}?after={token}")).await;
-            Caller::refused(&answer, status, code);
+            let target = format!("{path}?after={token}");
+            caller.get_fails(&target, status, code).await;
             let feed = caller.open(path, Some(token)).await;
             assert_eq!(feed.response.status(), status, "{path} {token}");
         }
@@ -294,45 +250,19 @@ async fn invalid_feed_request_is_rejected_with_all_findings() {
 
 #[tokio::test]
 async fn slow_reader_is_disconnected_and_resumes_where_it_stopped() {
-    let world = World::new();
-    world.story.activate(&default_bundle()).await;
+    let world = World::with_policy().await;
     let mut long = world.story.long(1).await;
-    let projector = world.projector().await;
-    let caller = projector.caller(READER);
+    let (projector, caller) = world.projector_for(READER).await;
     let before = world.story.end().await;
-    caller.ok(&format!("/v1/executions?atLeast={before}")).await;
+    caller.list_at(&before).await;
     let path = format!("/v1/events?after={before}");
-    let mut stream = slow_reader(&projector, &path).await;
-    let mut said = vec![0; 64];
-    stream.read_exact(&mut said).await.unwrap();
-    let mut end = long.goes_on().await;
-    for _ in 0..900 {
-        end = long.goes_on().await;
-    }
-    caller.ok(&format!("/v1/executions?atLeast={end}")).await;
-    let reading = stream.read_to_end(&mut said);
-    tokio::time::timeout(Duration::from_secs(20), reading)
-        .await
-        .expect("the feed should end")
-        .unwrap();
-    let said = String::from_utf8(said).unwrap();
-    assert!(
-        said.contains(": too slow: reconnect with `Last-Event-ID`"),
-        "{}",
-        said.len()
-    );
-    let ids: Vec<&str> = said
-        .lines()
-        .filter_map(|line| line.strip_prefix("id: "))
-        .collect();
-    let events = said
-        .lines()
-        .filter(|line| line.starts_with("data: "))
-        .count();
+    let output = overflow(&projector, &path, &mut long).await;
+    let ids = event_ids(&output);
+    let events = output.matches("\ndata: ").count();
     assert!((10..1800).contains(&events), "{events}");
     let mut rest = caller.open("/v1/events", ids.last().copied()).await;
     let rest = rest.some(1802 - events).await;
-    let history = world.story.history(&world.story.aggregate(long.id)).await;
+    let history = world.story.events(long.id).await;
     let last = history.last().unwrap().id().to_string();
     assert_eq!(rest.last().unwrap().1["id"], last);
     let first = history[history.len() - rest.len()].id().to_string();
@@ -347,30 +277,29 @@ async fn every_documented_path_is_served() {
     let bundle = world.story.activate(&default_bundle()).await;
     let (id, _) = world.story.received(Mode::Autonomous, &echo()).await;
     let at = world.story.end().await;
-    let projector = world.projector().await;
-    let caller = projector.caller(AUDITOR);
+    let (projector, caller) = world.projector_for(AUDITOR).await;
     let document = caller.ok("/openapi.json").await;
     caller.ok(&format!("/v1/policies?atLeast={at}")).await;
-    let mut asked = 0;
+    let mut requested = 0;
     for (path, methods) in document["paths"].as_object().unwrap() {
         let Some(described) = methods.get("get") else {
             continue;
         };
         let path = path.replace("{executionId}", &id.to_string());
         let path = path.replace("{hash}", &bundle.to_string());
-        let answer = caller.open(&path, None).await.response;
-        let status = answer.status().as_u16();
+        let response = caller.open(&path, None).await.response;
+        let status = response.status().as_u16();
         let responses = described["responses"].as_object().unwrap();
         assert!(
             responses.contains_key(&status.to_string()),
             "{path}: {status}"
         );
         assert_ne!(status, 404, "{path}");
-        let kind = answer.headers()["content-type"].to_str().unwrap();
+        let kind = response.headers()["content-type"].to_str().unwrap();
         let content = &responses[&status.to_string()]["content"];
         assert!(content.get(kind).is_some(), "{path}: {kind}");
-        asked += 1;
+        requested += 1;
     }
-    assert!(asked > 15, "{asked}");
+    assert!(requested > 15, "{requested}");
     projector.stop().await;
 }

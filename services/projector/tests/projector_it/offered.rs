@@ -4,13 +4,13 @@ use journal::{Messaging as _, permissions::CONNECTIONS_QUERY, request::Reply};
 use serde_json::{Value, json};
 
 use super::{
+    queries::column,
     skills::{install, manifest, trusting},
-    world::{Caller, NOBODY, READER, STRANGER, World},
+    world::{NOBODY, READER, STRANGER, World},
 };
 
-fn uses(list: &Value) -> Vec<&str> {
-    let items = list["items"].as_array().unwrap().iter();
-    items.map(|item| item["uses"].as_str().unwrap()).collect()
+fn uses(list: &Value) -> Vec<String> {
+    column(list, "uses")
 }
 
 #[tokio::test]
@@ -21,8 +21,7 @@ async fn actions_of_installed_and_enabled_skills_are_listed() {
         world.story.install(&install(manifest(version))).await;
     }
     world.story.disable(&install(manifest("2.0.0"))).await;
-    let projector = world.projector().await;
-    let caller = projector.caller(READER);
+    let (projector, caller) = world.projector_for(READER).await;
     let list = caller.ok("/v1/actions").await;
     assert_eq!(
         uses(&list),
@@ -42,10 +41,8 @@ async fn actions_of_installed_and_enabled_skills_are_listed() {
     assert_eq!(list["items"][1]["isServed"], true);
 
     let found = caller.ok("/v1/actions?text=COMPLETES").await;
-    assert_eq!(
-        (uses(&found), &found["total"]),
-        (vec!["core.signal/wait", "core.wait/wait"], &json!(2))
-    );
+    assert_eq!(uses(&found), ["core.signal/wait", "core.wait/wait"]);
+    assert_eq!(found["total"], 2);
     let of_skill = caller.ok("/v1/action.list?skillKey=core.echo").await;
     assert_eq!(uses(&of_skill), ["core.echo/echo"]);
     let first = caller.ok("/v1/actions?limit=2").await;
@@ -61,8 +58,8 @@ async fn actions_of_installed_and_enabled_skills_are_listed() {
         uses(&others),
         ["core.echo/echo", "core.signal/wait", "core.wait/wait"]
     );
-    let refused = projector.caller(NOBODY).get("/v1/actions").await;
-    Caller::refused(&refused, 403, "FORBIDDEN");
+    let nobody = projector.caller(NOBODY);
+    nobody.get_fails("/v1/actions", 403, "FORBIDDEN").await;
     projector.stop().await;
 }
 
@@ -71,35 +68,34 @@ async fn worker_availability_is_queried_from_the_broker() {
     let world = World::new();
     world.story.activate(&trusting()).await;
     world.story.install(&install(manifest("1.0.0"))).await;
-    let mut questions = world
+    let mut requests = world
         .journal
         .serve(CONNECTIONS_QUERY, "broker")
         .await
         .unwrap();
     // In a cluster, each server knows only its own connections.
-    let answers = [
+    let cases = [
         (json!({}), 1, json!(true)),
         (json!({}), 0, json!(false)),
         (json!({ "cluster": "c" }), 2, json!(true)),
         (json!({ "cluster": "c" }), 0, Value::Null),
     ];
-    let told = answers.clone();
+    let responses = cases.clone();
     let broker = tokio::spawn(async move {
-        for (server, count, _) in told {
-            let question = questions.next().await.unwrap();
-            let asked: Value = serde_json::from_slice(&question.payload).unwrap();
-            assert_eq!(asked["filter_subject"], "cp.skill.acme.orders");
-            let answer = json!({ "server": server, "data": { "num_connections": count } });
+        for (server, count, _) in responses {
+            let request = requests.next().await.unwrap();
+            let query: Value = serde_json::from_slice(&request.payload).unwrap();
+            assert_eq!(query["filter_subject"], "cp.skill.acme.orders");
+            let response = json!({ "server": server, "data": { "num_connections": count } });
             let reply = Reply {
-                payload: answer.to_string().into(),
+                payload: response.to_string().into(),
                 ..Reply::default()
             };
-            question.respond(reply).await.unwrap();
+            request.respond(reply).await.unwrap();
         }
     });
-    let projector = world.projector().await;
-    let caller = projector.caller(READER);
-    for (server, count, expected) in answers {
+    let (projector, caller) = world.projector_for(READER).await;
+    for (server, count, expected) in cases {
         let list = caller.ok("/v1/actions?skillKey=acme.orders").await;
         assert_eq!(list["items"][0]["isServed"], expected, "{server} {count}");
     }

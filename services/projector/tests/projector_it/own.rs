@@ -5,7 +5,6 @@ use contracts::{
     plan::{Mode, Start},
 };
 use domain::execution::intake::Submission;
-use policy::defaults::default_bundle;
 use serde_json::{Value, json};
 
 use super::{
@@ -22,7 +21,7 @@ async fn done(world: &World, actor: Actor) -> String {
     world.story.submitted_as(&submission).await.to_string()
 }
 
-fn under_the_name_of(name: &str, via: &str) -> Actor {
+fn on_behalf_of(name: &str, via: &str) -> Actor {
     Actor {
         via: Some(via.parse().unwrap()),
         ..actor(name, &["intent.submit"])
@@ -31,23 +30,21 @@ fn under_the_name_of(name: &str, via: &str) -> Actor {
 
 #[tokio::test]
 async fn requester_can_read_payloads_of_only_their_own_executions() {
-    let world = World::new();
-    world.story.activate(&default_bundle()).await;
+    let world = World::with_policy().await;
     let own = [
         done(&world, actor(READER, &["intent.submit"])).await,
         // The desk submitted the first on behalf of the reader, and the reader submitted the second on behalf of
         // Maria.
-        done(&world, under_the_name_of(READER, "desk")).await,
-        done(&world, under_the_name_of("maria", READER)).await,
+        done(&world, on_behalf_of(READER, "desk")).await,
+        done(&world, on_behalf_of("maria", READER)).await,
     ];
     let others = [
         done(&world, actor("sam", &["intent.submit"])).await,
-        done(&world, under_the_name_of("maria", "desk")).await,
+        done(&world, on_behalf_of("maria", "desk")).await,
     ];
     let projector = world.projector().await;
     let (reader, auditor) = (projector.caller(READER), projector.caller(AUDITOR));
-    let end = world.story.end().await;
-    reader.ok(&format!("/v1/executions?atLeast={end}")).await;
+    reader.list(&world.story).await;
 
     for id in &own {
         let path = format!("/v1/executions/{id}?includePayloads=true");
@@ -59,16 +56,16 @@ async fn requester_can_read_payloads_of_only_their_own_executions() {
         let trace = format!("/v1/executions/{id}/trace?includePayloads=true");
         let trace = reader.ok(&trace).await;
         assert_eq!(trace["entries"][0]["payload"]["executionId"], **id);
-        assert!(told(&reader, id).await.iter().all(is_whole), "{id}");
+        assert!(feed_events(&reader, id).await.iter().all(is_whole), "{id}");
     }
     for id in &others {
         for path in ["?includePayloads=true", "/trace?includePayloads=true"] {
-            let refused = reader.get(&format!("/v1/executions/{id}{path}")).await;
-            Caller::refused(&refused, 403, "FORBIDDEN");
+            let target = format!("/v1/executions/{id}{path}");
+            reader.get_fails(&target, 403, "FORBIDDEN").await;
         }
         let plain = reader.ok(&format!("/v1/executions/{id}")).await;
         assert!(plain.get("values").is_none(), "{plain:#}");
-        assert!(!told(&reader, id).await.iter().any(is_whole), "{id}");
+        assert!(!feed_events(&reader, id).await.iter().any(is_whole), "{id}");
     }
 
     // The same applies to a feed that starts partway through, and to the workspace feed.
@@ -104,7 +101,7 @@ async fn requester_can_read_payloads_of_only_their_own_executions() {
     projector.stop().await;
 }
 
-async fn told(caller: &Caller, id: &str) -> Vec<Value> {
+async fn feed_events(caller: &Caller, id: &str) -> Vec<Value> {
     let events = caller.watch(id, None).await.all().await;
     events.into_iter().map(|(_, event)| event).collect()
 }

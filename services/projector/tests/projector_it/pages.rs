@@ -1,40 +1,30 @@
 //! Pagination: no item is repeated or skipped, even when items are added between pages.
 
 use contracts::plan::Mode;
-use policy::defaults::default_bundle;
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::{
+    queries::{execution_ids, items},
     story::echo,
     world::{Caller, READER, STRANGER, World},
 };
 
-fn ids(list: &Value) -> Vec<String> {
-    let items = list["items"].as_array().unwrap();
-    items
-        .iter()
-        .map(|item| item["executionId"].as_str().unwrap().to_owned())
-        .collect()
-}
-
 #[tokio::test]
 async fn pages_contain_every_row_once_while_rows_are_added() {
-    let world = World::new();
-    world.story.activate(&default_bundle()).await;
+    let world = World::with_policy().await;
     let mut all = Vec::new();
     for _ in 0..10 {
         let (id, _) = world.story.received(Mode::Autonomous, &echo()).await;
         all.insert(0, id.to_string());
     }
-    let projector = world.projector().await;
-    let caller = projector.caller(READER);
+    let (projector, caller) = world.projector_for(READER).await;
     let mut path = format!("/v1/executions?limit=3&atLeast={}", world.story.end().await);
-    let mut told = Vec::new();
+    let mut listed = Vec::new();
     let mut pages = 0;
     loop {
         let list = caller.ok(&path).await;
         pages += 1;
-        told.extend(ids(&list));
+        listed.extend(execution_ids(&list));
         let Some(next) = list["nextCursor"].as_str() else {
             break;
         };
@@ -44,20 +34,18 @@ async fn pages_contain_every_row_once_while_rows_are_added() {
         path = format!("/v1/executions?limit=3&cursor={next}&atLeast={at}");
         assert_eq!(list["total"], 9 + pages);
     }
-    assert_eq!(told, all);
+    assert_eq!(listed, all);
     assert_eq!(pages, 4);
     projector.stop().await;
 }
 
 #[tokio::test]
 async fn last_page_has_no_next_cursor() {
-    let world = World::new();
-    world.story.activate(&default_bundle()).await;
+    let world = World::with_policy().await;
     for _ in 0..4 {
         world.story.received(Mode::Autonomous, &echo()).await;
     }
-    let projector = world.projector().await;
-    let caller = projector.caller(READER);
+    let (projector, caller) = world.projector_for(READER).await;
     let end = world.story.end().await;
     let list = caller
         .ok(&format!("/v1/executions?limit=4&atLeast={end}"))
@@ -68,20 +56,18 @@ async fn last_page_has_no_next_cursor() {
     let list = caller
         .ok(&format!("/v1/executions?limit=2&cursor={next}"))
         .await;
-    assert_eq!(list["items"].as_array().unwrap().len(), 2);
+    assert_eq!(items(&list).len(), 2);
     assert!(list.get("nextCursor").is_none(), "{list}");
     projector.stop().await;
 }
 
 #[tokio::test]
 async fn cursor_is_valid_only_for_the_list_that_issued_it() {
-    let world = World::new();
-    world.story.activate(&default_bundle()).await;
+    let world = World::with_policy().await;
     for _ in 0..3 {
         world.story.submitted(Mode::Autonomous, &echo()).await;
     }
-    let other = world.other_workspace();
-    other.activate(&default_bundle()).await;
+    let other = world.other_workspace_with_policy().await;
     for _ in 0..3 {
         other.submitted(Mode::Autonomous, &echo()).await;
     }
@@ -93,7 +79,7 @@ async fn cursor_is_valid_only_for_the_list_that_issued_it() {
     let cursor = list["nextCursor"].as_str().unwrap();
     // The cursor works for the same list with a different page size.
     let same = format!("/v1/executions?status=completed&limit=2&cursor={cursor}");
-    assert_eq!(caller.ok(&same).await["items"].as_array().unwrap().len(), 2);
+    assert_eq!(items(&caller.ok(&same).await).len(), 2);
     let of_others = [
         caller.get(&format!("/v1/executions?cursor={cursor}")).await,
         caller
@@ -102,9 +88,9 @@ async fn cursor_is_valid_only_for_the_list_that_issued_it() {
         caller.get(&format!("/v1/approvals?cursor={cursor}")).await,
         stranger.get(&same).await,
     ];
-    for (index, answer) in of_others.iter().enumerate() {
-        Caller::refused(answer, 400, "INVALID_INPUT");
-        let finding = &answer.1["findings"][0];
+    for (index, response) in of_others.iter().enumerate() {
+        Caller::refused(response, 400, "INVALID_INPUT");
+        let finding = &response.1["findings"][0];
         assert_eq!(finding["path"], "/cursor");
         // The key in a cursor from a different kind of list cannot even be parsed.
         let code = if index == 2 {
@@ -116,38 +102,30 @@ async fn cursor_is_valid_only_for_the_list_that_issued_it() {
     }
     for cursor in ["", "x", "v1", "%00", &"A".repeat(5000), &cursor[1..]] {
         let path = format!("/v1/executions?status=completed&cursor={cursor}");
-        let answer = caller.get(&path).await;
-        Caller::refused(&answer, 400, "INVALID_INPUT");
-        assert_eq!(answer.1["findings"][0]["path"], "/cursor", "{cursor}");
+        let problem = caller.get_fails(&path, 400, "INVALID_INPUT").await;
+        assert_eq!(problem["findings"][0]["path"], "/cursor", "{cursor}");
     }
-    let answer = caller.get(&format!("{same}&offset=0")).await;
-    Caller::refused(&answer, 400, "INVALID_INPUT");
-    assert_eq!(answer.1["findings"][0]["path"], "/offset");
+    let target = format!("{same}&offset=0");
+    let problem = caller.get_fails(&target, 400, "INVALID_INPUT").await;
+    assert_eq!(problem["findings"][0]["path"], "/offset");
     projector.stop().await;
 }
 
 #[tokio::test]
 async fn skill_list_is_paginated() {
     let world = World::new();
-    let projector = world.projector().await;
-    let caller = projector.caller(READER);
+    let (projector, caller) = world.projector_for(READER).await;
     let whole = caller.ok("/v1/skills").await;
-    let all = whole["items"].as_array().unwrap();
+    let all = items(&whole);
     assert!(all.len() > 1, "{whole}");
-    let (mut told, mut input) = (Vec::new(), json!({ "limit": 1 }));
-    loop {
-        let (status, list) = caller.post("skill.list", &input).await;
-        assert_eq!(status, 200, "{list}");
-        assert_eq!(list["total"], all.len());
-        told.extend(list["items"].as_array().unwrap().iter().cloned());
-        match list.get("nextCursor") {
-            Some(next) => input["cursor"] = next.clone(),
-            None => break,
-        }
+    let (mut listed, mut input) = (Vec::new(), json!({ "limit": 1 }));
+    for page in caller.pages("skill.list", &mut input).await {
+        assert_eq!(page["total"], all.len());
+        listed.extend_from_slice(items(&page));
     }
-    assert_eq!(told, *all);
+    assert_eq!(listed, all);
     input["includeDisabled"] = true.into();
-    let answer = caller.post("skill.list", &input).await;
-    Caller::refused(&answer, 400, "INVALID_INPUT");
+    let response = caller.post("skill.list", &input).await;
+    Caller::refused(&response, 400, "INVALID_INPUT");
     projector.stop().await;
 }

@@ -1,29 +1,21 @@
 //! Databases from earlier versions are rebuilt, and never serve incorrect data.
 
-use std::path::Path;
-
-use contracts::plan::Mode;
-use policy::defaults::default_bundle;
+use contracts::{ids::ExecutionId, plan::Mode};
 use sqlx::{
-    Connection as _, SqlSafeStr as _, SqliteConnection,
+    Connection as _, SqlSafeStr as _,
     migrate::{Migration, MigrationType, Migrator},
 };
 
 use super::{
+    queries::connect,
     story::echo,
     world::{READER, World},
 };
 
-async fn connect(path: &Path) -> SqliteConnection {
-    let url = format!("sqlite://{}?mode=rwc", path.display());
-    SqliteConnection::connect(&url).await.unwrap()
-}
-
 /// The database has the first version's schema and is fully caught up. It contains a row that no event produced.
 #[tokio::test]
 async fn database_from_the_first_version_is_rebuilt_from_the_log() {
-    let world = World::new();
-    world.story.activate(&default_bundle()).await;
+    let world = World::with_policy().await;
     let id = world.story.submitted(Mode::Assist, &echo()).await;
     let path = world.database();
     std::fs::create_dir_all(path.parent().unwrap()).unwrap();
@@ -53,16 +45,14 @@ async fn database_from_the_first_version_is_rebuilt_from_the_log() {
             .unwrap();
     }
     first.close().await.unwrap();
-    holds_the_log(&world, &id.to_string()).await;
+    assert_matches_log(&world, id).await;
 }
 
-async fn holds_the_log(world: &World, id: &str) {
-    let projector = world.projector().await;
-    let caller = projector.caller(READER);
-    let end = world.story.end().await;
-    let list = caller.ok(&format!("/v1/executions?atLeast={end}")).await;
+async fn assert_matches_log(world: &World, id: ExecutionId) {
+    let (projector, caller) = world.projector_for(READER).await;
+    let list = caller.list(&world.story).await;
     assert_eq!(list["total"], 1, "{list}");
-    assert_eq!(list["items"][0]["executionId"], id);
+    assert_eq!(list["items"][0]["executionId"], id.to_string());
     let waiting = caller
         .ok("/v1/executions?waitingFor=approval&skillKey=core.echo")
         .await;
@@ -72,25 +62,17 @@ async fn holds_the_log(world: &World, id: &str) {
 
 #[tokio::test]
 async fn rows_from_another_projection_version_are_rebuilt() {
-    let world = World::new();
-    world.story.activate(&default_bundle()).await;
-    let id = world
-        .story
-        .submitted(Mode::Assist, &echo())
-        .await
-        .to_string();
-    holds_the_log(&world, &id).await;
+    let world = World::with_policy().await;
+    let id = world.story.submitted(Mode::Assist, &echo()).await;
+    assert_matches_log(&world, id).await;
     let mut database = connect(&world.database()).await;
     for change in [
         "UPDATE executions SET waits = 0, status = 'completed'",
         "DELETE FROM execution_skills",
+        "UPDATE projection SET version = version - 1",
     ] {
         sqlx::query(change).execute(&mut database).await.unwrap();
     }
-    sqlx::query("UPDATE projection SET version = version - 1")
-        .execute(&mut database)
-        .await
-        .unwrap();
     database.close().await.unwrap();
-    holds_the_log(&world, &id).await;
+    assert_matches_log(&world, id).await;
 }

@@ -49,22 +49,22 @@ impl Browser {
 
     async fn sign_in(&mut self, input: &Value) -> Response {
         let request = self.change(Method::POST, "/session").json(input);
-        let answer = request.send().await.unwrap();
-        self.keep(&answer);
-        answer
+        let response = request.send().await.unwrap();
+        self.keep(&response);
+        response
     }
 
-    fn keep(&mut self, answer: &Response) {
-        if let Some(cookie) = answer.headers().get("set-cookie") {
+    fn keep(&mut self, response: &Response) {
+        if let Some(cookie) = response.headers().get("set-cookie") {
             let (pair, _) = cookie.to_str().unwrap().split_once(';').unwrap();
             self.cookie = Some(pair.to_owned()).filter(|pair| !pair.ends_with('='));
         }
     }
 }
 
-async fn code(answer: Response) -> (u16, String) {
-    let status = answer.status().as_u16();
-    let problem: Value = answer.json().await.unwrap();
+async fn code(response: Response) -> (u16, String) {
+    let status = response.status().as_u16();
+    let problem: Value = response.json().await.unwrap();
     (status, problem["code"].as_str().unwrap().to_owned())
 }
 
@@ -108,21 +108,18 @@ async fn cross_site_requests_cannot_use_a_session() {
     let own = browser.change(Method::POST, path).json(&json!({}));
     assert_eq!(own.send().await.unwrap().status(), 200);
 
-    let forged = browser.request(Method::POST, path).json(&json!({}));
-    let forged = forged.send().await.unwrap();
-    assert_eq!(code(forged).await, (403, "FORGED_REQUEST".to_owned()));
-    let forged = browser.change(Method::DELETE, "/session");
-    let forged = forged
-        .header("sec-fetch-site", "cross-site")
-        .send()
-        .await
-        .unwrap();
-    assert_eq!(code(forged).await, (403, "FORGED_REQUEST".to_owned()));
-    let forged = browser.request(Method::POST, "/session");
-    let forged = forged.header("origin", "https://evil.example");
-    let forged = forged.json(&json!({ "token": token_of(READER) }));
-    let forged = forged.send().await.unwrap();
-    assert_eq!(code(forged).await, (403, "FORGED_REQUEST".to_owned()));
+    let without_header = browser.request(Method::POST, path).json(&json!({}));
+    let sign_out = browser.change(Method::DELETE, "/session");
+    let sign_in = browser.request(Method::POST, "/session");
+    let sign_in = sign_in.json(&json!({ "token": token_of(READER) }));
+    for forged in [
+        without_header,
+        sign_out.header("sec-fetch-site", "cross-site"),
+        sign_in.header("origin", "https://evil.example"),
+    ] {
+        let response = forged.send().await.unwrap();
+        assert_eq!(code(response).await, (403, "FORGED_REQUEST".to_owned()));
+    }
     projector.stop().await;
 }
 

@@ -54,7 +54,7 @@ impl Provider {
         let address = listener.local_addr().unwrap();
         let (codes, person) = (Codes::default(), Arc::new(Mutex::new(json!({}))));
         let issuer = format!("http://{address}");
-        let said = json!({
+        let document = json!({
             "issuer": issuer, "jwks_uri": format!("{issuer}/keys"),
             "authorization_endpoint": format!("{issuer}/authorize?realm=acme"),
             "token_endpoint": format!("{issuer}/token"),
@@ -63,7 +63,7 @@ impl Provider {
         let routes = Router::new()
             .route(
                 "/.well-known/openid-configuration",
-                get(async || Json(said)),
+                get(async || Json(document)),
             )
             .route("/keys", get(async || Json(keys)))
             .route("/token", post(exchange))
@@ -77,24 +77,25 @@ impl Provider {
     }
 
     /// Signs the user in, and returns the callback path that the browser is redirected to.
-    fn sign_in(&self, question: &str) -> String {
-        let url = Url::parse(question).unwrap();
+    fn sign_in(&self, authorization: &str) -> String {
+        let url = Url::parse(authorization).unwrap();
         assert_eq!(url.host_str(), Some("127.0.0.1"));
         assert_eq!(url.port(), Some(self.address.port()));
-        let asked: BTreeMap<String, String> = url.query_pairs().into_owned().collect();
+        let parameters: BTreeMap<String, String> = url.query_pairs().into_owned().collect();
         let wanted = [
             ("realm", "acme"),
             ("response_type", "code"),
             ("scope", "openid"),
         ];
         for (name, value) in wanted {
-            assert_eq!(asked[name], value);
+            assert_eq!(parameters[name], value);
         }
-        let (state, to) = (&asked["state"], Url::parse(&asked["redirect_uri"]).unwrap());
+        let state = &parameters["state"];
+        let to = Url::parse(&parameters["redirect_uri"]).unwrap();
         let mut codes = self.codes.lock().unwrap();
         let code = format!("code-{}", codes.len());
         let path = format!("{}?code={code}&state={state}", to.path());
-        codes.insert(code, asked);
+        codes.insert(code, parameters);
         path
     }
 }
@@ -109,8 +110,8 @@ async fn exchange(
     let form = form_urlencoded::parse(body.as_bytes()).into_owned();
     let form: BTreeMap<String, String> = form.collect();
     let refused = |why: &str| {
-        let said = json!({ "error": "invalid_grant", "error_description": why });
-        (StatusCode::BAD_REQUEST, Json(said)).into_response()
+        let document = json!({ "error": "invalid_grant", "error_description": why });
+        (StatusCode::BAD_REQUEST, Json(document)).into_response()
     };
     let sent = headers["authorization"].to_str().unwrap();
     let encoded: String = form_urlencoded::byte_serialize(SECRET.as_bytes()).collect();
@@ -118,20 +119,20 @@ async fn exchange(
     if sent != format!("Basic {known}") {
         return refused("another client");
     }
-    let Some(asked) = codes.lock().unwrap().remove(&form["code"]) else {
+    let Some(parameters) = codes.lock().unwrap().remove(&form["code"]) else {
         return refused("no such code");
     };
     let verifier = Digest::of(form["code_verifier"].as_bytes());
-    if URL_SAFE_NO_PAD.encode(verifier.bytes()) != asked["code_challenge"] {
+    if URL_SAFE_NO_PAD.encode(verifier.bytes()) != parameters["code_challenge"] {
         return refused("another verifier");
     }
-    if form["redirect_uri"] != asked["redirect_uri"] {
+    if form["redirect_uri"] != parameters["redirect_uri"] {
         return refused("another address");
     }
     let key = SigningKey::rsa("one");
     let person = person.lock().unwrap().clone();
     let usual = json!({ "iss": issuer, "sub": "maria", "iat": at(-1), "exp": at(300) });
-    let id = json!({ "aud": CLIENT, "nonce": asked["nonce"] });
+    let id = json!({ "aud": CLIENT, "nonce": parameters["nonce"] });
     let id = merged(merged(usual.clone(), &id), &person);
     // Some users belong to many groups.
     let groups: Vec<_> = (0..200)
@@ -169,8 +170,8 @@ impl Browser {
             .client
             .get(format!("http://{}{path}", projector.address));
         let request = request.header("cookie", cookies.collect::<Vec<_>>().join("; "));
-        let answer = request.send().await.unwrap();
-        for cookie in answer.headers().get_all("set-cookie") {
+        let response = request.send().await.unwrap();
+        for cookie in response.headers().get_all("set-cookie") {
             let cookie = cookie.to_str().unwrap();
             assert!(cookie.contains("HttpOnly"), "{cookie}");
             assert!(cookie.len() < 4096, "{}", cookie.len());
@@ -180,24 +181,30 @@ impl Browser {
                 value => self.cookies.insert(name.to_owned(), value.to_owned()),
             };
         }
-        answer
+        response
     }
 
     /// Returns the URL that the browser is redirected to.
     async fn sent_to(&mut self, projector: &Projector, path: &str) -> String {
-        let answer = self.get(projector, path).await;
-        assert_eq!(answer.status(), 303, "{path}");
-        answer.headers()["location"].to_str().unwrap().to_owned()
+        let response = self.get(projector, path).await;
+        assert_eq!(response.status(), 303, "{path}");
+        response.headers()["location"].to_str().unwrap().to_owned()
+    }
+
+    async fn session(&mut self, projector: &Projector) -> Value {
+        let response = self.get(projector, "/session").await;
+        response.json().await.unwrap()
     }
 
     async fn me(&mut self, projector: &Projector) -> (u16, Value) {
-        let answer = self.get(projector, "/v1/me").await;
-        (answer.status().as_u16(), answer.json().await.unwrap())
+        let response = self.get(projector, "/v1/me").await;
+        (response.status().as_u16(), response.json().await.unwrap())
     }
 }
 
-/// Creates a world whose identity providers file lists `provider`.
-fn world(provider: &Provider) -> World {
+/// Starts a provider, and a projector whose identity providers file lists it.
+async fn start() -> (Provider, World, Projector) {
+    let provider = Provider::start().await;
     let world = World::new();
     let path = |name: &str| world.directory.path().join(name);
     std::fs::write(path("sessions.key"), "0123456789abcdef0123456789abcdef").unwrap();
@@ -210,30 +217,24 @@ fn world(provider: &Provider) -> World {
         "signIn": { "clientId": CLIENT, "clientSecretFile": path("client.secret") },
     }] });
     std::fs::write(path("providers.json"), providers.to_string()).unwrap();
-    world
+    let projector = world.projector().await;
+    (provider, world, projector)
 }
 
 #[tokio::test]
 async fn user_signs_in_at_the_provider_and_returns_to_the_requested_page() {
-    let provider = Provider::start().await;
-    let world = world(&provider);
-    let projector = world.projector().await;
+    let (provider, world, projector) = start().await;
     let mut browser = Browser::new();
-    let offered: Value = browser
-        .get(&projector, "/session")
-        .await
-        .json()
-        .await
-        .unwrap();
+    let offered = browser.session(&projector).await;
     assert_eq!(
         offered,
         json!({ "methods": ["token", "oidc"], "providers": ["acme"] })
     );
 
     let begin = "/session/oidc?next=%2Fapprovals%3Fall%3D1";
-    let question = browser.sent_to(&projector, begin).await;
+    let authorization = browser.sent_to(&projector, begin).await;
     assert_eq!(browser.me(&projector).await.0, 401);
-    let back = provider.sign_in(&question);
+    let back = provider.sign_in(&authorization);
     assert_eq!(browser.sent_to(&projector, &back).await, "/approvals?all=1");
     let (status, me) = browser.me(&projector).await;
     assert_eq!((status, &me["id"]), (200, &json!("acme:maria")));
@@ -270,38 +271,24 @@ async fn user_signs_in_at_the_provider_and_returns_to_the_requested_page() {
 
 #[tokio::test]
 async fn mismatched_or_replayed_callback_does_not_sign_in() {
-    let provider = Provider::start().await;
-    let world = world(&provider);
-    let projector = world.projector().await;
+    let (provider, _world, projector) = start().await;
     let mut browser = Browser::new();
-    let question = browser.sent_to(&projector, "/session/oidc").await;
-    let back = provider.sign_in(&question);
+    let authorization = browser.sent_to(&projector, "/session/oidc").await;
+    let back = provider.sign_in(&authorization);
 
     let stale = "/sign-in?trouble=stale&next=%2F";
-    assert_eq!(
-        Browser::new().sent_to(&projector, &back).await,
-        stale,
-        "another browser"
-    );
+    let page = Browser::new().sent_to(&projector, &back).await;
+    assert_eq!(page, stale, "another browser");
     let forged = back.replace("state=", "state=0");
-    assert_eq!(
-        browser.sent_to(&projector, &forged).await,
-        stale,
-        "another state"
-    );
+    let page = browser.sent_to(&projector, &forged).await;
+    assert_eq!(page, stale, "another state");
 
     *provider.person.lock().unwrap() = json!({ "nonce": "another" });
     let refused = "/sign-in?trouble=refused&next=%2F";
-    assert_eq!(
-        browser.sent_to(&projector, &back).await,
-        refused,
-        "another nonce"
-    );
-    assert_eq!(
-        browser.sent_to(&projector, &back).await,
-        stale,
-        "replayed callback"
-    );
+    let page = browser.sent_to(&projector, &back).await;
+    assert_eq!(page, refused, "another nonce");
+    let page = browser.sent_to(&projector, &back).await;
+    assert_eq!(page, stale, "replayed callback");
 
     for (claims, wanted) in [
         (json!({ "aud": "control-plane" }), refused),
@@ -310,8 +297,8 @@ async fn mismatched_or_replayed_callback_does_not_sign_in() {
         (json!({}), "/"),
     ] {
         *provider.person.lock().unwrap() = claims.clone();
-        let question = browser.sent_to(&projector, "/session/oidc").await;
-        let back = provider.sign_in(&question);
+        let authorization = browser.sent_to(&projector, "/session/oidc").await;
+        let back = provider.sign_in(&authorization);
         assert_eq!(browser.sent_to(&projector, &back).await, wanted, "{claims}");
         assert_eq!(
             browser.me(&projector).await.0 == 200,
@@ -319,37 +306,30 @@ async fn mismatched_or_replayed_callback_does_not_sign_in() {
             "{claims}"
         );
     }
-    let question = browser.sent_to(&projector, "/session/oidc").await;
-    let back = provider.sign_in(&question);
+    let authorization = browser.sent_to(&projector, "/session/oidc").await;
+    let back = provider.sign_in(&authorization);
     let own = back.split("state=").nth(1).unwrap();
     let declined = format!("/session/oidc/callback?error=access_denied&state={own}");
-    let told = browser.sent_to(&projector, &declined).await;
-    assert_eq!(told, "/sign-in?trouble=declined&next=%2F");
+    let page = browser.sent_to(&projector, &declined).await;
+    assert_eq!(page, "/sign-in?trouble=declined&next=%2F");
     projector.stop().await;
 }
 
 #[tokio::test]
 async fn the_sign_in_page_learns_the_providers_error_and_a_group_overage() {
-    let provider = Provider::start().await;
-    let world = world(&provider);
-    let projector = world.projector().await;
+    let (provider, _world, projector) = start().await;
     let mut browser = Browser::new();
     let failure = async |browser: &mut Browser| {
-        let ways: Value = browser
-            .get(&projector, "/session")
-            .await
-            .json()
-            .await
-            .unwrap();
+        let ways = browser.session(&projector).await;
         ways["failure"].as_str().map(str::to_owned)
     };
     let error = "/session/oidc/callback?error=invalid_scope&error_description=No%0D%0Asuch+scope";
-    let question = browser.sent_to(&projector, "/session/oidc").await;
+    let authorization = browser.sent_to(&projector, "/session/oidc").await;
     browser
         .sent_to(&projector, &format!("{error}&state=forged"))
         .await;
     assert_eq!(failure(&mut browser).await, None);
-    let back = provider.sign_in(&question);
+    let back = provider.sign_in(&authorization);
     let state = back.split("state=").nth(1).unwrap();
     browser
         .sent_to(&projector, &format!("{error}&state={state}"))
@@ -371,9 +351,9 @@ async fn the_sign_in_page_learns_the_providers_error_and_a_group_overage() {
         ),
     ] {
         *provider.person.lock().unwrap() = claims;
-        let question = browser.sent_to(&projector, "/session/oidc").await;
+        let authorization = browser.sent_to(&projector, "/session/oidc").await;
         browser
-            .sent_to(&projector, &provider.sign_in(&question))
+            .sent_to(&projector, &provider.sign_in(&authorization))
             .await;
         let reported = failure(&mut browser).await;
         assert_eq!(
@@ -386,9 +366,7 @@ async fn the_sign_in_page_learns_the_providers_error_and_a_group_overage() {
 
 #[tokio::test]
 async fn sign_in_never_redirects_to_another_site() {
-    let provider = Provider::start().await;
-    let world = world(&provider);
-    let projector = world.projector().await;
+    let (provider, _world, projector) = start().await;
     for (next, wanted) in [
         ("/executions/7?step=a%26b", "/executions/7?step=a%26b"),
         ("https://evil.example/approvals", "/"),
@@ -402,8 +380,8 @@ async fn sign_in_never_redirects_to_another_site() {
         let mut browser = Browser::new();
         let encoded: String = form_urlencoded::byte_serialize(next.as_bytes()).collect();
         let begin = format!("/session/oidc?next={encoded}&provider=acme");
-        let question = browser.sent_to(&projector, &begin).await;
-        let back = provider.sign_in(&question);
+        let authorization = browser.sent_to(&projector, &begin).await;
+        let back = provider.sign_in(&authorization);
         assert_eq!(browser.sent_to(&projector, &back).await, wanted, "{next}");
     }
     let mut browser = Browser::new();
@@ -416,9 +394,7 @@ async fn sign_in_never_redirects_to_another_site() {
 
 #[tokio::test]
 async fn very_long_token_signs_in_with_a_small_cookie() {
-    let provider = Provider::start().await;
-    let world = world(&provider);
-    let projector = world.projector().await;
+    let (provider, _world, projector) = start().await;
     let groups: Vec<_> = (0..400).map(|group| format!("{group:036}")).collect();
     let token = SigningKey::rsa("one").token(&json!({
         "iss": format!("http://{}", provider.address), "aud": "control-plane", "sub": "maria",
@@ -429,23 +405,22 @@ async fn very_long_token_signs_in_with_a_small_cookie() {
     let request = browser
         .client
         .post(format!("http://{}/session", projector.address));
-    let answer = request
+    let response = request
         .json(&json!({ "token": token }))
         .send()
         .await
         .unwrap();
-    assert_eq!(answer.status(), 204);
-    let cookie = answer.headers()["set-cookie"].to_str().unwrap().to_owned();
+    assert_eq!(response.status(), 204);
+    let cookie = response.headers()["set-cookie"]
+        .to_str()
+        .unwrap()
+        .to_owned();
     assert!(cookie.len() < 1024, "{}", cookie.len());
     let (name, value) = cookie.split(';').next().unwrap().split_once('=').unwrap();
     browser.cookies.insert(name.to_owned(), value.to_owned());
     let (_, me) = browser.me(&projector).await;
     assert_eq!(me["id"], "acme:maria");
-    assert!(
-        me["grants"]
-            .as_array()
-            .unwrap()
-            .contains(&json!("execution.read"))
-    );
+    let grants = me["grants"].as_array().unwrap();
+    assert!(grants.contains(&json!("execution.read")));
     projector.stop().await;
 }

@@ -9,6 +9,7 @@ use policy::defaults::default_bundle;
 use serde_json::{Value, json};
 
 use super::{
+    queries::items,
     story::{chained, echo, faulty},
     world::{Caller, READER, World},
 };
@@ -29,9 +30,12 @@ fn only(name: &str, text: &str) -> Bundle {
 }
 
 async fn simulated(caller: &Caller, input: &Value) -> Value {
-    let (status, answer) = caller.post("policy.simulate", input).await;
-    assert_eq!(status, 200, "{answer:#}");
-    answer
+    caller.post_ok("policy.simulate", input).await
+}
+
+fn changes(pages: &[Value]) -> Vec<Value> {
+    let changed = |page: &Value| page["changed"].as_array().unwrap().clone();
+    pages.iter().flat_map(changed).collect()
 }
 
 #[tokio::test]
@@ -43,8 +47,7 @@ async fn simulation_reevaluates_recorded_verdicts_without_changing_anything() {
         ids.push(world.story.submitted(Mode::Autonomous, &steps).await);
     }
     let end = world.story.end().await;
-    let projector = world.projector().await;
-    let caller = projector.caller(READER);
+    let (projector, caller) = world.projector_for(READER).await;
 
     let same = json!({ "bundle": default_bundle(), "atLeast": end });
     let same = simulated(&caller, &same).await;
@@ -56,23 +59,15 @@ async fn simulation_reevaluates_recorded_verdicts_without_changing_anything() {
     // Each page has one execution, newest first.
     let stricter = only("greetings.cedar", HELLO_NEEDS_TWO);
     let mut input = json!({ "bundle": stricter, "limit": 1 });
-    let mut changed = Vec::new();
-    loop {
-        let mut page = simulated(&caller, &input).await;
-        changed.append(page["changed"].as_array_mut().unwrap());
-        match page.get("nextCursor") {
-            Some(next) => input["cursor"] = next.clone(),
-            None => break,
-        }
-    }
+    let changed = changes(&caller.pages("policy.simulate", &mut input).await);
     let found: Vec<_> = changed.iter().map(|it| it["executionId"].clone()).collect();
     assert_eq!(found, [ids[3], ids[1], ids[0]].map(|id| json!(id)));
     assert!(changed.iter().all(|it| it["change"] == "stricter"));
-    let chained = &changed[1];
-    assert_eq!(chained["was"]["verdict"], "autonomous");
-    assert_eq!(chained["now"]["verdict"], "assist");
+    let two_steps = &changed[1];
+    assert_eq!(two_steps["was"]["verdict"], "autonomous");
+    assert_eq!(two_steps["now"]["verdict"], "assist");
     // The second verdict was based on an input that was unknown to the first.
-    let second = &chained["steps"]["repeat"];
+    let second = &two_steps["steps"]["repeat"];
     assert_eq!(second["was"]["dynamic"], false, "{second:#}");
     assert_eq!(second["now"]["dynamic"], false, "{second:#}");
     assert_eq!(second["now"]["approval"]["quorum"], 2);
@@ -81,15 +76,12 @@ async fn simulation_reevaluates_recorded_verdicts_without_changing_anything() {
     // A change to the approval rule also counts: the verdict is the same, but fewer or different approvers
     // suffice.
     world.story.activate(&stricter).await;
-    let greeted = world
-        .story
-        .submitted(Mode::Observe, &super::story::chained())
-        .await;
+    let greeted = world.story.submitted(Mode::Observe, &chained()).await;
     let end = world.story.end().await;
-    let asked =
+    let input_for =
         |bundle: &Bundle| json!({ "bundle": bundle, "executionId": greeted, "atLeast": end });
     let looser = HELLO_NEEDS_TWO.replace("quorum(\"2\")", "quorum(\"1\")");
-    let looser = simulated(&caller, &asked(&only("greetings.cedar", &looser))).await;
+    let looser = simulated(&caller, &input_for(&only("greetings.cedar", &looser))).await;
     let changed = &looser["changed"][0];
     assert_eq!(changed["change"], "looser", "{looser:#}");
     assert_eq!(changed["was"], changed["now"], "{looser:#}");
@@ -101,24 +93,19 @@ async fn simulation_reevaluates_recorded_verdicts_without_changing_anything() {
         "@quorum(\"2\")",
         "@quorum(\"3\")\n@approvers(\"grant:pay\")",
     );
-    let others = simulated(&caller, &asked(&only("greetings.cedar", &others))).await;
+    let others = simulated(&caller, &input_for(&only("greetings.cedar", &others))).await;
     assert_eq!(others["changed"][0]["change"], "looser", "{others:#}");
-    let same = simulated(&caller, &asked(&stricter)).await;
+    let same = simulated(&caller, &input_for(&stricter)).await;
     assert_eq!(same["changed"], json!([]));
 
     let one = json!({ "bundle": {}, "executionId": ids[0] });
     let denied = simulated(&caller, &one).await;
     assert_eq!(denied["judged"], 1);
     assert_eq!(denied["changed"][0]["now"]["verdict"], "blocked");
-    for filter in [
-        json!({ "skillKey": "acme.other" }),
-        json!({ "createdTo": "2001-01-01T00:00:00Z" }),
+    for input in [
+        json!({ "bundle": {}, "skillKey": "acme.other" }),
+        json!({ "bundle": {}, "createdTo": "2001-01-01T00:00:00Z" }),
     ] {
-        let mut input = json!({ "bundle": {} });
-        input
-            .as_object_mut()
-            .unwrap()
-            .extend(filter.as_object().unwrap().clone());
         assert_eq!(simulated(&caller, &input).await["judged"], 0, "{input:#}");
     }
 
@@ -146,8 +133,7 @@ async fn more_time_for_a_deputy_is_looser_and_less_is_stricter() {
     world.story.activate(&only("team.cedar", ACTIVE)).await;
     world.story.submitted(Mode::Observe, &echo()).await;
     let end = world.story.end().await;
-    let projector = world.projector().await;
-    let caller = projector.caller(READER);
+    let (projector, caller) = world.projector_for(READER).await;
     for (old, new, change) in [
         ("08-05", "08-01", "looser"),
         ("08-05", "08-10", "stricter"),
@@ -162,8 +148,8 @@ async fn more_time_for_a_deputy_is_looser_and_less_is_stricter() {
         (r#"@escalate("grant:leads after 50%")"#, "", "stricter"),
     ] {
         let bundle = only("team.cedar", &ACTIVE.replace(old, new));
-        let told = simulated(&caller, &json!({ "bundle": bundle, "atLeast": end })).await;
-        assert_eq!(told["changed"][0]["change"], change, "{old} to {new}");
+        let result = simulated(&caller, &json!({ "bundle": bundle, "atLeast": end })).await;
+        assert_eq!(result["changed"][0]["change"], change, "{old} to {new}");
     }
     projector.stop().await;
 }
@@ -171,16 +157,14 @@ async fn more_time_for_a_deputy_is_looser_and_less_is_stricter() {
 /// A budget depends on all earlier executions, regardless of which page they are on.
 #[tokio::test]
 async fn simulated_budget_includes_all_earlier_usage() {
-    let world = World::new();
-    world.story.activate(&default_bundle()).await;
+    let world = World::with_policy().await;
     let mut ids = Vec::new();
     for _ in 0..5 {
         ids.push(world.story.submitted(Mode::Autonomous, &echo()).await);
     }
     // An execution in observe mode never runs, so it does not count.
     ids.push(world.story.submitted(Mode::Observe, &echo()).await);
-    let projector = world.projector().await;
-    let caller = projector.caller(READER);
+    let (projector, caller) = world.projector_for(READER).await;
     let mut input = json!({ "limit": 2, "atLeast": world.story.end().await, "bundle": {
         "limits": { "echoes": { "of": ["core.echo"], "by": ["actor"], "per": "month" } },
         "policies": { "limits.cedar": r#"
@@ -189,17 +173,10 @@ async fn simulated_budget_includes_all_earlier_usage() {
             when { context has limits.echoes && context.limits.echoes.count <= 3 };"#,
         },
     } });
-    let (mut judged, mut changed) = (0, Vec::new());
-    loop {
-        let mut page = simulated(&caller, &input).await;
-        judged += page["judged"].as_u64().unwrap();
-        changed.append(page["changed"].as_array_mut().unwrap());
-        match page.get("nextCursor") {
-            Some(next) => input["cursor"] = next.clone(),
-            None => break,
-        }
-    }
-    assert_eq!(judged, 6);
+    let pages = caller.pages("policy.simulate", &mut input).await;
+    let evaluated = pages.iter().map(|page| page["judged"].as_u64().unwrap());
+    assert_eq!(evaluated.sum::<u64>(), 6);
+    let changed = changes(&pages);
     // The fourth counts too, once it is approved.
     let expected = [
         (ids[5], "6 steps"),
@@ -207,7 +184,7 @@ async fn simulated_budget_includes_all_earlier_usage() {
         (ids[3], "4 steps"),
     ];
     assert_eq!(changed.len(), expected.len(), "{changed:#?}");
-    for (changed, (id, standing)) in changed.iter().zip(expected) {
+    for (changed, (id, usage)) in changed.iter().zip(expected) {
         assert_eq!(
             (&changed["executionId"], &changed["change"]),
             (&json!(id), &json!("stricter"))
@@ -217,10 +194,7 @@ async fn simulated_budget_includes_all_earlier_usage() {
             .values()
             .flat_map(|step| step["now"]["reasons"].as_array().unwrap());
         let mut reasons = reasons.map(|reason| reason.as_str().unwrap());
-        assert!(
-            reasons.any(|reason| reason.contains(standing)),
-            "{changed:#}"
-        );
+        assert!(reasons.any(|reason| reason.contains(usage)), "{changed:#}");
     }
     projector.stop().await;
 }
@@ -228,12 +202,11 @@ async fn simulated_budget_includes_all_earlier_usage() {
 /// Verdicts that cannot be reevaluated are reported as such, not as changes.
 #[tokio::test]
 async fn verdicts_that_cannot_be_reevaluated_are_reported() {
-    let world = World::new();
-    world.story.activate(&default_bundle()).await;
+    let world = World::with_policy().await;
     let (id, _) = world.story.received(Mode::Autonomous, &echo()).await;
-    assert!(world.story.goes_on(id).await, "the plan should be compiled");
-    let older = |judged: &mut Vec<Event>| {
-        for event in judged {
+    assert!(world.story.advance(id).await, "the plan should be compiled");
+    let older = |events: &mut Vec<Event>| {
+        for event in events {
             if let Event::PlanVerified(verified) = event {
                 std::sync::Arc::make_mut(verified).facts.version = 0;
             }
@@ -242,19 +215,22 @@ async fn verdicts_that_cannot_be_reevaluated_are_reported() {
     world.story.decide_with(id, older).await;
     let projector = world.projector().await;
     let input = json!({ "bundle": {}, "atLeast": world.story.end().await });
-    let told = simulated(&projector.caller(READER), &input).await;
-    assert_eq!((&told["judged"], &told["changed"]), (&json!(0), &json!([])));
-    assert_eq!(told["notJudged"][0]["executionId"], json!(id));
+    let result = simulated(&projector.caller(READER), &input).await;
+    assert_eq!(
+        (&result["judged"], &result["changed"]),
+        (&json!(0), &json!([]))
+    );
+    assert_eq!(result["notJudged"][0]["executionId"], json!(id));
     projector.stop().await;
 }
 
 #[tokio::test]
 async fn bundles_are_listed_and_returned_as_submitted() {
     let world = World::new();
-    let projector = world.projector().await;
-    let caller = projector.caller(READER);
-    let none = caller.get("/v1/policy.get").await;
-    Caller::refused(&none, 404, "POLICY_NOT_FOUND");
+    let (projector, caller) = world.projector_for(READER).await;
+    caller
+        .get_fails("/v1/policy.get", 404, "POLICY_NOT_FOUND")
+        .await;
 
     let first = world.story.activate(&default_bundle()).await;
     let refused = world.story.activate(&only("a.cedar", "permit (")).await;
@@ -271,12 +247,7 @@ async fn bundles_are_listed_and_returned_as_submitted() {
     let next = list["nextCursor"].as_str().unwrap();
     let rest = caller.ok(&format!("{path}&cursor={next}")).await;
     assert!(rest.get("nextCursor").is_none(), "{rest:#}");
-    let items = [&list["items"], &rest["items"]];
-    let items: Vec<_> = items.iter().flat_map(|it| it.as_array().unwrap()).collect();
-    let told: Vec<_> = items
-        .iter()
-        .map(|it| (it["hash"].clone(), it["status"].clone()))
-        .collect();
+    let all = [items(&list), items(&rest)].concat();
     let expected = [
         (active, "active"),
         (first, "replaced"),
@@ -284,11 +255,10 @@ async fn bundles_are_listed_and_returned_as_submitted() {
         (refused, "refused"),
         (first, "replaced"),
     ];
-    assert_eq!(
-        told,
-        expected.map(|(hash, status)| (json!(hash), json!(status)))
-    );
-    for item in items {
+    assert_eq!(all.len(), expected.len());
+    for (item, (hash, status)) in all.iter().zip(expected) {
+        assert_eq!(item["hash"], json!(hash));
+        assert_eq!(item["status"], status);
         assert_eq!(item["requestedBy"], "root");
         assert!(item["answeredAt"].is_string(), "{item:#}");
         let was_replaced = item["status"] == "replaced";

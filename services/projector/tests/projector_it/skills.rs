@@ -3,7 +3,6 @@
 use contracts::{
     bundle::{Bundle, TrustedKey, TrustedPublisher},
     manifest::SkillManifest,
-    position::{Position, Positions, StreamId},
 };
 use domain::skill::InstallRequest;
 use policy::defaults::default_bundle;
@@ -14,6 +13,7 @@ use skills::{
 };
 
 use super::{
+    queries::{items, text},
     story::actor,
     world::{READER, STRANGER, World},
 };
@@ -82,38 +82,21 @@ async fn skills_are_listed_with_their_current_status() {
     let mut forged = manifest("2.0.0");
     forged.publisher.id = "mallory".to_owned();
     world.story.install(&install(forged)).await;
-    let sequence = world
-        .story
-        .journal
-        .last_sequence(StreamId::Catalogue)
-        .await
-        .unwrap();
-    let end = Positions::from(Position {
-        stream: StreamId::Catalogue,
-        sequence,
-    });
+    let end = world.story.end().await;
     let projector = world.projector().await;
-    let told = |list: &Value| -> Vec<String> {
-        let items = list["items"].as_array().unwrap();
-        let text = |item: &Value, member: &str| item[member].as_str().unwrap().to_owned();
-        items
-            .iter()
-            .map(|item| {
-                let (key, version) = (text(item, "skillKey"), text(item, "version"));
-                format!(
-                    "{key} {version} {} {}",
-                    text(item, "status"),
-                    item["verified"]
-                )
-            })
-            .collect()
+    let summaries = |list: &Value| -> Vec<String> {
+        let summary = |item: &Value| {
+            let fields = ["skillKey", "version", "status"].map(|field| text(item, field));
+            format!("{} {}", fields.join(" "), item["verified"])
+        };
+        items(list).iter().map(summary).collect()
     };
     let caller = projector.caller(READER);
     let list = caller.ok(&format!("/v1/skill.list?atLeast={end}")).await;
     let at_resource = caller.ok(&format!("/v1/skills?atLeast={end}")).await;
     assert_eq!(at_resource, list);
     assert_eq!(
-        told(&list),
+        summaries(&list),
         [
             "acme.orders 1.10.0 installed true",
             "core.echo 1.0.0 installed true",
@@ -126,7 +109,7 @@ async fn skills_are_listed_with_their_current_status() {
         .ok("/v1/skill.list?includeDisabled=true&limit=2&offset=1")
         .await;
     assert_eq!(
-        told(&list),
+        summaries(&list),
         [
             "acme.orders 1.10.0 installed true",
             "acme.orders 1.9.0 disabled true"
@@ -141,54 +124,36 @@ async fn skills_are_listed_with_their_current_status() {
     projector.stop().await;
 }
 
+fn verify_input(manifest: &SkillManifest) -> Value {
+    let (skill, digest) = (&manifest.skill, &manifest.artifact.digest);
+    json!({
+        "skillKey": skill.key, "version": skill.version, "artifactDigest": digest, "manifest": manifest,
+    })
+}
+
 #[tokio::test]
 async fn verify_checks_a_manifest_against_the_active_trust_and_records_nothing() {
     let world = World::new();
-    let projector = world.projector().await;
-    let caller = projector.caller(READER);
+    let (projector, caller) = world.projector_for(READER).await;
     let manifest = manifest("1.0.0");
-    let input = json!({
-        "skillKey": "acme.orders",
-        "version": "1.0.0",
-        "artifactDigest": manifest.artifact.digest,
-        "manifest": manifest,
-    });
+    let input = verify_input(&manifest);
     let (_, untrusted) = caller.post("skill.verify", &input).await;
     assert_eq!(untrusted["verified"], false);
     assert_eq!(untrusted["signatureVerified"], true);
     assert_eq!(untrusted["reason"], "PUBLISHER_UNTRUSTED");
 
     world.story.activate(&trusting()).await;
-    let before = world
-        .story
-        .journal
-        .last_sequence(StreamId::Catalogue)
-        .await
-        .unwrap();
-    let (status, trusted) = caller.post("skill.verify", &input).await;
-    assert_eq!(
-        (status, &trusted["verified"]),
-        (200, &json!(true)),
-        "{trusted:#}"
-    );
-    let after = world
-        .story
-        .journal
-        .last_sequence(StreamId::Catalogue)
-        .await
-        .unwrap();
+    let before = world.story.catalogue_end().await;
+    let trusted = caller.post_ok("skill.verify", &input).await;
+    assert_eq!(trusted["verified"], true, "{trusted:#}");
+    let after = world.story.catalogue_end().await;
     assert_eq!(before, after);
 
     // Installed skills are taken into account, as for an installation.
     world.story.install(&install(manifest)).await;
     let mut taking = self::manifest("1.1.0");
     taking.publisher.id = "mallory".to_owned();
-    let input = json!({
-        "skillKey": "acme.orders",
-        "version": "1.1.0",
-        "artifactDigest": taking.artifact.digest,
-        "manifest": taking,
-    });
+    let input = verify_input(&taking);
     let (_, taken) = caller.post("skill.verify", &input).await;
     let issues = taken["issues"].to_string();
     assert!(issues.contains("belongs to publisher `acme`"), "{taken:#}");

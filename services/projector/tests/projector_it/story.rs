@@ -16,7 +16,7 @@ use contracts::{
     events::{RULES_VERSION, executor::StepCompleted},
     facts::{Actor, ActorType},
     hold::HoldScope,
-    ids::{ExecutionId, Incarnation, WorkspaceId},
+    ids::{ExecutionId, WorkspaceId},
     plan::{Mode, Start, Status},
     position::{Position, Positions, StreamId},
     record::{Cause, Head, RecordedEvent, seal},
@@ -56,7 +56,7 @@ pub fn actor(id: &str, grants: &[&str]) -> Actor {
 pub struct Story {
     pub journal: Arc<dyn Journal>,
     pub workspace: WorkspaceId,
-    judge: PolicyEvaluator,
+    evaluator: PolicyEvaluator,
     clock: AtomicI64,
     executions: AtomicU64,
 }
@@ -70,14 +70,14 @@ impl Story {
         Self {
             journal,
             workspace,
-            judge: PolicyEvaluator::default(),
+            evaluator: PolicyEvaluator::default(),
             clock: AtomicI64::new(1_760_000_000_000),
             executions: AtomicU64::new(0),
         }
     }
 
     /// Advances the clock from its fixed past time to the system time.
-    pub fn go_on_now(&self) {
+    pub fn use_system_time(&self) {
         let now = System.now().as_millis();
         self.clock.store(now, Ordering::Relaxed);
     }
@@ -119,6 +119,11 @@ impl Story {
         history.into_iter().map(|(_, recorded)| recorded).collect()
     }
 
+    /// Returns the history of an execution.
+    pub async fn events(&self, id: ExecutionId) -> Vec<RecordedEvent> {
+        self.history(&self.aggregate(id)).await
+    }
+
     pub async fn append(
         &self,
         aggregate: &AggregateId,
@@ -137,13 +142,14 @@ impl Story {
         last
     }
 
+    pub async fn catalogue_end(&self) -> u64 {
+        let end = self.journal.last_sequence(StreamId::Catalogue).await;
+        end.unwrap()
+    }
+
     pub async fn catalogue(&self) -> Catalogue {
         let mut catalogue = Catalogue::empty();
-        let end = self
-            .journal
-            .last_sequence(StreamId::Catalogue)
-            .await
-            .unwrap();
+        let end = self.catalogue_end().await;
         fold_to(self.journal.as_ref(), &mut catalogue, end)
             .await
             .unwrap();
@@ -158,12 +164,8 @@ impl Story {
         let (events, hash) = policy::request_activation(&state, bundle, &by, self.now()).unwrap();
         self.append(&aggregate, state.head, events).await;
         let state = Policy::fold(&self.history(&aggregate).await);
-        self.append(
-            &aggregate,
-            state.head,
-            self.judge.decide_activations(&state, self.now()),
-        )
-        .await;
+        let decision = self.evaluator.decide_activations(&state, self.now());
+        self.append(&aggregate, state.head, decision).await;
         hash
     }
 
@@ -174,10 +176,10 @@ impl Story {
         self.append(&aggregate, state.head, events).await;
         let state = Skill::fold(&self.history(&aggregate).await);
         let catalogue = self.catalogue().await;
-        let answers =
-            self.judge
+        let decision =
+            self.evaluator
                 .decide_installation(&self.workspace, &state, &catalogue, self.now());
-        self.append(&aggregate, state.head, answers).await;
+        self.append(&aggregate, state.head, decision).await;
     }
 
     pub async fn disable(&self, install: &skill::InstallRequest) {
@@ -189,7 +191,7 @@ impl Story {
     }
 
     /// Places a hold, or lifts it if it is already in place.
-    pub async fn turn_hold(&self, scope: &HoldScope) {
+    pub async fn toggle_hold(&self, scope: &HoldScope) {
         let aggregate = AggregateId::hold(self.workspace.clone(), scope);
         let history = self.history(&aggregate).await;
         let state = history.iter().fold(Holds::default(), Holds::evolve);
@@ -211,12 +213,11 @@ impl Story {
     /// returned value can append two more events at a time.
     pub async fn long(&self, events: u64) -> Long<'_> {
         let manual = submission(Start::Manual, Mode::Assist, &echo());
-        let (id, _) = self.received_as(&manual).await;
-        while self.goes_on(id).await {}
+        let id = self.submitted_as(&manual).await;
         let mut long = Long {
             story: self,
             id,
-            state: Execution::fold(&self.history(&self.aggregate(id)).await),
+            state: Execution::fold(&self.events(id).await),
             catalogue: self.catalogue().await,
         };
         while long.state.version() < events {
@@ -238,28 +239,28 @@ impl Story {
     /// Like [`Self::submitted`], for any submission.
     pub async fn submitted_as(&self, submission: &intake::Submission) -> ExecutionId {
         let (id, _) = self.received_as(submission).await;
-        while self.goes_on(id).await {}
+        while self.advance(id).await {}
         id
     }
 
     /// Creates an execution, and advances it until it finishes or needs a user's action.
     pub async fn submitted(&self, mode: Mode, steps: &Value) -> ExecutionId {
-        let (id, _) = self.received(mode, steps).await;
-        while self.goes_on(id).await {}
+        let submission = submission(Start::Auto, mode, steps);
+        self.submitted_as(&submission).await
+    }
+
+    /// Creates an execution in assist mode, approves its step `say`, and advances it as far as possible.
+    pub async fn approved(&self, steps: &Value) -> ExecutionId {
+        let id = self.submitted(Mode::Assist, steps).await;
+        self.approve(id, "say").await;
+        self.finish(id).await;
         id
     }
 
     pub async fn approve(&self, id: ExecutionId, step: &str) -> Positions {
-        let ballot = intake::Ballot {
-            step: step.parse().unwrap(),
-            block: None,
-            by: actor("ann", &["execution.approve"]),
-            plan_hash: None,
-            inputs_digest: None,
-        };
         self.decide(id, |state, now| {
             let known = intake::require_existing(state, id).unwrap();
-            intake::approve(known, &ballot, Some("looks fine to Bob"), now).unwrap()
+            intake::approve(known, &ballot(step), Some("looks fine to Bob"), now).unwrap()
         })
         .await
     }
@@ -267,20 +268,15 @@ impl Story {
     pub async fn cancel(&self, id: ExecutionId) {
         let by = actor("ann", &["execution.cancel"]);
         self.decide(id, |state, now| {
-            intake::cancel(
-                intake::require_existing(state, id).unwrap(),
-                &by,
-                Some("enough"),
-                now,
-            )
-            .unwrap()
+            let known = intake::require_existing(state, id).unwrap();
+            intake::cancel(known, &by, Some("enough"), now).unwrap()
         })
         .await;
-        while self.goes_on(id).await {}
+        while self.advance(id).await {}
     }
 
     pub async fn finish(&self, id: ExecutionId) {
-        while self.goes_on(id).await {}
+        while self.advance(id).await {}
     }
 
     pub async fn decide(
@@ -297,23 +293,18 @@ impl Story {
 
     /// Appends the next decision of the planner, verifier or executor, or the result of a skill call. Returns
     /// `false` if there is nothing left to do.
-    pub async fn goes_on(&self, id: ExecutionId) -> bool {
-        let catalogue = self.catalogue().await;
-        let mut went_on = false;
-        self.decide(id, |state, now| {
-            let events = next(&self.judge, state, &catalogue, now);
-            went_on = !events.is_empty();
-            events
-        })
-        .await;
-        went_on
+    pub async fn advance(&self, id: ExecutionId) -> bool {
+        let mut advanced = false;
+        self.decide_with(id, |events| advanced = !events.is_empty())
+            .await;
+        advanced
     }
 
-    /// Like [`Self::goes_on`], but changes the decided events before they are stored.
+    /// Like [`Self::advance`], but changes the decided events before they are stored.
     pub async fn decide_with(&self, id: ExecutionId, change: impl FnOnce(&mut Vec<Event>)) {
         let catalogue = self.catalogue().await;
         self.decide(id, |state, now| {
-            let mut events = next(&self.judge, state, &catalogue, now);
+            let mut events = next(&self.evaluator, state, &catalogue, now);
             change(&mut events);
             events
         })
@@ -321,9 +312,7 @@ impl Story {
     }
 
     pub async fn status(&self, id: ExecutionId) -> Status {
-        Execution::fold(&self.history(&self.aggregate(id)).await)
-            .status()
-            .unwrap()
+        Execution::fold(&self.events(id).await).status().unwrap()
     }
 }
 
@@ -341,10 +330,11 @@ impl Long<'_> {
         let by = actor("sam", &["plan.verify"]);
         let known = self.state.valid_state().unwrap();
         let plan = known.compiled().unwrap().plan_id;
-        let asked = intake::verify(known, plan, &by, self.story.now()).unwrap();
-        self.append(asked).await;
-        let (judge, now) = (&self.story.judge, self.story.now());
-        let verdict = judge.decide_execution(&self.state, &self.catalogue, now, &Budgets::new());
+        let requested = intake::verify(known, plan, &by, self.story.now()).unwrap();
+        self.append(requested).await;
+        let (evaluator, now) = (&self.story.evaluator, self.story.now());
+        let verdict =
+            evaluator.decide_execution(&self.state, &self.catalogue, now, &Budgets::new());
         self.append(verdict.unwrap().events).await
     }
 
@@ -363,6 +353,16 @@ impl Long<'_> {
     }
 }
 
+pub fn ballot(step: &str) -> intake::Ballot {
+    intake::Ballot {
+        step: step.parse().unwrap(),
+        block: None,
+        by: actor("ann", &["execution.approve"]),
+        plan_hash: None,
+        inputs_digest: None,
+    }
+}
+
 pub fn submission(start: Start, mode: Mode, steps: &Value) -> intake::Submission {
     intake::Submission {
         actor: actor("sam", &["intent.submit"]),
@@ -378,7 +378,7 @@ pub fn submission(start: Start, mode: Mode, steps: &Value) -> intake::Submission
 }
 
 fn next(
-    judge: &PolicyEvaluator,
+    evaluator: &PolicyEvaluator,
     state: &Execution,
     catalogue: &Catalogue,
     now: Timestamp,
@@ -387,16 +387,14 @@ fn next(
     if !planned.is_empty() {
         return planned;
     }
-    let judged = judge.decide_execution(state, catalogue, now, &Budgets::new());
-    let judged = judged.unwrap().events;
-    if !judged.is_empty() {
-        return judged;
+    let verified = evaluator.decide_execution(state, catalogue, now, &Budgets::new());
+    let verified = verified.unwrap().events;
+    if !verified.is_empty() {
+        return verified;
     }
     let context = running::Context {
         now,
-        owner: "00000000-0000-7000-8000-00000000000e"
-            .parse::<Incarnation>()
-            .unwrap(),
+        owner: "00000000-0000-7000-8000-00000000000e".parse().unwrap(),
         fresh_triggers: &BTreeSet::new(),
         in_flight: &|_, _| true,
         overdue: &|_, _| false,

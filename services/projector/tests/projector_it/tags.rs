@@ -1,7 +1,6 @@
 //! `ETag`: a response that the caller already has is not sent again.
 
 use contracts::plan::Mode;
-use policy::defaults::default_bundle;
 use serde_json::json;
 
 use super::{
@@ -9,15 +8,16 @@ use super::{
     world::{READER, World, token_of},
 };
 
+fn etag(response: &reqwest::Response) -> String {
+    response.headers()["etag"].to_str().unwrap().to_owned()
+}
+
 #[tokio::test]
 async fn matching_etag_returns_304_until_the_response_changes() {
-    let world = World::new();
-    world.story.activate(&default_bundle()).await;
+    let world = World::with_policy().await;
     let id = world.story.submitted(Mode::Assist, &echo()).await;
-    let projector = world.projector().await;
-    let caller = projector.caller(READER);
-    let end = world.story.end().await;
-    caller.ok(&format!("/v1/executions?atLeast={end}")).await;
+    let (projector, caller) = world.projector_for(READER).await;
+    caller.list(&world.story).await;
     for path in [
         "/v1/executions".to_owned(),
         "/v1/execution.list?status=blocked".to_owned(),
@@ -27,9 +27,9 @@ async fn matching_etag_returns_304_until_the_response_changes() {
         "/v1/skills".to_owned(),
         "/v1/approvals".to_owned(),
     ] {
-        let answer = caller.revalidate(&path, "\"none\"").await;
-        assert_eq!(answer.status(), 200, "{path}");
-        let header = |name| answer.headers()[name].to_str().unwrap().to_owned();
+        let response = caller.revalidate(&path, "\"none\"").await;
+        assert_eq!(response.status(), 200, "{path}");
+        let header = |name| response.headers()[name].to_str().unwrap().to_owned();
         assert_eq!(header("cache-control"), "private, no-cache");
         assert_eq!(header("vary"), "authorization, cookie");
         let tag = header("etag");
@@ -44,15 +44,12 @@ async fn matching_etag_returns_304_until_the_response_changes() {
     }
     // An unrelated event advances the position without changing the response for this execution.
     let path = format!("/v1/execution.list?executionId={id}");
-    let before = caller.revalidate(&path, "\"none\"").await;
-    let tag = before.headers()["etag"].to_str().unwrap().to_owned();
+    let tag = etag(&caller.revalidate(&path, "\"none\"").await);
     world.story.submitted(Mode::Autonomous, &echo()).await;
-    let end = world.story.end().await;
-    caller.ok(&format!("/v1/executions?atLeast={end}")).await;
+    caller.list(&world.story).await;
     assert_eq!(caller.revalidate(&path, &tag).await.status(), 304);
     let path = format!("/v1/executions/{id}");
-    let before = caller.revalidate(&path, "\"none\"").await;
-    let tag = before.headers()["etag"].to_str().unwrap().to_owned();
+    let tag = etag(&caller.revalidate(&path, "\"none\"").await);
     world.story.approve(id, "say").await;
     let after = caller.revalidate(&path, &tag).await;
     assert_eq!(after.status(), 200);
@@ -64,12 +61,9 @@ async fn matching_etag_returns_304_until_the_response_changes() {
 #[tokio::test]
 async fn post_ignores_if_none_match() {
     let world = World::new();
-    let projector = world.projector().await;
-    let got = projector
-        .caller(READER)
-        .revalidate("/v1/skills", "\"none\"")
-        .await;
-    let tag = got.headers()["etag"].to_str().unwrap().to_owned();
+    let (projector, caller) = world.projector_for(READER).await;
+    let got = caller.revalidate("/v1/skills", "\"none\"").await;
+    let tag = etag(&got);
     let url = format!("http://{}/v1/skill.list", projector.address);
     let posted = reqwest::Client::new()
         .post(url)

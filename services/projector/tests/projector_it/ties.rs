@@ -5,17 +5,20 @@ use std::fmt::Write as _;
 
 use contracts::{canonical::Digest, ids::EventId};
 use serde_json::Value;
-use sqlx::{AssertSqlSafe, Connection as _, SqliteConnection};
+use sqlx::{AssertSqlSafe, SqliteConnection};
 use uuid::Uuid;
 
-use super::world::{Caller, READER, World};
+use super::{
+    queries::{connect, items},
+    world::{Caller, READER, World},
+};
 
 /// The number of worlds, and the number of rows in each.
 const SEEDS: u64 = 6;
 const ROWS: usize = 40;
 
 /// The number of rows added while a list is read. All rows still fit in one response.
-const COME: usize = 30;
+const ADDED_ROWS: usize = 30;
 
 /// A xorshift random number generator. A failure can be reproduced from its seed.
 struct Numbers(u64);
@@ -46,24 +49,24 @@ impl Numbers {
 struct List {
     path: &'static str,
     row: fn(&mut Numbers) -> String,
-    known_by: fn(&Value) -> String,
+    identity: fn(&Value) -> String,
 }
 
 const LISTS: [List; 3] = [
     List {
         path: "/v1/executions?",
         row: execution,
-        known_by: |item| item["executionId"].to_string(),
+        identity: |item| item["executionId"].to_string(),
     },
     List {
         path: "/v1/approvals?all=true&",
         row: approval,
-        known_by: |item| format!("{} {}", item["executionId"], item["stepId"]),
+        identity: |item| format!("{} {}", item["executionId"], item["stepId"]),
     },
     List {
         path: "/v1/skills?includeDisabled=true&",
         row: skill,
-        known_by: |item| {
+        identity: |item| {
             format!(
                 "{} {} {}",
                 item["skillKey"], item["version"], item["publisher"]
@@ -130,58 +133,55 @@ async fn insert(database: &mut SqliteConnection, list: &List, numbers: &mut Numb
 
 /// Returns the rows of a page and the cursor for the next one.
 async fn part(caller: &Caller, list: &List, query: &str) -> (Vec<String>, Option<String>) {
-    let answer = caller.ok(&format!("{}{query}", list.path)).await;
-    let items = answer["items"].as_array().unwrap();
-    let next = answer["nextCursor"].as_str().map(str::to_owned);
-    (items.iter().map(list.known_by).collect(), next)
+    let page = caller.ok(&format!("{}{query}", list.path)).await;
+    let next = page["nextCursor"].as_str().map(str::to_owned);
+    (items(&page).iter().map(list.identity).collect(), next)
 }
 
 #[tokio::test]
 async fn pages_contain_each_row_once_despite_ties() {
     let world = World::new();
-    let projector = world.projector().await;
-    let caller = projector.caller(READER);
-    let url = format!("sqlite://{}", world.database().display());
-    let mut database = SqliteConnection::connect(&url).await.unwrap();
+    let (projector, caller) = world.projector_for(READER).await;
+    let mut database = connect(&world.database()).await;
     for (seed, list) in (0..SEEDS).flat_map(|seed| LISTS.iter().map(move |list| (seed, list))) {
         let about = format!("seed {seed} of {}", list.path);
         let mut numbers = Numbers::of(seed);
         insert(&mut database, list, &mut numbers, ROWS).await;
         let (whole, none) = part(&caller, list, "limit=500").await;
-        assert_eq!(none, None, "{about}: the list does not fit in one response");
+        assert_eq!(none, None, "{about}: the list needs more than one page");
         let limit = 1 + numbers.below(5);
 
         // While nothing is added, the pages add up to the full list.
-        let mut told = Vec::new();
+        let mut listed = Vec::new();
         let mut query = format!("limit={limit}");
         loop {
             let (rows, next) = part(&caller, list, &query).await;
-            told.extend(rows);
+            listed.extend(rows);
             let Some(next) = next else { break };
             query = format!("limit={limit}&cursor={next}");
         }
-        assert_eq!(told, whole, "{about}");
+        assert_eq!(listed, whole, "{about}");
 
         // New rows may or may not be listed. Existing rows must all be listed in order, and no row may appear
         // twice.
-        let (mut told, mut came) = (Vec::new(), 0);
+        let (mut listed, mut added) = (Vec::new(), 0);
         let mut query = format!("limit={limit}");
         loop {
             let (rows, next) = part(&caller, list, &query).await;
-            told.extend(rows);
+            listed.extend(rows);
             let Some(next) = next else { break };
-            if came < COME {
+            if added < ADDED_ROWS {
                 insert(&mut database, list, &mut numbers, 2).await;
-                came += 2;
+                added += 2;
             }
             query = format!("limit={limit}&cursor={next}");
         }
-        let mut once = told.clone();
+        let mut once = listed.clone();
         once.sort();
         once.dedup();
-        assert_eq!(once.len(), told.len(), "{about}: a row is listed twice");
-        told.retain(|row| whole.contains(row));
-        assert_eq!(told, whole, "{about}");
+        assert_eq!(once.len(), listed.len(), "{about}: a row is listed twice");
+        listed.retain(|row| whole.contains(row));
+        assert_eq!(listed, whole, "{about}");
     }
     projector.stop().await;
 }

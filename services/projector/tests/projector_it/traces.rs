@@ -1,7 +1,5 @@
 //! `trace.get`: the full history, except for data that the reader is not allowed to see.
 
-use contracts::plan::Mode;
-use policy::defaults::default_bundle;
 use serde_json::{Value, json};
 use uuid::Uuid;
 
@@ -12,33 +10,16 @@ use super::{
 
 #[tokio::test]
 async fn trace_reports_the_stage_status_and_actor_of_each_event() {
-    let world = World::new();
-    world.story.activate(&default_bundle()).await;
-    let id = world.story.submitted(Mode::Assist, &echo()).await;
-    world.story.approve(id, "say").await;
-    world.story.finish(id).await;
-    let projector = world.projector().await;
-    let trace = projector
-        .caller(READER)
-        .ok(&format!("/v1/executions/{id}/trace"))
-        .await;
+    let world = World::with_policy().await;
+    let id = world.story.approved(&echo()).await;
+    let (projector, caller) = world.projector_for(READER).await;
+    let trace = caller.ok(&format!("/v1/executions/{id}/trace")).await;
     let entries = trace["entries"].as_array().unwrap();
-    let told: Vec<String> = entries
-        .iter()
-        .map(|entry| {
-            let text = |member: &str| entry[member].as_str().unwrap_or("-").to_owned();
-            format!(
-                "{} {} {} {} {}",
-                text("event"),
-                text("stage"),
-                text("status"),
-                text("actorId"),
-                text("service")
-            )
-        })
-        .collect();
+    let fields = ["event", "stage", "status", "actorId", "service"];
+    let summary = |entry: &Value| fields.map(|it| entry[it].as_str().unwrap_or("-")).join(" ");
+    let summaries: Vec<String> = entries.iter().map(summary).collect();
     assert_eq!(
-        told,
+        summaries,
         [
             "intent.received intent received sam intake",
             "plan.compiled plan compiled - planner",
@@ -63,13 +44,9 @@ async fn trace_reports_the_stage_status_and_actor_of_each_event() {
 
 #[tokio::test]
 async fn filtered_or_paginated_trace_matches_the_full_trace() {
-    let world = World::new();
-    world.story.activate(&default_bundle()).await;
-    let id = world.story.submitted(Mode::Assist, &chained()).await;
-    world.story.approve(id, "say").await;
-    world.story.finish(id).await;
-    let projector = world.projector().await;
-    let caller = projector.caller(AUDITOR);
+    let world = World::with_policy().await;
+    let id = world.story.approved(&chained()).await;
+    let (projector, caller) = world.projector_for(AUDITOR).await;
     let path = format!("/v1/executions/{id}/trace?includePayloads=true");
     let whole = caller.ok(&path).await;
     let whole = whole["entries"].as_array().unwrap();
@@ -98,28 +75,21 @@ async fn filtered_or_paginated_trace_matches_the_full_trace() {
 
     let found = caller.ok(&format!("{path}&stepId=none")).await;
     assert_eq!(found["entries"], json!([]));
-    Caller::refused(
-        &caller.get(&format!("{path}&limit=0")).await,
-        400,
-        "INVALID_INPUT",
-    );
+    let target = format!("{path}&limit=0");
+    caller.get_fails(&target, 400, "INVALID_INPUT").await;
     let unknown = format!("/v1/executions/{}/trace?limit=5", Uuid::nil());
-    Caller::refused(&caller.get(&unknown).await, 404, "EXECUTION_NOT_FOUND");
-    let reader = projector
-        .caller(READER)
-        .get(&format!("{path}&limit=5"))
+    caller.get_fails(&unknown, 404, "EXECUTION_NOT_FOUND").await;
+    let reader = projector.caller(READER);
+    reader
+        .get_fails(&format!("{path}&limit=5"), 403, "FORBIDDEN")
         .await;
-    Caller::refused(&reader, 403, "FORBIDDEN");
     projector.stop().await;
 }
 
 #[tokio::test]
 async fn payloads_are_returned_only_on_request_and_with_the_grant() {
-    let world = World::new();
-    world.story.activate(&default_bundle()).await;
-    let id = world.story.submitted(Mode::Assist, &echo()).await;
-    world.story.approve(id, "say").await;
-    world.story.finish(id).await;
+    let world = World::with_policy().await;
+    let id = world.story.approved(&echo()).await;
     let projector = world.projector().await;
     let (reader, auditor) = (projector.caller(READER), projector.caller(AUDITOR));
     let plain = format!("/v1/trace.get?executionId={id}");
@@ -131,11 +101,10 @@ async fn payloads_are_returned_only_on_request_and_with_the_grant() {
             assert!(!text.contains(personal), "`{personal}` in {text}");
         }
     }
-    Caller::refused(&reader.get(&full).await, 403, "FORBIDDEN");
+    reader.get_fails(&full, 403, "FORBIDDEN").await;
     let input = json!({ "executionId": id, "includePayloads": true });
     Caller::refused(&reader.post("trace.get", &input).await, 403, "FORBIDDEN");
-    let (status, trace) = auditor.post("trace.get", &input).await;
-    assert_eq!(status, 200);
+    let trace = auditor.post_ok("trace.get", &input).await;
     assert_eq!(trace["entries"][0]["payload"]["text"], TEXT);
     assert_eq!(trace["entries"][5]["payload"]["note"], "looks fine to Bob");
     projector.stop().await;

@@ -6,14 +6,15 @@ use policy::defaults::default_bundle;
 use serde_json::Value;
 
 use super::{
+    queries::{execution_ids, items},
     story::{Story, actor, echo, submission},
-    world::{Caller, Projector, READER, REQUESTER, STRANGER, VOTER, World},
+    world::{Caller, Feed, Projector, READER, REQUESTER, STRANGER, VOTER, World},
 };
 
 /// Creates a world whose blocks are open at the current time.
 async fn world() -> World {
     let world = World::new();
-    world.story.go_on_now();
+    world.story.use_system_time();
     world.story.activate(&default_bundle()).await;
     world
 }
@@ -23,14 +24,6 @@ async fn list(caller: &Caller, world: &World, query: &str) -> Value {
     caller
         .ok(&format!("/v1/approvals?atLeast={end}{query}"))
         .await
-}
-
-fn executions(list: &Value) -> Vec<String> {
-    let items = list["items"].as_array().unwrap();
-    items
-        .iter()
-        .map(|item| item["executionId"].as_str().unwrap().to_owned())
-        .collect()
 }
 
 async fn by(story: &Story, who: &str) -> String {
@@ -50,7 +43,7 @@ async fn list_shows_the_approvals_that_the_caller_can_vote_on() {
     let projector = world.projector().await;
     let [voter, requester, reader] = [VOTER, REQUESTER, READER].map(|name| projector.caller(name));
     let of_voter = list(&voter, &world, "").await;
-    assert_eq!(executions(&of_voter), std::slice::from_ref(&by_sam));
+    assert_eq!(execution_ids(&of_voter), std::slice::from_ref(&by_sam));
     assert_eq!(of_voter["total"], 1);
     let item = &of_voter["items"][0];
     assert_eq!(item["stepId"], "say");
@@ -63,40 +56,29 @@ async fn list_shows_the_approvals_that_the_caller_can_vote_on() {
     );
     // Requesters do not vote on their own requests.
     assert_eq!(
-        executions(&list(&requester, &world, "").await),
+        execution_ids(&list(&requester, &world, "").await),
         std::slice::from_ref(&by_ann)
     );
     // A caller who cannot vote sees nothing without `all`.
     assert_eq!(list(&reader, &world, "").await["total"], 0);
     let all = list(&reader, &world, "&all=true").await;
-    assert_eq!(executions(&all), [by_sam.clone(), by_ann.clone()]);
-    assert!(
-        all["items"]
-            .as_array()
-            .unwrap()
-            .iter()
-            .all(|it| it["mayVote"] == false)
-    );
+    assert_eq!(execution_ids(&all), [by_sam.clone(), by_ann.clone()]);
+    assert!(items(&all).iter().all(|it| it["mayVote"] == false));
     let all = list(&voter, &world, "&all=true").await;
-    let may: Vec<_> = all["items"]
-        .as_array()
-        .unwrap()
-        .iter()
-        .map(|it| it["mayVote"] == true)
-        .collect();
+    let may: Vec<_> = items(&all).iter().map(|it| it["mayVote"] == true).collect();
     assert_eq!(may, [true, false]);
     let one = list(&voter, &world, &format!("&executionId={by_ann}&all=true")).await;
-    assert_eq!(executions(&one), std::slice::from_ref(&by_ann));
+    assert_eq!(execution_ids(&one), std::slice::from_ref(&by_ann));
     let stranger = projector.caller(STRANGER);
     assert_eq!(list(&stranger, &world, "&all=true").await["total"], 0);
-    assert!(!executions(&all).contains(&done.to_string()));
+    assert!(!execution_ids(&all).contains(&done.to_string()));
     // The list is paginated.
     let first = list(&voter, &world, "&all=true&limit=1").await;
     let next = first["nextCursor"].as_str().unwrap();
     let second = list(&voter, &world, &format!("&all=true&limit=1&cursor={next}")).await;
     assert_eq!(
-        [executions(&first), executions(&second)].concat(),
-        executions(&all)
+        [execution_ids(&first), execution_ids(&second)].concat(),
+        execution_ids(&all)
     );
     assert!(second.get("nextCursor").is_none());
 
@@ -109,26 +91,20 @@ async fn list_shows_the_approvals_that_the_caller_can_vote_on() {
 /// An expired block cannot be voted on, even if its expiry is not in the log yet.
 #[tokio::test]
 async fn expired_approvals_are_not_listed() {
-    let world = World::new();
-    world.story.activate(&default_bundle()).await;
+    let world = World::with_policy().await;
     by(&world.story, "sam").await;
-    let projector = world.projector().await;
-    assert_eq!(
-        list(&projector.caller(VOTER), &world, "&all=true").await["total"],
-        0
-    );
+    let (projector, caller) = world.projector_for(VOTER).await;
+    assert_eq!(list(&caller, &world, "&all=true").await["total"], 0);
     projector.stop().await;
 }
 
-async fn next(feed: &mut super::world::Feed) -> (String, String) {
+async fn assert_next(feed: &mut Feed, kind: &str, execution: &str) {
     let (_, event) = feed.next().await.unwrap();
-    let text = |member: &str| event[member].as_str().unwrap().to_owned();
-    let kind = text("type");
-    let kind = kind.trim_start_matches("controlPlane.").to_owned();
-    (kind, text("correlationid"))
+    assert_eq!(event["type"], format!("controlPlane.{kind}"));
+    assert_eq!(event["correlationid"], execution);
 }
 
-async fn feed(projector: &Projector, name: &'static str) -> super::world::Feed {
+async fn feed(projector: &Projector, name: &'static str) -> Feed {
     let mut feed = projector
         .caller(name)
         .open("/v1/approvals/events", None)
@@ -145,28 +121,15 @@ async fn feed_reports_changes_to_the_callers_pending_approvals() {
     list(&projector.caller(VOTER), &world, "").await;
     let mut of_voter = feed(&projector, VOTER).await;
     let mut of_requester = feed(&projector, REQUESTER).await;
-    let told = |kind: &str, id: &String| (kind.to_owned(), id.clone());
     // Wait for each event in turn, because events of different executions have no defined order.
     let by_sam = by(&world.story, "sam").await;
-    assert_eq!(
-        next(&mut of_voter).await,
-        told("execution.step.blocked", &by_sam)
-    );
+    assert_next(&mut of_voter, "execution.step.blocked", &by_sam).await;
     let by_ann = by(&world.story, "ann").await;
     world.story.approve(before.parse().unwrap(), "say").await;
-    assert_eq!(
-        next(&mut of_voter).await,
-        told("execution.approved", &before)
-    );
+    assert_next(&mut of_voter, "execution.approved", &before).await;
     world.story.cancel(by_sam.parse().unwrap()).await;
-    assert_eq!(
-        next(&mut of_voter).await,
-        told("execution.cancel.requested", &by_sam)
-    );
-    assert_eq!(next(&mut of_voter).await, told("execution.failed", &by_sam));
-    assert_eq!(
-        next(&mut of_requester).await,
-        told("execution.step.blocked", &by_ann)
-    );
+    assert_next(&mut of_voter, "execution.cancel.requested", &by_sam).await;
+    assert_next(&mut of_voter, "execution.failed", &by_sam).await;
+    assert_next(&mut of_requester, "execution.step.blocked", &by_ann).await;
     projector.stop().await;
 }
