@@ -14,7 +14,7 @@ use tower::ServiceExt as _;
 const DASHBOARD: &str = "https://dashboard.example.com";
 
 /// Returns the response headers for a request that a browser sends from a page with this origin.
-async fn asked(method: &str, origin: &str) -> HeaderMap {
+async fn response_headers(method: &str, origin: &str) -> HeaderMap {
     let origins = format!("{DASHBOARD}, http://localhost:3000/");
     let layer = Origins::parse(&origins).unwrap().layer().unwrap();
     let routes = Router::new().route("/v1/execution.list", post(async || "{}"));
@@ -32,11 +32,11 @@ async fn asked(method: &str, origin: &str) -> HeaderMap {
 async fn an_allowed_origin_may_send_a_token_but_not_cookies() {
     for origin in [DASHBOARD, "http://localhost:3000"] {
         for method in ["OPTIONS", "POST"] {
-            let headers = asked(method, origin).await;
+            let headers = response_headers(method, origin).await;
             assert_eq!(headers["access-control-allow-origin"], origin, "{method}");
             assert_eq!(headers.get("access-control-allow-credentials"), None);
         }
-        let headers = asked("OPTIONS", origin).await;
+        let headers = response_headers("OPTIONS", origin).await;
         let sent = headers["access-control-allow-headers"].to_str().unwrap();
         assert!(sent.contains("authorization"), "{sent}");
         assert!(!sent.contains("x-control-plane-console"), "{sent}");
@@ -51,7 +51,7 @@ async fn other_origins_are_not_allowed() {
         "null",
     ] {
         for method in ["OPTIONS", "POST"] {
-            let headers = asked(method, origin).await;
+            let headers = response_headers(method, origin).await;
             assert_eq!(headers.get("access-control-allow-origin"), None, "{origin}");
         }
     }

@@ -115,6 +115,11 @@ fn check(method: &Method, given: &[(&str, &str)], expected: bool) {
     }
 }
 
+#[track_caller]
+fn check_post(given: &[(&str, &str)], expected: bool) {
+    check(&Method::POST, given, expected);
+}
+
 const CONSOLE: (&str, &str) = ("x-control-plane-console", "1");
 
 #[test]
@@ -125,39 +130,23 @@ fn reads_need_no_csrf_protection() {
 
 #[test]
 fn writes_from_the_console_are_allowed() {
-    check(&Method::POST, &[CONSOLE], true);
-    check(
-        &Method::POST,
-        &[CONSOLE, ("sec-fetch-site", "same-origin")],
-        true,
-    );
-    check(
-        &Method::POST,
-        &[CONSOLE, ("origin", "https://cp.example.com")],
-        true,
-    );
-    check(
-        &Method::POST,
-        &[CONSOLE, ("origin", "https://cp.example.com:443")],
-        true,
-    );
+    check_post(&[CONSOLE], true);
+    check_post(&[CONSOLE, ("sec-fetch-site", "same-origin")], true);
+    check_post(&[CONSOLE, ("origin", "https://cp.example.com")], true);
+    check_post(&[CONSOLE, ("origin", "https://cp.example.com:443")], true);
     // Browser requests also work behind a proxy that does not forward the host.
     let behind = ("origin", "https://public.example.com");
-    check(
-        &Method::POST,
-        &[CONSOLE, behind, ("sec-fetch-site", "same-origin")],
-        true,
-    );
+    check_post(&[CONSOLE, behind, ("sec-fetch-site", "same-origin")], true);
 }
 
 #[test]
 fn writes_from_other_sites_are_rejected() {
-    check(&Method::POST, &[], false);
+    check_post(&[], false);
     check(&Method::DELETE, &[], false);
-    check(&Method::POST, &[("x-control-plane-console", "0")], false);
-    check(&Method::POST, &[("sec-fetch-site", "same-origin")], false);
+    check_post(&[("x-control-plane-console", "0")], false);
+    check_post(&[("sec-fetch-site", "same-origin")], false);
     for site in ["cross-site", "same-site", "none", ""] {
-        check(&Method::POST, &[CONSOLE, ("sec-fetch-site", site)], false);
+        check_post(&[CONSOLE, ("sec-fetch-site", site)], false);
     }
     for origin in [
         "https://example.com",
@@ -166,18 +155,14 @@ fn writes_from_other_sites_are_rejected() {
         "null",
         "",
     ] {
-        check(&Method::POST, &[CONSOLE, ("origin", origin)], false);
+        check_post(&[CONSOLE, ("origin", origin)], false);
     }
 }
 
 #[test]
 fn a_bearer_token_needs_no_csrf_protection() {
     let token = ("authorization", "Bearer token");
-    check(
-        &Method::POST,
-        &[token, ("sec-fetch-site", "cross-site")],
-        true,
-    );
+    check_post(&[token, ("sec-fetch-site", "cross-site")], true);
 }
 
 async fn redeemed(codes: &Codes, body: &str) -> Result<String, u16> {

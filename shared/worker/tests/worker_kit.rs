@@ -15,7 +15,7 @@ use std::sync::{
 };
 
 use async_nats::{Client, ConnectOptions};
-use futures::StreamExt as _;
+use futures::{FutureExt as _, StreamExt as _};
 use serde_json::{Value, json};
 use testkit::nats::{NatsServer, ServerOptions};
 use tokio::{
@@ -48,27 +48,15 @@ struct Stage {
     /// Each permit allows one call to finish.
     gate: Arc<Semaphore>,
     acts: Arc<AtomicUsize>,
-    stop: Option<oneshot::Sender<()>>,
-    serving: JoinHandle<Result<(), ServeError>>,
+    serving: Serving,
 }
 
 impl Stage {
     async fn set(limits: Limits) -> Self {
-        let server = NatsServer::start(ServerOptions {
-            config: USERS.to_owned(),
-            ..ServerOptions::default()
-        })
-        .await;
-        let caller = ConnectOptions::with_user_and_password("executor".into(), "secret".into())
-            .custom_inbox_prefix("_INBOX_executor")
-            .connect(server.url())
-            .await
-            .unwrap();
-        let worker = Worker::connect(&server.url(), "worker", "secret", limits)
-            .await
-            .unwrap();
+        let server = broker(USERS).await;
+        let caller = executor(&server).await;
+        let worker = connect(&server.url(), limits).await;
         let (starts, begun) = mpsc::unbounded_channel();
-        let (stop, stopped) = oneshot::channel::<()>();
         let gate = Arc::new(Semaphore::new(0));
         let acts = Arc::new(AtomicUsize::new(0));
         let handler = {
@@ -87,24 +75,16 @@ impl Stage {
                 }
             }
         };
-        let serving = tokio::spawn(async move {
-            worker
-                .serve("demo", "orders", handler, async {
-                    let _ = stopped.await;
-                })
-                .await
-        });
-        let mut stage = Self {
+        let serving = Serving::start(worker, "orders", handler);
+        first_reply(&caller, "cp.skill.demo.orders", b"{}").await;
+        Self {
             server,
             caller,
             begun,
             gate,
             acts,
-            stop: Some(stop),
             serving,
-        };
-        stage.is_serving().await;
-        stage
+        }
     }
 
     /// Connects as `other`, which has all permissions.
@@ -113,20 +93,6 @@ impl Stage {
             .connect(self.server.url())
             .await
             .unwrap()
-    }
-
-    /// Waits until the worker replies. Until then, the broker immediately reports that there are no responders.
-    async fn is_serving(&mut self) {
-        loop {
-            match self
-                .caller
-                .request("cp.skill.demo.orders", "{}".into())
-                .await
-            {
-                Ok(_) => return,
-                Err(_) => tokio::task::yield_now().await,
-            }
-        }
     }
 
     fn call(&self, key: &str, action: &str) -> JoinHandle<Reply> {
@@ -160,10 +126,67 @@ impl Stage {
         self.gate.add_permits(calls);
     }
 
-    async fn done(mut self) {
-        let _ = self.stop.take().unwrap().send(());
-        self.serving.await.unwrap().unwrap();
+    async fn done(self) {
+        self.serving.stop().await;
         drop(self.server);
+    }
+}
+
+/// A worker that serves one entry point in the background.
+struct Serving {
+    stop: oneshot::Sender<()>,
+    task: JoinHandle<Result<(), ServeError>>,
+}
+
+impl Serving {
+    fn start<F>(
+        worker: Worker,
+        name: &'static str,
+        handler: impl Fn(Call) -> F + Send + Sync + 'static,
+    ) -> Self
+    where
+        F: Future<Output = Result<Value, Failure>> + Send + 'static,
+    {
+        let (stop, stopped) = oneshot::channel();
+        let stopped = stopped.map(drop);
+        let task = tokio::spawn(async move { worker.serve("demo", name, handler, stopped).await });
+        Self { stop, task }
+    }
+
+    async fn stop(self) {
+        self.stop.send(()).unwrap();
+        self.task.await.unwrap().unwrap();
+    }
+}
+
+async fn broker(users: &str) -> NatsServer {
+    NatsServer::start(ServerOptions {
+        config: users.to_owned(),
+        ..ServerOptions::default()
+    })
+    .await
+}
+
+async fn executor(server: &NatsServer) -> Client {
+    ConnectOptions::with_user_and_password("executor".into(), "secret".into())
+        .custom_inbox_prefix("_INBOX_executor")
+        .connect(server.url())
+        .await
+        .unwrap()
+}
+
+async fn connect(url: &str, limits: Limits) -> Worker {
+    let worker = Worker::connect(url, "worker", "secret", limits);
+    worker.await.unwrap()
+}
+
+/// Repeats a request until a worker replies. Until then, the broker immediately reports that there are no responders.
+async fn first_reply(client: &Client, subject: &'static str, body: &[u8]) -> async_nats::Message {
+    loop {
+        match client.request(subject, body.to_vec().into()).await {
+            Ok(reply) => return reply,
+            Err(_) => tokio::task::yield_now().await,
+        }
     }
 }
 
@@ -402,33 +425,16 @@ async fn a_call_with_a_reply_subject_outside_the_executors_inbox_is_ignored() {
 async fn a_worker_can_be_configured_to_accept_another_caller() {
     let stage = Stage::set(Limits::default()).await;
     let other = stage.other().await;
-    let worker = Worker::connect(&stage.server.url(), "worker", "secret", Limits::default())
-        .await
-        .unwrap()
-        .called_from("_INBOX.");
-    let (stop, stopped) = oneshot::channel::<()>();
-    let serving = tokio::spawn(async move {
-        let stopped = async {
-            let _ = stopped.await;
-        };
-        let handler = |_: Call| async { Ok(json!({ "act": "told" })) };
-        worker.serve("demo", "mail", handler, stopped).await
-    });
+    let worker = connect(&stage.server.url(), Limits::default()).await;
+    let handler = |_: Call| async { Ok(json!({ "act": "told" })) };
+    let serving = Serving::start(worker.called_from("_INBOX."), "mail", handler);
     let body = serde_json::to_vec(&call("k", "read")).unwrap();
-    let answer = loop {
-        // Until the worker has subscribed, the broker immediately reports that there are no responders.
-        let asked = other.request("cp.skill.demo.mail", body.clone().into());
-        match asked.await {
-            Ok(answer) => break answer,
-            Err(_) => tokio::task::yield_now().await,
-        }
-    };
+    let answer = first_reply(&other, "cp.skill.demo.mail", &body).await;
     assert_eq!(
         Reply::decode(&answer.payload).unwrap(),
         Reply::Output(json!({ "act": "told" }))
     );
-    stop.send(()).unwrap();
-    serving.await.unwrap().unwrap();
+    serving.stop().await;
     stage.done().await;
 }
 
@@ -437,10 +443,10 @@ async fn a_stopping_worker_finishes_the_calls_it_has_started() {
     let mut stage = Stage::set(Limits::default()).await;
     let first = stage.call("k", "read");
     stage.begun.recv().await.unwrap();
-    stage.stop.take().unwrap().send(()).unwrap();
-    stage.let_end(1);
+    stage.serving.stop.send(()).unwrap();
+    stage.gate.add_permits(1);
     assert_eq!(first.await.unwrap(), output(1));
-    stage.serving.await.unwrap().unwrap();
+    stage.serving.task.await.unwrap().unwrap();
     let late = stage
         .caller
         .request("cp.skill.demo.orders", "{}".into())
@@ -451,29 +457,20 @@ async fn a_stopping_worker_finishes_the_calls_it_has_started() {
 #[tokio::test]
 async fn two_workers_share_the_calls_of_a_skill() {
     let stage = Stage::set(Limits::default()).await;
-    let second = Worker::connect(&stage.server.url(), "worker", "secret", Limits::default())
-        .await
-        .unwrap();
+    let second = connect(&stage.server.url(), Limits::default()).await;
     let (starts, mut begun) = mpsc::unbounded_channel();
-    let (stop, stopped) = oneshot::channel::<()>();
-    let serving = tokio::spawn(async move {
-        let handler = move |call: Call| {
-            starts.send(call.idempotency_key).unwrap();
-            async { Ok(json!({ "act": "second" })) }
-        };
-        let stopped = async {
-            let _ = stopped.await;
-        };
-        second.serve("demo", "orders", handler, stopped).await
-    });
+    let handler = move |call: Call| {
+        starts.send(call.idempotency_key).unwrap();
+        async { Ok(json!({ "act": "second" })) }
+    };
+    let serving = Serving::start(second, "orders", handler);
     stage.let_end(1000);
     let mut sent = 0;
     while begun.try_recv().is_err() {
         stage.call(&format!("k{sent}"), "read").await.unwrap();
         sent += 1;
     }
-    stop.send(()).unwrap();
-    serving.await.unwrap().unwrap();
+    serving.stop().await;
     assert!(
         stage.acts.load(Ordering::SeqCst) < sent,
         "a call must not be delivered to both workers"
@@ -485,12 +482,8 @@ async fn two_workers_share_the_calls_of_a_skill() {
 async fn the_error_for_a_wrong_password_suggests_what_to_check() {
     let stage = Stage::set(Limits::default()).await;
     let refused = Worker::connect(&stage.server.url(), "worker", "wrong", Limits::default()).await;
-    assert!(
-        refused
-            .unwrap_err()
-            .to_string()
-            .contains("as `worker`: check")
-    );
+    let error = refused.unwrap_err().to_string();
+    assert!(error.contains("as `worker`: check"), "{error}");
     stage.done().await;
 }
 

@@ -34,11 +34,11 @@ pub enum Answer {
 
 pub struct Collector {
     url: String,
-    asked: Arc<Mutex<Asked>>,
+    script: Arc<Mutex<Script>>,
 }
 
 #[derive(Default)]
-struct Asked {
+struct Script {
     answers: VecDeque<Answer>,
     requests: Vec<(HeaderMap, ExportTraceServiceRequest)>,
 }
@@ -46,17 +46,17 @@ struct Asked {
 impl Collector {
     /// Starts a collector that returns these responses first and then accepts everything.
     pub async fn start(answers: impl IntoIterator<Item = Answer>) -> Self {
-        let asked = Arc::new(Mutex::new(Asked {
+        let script = Arc::new(Mutex::new(Script {
             answers: answers.into_iter().collect(),
             requests: Vec::new(),
         }));
         let routes = Router::new()
             .route("/v1/traces", post(take))
-            .with_state(Arc::clone(&asked));
+            .with_state(Arc::clone(&script));
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let url = format!("http://{}/v1/traces", listener.local_addr().unwrap());
         tokio::spawn(async move { axum::serve(listener, routes).await });
-        Self { url, asked }
+        Self { url, script }
     }
 
     pub fn settings(&self) -> settings::Collector {
@@ -65,8 +65,8 @@ impl Collector {
 
     /// Returns all requests so far, each with its headers and the spans of one process.
     pub fn requests(&self) -> Vec<(HeaderMap, ResourceSpans)> {
-        let asked = self.asked.lock().unwrap();
-        let requests = asked.requests.iter().cloned();
+        let script = self.script.lock().unwrap();
+        let requests = script.requests.iter().cloned();
         requests
             .map(|(headers, mut request)| {
                 assert_eq!(request.resource_spans.len(), 1);
@@ -77,23 +77,23 @@ impl Collector {
 
     /// Returns all spans that were sent, whether or not they were accepted.
     pub fn spans(&self) -> Vec<Span> {
-        let told = self.requests().into_iter();
-        let scopes = told.flat_map(|(_, of_process)| of_process.scope_spans);
+        let requests = self.requests().into_iter();
+        let scopes = requests.flat_map(|(_, of_process)| of_process.scope_spans);
         scopes.flat_map(|scope| scope.spans).collect()
     }
 }
 
 async fn take(
-    State(asked): State<Arc<Mutex<Asked>>>,
+    State(script): State<Arc<Mutex<Script>>>,
     headers: HeaderMap,
     body: Bytes,
 ) -> impl IntoResponse {
     let request = ExportTraceServiceRequest::decode(body).unwrap();
-    let mut asked = asked.lock().unwrap();
-    asked.requests.push((headers, request));
-    let mut said = ExportTraceServiceResponse::default();
+    let mut script = script.lock().unwrap();
+    script.requests.push((headers, request));
+    let mut response = ExportTraceServiceResponse::default();
     let mut headers = HeaderMap::new();
-    let status = match asked.answers.pop_front() {
+    let status = match script.answers.pop_front() {
         None => 200,
         Some(Answer::Status(status)) => status,
         Some(Answer::After(status, seconds)) => {
@@ -101,7 +101,7 @@ async fn take(
             status
         }
         Some(Answer::Without(rejected_spans)) => {
-            said.partial_success = Some(ExportTracePartialSuccess {
+            response.partial_success = Some(ExportTracePartialSuccess {
                 rejected_spans,
                 error_message: "too old".to_owned(),
             });
@@ -109,5 +109,5 @@ async fn take(
         }
     };
     let status = StatusCode::from_u16(status).unwrap();
-    (status, headers, said.encode_to_vec())
+    (status, headers, response.encode_to_vec())
 }

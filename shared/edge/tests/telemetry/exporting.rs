@@ -22,10 +22,10 @@ use crate::collector::{Answer, Collector};
 
 pub const TRACE: &str = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01";
 
-fn host() -> Host {
+pub fn host(service: Service) -> Host {
     let journal = MemoryJournal::new(StreamCount::ONE, Timestamp::from_millis(0));
     Host::new(
-        Service::Planner,
+        service,
         Arc::new(journal),
         Arc::new(System),
         Duration::from_secs(2),
@@ -34,21 +34,19 @@ fn host() -> Host {
 }
 
 pub fn tracer(traces: &TraceSettings) -> Tracer {
-    {
-        let host = host();
-        logging::tracer(&host.process(), traces, &host.metrics).unwrap()
-    }
+    let host = host(Service::Planner);
+    logging::tracer(&host.process(), traces, &host.metrics).unwrap()
 }
 
 /// A process that sends its spans to a collector.
-struct Told {
+struct Exporter {
     host: Host,
     tracer: Tracer,
 }
 
-impl Told {
+impl Exporter {
     fn to(collector: settings::Collector) -> Self {
-        let host = host();
+        let host = host(Service::Planner);
         let traces = TraceSettings {
             collector: Some(collector),
             ..TraceSettings::default()
@@ -60,7 +58,7 @@ impl Told {
         }
     }
 
-    fn tell(&self, spans: usize) {
+    fn record(&self, spans: usize) {
         let context = span::context(TRACE, None).unwrap();
         let began = Timestamp::from_millis(1_700_000_000_000);
         for number in 0..spans {
@@ -102,7 +100,7 @@ fn counts<const N: usize>(expected: [(&str, u64); N]) -> BTreeMap<String, u64> {
 #[tokio::test]
 async fn a_span_is_exported_unchanged() {
     let collector = Collector::start([]).await;
-    let told = Told::to(settings::Collector {
+    let exporter = Exporter::to(settings::Collector {
         resource: vec![
             ("service.namespace".to_owned(), "shop".to_owned()),
             ("service.name".to_owned(), "other".to_owned()),
@@ -111,27 +109,27 @@ async fn a_span_is_exported_unchanged() {
         service_name: Some("orders".to_owned()),
         ..collector.settings()
     });
-    told.tell(1);
-    told.tracer.finish().await;
+    exporter.record(1);
+    exporter.tracer.finish().await;
 
     let [(headers, of_process)] = collector.requests().try_into().unwrap();
     assert_eq!(headers["content-type"], "application/x-protobuf");
-    let mut said = BTreeMap::new();
+    let mut attributes = BTreeMap::new();
     for attribute in of_process.resource.unwrap().attributes {
         let Some(Value::StringValue(value)) = attribute.value.unwrap().value else {
             panic!("`{}` is not a string", attribute.key)
         };
-        let before = said.insert(attribute.key.clone(), value);
+        let before = attributes.insert(attribute.key.clone(), value);
         assert_eq!(before, None, "`{}` appears twice", attribute.key);
     }
-    assert_eq!(said["service.name"], "orders");
-    assert_eq!(said["service.namespace"], "shop");
-    assert_eq!(said["deployment.environment.name"], "test");
+    assert_eq!(attributes["service.name"], "orders");
+    assert_eq!(attributes["service.namespace"], "shop");
+    assert_eq!(attributes["deployment.environment.name"], "test");
     assert_eq!(
-        said["service.instance.id"],
-        told.host.incarnation.to_string()
+        attributes["service.instance.id"],
+        exporter.host.incarnation.to_string()
     );
-    assert_eq!(said["telemetry.sdk.name"], "opentelemetry");
+    assert_eq!(attributes["telemetry.sdk.name"], "opentelemetry");
 
     let [span] = collector.spans().try_into().unwrap();
     let context = span::context(TRACE, None).unwrap();
@@ -143,40 +141,43 @@ async fn a_span_is_exported_unchanged() {
     assert_eq!(span.end_time_unix_nano, 1_700_000_000_250_000_000);
     let status = span.status.unwrap();
     assert_eq!((status.code, status.message.as_str()), (2, "TIMED_OUT"));
-    assert_eq!(told.counted(), counts([("exported", 1)]));
+    assert_eq!(exporter.counted(), counts([("exported", 1)]));
 }
 
 #[tokio::test]
 async fn a_busy_collector_is_retried_after_the_delay_it_requests() {
     let collector = Collector::start([Answer::Status(502), Answer::After(429, 1)]).await;
-    let told = Told::to(settings::Collector {
+    let exporter = Exporter::to(settings::Collector {
         delay: Duration::from_millis(1),
         ..collector.settings()
     });
     let began = Instant::now();
-    told.tell(3);
-    while told.counted().is_empty() {
+    exporter.record(3);
+    while exporter.counted().is_empty() {
         assert!(began.elapsed() < Duration::from_secs(20));
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
     assert!(began.elapsed() >= Duration::from_secs(1));
-    assert_eq!(told.counted(), counts([("exported", 3)]));
+    assert_eq!(exporter.counted(), counts([("exported", 3)]));
     assert_eq!(collector.requests().len(), 3);
 }
 
 #[tokio::test]
 async fn rejected_spans_are_counted_and_not_retried() {
     let collector = Collector::start([Answer::Status(400), Answer::Without(2)]).await;
-    let told = Told::to(collector.settings());
-    told.tell(3);
-    told.tracer.finish().await;
-    assert_eq!(told.counted(), counts([("refused", 3)]));
+    let exporter = Exporter::to(collector.settings());
+    exporter.record(3);
+    exporter.tracer.finish().await;
+    assert_eq!(exporter.counted(), counts([("refused", 3)]));
     assert_eq!(collector.requests().len(), 1);
 
-    let told = Told::to(collector.settings());
-    told.tell(5);
-    told.tracer.finish().await;
-    assert_eq!(told.counted(), counts([("exported", 3), ("refused", 2)]));
+    let exporter = Exporter::to(collector.settings());
+    exporter.record(5);
+    exporter.tracer.finish().await;
+    assert_eq!(
+        exporter.counted(),
+        counts([("exported", 3), ("refused", 2)])
+    );
     assert_eq!(collector.requests().len(), 2);
 }
 
@@ -185,17 +186,17 @@ async fn an_unresponsive_collector_blocks_nothing() {
     // The broken collector accepts connections and reads nothing from them.
     let silent = TcpListener::bind("127.0.0.1:0").unwrap();
     let endpoint = format!("http://{}/v1/traces", silent.local_addr().unwrap());
-    let told = Told::to(settings::Collector {
+    let exporter = Exporter::to(settings::Collector {
         queue_max: 100,
         timeout: None,
         ..settings::Collector::at(endpoint)
     });
     let began = Instant::now();
     // A batch is at most as large as the queue, and leaves the queue before it is sent.
-    told.tell(1000);
-    let lost = told.counted()["queue_full"];
+    exporter.record(1000);
+    let lost = exporter.counted()["queue_full"];
     assert!((800..=900).contains(&lost), "{lost}");
-    told.tracer.finish().await;
+    exporter.tracer.finish().await;
     assert!(
         began.elapsed() < Duration::from_secs(3),
         "{:?}",
@@ -212,7 +213,7 @@ async fn invalid_settings_are_not_fatal() {
         }),
         ignored: vec!["`A` is `b`, which is ignored".to_owned()],
     };
-    let host = host();
+    let host = host(Service::Planner);
     let started = logging::tracer(&host.process(), &traces, &host.metrics);
     assert!(started.is_none());
 }

@@ -56,10 +56,10 @@ fn everything(metrics: &Metrics) {
     metrics
         .consumption
         .record_error(ProcessingError::Transient(String::new()).kind());
-    let asked = RequestTarget::Operation(OperationName::ExecutionList);
+    let target = RequestTarget::Operation(OperationName::ExecutionList);
     metrics
         .requests
-        .record_response(asked, Interface::Nats, StatusCode::OK, took);
+        .record_response(target, Interface::Nats, StatusCode::OK, took);
     drop(metrics.requests.track_request(Interface::Http));
     metrics
         .requests

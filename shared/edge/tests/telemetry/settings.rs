@@ -84,10 +84,10 @@ fn the_more_specific_variable_wins_and_a_zero_timeout_means_no_limit() {
     assert_eq!(traces.ignored, [""; 0]);
     let to = traces.collector.unwrap();
     assert_eq!(to.timeout, None);
-    let said = [("team", "a b"), ("zone", "eu")];
+    let expected = [("team", "a b"), ("zone", "eu")];
     assert_eq!(
         to.resource,
-        said.map(|(key, value)| (key.to_owned(), value.to_owned()))
+        expected.map(|(key, value)| (key.to_owned(), value.to_owned()))
     );
 }
 
@@ -104,9 +104,9 @@ fn recorded(sampler: &str, share: &str, expected: [bool; 3]) {
     let started = crate::exporting::tracer(&traces);
     let wanted = span::context(crate::exporting::TRACE, None).unwrap();
     let unwanted = span::context(&crate::exporting::TRACE.replace("-01", "-00"), None).unwrap();
-    let asked = [(&wanted, true), (&unwanted, true), (&wanted, false)];
+    let cases = [(&wanted, true), (&unwanted, true), (&wanted, false)];
     let found =
-        asked.map(|(context, is_callers)| started.sampled(context, is_callers).is_sampled());
+        cases.map(|(context, is_callers)| started.sampled(context, is_callers).is_sampled());
     assert_eq!(found, expected, "{sampler} {share}");
 }
 

@@ -16,6 +16,8 @@ use telemetry::trace::{
 };
 use uuid::Uuid;
 
+use crate::exporting::TRACE;
+
 fn ids(first: u8) -> SpanId {
     SpanId::from_bytes(std::array::from_fn(|index| {
         first + u8::try_from(index).unwrap()
@@ -41,7 +43,6 @@ fn a_trace_context_round_trips() {
 }
 
 const ID: &str = "0198f3a0-7c1e-7d2a-9b3c-4d5e6f708192";
-const TRACE: &str = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01";
 
 fn failed() -> Event {
     let payload = serde_json::json!({
@@ -64,7 +65,7 @@ fn at(ms: i64) -> Timestamp {
 }
 
 /// Returns the span of a failed step that finished 900 ms after the previous event.
-fn told(traceparent: Option<&str>, wake: Option<EventId>, parent: Parent) -> Option<Span> {
+fn failed_span(traceparent: Option<&str>, wake: Option<EventId>, parent: Parent) -> Option<Span> {
     let aggregate = AggregateId::execution("demo".parse().unwrap(), ID.parse().unwrap());
     let head = Head {
         version: 6,
@@ -96,7 +97,7 @@ fn told(traceparent: Option<&str>, wake: Option<EventId>, parent: Parent) -> Opt
 #[test]
 fn a_span_starts_at_the_previous_event_and_is_a_child_of_its_cause() {
     let wake = EventId::of(Uuid::from_u128(7 << 64));
-    let span = told(Some(TRACE), Some(wake), Parent::Cause).unwrap();
+    let span = failed_span(Some(TRACE), Some(wake), Parent::Cause).unwrap();
     assert_eq!((span.started, span.ended), (at(100), at(1000)));
     assert_eq!(
         span.parent,
@@ -104,13 +105,13 @@ fn a_span_starts_at_the_previous_event_and_is_a_child_of_its_cause() {
     );
     assert_eq!(span.name, "execution.step.failed");
     assert_eq!(span.error.as_deref(), Some("TIMED_OUT"));
-    let said = |key: &str| {
+    let attribute = |key: &str| {
         let mut found = span.attributes.iter().filter(|it| it.key.as_str() == key);
         found.next().map(|it| it.value.clone())
     };
-    assert_eq!(said(event_span::STEP), Some("refund".into()));
-    assert_eq!(said(event_span::EXECUTION), Some(ID.into()));
-    assert_eq!(said(event_span::ATTEMPT), Some(Value::I64(2)));
+    assert_eq!(attribute(event_span::STEP), Some("refund".into()));
+    assert_eq!(attribute(event_span::EXECUTION), Some(ID.into()));
+    assert_eq!(attribute(event_span::ATTEMPT), Some(Value::I64(2)));
     // The worker's message may quote its inputs, which must not reach a collector.
     assert!(!format!("{span:?}").contains("Ada"));
 }
@@ -119,11 +120,11 @@ fn a_span_starts_at_the_previous_event_and_is_a_child_of_its_cause() {
 fn a_span_without_a_causing_event_is_a_child_of_the_first_span() {
     let first = ParentSpan::remote(span::context(TRACE, None).unwrap().span_id());
     let timer = EventId::of(Uuid::from_u128(9 << 64));
-    let span = told(Some(TRACE), Some(timer), Parent::Trace).unwrap();
+    let span = failed_span(Some(TRACE), Some(timer), Parent::Trace).unwrap();
     assert_eq!(span.parent, Some(first));
-    let span = told(Some(TRACE), None, Parent::Cause).unwrap();
+    let span = failed_span(Some(TRACE), None, Parent::Cause).unwrap();
     assert_eq!(span.parent, Some(first));
-    let span = told(Some(TRACE), None, Parent::Root).unwrap();
+    let span = failed_span(Some(TRACE), None, Parent::Root).unwrap();
     assert_eq!(span.parent, None);
 }
 
@@ -133,14 +134,14 @@ fn the_result_of_a_call_is_a_child_of_the_call() {
         id: ids(5),
         ended: at(990),
     };
-    let span = told(Some(TRACE), None, parent).unwrap();
+    let span = failed_span(Some(TRACE), None, parent).unwrap();
     assert_eq!(span.parent, Some(ParentSpan::local(ids(5))));
     assert_eq!((span.started, span.ended), (at(990), at(1000)));
 }
 
 #[test]
 fn no_span_is_emitted_without_a_sampled_trace() {
-    assert_eq!(told(None, None, Parent::Cause), None);
+    assert_eq!(failed_span(None, None, Parent::Cause), None);
     let unwanted = TRACE.replace("-01", "-00");
-    assert_eq!(told(Some(&unwanted), None, Parent::Cause), None);
+    assert_eq!(failed_span(Some(&unwanted), None, Parent::Cause), None);
 }

@@ -1,6 +1,6 @@
 //! Metrics and spans for rejected callers.
 
-use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use std::{collections::BTreeSet, sync::Arc};
 
 use auth::principals::{Credential, Document, Principals, token, token_hash};
 use axum::{
@@ -10,22 +10,21 @@ use axum::{
     http::{Request, StatusCode, header::AUTHORIZATION},
     routing::get,
 };
-use contracts::{canonical::Digest, event::Service, facts::ActorType, time::Timestamp};
+use contracts::{canonical::Digest, event::Service, facts::ActorType};
 use edge::http::{
     HttpRejection,
     admission::{Authenticator, Caller, Limits},
     fallback,
     instrumentation::instrument_routes,
 };
-use host::{clock::System, process::Host};
-use journal::{layout::StreamCount, memory::MemoryJournal};
+use host::process::Host;
 use telemetry::{logging, trace::settings::TraceSettings};
-use tokio_util::sync::CancellationToken;
 use tower::ServiceExt as _;
 
-use crate::collector::Collector;
-
-const TRACE: &str = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01";
+use crate::{
+    collector::Collector,
+    exporting::{TRACE, host},
+};
 
 /// A service with one operation, and a collector for its spans.
 struct World {
@@ -54,14 +53,7 @@ fn ann() -> Document {
 }
 
 async fn world() -> World {
-    let journal = MemoryJournal::new(StreamCount::ONE, Timestamp::from_millis(0));
-    let mut host = Host::new(
-        Service::Projector,
-        Arc::new(journal),
-        Arc::new(System),
-        Duration::from_secs(2),
-        CancellationToken::new(),
-    );
+    let mut host = host(Service::Projector);
     let collector = Collector::start([]).await;
     let traces = TraceSettings {
         collector: Some(collector.settings()),
@@ -69,7 +61,7 @@ async fn world() -> World {
     };
     host.tracer = logging::tracer(&host.process(), &traces, &host.metrics);
     let host = Arc::new(host);
-    let door = Authenticator::new(
+    let authenticator = Authenticator::new(
         Principals::of(ann()),
         Limits {
             burst_max: 1,
@@ -78,14 +70,14 @@ async fn world() -> World {
         },
         Arc::clone(&host.ambient),
     );
-    let me = async |State(door): State<Arc<Authenticator>>, caller: Caller| {
-        let _admitted = door.admit(&caller).await?;
+    let me = async |State(authenticator): State<Arc<Authenticator>>, caller: Caller| {
+        let _admitted = authenticator.admit(&caller).await?;
         Ok::<_, HttpRejection>(StatusCode::OK)
     };
     let routes = Router::new()
         .route("/v1/executions", get(me))
         .fallback(fallback)
-        .with_state(door);
+        .with_state(authenticator);
     World {
         routes: instrument_routes(routes, &host),
         host,
