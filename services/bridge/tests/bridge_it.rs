@@ -11,6 +11,9 @@
 
 #[path = "bridge_it/api.rs"]
 mod api;
+#[path = "../../controlplane/tests/controlplane_it/cli.rs"]
+#[expect(dead_code, reason = "these tests use only part of the harness")]
+mod cli;
 #[path = "bridge_it/credentials.rs"]
 mod credentials;
 #[path = "bridge_it/exclusive.rs"]
@@ -19,6 +22,8 @@ mod exclusive;
 mod http;
 #[path = "bridge_it/mcp.rs"]
 mod mcp;
+#[path = "../../controlplane/tests/controlplane_it/mock.rs"]
+mod mock;
 #[path = "bridge_it/numbers.rs"]
 mod numbers;
 #[path = "bridge_it/openapi.rs"]

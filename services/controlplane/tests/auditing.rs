@@ -8,27 +8,26 @@
     reason = "a test fails by panicking"
 )]
 
+#[path = "controlplane_it/cli.rs"]
+#[expect(dead_code, reason = "these tests need no control plane")]
+mod cli;
+#[path = "controlplane_it/world.rs"]
+#[expect(dead_code, reason = "these tests need no control plane")]
+mod world;
+
 use std::{fs, process::Command};
 
 use serde_json::{Value, json};
 use tempfile::TempDir;
+
+use crate::{cli::run, world::Answer};
 
 const LOG: &str = "../../shared/replay/tests/replay/released/a22c233.jsonl";
 const EVIDENCE: &str = "../../shared/replay/tests/replay/released/a22c233.evidence.json";
 const CHECKPOINT: &str = "../../shared/replay/tests/replay/released/a22c233.checkpoint";
 const KEY: &str = "control-plane+2a590b13+AZzVkIBBVZMmmGpkz7bd/pY1LCaf6bNCxol4DMx60pmb";
 
-struct Answer {
-    code: i32,
-    out: String,
-    err: String,
-}
-
 impl Answer {
-    fn json(&self) -> Value {
-        serde_json::from_str(&self.out).unwrap_or_else(|error| panic!("{error}: {}", self.out))
-    }
-
     fn lines(&self) -> Vec<Value> {
         let lines = self.out.lines();
         lines
@@ -39,23 +38,15 @@ impl Answer {
 
 /// Runs the CLI without a context, so it has no control plane to connect to.
 fn typed(arguments: &[&str]) -> Answer {
-    let done = Command::new(env!("CARGO_BIN_EXE_controlplane"))
-        .args(arguments)
-        .env("CONTROL_PLANE_CONTEXT", "/nonexistent/context.json")
-        .output()
-        .unwrap();
-    let text = |bytes| String::from_utf8(bytes).unwrap();
-    Answer {
-        code: done.status.code().unwrap(),
-        out: text(done.stdout),
-        err: text(done.stderr),
-    }
+    let mut command = Command::new(env!("CARGO_BIN_EXE_controlplane"));
+    command.env("CONTROL_PLANE_CONTEXT", "/nonexistent/context.json");
+    run(command.args(arguments))
 }
 
 #[track_caller]
 fn done(arguments: &[&str]) -> Answer {
     let answer = typed(arguments);
-    assert_eq!(answer.code, 0, "{}{}", answer.out, answer.err);
+    answer.exits(0);
     answer
 }
 
@@ -82,9 +73,9 @@ fn an_export_shows_who_approved_each_step_and_its_inputs() {
     });
     assert!(proposed.unwrap()["data"]["inputs"].is_object());
 
-    let told = done(&["events", "show", "--from", LOG, "--execution", execution]).out;
-    assert!(told.contains("execution.approved"), "{told}");
-    assert!(told.contains("by approver"), "{told}");
+    let output = done(&["events", "show", "--from", LOG, "--execution", execution]).out;
+    assert!(output.contains("execution.approved"), "{output}");
+    assert!(output.contains("by approver"), "{output}");
 }
 
 #[test]
@@ -115,10 +106,7 @@ fn events_can_be_filtered_by_id_position_time_and_workspace() {
     assert_eq!(before + after, all);
     assert!(before > 0 && after > 0);
     assert_eq!(count(&["--workspace", "nobody"]).len(), 0);
-    assert_eq!(
-        typed(&["events", "show", "--from", LOG, "--event", "12"]).code,
-        2
-    );
+    typed(&["events", "show", "--from", LOG, "--event", "12"]).exits(2);
 }
 
 #[test]
@@ -143,8 +131,7 @@ fn an_export_and_an_evidence_file_produce_the_same_trace() {
         assert!(log.contains("intent.received"), "{log}");
     }
     let other = "01a21043-4c1d-7025-8781-a76e8eb2548d";
-    let unknown = typed(&["trace", "get", other, "--from", LOG]);
-    assert_eq!(unknown.code, 1, "{}", unknown.err);
+    typed(&["trace", "get", other, "--from", LOG]).exits(1);
 }
 
 #[test]
@@ -182,7 +169,7 @@ fn evidence_verification_reports_what_is_and_is_not_proven() {
     }
     assert!(verified["notShown"].as_array().unwrap().len() >= 4);
 
-    let told = done(&verify).out;
+    let output = done(&verify).out;
     for part in [
         "request",
         "by submitter",
@@ -193,7 +180,7 @@ fn evidence_verification_reports_what_is_and_is_not_proven() {
         "not proven",
     ] {
         let part = part.trim_start_matches("by ");
-        assert!(told.contains(part), "{part}: {told}");
+        assert!(output.contains(part), "{part}: {output}");
     }
     let kept = [&verify[..], &["--checkpoint", CHECKPOINT]].concat();
     let kept = typed(&kept);
@@ -237,8 +224,11 @@ fn evidence_verification_identifies_the_modified_part() {
             }
             let answer = verify(forged.to_string().as_bytes());
             assert_eq!(answer.code, 1, "{member} of {index}: {}", answer.err);
-            let told = answer.out + &answer.err;
-            assert!(told.contains(&place(index)), "{member} of {index}: {told}");
+            let output = answer.out + &answer.err;
+            assert!(
+                output.contains(&place(index)),
+                "{member} of {index}: {output}"
+            );
         }
     }
     for (member, value, named) in [
@@ -258,15 +248,14 @@ fn evidence_verification_identifies_the_modified_part() {
         assert_eq!(answer.code, 1, "{member}: {}", answer.err);
         assert!(answer.err.contains(named), "{member}: {}", answer.err);
     }
-    let cut = verify(&text.as_bytes()[..text.len() / 2]);
-    assert_eq!(cut.code, 2);
-    assert!(cut.err.contains("truncated"), "{}", cut.err);
+    verify(&text.as_bytes()[..text.len() / 2])
+        .exits(2)
+        .stderr_has("truncated");
     // Windows programs save text with a byte order mark and CRLF line endings, as UTF-8 or UTF-16.
     let marked = format!("\u{feff}{text}\r\n");
     let wide: Vec<u8> = marked.encode_utf16().flat_map(u16::to_le_bytes).collect();
     for form in [marked.as_bytes(), &wide] {
-        let answer = verify(form);
-        assert_eq!(answer.code, 0, "{}", answer.err);
+        verify(form).exits(0);
     }
 }
 
@@ -290,5 +279,5 @@ fn control_characters_in_an_export_are_escaped() {
         file.to_str().unwrap(),
     ]);
     assert!(!shown.out.contains('\u{1b}') && !shown.err.contains('\u{1b}'));
-    assert!(shown.out.contains("\\u{1b}"), "{}", shown.out);
+    shown.stdout_has("\\u{1b}");
 }

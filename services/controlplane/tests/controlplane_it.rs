@@ -29,6 +29,8 @@ mod benchmark;
 mod bounds;
 #[path = "controlplane_it/causes.rs"]
 mod causes;
+#[path = "controlplane_it/cli.rs"]
+mod cli;
 #[path = "controlplane_it/conformance.rs"]
 mod conformance;
 #[path = "controlplane_it/contexts.rs"]
@@ -47,10 +49,13 @@ mod every_operation;
 mod evidence_export;
 #[path = "controlplane_it/gateway.rs"]
 mod gateway;
-#[path = "controlplane_it/hold_commands.rs"]
-mod hold_commands;
 #[path = "controlplane_it/installing.rs"]
 mod installing;
+#[path = "controlplane_it/isolation.rs"]
+mod isolation;
+#[path = "controlplane_it/mock.rs"]
+#[expect(dead_code, reason = "the bridge and notifier tests use the rest")]
+mod mock;
 #[path = "controlplane_it/observability.rs"]
 mod observability;
 #[path = "controlplane_it/operations.rs"]
@@ -68,8 +73,6 @@ mod reference;
 mod reference_pages;
 #[path = "controlplane_it/released.rs"]
 mod released;
-#[path = "controlplane_it/republishing.rs"]
-mod republishing;
 #[path = "controlplane_it/service_commands.rs"]
 mod service_commands;
 #[path = "controlplane_it/sides.rs"]
@@ -78,6 +81,8 @@ mod sides;
 mod skills;
 #[path = "controlplane_it/stage.rs"]
 mod stage;
+#[path = "controlplane_it/stalling.rs"]
+mod stalling;
 #[path = "controlplane_it/submitting.rs"]
 mod submitting;
 #[path = "controlplane_it/supervision.rs"]
@@ -86,6 +91,8 @@ mod supervision;
 mod transports;
 #[path = "controlplane_it/two_workspaces.rs"]
 mod two_workspaces;
+#[path = "controlplane_it/typos.rs"]
+mod typos;
 #[path = "controlplane_it/users.rs"]
 mod users;
 #[path = "controlplane_it/values.rs"]

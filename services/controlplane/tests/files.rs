@@ -132,13 +132,13 @@ fn signing_a_manifest_warns_of_errors_that_would_prevent_installation() {
         code, 0,
         "signing must succeed, because another control plane may accept the manifest: {err}"
     );
-    for told in [
+    for part in [
         "did you mean `playbooks`?",
         "/metadata/actions/pay/amount/minor",
         "/metadata/actions/pay/retry",
         "/metadata/team",
     ] {
-        assert!(err.contains(told), "{told}: {err}");
+        assert!(err.contains(part), "{part}: {err}");
     }
     assert!(Path::new(&signed).exists());
 }

@@ -7,6 +7,9 @@
     reason = "a test fails by panicking"
 )]
 
+#[path = "../../controlplane/tests/controlplane_it/cli.rs"]
+#[expect(dead_code, reason = "these tests use only part of the harness")]
+mod cli;
 #[path = "notifier_it/deliveries.rs"]
 mod deliveries;
 #[path = "notifier_it/failing.rs"]
@@ -15,6 +18,9 @@ mod failing;
 mod file;
 #[path = "notifier_it/mailing.rs"]
 mod mailing;
+#[path = "../../controlplane/tests/controlplane_it/mock.rs"]
+#[expect(dead_code, reason = "these tests use only part of the harness")]
+mod mock;
 #[path = "notifier_it/receivers.rs"]
 mod receivers;
 #[path = "notifier_it/refund.rs"]

@@ -12,7 +12,8 @@ use axum::{
     response::{IntoResponse as _, Response},
 };
 use serde_json::{Value, json};
-use tokio::{net::TcpListener, runtime::Builder};
+
+use crate::mock::ThreadServer;
 
 /// The operations. Each is served at a path with the same name.
 pub const OPERATIONS: [&str; 8] = [
@@ -21,42 +22,40 @@ pub const OPERATIONS: [&str; 8] = [
 
 /// A request that the API received.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Asked {
+pub struct Request {
     pub path: String,
     pub key: String,
     pub token: Option<String>,
 }
 
 pub struct Api {
-    pub url: String,
-    asked: Arc<Mutex<Vec<Asked>>>,
+    server: ThreadServer,
+    requests: Arc<Mutex<Vec<Request>>>,
 }
 
 impl Api {
     pub fn new() -> Self {
-        let asked = Arc::default();
-        let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
-        let url = format!("http://{}", listener.local_addr().unwrap());
+        let requests = Arc::default();
         let routes = Router::new()
             .fallback(answer)
-            .with_state(Arc::clone(&asked));
-        // The API runs on its own thread so that it can respond while a test runs a command.
-        std::thread::spawn(move || {
-            let runtime = Builder::new_current_thread().enable_all().build();
-            runtime.unwrap().block_on(async {
-                listener.set_nonblocking(true).unwrap();
-                let listener = TcpListener::from_std(listener).unwrap();
-                axum::serve(listener, routes).await.unwrap();
-            });
-        });
-        Self { url, asked }
+            .with_state(Arc::clone(&requests));
+        let server = ThreadServer::start(routes);
+        Self { server, requests }
+    }
+
+    pub fn url(&self) -> String {
+        format!("http://{}", self.server.address)
     }
 
     /// Returns the requests received for an operation.
-    pub fn asked(&self, operation: &str) -> Vec<Asked> {
+    pub fn requests(&self, operation: &str) -> Vec<Request> {
         let path = format!("/{operation}");
-        let asked = self.asked.lock().unwrap();
-        asked.iter().filter(|it| it.path == path).cloned().collect()
+        let requests = self.requests.lock().unwrap();
+        requests
+            .iter()
+            .filter(|it| it.path == path)
+            .cloned()
+            .collect()
     }
 
     pub fn document(&self) -> Value {
@@ -74,27 +73,27 @@ impl Api {
         json!({
             "openapi": "3.1.0",
             "info": { "title": "Faulty", "version": "1.0.0" },
-            "servers": [{ "url": self.url }],
+            "servers": [{ "url": self.url() }],
             "paths": serde_json::Map::from_iter(paths),
         })
     }
 }
 
 async fn answer(
-    State(asked): State<Arc<Mutex<Vec<Asked>>>>,
+    State(requests): State<Arc<Mutex<Vec<Request>>>>,
     uri: Uri,
     headers: HeaderMap,
 ) -> Response {
     let header = |name| Some(headers.get(name)?.to_str().unwrap().to_owned());
-    let this = Asked {
+    let this = Request {
         path: uri.path().to_owned(),
         key: header("Idempotency-Key").unwrap(),
         token: header("Cp-Token"),
     };
     let is_first = {
-        let mut asked = asked.lock().unwrap();
-        let is_first = !asked.iter().any(|it| it.path == this.path);
-        asked.push(this);
+        let mut requests = requests.lock().unwrap();
+        let is_first = !requests.iter().any(|it| it.path == this.path);
+        requests.push(this);
         is_first
     };
     match uri.path() {

@@ -8,6 +8,8 @@ use bridge::{
 };
 use serde_json::{Value, json};
 
+use crate::cli::assert_contains;
+
 fn connect(directory: &Path, mut settings: Value) -> Result<Connection, BridgeFileError> {
     settings["url"] = json!("https://api.invalid/v1");
     let mut remote: Remote = serde_json::from_value(settings).unwrap();
@@ -110,11 +112,8 @@ fn invalid_settings_are_rejected_before_any_request() {
             "as a certificate authority",
         ),
     ] {
-        let error = connect(directory.path(), settings)
-            .err()
-            .unwrap()
-            .to_string();
-        assert!(error.contains(expected), "{error}");
+        let error = connect(directory.path(), settings).err().unwrap();
+        assert_contains(&error.to_string(), expected);
     }
     let connection = connect(directory.path(), json!({})).unwrap();
     assert!(matches!(

@@ -2,22 +2,21 @@
 
 use std::{sync::Arc, time::Duration};
 
-use axum::{Json, Router, extract::State, routing::post};
-use bridge::{file::Tools, mcp::import};
+use axum::{Json, Router, extract::State, response::Response, routing::post};
+use bridge::file::Tools;
 use serde_json::{Value, json};
-use tokio::{net::TcpListener, sync::Barrier};
+use tokio::sync::Barrier;
 use worker::Reply;
 
-use crate::served::Served;
+use crate::{
+    mock::{listen, mcp_fallback, mcp_result},
+    served::{Served, discover},
+};
 
 /// The tool `slow` synchronizes with the test at the barrier when it starts, and again before it responds.
-async fn serve(State(barrier): State<Arc<Barrier>>, Json(request): Json<Value>) -> Json<Value> {
+async fn serve(State(barrier): State<Arc<Barrier>>, Json(request): Json<Value>) -> Response {
     let tool = |name| json!({ "name": name, "inputSchema": { "type": "object" } });
     let result = match request["method"].as_str().unwrap() {
-        "initialize" => json!({
-            "protocolVersion": "2025-11-25", "capabilities": { "tools": {} },
-            "serverInfo": { "name": "local", "version": "1.0.0" },
-        }),
         "tools/list" => json!({ "tools": [tool("slow"), tool("write"), tool("shared")] }),
         "tools/call" => {
             if request["params"]["name"] == "slow" {
@@ -26,27 +25,19 @@ async fn serve(State(barrier): State<Arc<Barrier>>, Json(request): Json<Value>) 
             }
             json!({ "content": [] })
         }
-        _ => {
-            let error = json!({ "code": -32601, "message": "unknown method" });
-            return Json(json!({ "jsonrpc": "2.0", "id": request["id"], "error": error }));
-        }
+        _ => return mcp_fallback(&request, "local"),
     };
-    Json(json!({ "jsonrpc": "2.0", "id": request["id"], "result": result }))
+    mcp_result(&request, &result)
 }
 
 #[tokio::test]
 async fn an_exclusive_call_is_not_sent_while_another_one_runs() {
-    let _ = rustls::crypto::ring::default_provider().install_default();
     let barrier = Arc::new(Barrier::new(2));
-    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let url = format!("http://{}/mcp", listener.local_addr().unwrap());
     let routes = Router::new().route("/mcp", post(serve));
     let routes = routes.with_state(Arc::clone(&barrier));
-    tokio::spawn(async { axum::serve(listener, routes).await });
-    let remote =
-        serde_json::from_value(json!({ "http": { "url": url, "private": true } })).unwrap();
-    let offered = import::discover(remote, import::Timeouts::default()).await;
-    let Tools::Mcp(mut tools) = offered.unwrap().discovered.tools else {
+    let url = format!("http://{}/mcp", listen(routes).await);
+    let server = json!({ "http": { "url": url, "private": true } });
+    let Tools::Mcp(mut tools) = discover(server).await else {
         panic!("not an MCP server");
     };
     for action in tools.actions.values_mut() {

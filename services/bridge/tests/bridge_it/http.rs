@@ -16,7 +16,7 @@ async fn served(api: &Api) -> Served {
         (name.to_owned(), action)
     });
     let tools = json!({ "http": {
-        "server": { "url": api.url, "private": true },
+        "server": { "url": api.url(), "private": true },
         "actions": Map::from_iter(actions),
     } });
     Served::with(serde_json::from_value::<Tools>(tools).unwrap()).await
@@ -28,6 +28,11 @@ async fn a_reply_reports_whether_the_call_may_have_taken_effect() {
     let served = served(&api).await;
     let done = json!({ "status": 200, "body": { "done": true } });
     let in_doubt = |code, message| Reply::Error(Failure::in_doubt(code, message));
+    let final_in_doubt = |code, message| {
+        let mut failure = Failure::in_doubt(code, message);
+        failure.retryable = false;
+        Reply::Error(failure)
+    };
     for (action, reply) in [
         ("works", Reply::Output(done)),
         (
@@ -47,31 +52,25 @@ async fn a_reply_reports_whether_the_call_may_have_taken_effect() {
         ("later", Reply::Accepted(json!({}))),
         (
             "floods",
-            Reply::Error(Failure {
-                retryable: false,
-                ..Failure::in_doubt(
-                    "OUTPUT_TOO_LARGE",
-                    "the response is larger than 12582912 bytes",
-                )
-            }),
+            final_in_doubt(
+                "OUTPUT_TOO_LARGE",
+                "the response is larger than 12582912 bytes",
+            ),
         ),
         (
             "moves",
-            Reply::Error(Failure {
-                retryable: false,
-                ..Failure::in_doubt(
-                    "API_REDIRECTS",
-                    "the API responded with 307 Temporary Redirect to `/works`, which the bridge does \
+            final_in_doubt(
+                "API_REDIRECTS",
+                "the API responded with 307 Temporary Redirect to `/works`, which the bridge does \
                      not follow: correct the path parameters, or the URL in the bridge file",
-                )
-            }),
+            ),
         ),
     ] {
         assert_eq!(served.call(action).await, reply, "{action}");
-        let asked = api.asked(action);
-        assert_eq!(asked.len(), 1, "{action}");
+        let requests = api.requests(action);
+        assert_eq!(requests.len(), 1, "{action}");
         // Only actions that report later receive the token for reporting the step.
-        assert_eq!(asked[0].token.is_some(), action == "later", "{action}");
+        assert_eq!(requests[0].token.is_some(), action == "later", "{action}");
     }
     served.done().await;
 }

@@ -10,7 +10,10 @@ use serde_json::json;
 use tempfile::TempDir;
 use worker::{Failure, Reply};
 
-use crate::{served::Served, world::directory};
+use crate::{
+    served::{Served, failure},
+    world::directory,
+};
 
 pub const SERVER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/bridge_it/server.sh");
 
@@ -70,14 +73,6 @@ fn text(text: &str) -> Reply {
     Reply::Output(json!({ "text": text }))
 }
 
-#[track_caller]
-fn failure(reply: Reply) -> Failure {
-    match reply {
-        Reply::Error(failure) => failure,
-        reply => panic!("{reply:?}"),
-    }
-}
-
 #[tokio::test]
 async fn a_hanging_tool_has_an_unknown_outcome_and_blocks_no_other_call() {
     let faulty = Faulty::attached().await;
@@ -95,7 +90,7 @@ async fn a_hanging_tool_has_an_unknown_outcome_and_blocks_no_other_call() {
 #[tokio::test]
 async fn a_server_crash_during_a_call_gives_an_unknown_outcome_and_a_restart() {
     let faulty = Faulty::attached().await;
-    let died = failure(faulty.served.call("dies").await);
+    let died = faulty.served.failure("dies").await;
     assert!(died.may_have_been_done && died.retryable, "{died:?}");
     assert_eq!(died.code, "TOOL_BROKE_OFF");
     faulty.still_works(&["dies"]).await;
@@ -105,7 +100,7 @@ async fn a_server_crash_during_a_call_gives_an_unknown_outcome_and_a_restart() {
 async fn a_tool_that_differs_from_its_signed_definition_is_not_called() {
     let faulty = Faulty::attached().await;
     assert_eq!(faulty.served.call("changes").await, text("done"));
-    let changed = failure(faulty.served.call("works").await);
+    let changed = faulty.served.failure("works").await;
     assert_eq!(changed.code, "TOOL_CHANGED");
     assert!(
         !changed.may_have_been_done && !changed.retryable,
@@ -120,7 +115,7 @@ async fn a_tool_that_differs_from_its_signed_definition_is_not_called() {
 #[tokio::test]
 async fn an_oversized_response_is_cut_off_and_the_outcome_is_unknown() {
     let faulty = Faulty::attached().await;
-    let flooded = failure(faulty.served.call("floods").await);
+    let flooded = faulty.served.failure("floods").await;
     assert_eq!(flooded.code, "OUTPUT_TOO_LARGE");
     assert!(
         flooded.may_have_been_done && !flooded.retryable,
@@ -132,15 +127,15 @@ async fn an_oversized_response_is_cut_off_and_the_outcome_is_unknown() {
 #[tokio::test]
 async fn requests_for_user_or_model_input_are_declined_and_the_call_continues() {
     let faulty = Faulty::attached().await;
-    let asked = faulty.served.call("asks").await;
-    assert_eq!(asked, text("person: no, model: no"));
+    let reply = faulty.served.call("asks").await;
+    assert_eq!(reply, text("person: no, model: no"));
     faulty.still_works(&["asks"]).await;
 }
 
 #[tokio::test]
 async fn a_tool_error_has_an_unknown_outcome_and_includes_the_message() {
     let faulty = Faulty::attached().await;
-    let failed = failure(faulty.served.call("fails").await);
+    let failed = faulty.served.failure("fails").await;
     let expected = Failure {
         retryable: false,
         ..Failure::in_doubt("TOOL_FAILED", "the disk is full")

@@ -3,13 +3,15 @@
 use std::time::Duration;
 
 use axum::{Router, http::StatusCode, response::IntoResponse as _, routing::post};
-use bridge::mcp::{import, numbers::without_lone_surrogates};
+use bridge::mcp::numbers::without_lone_surrogates;
 use contracts::canonical::{decimal, parsing::Reader};
 use serde_json::{Value, json};
-use tokio::net::TcpListener;
 use worker::Reply;
 
-use crate::served::Served;
+use crate::{
+    mock::listen,
+    served::{Served, discover},
+};
 
 const NUMBERS: &str = r#"{"rate":0.123456789012345678,"wei":100000000000000000000}"#;
 const HELLO: &str = r#"{"protocolVersion":"2025-11-25","capabilities":{"tools":{}},"serverInfo":{"name":"n","version":"1"}}"#;
@@ -31,16 +33,11 @@ while IFS= read -r message; do
 done"#;
 
 async fn echoes(server: Value) {
-    let _ = rustls::crypto::ring::default_provider().install_default();
-    let server = serde_json::from_value(server).unwrap();
-    let offered = import::discover(server, import::Timeouts::default()).await;
-    let bridge = Served::with(offered.unwrap().discovered.tools).await;
+    let bridge = Served::with(discover(server).await).await;
     let inputs = Reader::LARGE_INPUT.value(NUMBERS.as_bytes()).unwrap();
     for inputs in [inputs, json!({ "short": 1 })] {
-        match bridge
-            .call_with("echo", inputs, Duration::from_secs(30))
-            .await
-        {
+        let call = bridge.call_with("echo", inputs, Duration::from_secs(30));
+        match call.await {
             Reply::Output(output) => assert_eq!(decimal::untag(&output.to_string()), NUMBERS),
             reply => panic!("{reply:?}"),
         }
@@ -74,10 +71,8 @@ async fn over_http() {
             }
             ([("content-type", kind)], body).into_response()
         };
-        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let url = format!("http://{}/mcp", listener.local_addr().unwrap());
         let routes = Router::new().route("/mcp", post(respond));
-        tokio::spawn(async { axum::serve(listener, routes).await });
+        let url = format!("http://{}/mcp", listen(routes).await);
         echoes(json!({ "http": { "url": url, "private": true } })).await;
     }
 }

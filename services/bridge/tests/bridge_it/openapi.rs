@@ -11,6 +11,7 @@ mod responses;
 
 use std::{
     fs,
+    path::Path,
     sync::{Arc, Mutex},
     time::Duration,
 };
@@ -30,8 +31,9 @@ use bridge::{
 };
 use contracts::{ids::ActionName, manifest::ActionDefinition};
 use serde_json::{Value, json};
-use tokio::net::TcpListener;
-use worker::Response;
+use worker::{Reply, Response};
+
+use crate::mock::listen;
 
 #[derive(Clone)]
 struct Recorded {
@@ -68,10 +70,9 @@ impl Attached {
             log.lock().unwrap().push(request.clone());
             respond(&request)
         };
-        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        options.url = Some(format!("http://{}", listener.local_addr().unwrap()));
+        let address = listen(Router::new().fallback(record)).await;
+        options.url = Some(format!("http://{address}"));
         options.access.allow_private = true;
-        tokio::spawn(axum::serve(listener, Router::new().fallback(record)).into_future());
         let described = imported(&document.to_string(), &options).unwrap();
         Self {
             api: Api::new(http(&described).clone()).unwrap(),
@@ -92,6 +93,13 @@ impl Attached {
         self.api.call(&call, Duration::from_mins(1)).await
     }
 
+    /// Checks that the bridge rejects inputs that the schema of `run` accepts.
+    async fn rejects(&self, inputs: Value) {
+        let reply = self.call("run", inputs.clone()).await.reply;
+        let is_rejected = matches!(&reply, Reply::Error(it) if it.code == "INVALID_INPUT");
+        assert!(is_rejected, "{inputs}: {reply:?}");
+    }
+
     /// Calls `run` and returns the request that was sent.
     async fn sent(&self, inputs: Value) -> Recorded {
         let response = self.call("run", inputs).await;
@@ -109,6 +117,22 @@ fn document(method: &str, path: &str, mut operation: Value) -> Value {
         "servers": [{ "url": "https://shop.example" }],
         "paths": { path: { method: operation } },
     })
+}
+
+/// Returns options that import only one operation.
+fn only(operation: &str) -> Options {
+    Options {
+        only: vec![operation.to_owned()],
+        ..Options::default()
+    }
+}
+
+/// Returns options with a token file in `directory`.
+fn with_token(directory: &Path, token: &str) -> Options {
+    let (mut options, file) = (Options::default(), directory.join("token"));
+    fs::write(&file, token).unwrap();
+    options.access.token_file = Some(file);
+    options
 }
 
 fn with_body(media_type: &str, content: &Value) -> Value {

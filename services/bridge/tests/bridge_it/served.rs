@@ -7,17 +7,18 @@ use std::{
 
 use bridge::{
     file::{BridgeFile, Tools},
+    mcp::import,
     serving::Bridge,
 };
 use contracts::time::Timestamp;
-use serde_json::json;
+use serde_json::{Value, json};
 use testkit::{
     nats::{NatsServer, ServerOptions},
     user_client::{ReceivedMessage, UserClient},
 };
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
-use worker::{Call, Limits, Reply, ServeError, Worker};
+use worker::{Call, Failure, Limits, Reply, ServeError, Worker};
 
 const WORKSPACE: &str = "demo";
 const ENTRY_POINT: &str = "faulty";
@@ -77,12 +78,7 @@ impl Served {
     }
 
     /// Calls an action with a unique idempotency key.
-    pub async fn call_with(
-        &self,
-        action: &str,
-        inputs: serde_json::Value,
-        within: Duration,
-    ) -> Reply {
+    pub async fn call_with(&self, action: &str, inputs: Value, within: Duration) -> Reply {
         let number = self.calls.fetch_add(1, Ordering::Relaxed);
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap();
         let deadline = i64::try_from((now + within).as_millis()).unwrap();
@@ -106,9 +102,30 @@ impl Served {
         Reply::decode(&answer.unwrap().payload).unwrap()
     }
 
+    /// Calls an action that must fail.
+    pub async fn failure(&self, action: &str) -> Failure {
+        failure(self.call(action).await)
+    }
+
     /// Stops the bridge, which first finishes its in-flight calls.
     pub async fn done(self) {
         self.stop.cancel();
         self.serving.await.unwrap().unwrap();
+    }
+}
+
+/// Imports the tools of an MCP server, specified as in a bridge file.
+pub async fn discover(server: Value) -> Tools {
+    let _ = rustls::crypto::ring::default_provider().install_default();
+    let server = serde_json::from_value(server).unwrap();
+    let offered = import::discover(server, import::Timeouts::default()).await;
+    offered.unwrap().discovered.tools
+}
+
+#[track_caller]
+pub fn failure(reply: Reply) -> Failure {
+    match reply {
+        Reply::Error(failure) => failure,
+        reply => panic!("{reply:?}"),
     }
 }

@@ -12,13 +12,15 @@ use axum::{
     response::{IntoResponse as _, Response},
     routing::post,
 };
-use bridge::mcp::import;
 use serde_json::{Value, json};
 use tempfile::TempDir;
-use tokio::net::TcpListener;
 use worker::Reply;
 
-use crate::{served::Served, world::directory};
+use crate::{
+    mock::{listen, mcp_fallback, mcp_result},
+    served::{Served, discover},
+    world::directory,
+};
 
 #[derive(Default)]
 struct Server {
@@ -42,47 +44,37 @@ async fn serve(
     if header("authorization") != Some(&server.token) {
         return StatusCode::UNAUTHORIZED.into_response();
     }
-    let result =
-        |result: Value| Json(json!({ "jsonrpc": "2.0", "id": request["id"], "result": result }));
+
     let session = server.session.to_string();
     if request["method"] == "initialize" {
-        let hello = json!({
-            "protocolVersion": "2025-11-25", "capabilities": { "tools": {} },
-            "serverInfo": { "name": "forgetful", "version": "1.0.0" },
-        });
-        return ([("mcp-session-id", session)], result(hello)).into_response();
+        let hello = mcp_fallback(&request, "forgetful");
+        return ([("mcp-session-id", session)], hello).into_response();
     }
     if header("mcp-session-id") != Some(&session) {
         let (status, code) = server.rejection;
         let status = StatusCode::from_u16(status).unwrap();
         let error = json!({ "code": code, "message": "unknown session" });
+        let body = json!({ "jsonrpc": "2.0", "id": null, "error": error });
         return match code {
-            Some(_) => (
-                status,
-                Json(json!({ "jsonrpc": "2.0", "id": null, "error": error })),
-            )
-                .into_response(),
+            Some(_) => (status, Json(body)).into_response(),
             None => (status, "unknown session").into_response(),
         };
     }
-    match request["method"].as_str().unwrap() {
+    let result = match request["method"].as_str().unwrap() {
         "tools/list" => {
-            result(json!({ "tools": [{ "name": "write", "inputSchema": { "type": "object" } }] }))
+            json!({ "tools": [{ "name": "write", "inputSchema": { "type": "object" } }] })
         }
         "tools/call" => {
             server.calls += 1;
-            result(
-                json!({ "content": [{ "type": "text", "text": format!("by {}", server.token) }] }),
-            )
+            json!({ "content": [{ "type": "text", "text": format!("by {}", server.token) }] })
         }
         _ if request["id"].is_null() => return StatusCode::ACCEPTED.into_response(),
-        _ => result(json!({})),
-    }
-    .into_response()
+        _ => json!({}),
+    };
+    mcp_result(&request, &result)
 }
 
 async fn attached() -> (Shared, Served, TempDir) {
-    let _ = rustls::crypto::ring::default_provider().install_default();
     let directory = directory();
     let file = directory.path().join("token");
     fs::write(&file, "first-secret-token").unwrap();
@@ -91,21 +83,14 @@ async fn attached() -> (Shared, Served, TempDir) {
         token: "first-secret-token".to_owned(),
         ..Server::default()
     }));
-    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let routes = Router::new().route("/mcp", post(serve));
+    let address = listen(routes.with_state(Arc::clone(&server))).await;
     let remote = json!({ "http": {
-        "url": format!("http://{}/mcp", listener.local_addr().unwrap()),
+        "url": format!("http://{address}/mcp"),
         "private": true, "headers": { "Authorization": { "file": file } },
     } });
-    let routes = Router::new().route("/mcp", post(serve));
-    let routes = routes.with_state(Arc::clone(&server));
-    tokio::spawn(async { axum::serve(listener, routes).await });
-    let remote = serde_json::from_value(remote).unwrap();
-    let offered = import::discover(remote, import::Timeouts::default()).await;
-    (
-        server,
-        Served::with(offered.unwrap().discovered.tools).await,
-        directory,
-    )
+    let bridge = Served::with(discover(remote).await).await;
+    (server, bridge, directory)
 }
 
 fn done() -> Reply {
@@ -157,13 +142,9 @@ async fn after_a_server_error_for_an_unknown_session_the_next_call_works() {
 async fn a_rotated_token_is_used_and_an_outdated_one_is_reported() {
     let (server, bridge, directory) = attached().await;
     "second-secret-token".clone_into(&mut server.lock().unwrap().token);
-    let Reply::Error(failure) = bridge.call("write").await else {
-        panic!("the outdated token was accepted");
-    };
-    assert_eq!(
-        (&*failure.code, failure.may_have_been_done),
-        ("TOOL_UNAUTHORIZED", false)
-    );
+    let failure = bridge.failure("write").await;
+    assert_eq!(failure.code, "TOOL_UNAUTHORIZED");
+    assert!(!failure.may_have_been_done);
     fs::write(directory.path().join("token"), "second-secret-token").unwrap();
     assert_eq!(bridge.call("write").await, done());
     assert_eq!(server.lock().unwrap().calls, 1);

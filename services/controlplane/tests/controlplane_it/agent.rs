@@ -1,13 +1,11 @@
 //! A control plane with an attached MCP server that records its calls, and an agent at `/mcp`.
 
 use std::{
-    fs,
     net::SocketAddr,
     sync::{
         Arc, Barrier, Mutex,
         atomic::{AtomicU64, Ordering},
     },
-    thread::JoinHandle,
 };
 
 use axum::{
@@ -20,15 +18,13 @@ use axum::{
 use reqwest::Method;
 use serde_json::{Value, json};
 use testkit::process::Process;
-use tokio::{
-    net::{TcpListener, TcpSocket},
-    runtime::Builder,
-    sync::oneshot,
-};
+use tokio::net::TcpSocket;
 
 use crate::{
+    cli::{edit_json, read_json},
+    mock::{ThreadServer, mcp_fallback, mcp_result},
     users::{as_user, token_of},
-    world::{Answer, World, command},
+    world::{Answer, World},
 };
 
 type Calls = Arc<Mutex<Vec<Value>>>;
@@ -43,12 +39,7 @@ pub struct Office {
     bridge: Process,
     /// Reserves the server's port while the server is down.
     port: TcpSocket,
-    server: Option<Server>,
-}
-
-struct Server {
-    stop: oneshot::Sender<()>,
-    thread: JoinHandle<()>,
+    server: Option<ThreadServer>,
 }
 
 fn socket(address: SocketAddr) -> TcpSocket {
@@ -58,25 +49,11 @@ fn socket(address: SocketAddr) -> TcpSocket {
     socket
 }
 
-impl Server {
-    fn start(port: &TcpSocket, calls: &Calls, slow_call: &Arc<Barrier>) -> Self {
-        let listener = socket(port.local_addr().unwrap()).listen(128).unwrap();
-        let listener = listener.into_std().unwrap();
-        let routes = Router::new().route("/mcp", post(serve));
-        let routes = routes.with_state((Arc::clone(calls), Arc::clone(slow_call)));
-        let (stop, stopped) = oneshot::channel();
-        // Commands block the test's thread, and some of them call this server.
-        let thread = std::thread::spawn(move || {
-            let runtime = Builder::new_current_thread().enable_all().build().unwrap();
-            runtime.block_on(async {
-                tokio::select! {
-                    _ = axum::serve(TcpListener::from_std(listener).unwrap(), routes) => {}
-                    _ = stopped => {}
-                }
-            });
-        });
-        Self { stop, thread }
-    }
+fn start_server(port: &TcpSocket, calls: &Calls, slow_call: &Arc<Barrier>) -> ThreadServer {
+    let listener = socket(port.local_addr().unwrap()).listen(128).unwrap();
+    let routes = Router::new().route("/mcp", post(serve));
+    let routes = routes.with_state((Arc::clone(calls), Arc::clone(slow_call)));
+    ThreadServer::on(listener.into_std().unwrap(), routes)
 }
 
 /// An MCP session authenticated as `submitter`.
@@ -95,15 +72,9 @@ async fn serve(
     Json(request): Json<Value>,
 ) -> Response {
     let result = match request["method"].as_str().unwrap() {
-        "initialize" => json!({
-            "protocolVersion": "2025-11-25", "capabilities": { "tools": {} },
-            "serverInfo": { "name": "office", "version": "1.0.0" },
-        }),
         "tools/list" => {
-            let (any, hints) = (
-                json!({ "type": "object" }),
-                json!({ "destructiveHint": false, "openWorldHint": false }),
-            );
+            let any = json!({ "type": "object" });
+            let hints = json!({ "destructiveHint": false, "openWorldHint": false });
             json!({ "tools": [
                 { "name": "set", "inputSchema": any, "annotations": hints },
                 { "name": "get", "inputSchema": any, "annotations": { "readOnlyHint": true } },
@@ -128,14 +99,9 @@ async fn serve(
                 }
             }
         }
-        _ if request["id"].is_null() => return StatusCode::ACCEPTED.into_response(),
-        _ => {
-            let error = json!({ "code": -32601, "message": "unknown method" });
-            let response = json!({ "jsonrpc": "2.0", "id": request["id"], "error": error });
-            return Json(response).into_response();
-        }
+        _ => return mcp_fallback(&request, "office"),
     };
-    Json(json!({ "jsonrpc": "2.0", "id": request["id"], "result": result })).into_response()
+    mcp_result(&request, &result)
 }
 
 pub fn text(text: &str) -> Value {
@@ -143,14 +109,14 @@ pub fn text(text: &str) -> Value {
 }
 
 fn bridge(world: &World) -> Process {
-    let directory = world.directory.path();
-    let (context, file) = (
-        world.path("context.json"),
-        directory.join("office.bridge.json"),
-    );
-    let (context, file) = (context.to_str().unwrap(), file.to_str().unwrap());
-    let bridge = command(&["--context", context, "bridge", "mcp", file]);
-    Process::spawn("bridge", bridge, &directory.join("bridge.log"))
+    let file = world.scratch("office.bridge.json");
+    world.spawn("bridge", &["bridge", "mcp", &file])
+}
+
+fn import_command<'a>(world: &'a World, options: &[&'a str], url: &'a str) -> Vec<&'a str> {
+    let out = world.directory.path().to_str().unwrap();
+    let words = ["skill", "import", "mcp", "--private", "--install"];
+    [&words[..], options, &["--out", out, url]].concat()
 }
 
 impl Office {
@@ -160,20 +126,9 @@ impl Office {
         let port = socket(([127, 0, 0, 1], 0).into());
         let url = format!("http://{}/mcp", port.local_addr().unwrap());
         let slow_call = Arc::new(Barrier::new(2));
-        let server = Some(Server::start(&port, &calls, &slow_call));
+        let server = Some(start_server(&port, &calls, &slow_call));
         let world = World::up().await;
-        let directory = world.directory.path();
-        let out = directory.to_str().unwrap();
-        world.ask(&[
-            "skill",
-            "import",
-            "mcp",
-            "--private",
-            "--install",
-            "--out",
-            out,
-            &url,
-        ]);
+        world.ask(&import_command(&world, &[], &url));
         let bridge = bridge(&world);
         Self {
             world,
@@ -187,21 +142,18 @@ impl Office {
     }
 
     pub fn stop_server(&mut self) {
-        let Server { stop, thread } = self.server.take().unwrap();
-        drop(stop);
-        thread.join().unwrap();
+        self.server.take().unwrap().stop();
     }
 
     pub fn start_server(&mut self) {
-        self.server = Some(Server::start(&self.port, &self.calls, &self.slow_call));
+        self.server = Some(start_server(&self.port, &self.calls, &self.slow_call));
     }
 
     /// Edits an action in the imported manifest. [`Self::upgrade`] installs the edit.
     pub fn edit(&self, action: &str, field: &str, value: impl Into<Value>) {
-        let file = self.world.directory.path().join("office.skill.json");
-        let mut manifest: Value = serde_json::from_slice(&fs::read(&file).unwrap()).unwrap();
-        manifest["metadata"]["actions"][action][field] = value.into();
-        fs::write(file, manifest.to_string()).unwrap();
+        edit_json(self.world.scratch("office.skill.json"), |manifest| {
+            manifest["metadata"]["actions"][action][field] = value.into();
+        });
     }
 
     pub async fn restart_bridge(&mut self) {
@@ -211,35 +163,20 @@ impl Office {
 
     /// Installs the tools again as version 2.0.0.
     pub fn upgrade(&self) {
-        let imported = self.import("2.0.0");
-        assert_eq!(imported.code, 0, "{}", imported.err);
+        self.import("2.0.0").exits(0);
     }
 
     /// Installs the edited manifest as version 2.0.0, which works without the server.
     pub fn upgrade_from_file(&self) {
-        let [file, signed] =
-            ["office.skill.json", "signed.json"].map(|it| self.world.directory.path().join(it));
-        let mut manifest: Value = serde_json::from_slice(&fs::read(&file).unwrap()).unwrap();
+        let mut manifest = read_json(self.world.scratch("office.skill.json"));
         manifest["skill"]["version"] = json!("2.0.0");
-        fs::write(&file, manifest.to_string()).unwrap();
-        let [file, signed] = [&file, &signed].map(|it| it.to_str().unwrap());
-        self.world.ask(&["skill", "sign", file, "--out", signed]);
-        self.world.ask(&["skill", "install", signed]);
+        self.world.install_skill(&manifest);
     }
 
     pub fn import(&self, version: &str) -> Answer {
-        let out = self.world.directory.path().to_str().unwrap();
-        let options = [
-            "--private",
-            "--install",
-            "--skill-version",
-            version,
-            "--out",
-            out,
-            &self.url,
-        ];
-        self.world
-            .type_in(&[&["skill", "import", "mcp"], &options[..]].concat())
+        let options = ["--skill-version", version];
+        let words = import_command(&self.world, &options, &self.url);
+        self.world.type_in(&words)
     }
 
     /// Kills every process, and starts the control plane again without the bridge.
@@ -260,12 +197,11 @@ impl Office {
     }
 
     pub async fn agent(&self, wait_s: u32) -> Agent {
-        let context: Value = serde_json::from_str(&self.world.file("context.json")).unwrap();
-        let token = &context["identities"]["submitter"]["token"];
+        let url = self.world.context_field("/url");
         let mut agent = Agent {
             http: client::api::client().unwrap(),
-            url: format!("{}/mcp?wait={wait_s}", context["url"].as_str().unwrap()),
-            token: token.as_str().unwrap().to_owned(),
+            url: format!("{url}/mcp?wait={wait_s}"),
+            token: self.world.context_field("/identities/submitter/token"),
             session: None,
             requests: AtomicU64::new(1),
         };
@@ -275,12 +211,8 @@ impl Office {
         });
         let hello = json!({ "jsonrpc": "2.0", "id": 0, "method": "initialize", "params": params });
         let response = agent.send(Method::POST, &hello).await;
-        agent.session = Some(
-            response.headers()["mcp-session-id"]
-                .to_str()
-                .unwrap()
-                .to_owned(),
-        );
+        let session = response.headers()["mcp-session-id"].to_str().unwrap();
+        agent.session = Some(session.to_owned());
         agent
     }
 
@@ -294,12 +226,10 @@ impl Office {
         let token = token_of(&self.world.ask(&["user", "add", name, "--role", "approver"]));
         let words = ["execution", "approve", execution, "--yes"];
         // Each service reloads the principals independently.
-        let approved = eventually(|| {
-            Some(as_user(&self.world, name, &token, &words))
-                .filter(|it| !it.err.contains("UNAUTHENTICATED"))
-        })
-        .await;
-        assert_eq!(approved.code, 0, "{}", approved.err);
+        let approve = || as_user(&self.world, name, &token, &words);
+        let approved =
+            eventually(|| Some(approve()).filter(|it| !it.err.contains("UNAUTHENTICATED")));
+        approved.await.exits(0);
     }
 
     /// Waits until lists reflect the current state of an execution.
@@ -313,12 +243,6 @@ impl Office {
         let input = json!({ "executionId": execution, "atLeast": position }).to_string();
         let list = ["--as", "approver", "ask", "approval.list", &input];
         self.world.ask(&list)["items"][0].clone()
-    }
-
-    #[track_caller]
-    pub fn replays_without_differences(&self) {
-        let replay = self.world.type_in(&["replay", "--all"]);
-        assert_eq!(replay.code, 0, "{}{}", replay.out, replay.err);
     }
 }
 
@@ -351,6 +275,21 @@ impl Agent {
         response["result"].clone()
     }
 
+    pub async fn submit_plan(&self, text: &str, plan: &Value) -> Value {
+        let arguments = json!({ "text": text, "plan": plan });
+        self.call("submit_plan", arguments).await
+    }
+
+    pub async fn cancel_execution(&self, execution: &str) -> Value {
+        let arguments = json!({ "executionId": execution });
+        self.call("cancel_execution", arguments).await
+    }
+
+    pub async fn wait_until_blocked(&self, execution: &str) {
+        let reason = "has been waiting for";
+        self.wait_until_pending_with(execution, reason).await;
+    }
+
     pub async fn wait_for(&self, execution: &str) -> Value {
         self.call("wait_for_result", json!({ "executionId": execution }))
             .await
@@ -361,15 +300,9 @@ impl Agent {
         for _ in 0..120 {
             let arguments = json!({ "executionId": execution, "waitSeconds": 1 });
             let result = self.call("wait_for_result", arguments).await;
-            assert_eq!(
-                result["_meta"]["control-plane/execution"]["status"], "pending",
-                "{result}"
-            );
-            if result["content"][0]["text"]
-                .as_str()
-                .unwrap()
-                .contains(reason)
-            {
+            assert_status(&result, "pending");
+            let explanation = result["content"][0]["text"].as_str().unwrap();
+            if explanation.contains(reason) {
                 return;
             }
         }
@@ -396,10 +329,15 @@ pub fn id(result: &Value) -> &str {
     execution(result)["id"].as_str().unwrap()
 }
 
+#[track_caller]
+pub fn assert_status(result: &Value, status: &str) {
+    assert_eq!(execution(result)["status"], status, "{result}");
+}
+
 /// Asserts that a call is pending and returns its execution ID.
 #[track_caller]
 pub fn pending(result: &Value) -> String {
-    assert_eq!(execution(result)["status"], "pending", "{result}");
+    assert_status(result, "pending");
     id(result).to_owned()
 }
 

@@ -4,7 +4,10 @@ use std::fs;
 
 use serde_json::{Value, json};
 
-use crate::agent::{Agent, Office, execution, pending};
+use crate::{
+    agent::{Agent, Office, assert_status, execution, pending},
+    cli::{correction, edit_json},
+};
 
 const TWICE: &str = r#"@id("twice") forbid (principal, action, resource == SkillAction::"office/set")
     unless { context has limits.sets && context.limits.sets.count <= 2 };"#;
@@ -12,14 +15,12 @@ const TWICE: &str = r#"@id("twice") forbid (principal, action, resource == Skill
 /// Starts an `Office` with a policy on the monthly number of `set` calls.
 async fn limited_office(policy: &str) -> Office {
     let office = Office::open().await;
-    let directory = office.world.directory.path().join("bundle");
+    let directory = office.world.write_default_bundle();
     let path = directory.to_str().unwrap();
-    office.world.ask(&["policy", "default", "--write", path]);
     fs::write(directory.join("own.cedar"), policy).unwrap();
-    let file = directory.join("bundle.json");
-    let mut bundle: Value = serde_json::from_slice(&fs::read(&file).unwrap()).unwrap();
-    bundle["limits"] = json!({ "sets": { "of": ["office/set"], "per": "month" } });
-    fs::write(file, bundle.to_string()).unwrap();
+    edit_json(directory.join("bundle.json"), |bundle| {
+        bundle["limits"] = json!({ "sets": { "of": ["office/set"], "per": "month" } });
+    });
     office.world.ask(&["policy", "activate", path]);
     office
 }
@@ -40,7 +41,7 @@ async fn a_denied_plan_uses_none_of_the_budget() {
     assert_eq!(sets(&agent, "submit_plan", 2).await, "completed");
     assert_eq!(sets(&agent, "submit_plan", 1).await, "denied");
     assert_eq!(office.calls().len(), 2);
-    office.replays_without_differences();
+    office.world.replays_without_differences();
 }
 
 #[tokio::test]
@@ -53,9 +54,7 @@ async fn a_cancelled_call_that_was_never_sent_releases_the_budget() {
         .wait_until_pending_with(&id, "cannot reach the MCP server")
         .await;
     assert_eq!(sets(&patient, "preview_plan", 2).await, "denied");
-    patient
-        .call("cancel_execution", json!({ "executionId": id }))
-        .await;
+    patient.cancel_execution(&id).await;
     // The verifier releases the reserved budget after the execution finishes.
     let mut previews = 0;
     while sets(&patient, "preview_plan", 2).await == "denied" {
@@ -66,7 +65,7 @@ async fn a_cancelled_call_that_was_never_sent_releases_the_budget() {
     assert_eq!(sets(&patient, "submit_plan", 2).await, "completed");
     assert_eq!(sets(&patient, "submit_plan", 1).await, "denied");
     assert_eq!(office.calls().len(), 2);
-    office.replays_without_differences();
+    office.world.replays_without_differences();
 }
 
 /// With a budget, each call waits for a verdict before it starts.
@@ -92,14 +91,11 @@ async fn held_calls_resume_in_order_and_one_at_a_time() {
     }
     office.slow_call.wait();
     for id in &ids {
-        assert_eq!(
-            execution(&patient.wait_for(id).await)["status"],
-            "completed"
-        );
+        assert_status(&patient.wait_for(id).await, "completed");
     }
     let sent: Vec<Value> = office.calls().iter().map(|it| it["n"].clone()).collect();
     assert_eq!(sent, [0, 1, 3, 4, 5]);
-    office.replays_without_differences();
+    office.world.replays_without_differences();
 }
 
 #[tokio::test]
@@ -110,19 +106,15 @@ async fn a_correction_does_not_remove_the_need_for_approval() {
     let (agent, patient) = (office.agent(0).await, office.patient_agent().await);
     patient.call("office__set", json!({})).await;
     let id = pending(&agent.call("office__set", json!({ "n": 1 })).await);
-    agent
-        .wait_until_pending_with(&id, "has been waiting for")
-        .await;
+    agent.wait_until_blocked(&id).await;
     // The new policy would allow the corrected call without approval.
     let bundle = office.world.directory.path().join("bundle");
     fs::write(bundle.join("own.cedar"), policy.replace("> 1", "> 9")).unwrap();
     office
         .world
         .ask(&["policy", "activate", bundle.to_str().unwrap()]);
-    let inputs = ["--inputs", r#"{"n": 2}"#, "--reason", "wrong number"];
-    office
-        .world
-        .ask(&[&["execution", "correct", &id, "call"], &inputs[..]].concat());
+    let words = correction(&id, "call", r#"{"n": 2}"#, "wrong number");
+    office.world.ask(&words);
     agent
         .wait_until_pending_with(&id, "required approval before it was corrected")
         .await;
@@ -130,5 +122,5 @@ async fn a_correction_does_not_remove_the_need_for_approval() {
     office.approve_as("second", &id).await;
     patient.wait_for(&id).await;
     assert_eq!(office.calls(), [json!({}), json!({ "n": 2 })]);
-    office.replays_without_differences();
+    office.world.replays_without_differences();
 }

@@ -3,7 +3,16 @@
 use futures::future::join_all;
 use serde_json::{Value, json};
 
-use crate::agent::{Office, contains, execution, id, pending, text};
+use crate::{
+    agent::{Office, assert_status, contains, execution, id, pending, text},
+    cli::{assert_contains, correction, resolution},
+};
+
+fn hold_for_maintenance(office: &Office) {
+    let place = ["hold", "place", "--skill", "office"];
+    let reason = ["--reason", "maintenance"];
+    office.world.ask(&[&place[..], &reason].concat());
+}
 
 #[tokio::test]
 async fn a_collected_result_or_error_is_never_returned_again() {
@@ -42,7 +51,7 @@ async fn a_collected_result_or_error_is_never_returned_again() {
     let agent = office.agent(0).await;
     let restarted = agent.call("office__set", json!({ "reply": error })).await;
     assert_eq!(execution(&restarted)["replayed"], Value::Null);
-    office.replays_without_differences();
+    office.world.replays_without_differences();
 }
 
 #[tokio::test]
@@ -60,42 +69,29 @@ async fn identical_calls_share_one_approval_and_one_effect() {
 
     office.approve(&first);
     let replayed = patient.call("office__send", json!({})).await;
-    assert_eq!(
-        (id(&replayed), &replayed["content"][0]),
-        (&*first, &text("call 1"))
-    );
+    assert_eq!(id(&replayed), first);
+    assert_eq!(replayed["content"][0], text("call 1"));
     contains(&replayed["content"][1], "replayed result");
 
     // A rejection is delivered once.
     let second = pending(&agent.call("office__send", json!({})).await);
     assert_ne!(second, first);
-    office.world.ask(&[
-        "execution",
-        "reject",
-        &second,
-        "--yes",
-        "--reason",
-        "not today",
-    ]);
+    let reject = ["execution", "reject", &second, "--yes"];
+    let reason = ["--reason", "not today"];
+    office.world.ask(&[&reject[..], &reason].concat());
     let denied = patient.wait_for(&second).await;
-    assert_eq!(
-        (&denied["isError"], &execution(&denied)["status"]),
-        (&json!(true), &json!("denied"))
-    );
+    assert_eq!(denied["isError"], true);
+    assert_status(&denied, "denied");
     contains(&denied["content"][0], "not today");
-    assert_ne!(
-        pending(&agent.call("office__send", json!({})).await),
-        second
-    );
+    let third = pending(&agent.call("office__send", json!({})).await);
+    assert_ne!(third, second);
 
     // Clients reject a success without structured content from a tool with an output schema.
     let typed = agent.call("office__send_typed", json!({})).await;
-    assert_eq!(
-        (&typed["isError"], &typed["structuredContent"]),
-        (&json!(true), &Value::Null)
-    );
+    assert_eq!(typed["isError"], true);
+    assert_eq!(typed["structuredContent"], Value::Null);
     assert_eq!(office.calls().len(), 1);
-    office.replays_without_differences();
+    office.world.replays_without_differences();
 }
 
 #[tokio::test]
@@ -117,7 +113,7 @@ async fn cancellation_affects_only_its_own_call_and_approvers_see_disconnects() 
     pending(&agent.wait_for(&kept).await);
     assert_eq!(office.approval(&kept)["callerDisconnectedAt"], Value::Null);
     assert_eq!(office.calls().len(), 0);
-    office.replays_without_differences();
+    office.world.replays_without_differences();
 }
 
 #[tokio::test]
@@ -126,24 +122,20 @@ async fn an_unknown_outcome_is_not_repeated_until_an_operator_resolves_it() {
     let agent = office.patient_agent().await;
     let crash = || agent.call("office__set", json!({ "reply": "crash" }));
     let (first, second) = (crash().await, crash().await);
-    assert_eq!(
-        (id(&first), &execution(&second)["status"]),
-        (id(&second), &json!("unknown"))
-    );
+    assert_eq!(id(&first), id(&second));
+    assert_status(&second, "unknown");
     contains(&second["content"][0], "OUTCOME UNKNOWN");
     assert_eq!(office.calls().len(), 1);
 
-    let output = r#"{"text": "done by hand"}"#;
-    let words = ["--done", "--output", output, "--reason", "it is in the log"];
-    office
-        .world
-        .ask(&[&["execution", "resolve", id(&first), "call"], &words[..]].concat());
+    let done = ["--done", "--output", r#"{"text": "done by hand"}"#];
+    let words = resolution(id(&first), "call", &done, "it is in the log");
+    office.world.ask(&words);
     let resolved = crash().await;
     assert_eq!(resolved["structuredContent"]["text"], "done by hand");
     assert_eq!(office.calls().len(), 1);
     assert_ne!(id(&crash().await), id(&first));
     assert_eq!(office.calls().len(), 2);
-    office.replays_without_differences();
+    office.world.replays_without_differences();
 }
 
 #[tokio::test]
@@ -151,21 +143,12 @@ async fn an_agent_is_informed_of_holds_and_corrections() {
     let office = Office::open().await;
     let (agent, patient) = (office.agent(0).await, office.patient_agent().await);
     let sent = pending(&agent.call("office__send", json!({ "to": "all" })).await);
-    let words = [
-        "--inputs",
-        r#"{"to": "team"}"#,
-        "--reason",
-        "too many recipients",
-    ];
-    office
-        .world
-        .ask(&[&["execution", "correct", &sent, "call"], &words[..]].concat());
+    let words = correction(&sent, "call", r#"{"to": "team"}"#, "too many recipients");
+    office.world.ask(&words);
     pending(&agent.wait_for(&sent).await);
     // The identical call returns once the corrected step waits for approval again.
-    assert_eq!(
-        pending(&agent.call("office__send", json!({ "to": "all" })).await),
-        sent
-    );
+    let identical = agent.call("office__send", json!({ "to": "all" })).await;
+    assert_eq!(pending(&identical), sent);
 
     office.approve_as("second", &sent).await;
     let result = patient.wait_for(&sent).await;
@@ -173,15 +156,7 @@ async fn an_agent_is_informed_of_holds_and_corrections() {
     contains(&result["content"][1], r#"{"to":"team"}"#);
 
     // Place the hold before the call, because a step can start based on facts that are up to a second old.
-    let place = [
-        "hold",
-        "place",
-        "--skill",
-        "office",
-        "--reason",
-        "maintenance",
-    ];
-    office.world.ask(&place);
+    hold_for_maintenance(&office);
     let held = agent.call("office__set", json!({})).await;
     contains(&held["content"][0], "maintenance");
     assert_eq!(office.calls(), [json!({ "to": "team" })]);
@@ -189,7 +164,7 @@ async fn an_agent_is_informed_of_holds_and_corrections() {
     office.world.ask(&["hold", "lift", "--skill", "office"]);
     let result = patient.wait_for(&pending(&held)).await;
     assert_eq!(result["content"][0], text("call 2"));
-    office.replays_without_differences();
+    office.world.replays_without_differences();
 }
 
 #[tokio::test]
@@ -210,15 +185,8 @@ async fn a_call_that_waits_for_its_server_obeys_cancellations_and_holds() {
 
     office.world.ask(&["execution", "cancel", &cancelled]);
     let ended = patient.wait_for(&cancelled).await;
-    assert_eq!(execution(&ended)["status"], "cancelled", "{ended}");
-    office.world.ask(&[
-        "hold",
-        "place",
-        "--skill",
-        "office",
-        "--reason",
-        "maintenance",
-    ]);
+    assert_status(&ended, "cancelled");
+    hold_for_maintenance(&office);
     agent.wait_until_pending_with(&held, "maintenance").await;
     office.start_server();
     assert_eq!(office.calls().len(), 1);
@@ -227,7 +195,7 @@ async fn a_call_that_waits_for_its_server_obeys_cancellations_and_holds() {
     office.world.ask(&["hold", "lift", "--skill", "office"]);
     assert_eq!(patient.wait_for(&held).await["content"][0], text("call 2"));
     assert_eq!(office.calls(), [json!({}), json!({ "to": "b" })]);
-    office.replays_without_differences();
+    office.world.replays_without_differences();
 }
 
 #[tokio::test]
@@ -237,16 +205,11 @@ async fn a_replayed_result_is_stale_after_other_writes() {
     for (between, status) in [("office__get", "completed"), ("office__set", "stale")] {
         let first = pending(&agent.call("office__send", json!({})).await);
         office.approve(&first);
-        assert_eq!(
-            office.world.type_in(&["execution", "watch", &first]).code,
-            0
-        );
+        office.world.watch(&first).exits(0);
         office.wait_until_listed(id(&patient.call(between, json!({})).await));
         let again = patient.call("office__send", json!({})).await;
-        assert_eq!(
-            (id(&again), &execution(&again)["status"]),
-            (&*first, &json!(status))
-        );
+        assert_eq!(id(&again), first);
+        assert_status(&again, status);
         assert_eq!(again["isError"] == true, status == "stale", "{again}");
     }
     assert_eq!(office.calls().len(), 4);
@@ -261,11 +224,11 @@ async fn a_call_that_was_submitted_earlier_and_ran_later_makes_a_replay_stale() 
     let first = pending(&agent.call("office__send", json!({})).await);
     for execution in [&first, &other] {
         office.approve(execution);
-        office.world.type_in(&["execution", "watch", execution]);
+        office.world.watch(execution);
     }
     office.wait_until_listed(&other);
     let again = patient.call("office__send", json!({})).await;
-    assert_eq!(execution(&again)["status"], "stale", "{again}");
+    assert_status(&again, "stale");
 }
 
 #[tokio::test]
@@ -274,15 +237,13 @@ async fn a_plan_with_another_skill_makes_a_replay_stale() {
     let (agent, patient) = (office.agent(0).await, office.patient_agent().await);
     let first = pending(&agent.call("office__send", json!({})).await);
     office.approve(&first);
-    office.world.type_in(&["execution", "watch", &first]);
+    office.world.watch(&first);
     let plan = json!({ "steps": [{ "id": "a", "uses": "core.echo/echo", "with": {} }] });
-    let other = patient
-        .call("submit_plan", json!({ "text": "Echo", "plan": plan }))
-        .await;
-    assert_eq!(execution(&other)["status"], "completed", "{other}");
+    let other = patient.submit_plan("Echo", &plan).await;
+    assert_status(&other, "completed");
     office.wait_until_listed(id(&other));
     let again = patient.call("office__send", json!({})).await;
-    assert_eq!(execution(&again)["status"], "stale", "{again}");
+    assert_status(&again, "stale");
 }
 
 #[tokio::test]
@@ -291,28 +252,18 @@ async fn a_step_of_an_unfinished_plan_makes_a_replay_stale() {
     let (agent, patient) = (office.agent(0).await, office.patient_agent().await);
     let first = pending(&agent.call("office__send", json!({})).await);
     office.approve(&first);
-    assert_eq!(
-        office.world.type_in(&["execution", "watch", &first]).code,
-        0
-    );
+    office.world.watch(&first).exits(0);
     let plan = json!({ "steps": [
         { "id": "a", "uses": "office__set", "with": {} },
         { "id": "b", "uses": "office__send", "needs": ["a"], "with": {} },
     ] });
-    let plan = pending(
-        &agent
-            .call(
-                "submit_plan",
-                json!({ "text": "Set and send", "plan": plan }),
-            )
-            .await,
-    );
+    let plan = pending(&agent.submit_plan("Set and send", &plan).await);
     agent
         .wait_until_pending_with(&plan, "Step `b` has been waiting for")
         .await;
     office.wait_until_listed(&plan);
     let again = patient.call("office__send", json!({})).await;
-    assert_eq!(execution(&again)["status"], "stale", "{again}");
+    assert_status(&again, "stale");
 }
 
 #[tokio::test]
@@ -321,25 +272,13 @@ async fn bulk_retry_skips_calls_that_an_agent_may_have_resubmitted() {
     let agent = office.patient_agent().await;
     let crash = || agent.call("office__set", json!({ "reply": "crash" }));
     let first = crash().await;
-    agent
-        .call("cancel_execution", json!({ "executionId": id(&first) }))
-        .await;
+    agent.cancel_execution(id(&first)).await;
     assert_ne!(id(&crash().await), id(&first));
 
-    let words = [
-        "execution",
-        "resolve",
-        id(&first),
-        "call",
-        "--not-done",
-        "--reason",
-        "not in the log",
-    ];
+    let words = resolution(id(&first), "call", &["--not-done"], "not in the log");
     let resolved = office.world.ask(&words);
-    assert_eq!(
-        (&resolved["status"], &resolved["runId"]),
-        (&json!("failed"), &Value::Null)
-    );
+    assert_eq!(resolved["status"], "failed");
+    assert_eq!(resolved["runId"], Value::Null);
     let input = json!({ "executionIds": [id(&first)] }).to_string();
     let bulk = office
         .world
@@ -349,14 +288,10 @@ async fn bulk_retry_skips_calls_that_an_agent_may_have_resubmitted() {
     assert_eq!(office.calls().len(), 2);
 
     let retried = office.world.type_in(&["execution", "retry", id(&first)]);
-    assert!(
-        retried.err.contains("may already have repeated"),
-        "{}",
-        retried.err
-    );
-    office.world.type_in(&["execution", "watch", id(&first)]);
+    retried.stderr_has("may already have repeated");
+    office.world.watch(id(&first));
     assert_eq!(office.calls().len(), 3);
-    office.replays_without_differences();
+    office.world.replays_without_differences();
 }
 
 #[tokio::test]
@@ -381,13 +316,11 @@ async fn a_call_that_completed_after_its_cancellation_becomes_stale_too() {
     office.slow_call.wait();
     agent.cancel(1).await;
     office.slow_call.wait();
-    office.world.type_in(&["execution", "watch", &first]);
+    office.world.watch(&first);
     office.wait_until_listed(id(&patient.call("office__set", json!({})).await));
     let again = patient.call("office__send", json!({ "slow": true })).await;
-    assert_eq!(
-        (id(&again), &execution(&again)["status"]),
-        (&*first, &json!("stale"))
-    );
+    assert_eq!(id(&again), first);
+    assert_status(&again, "stale");
 }
 
 #[tokio::test]
@@ -396,22 +329,9 @@ async fn a_correction_with_a_misspelled_field_is_rejected() {
     let agent = office.agent(0).await;
     let id = pending(&agent.call("office__send", json!({ "dryRun": true })).await);
     let inputs = r#"{"dryrun": true}"#;
-    let words = [
-        "execution",
-        "correct",
-        &id,
-        "call",
-        "--inputs",
-        inputs,
-        "--reason",
-        "a typo",
-    ];
+    let words = correction(&id, "call", inputs, "a typo");
     let rejected = office.world.type_in(&words);
-    assert!(
-        rejected.err.contains("did you mean `dryRun`?"),
-        "{}",
-        rejected.err
-    );
+    rejected.stderr_has("did you mean `dryRun`?");
     office.approve(&id);
     office.patient_agent().await.wait_for(&id).await;
     assert_eq!(office.calls(), [json!({ "dryRun": true })]);
@@ -424,12 +344,9 @@ async fn a_hold_on_an_actor_without_executions_prints_a_warning() {
     office.wait_until_listed(&id);
     for (actor, warns) in [("submiter", true), ("submitter", false)] {
         let placed = office.world.type_in(&["hold", "place", "--actor", actor]);
-        assert_eq!(
-            (placed.code, placed.err.contains("check the spelling")),
-            (0, warns),
-            "{}",
-            placed.err
-        );
+        placed.exits(0);
+        let has_warning = placed.err.contains("check the spelling");
+        assert_eq!(has_warning, warns, "{}", placed.err);
     }
 }
 
@@ -446,8 +363,5 @@ async fn a_waiting_call_receives_its_execution_id_at_shutdown() {
     let response = response.await.unwrap();
     office.slow_call.wait();
     let message = response["error"]["message"].as_str().unwrap();
-    assert!(
-        message.contains("is shutting down, and execution "),
-        "{message}"
-    );
+    assert_contains(message, "is shutting down, and execution ");
 }

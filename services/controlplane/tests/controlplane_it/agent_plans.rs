@@ -2,7 +2,10 @@
 
 use serde_json::{Value, json};
 
-use crate::agent::{Office, contains, eventually, execution, id, pending};
+use crate::{
+    agent::{Office, assert_status, contains, eventually, id, pending},
+    cli::{assert_contains, correction, resolution},
+};
 
 #[tokio::test]
 async fn a_plan_can_be_a_string_use_tool_names_and_rerun_once_collected() {
@@ -33,22 +36,13 @@ async fn a_plan_that_ends_early_reports_its_completed_steps() {
         { "id": "a", "uses": "office__set", "forEach": [1, 2], "with": { "n": { "$item": "" } } },
         { "id": "b", "uses": "office__send", "needs": ["a"], "with": {} },
     ] });
-    let id = pending(
-        &agent
-            .call(
-                "submit_plan",
-                json!({ "text": "Set and send", "plan": plan }),
-            )
-            .await,
-    );
-    let cancelled = patient
-        .call("cancel_execution", json!({ "executionId": id }))
-        .await;
+    let id = pending(&agent.submit_plan("Set and send", &plan).await);
+    let cancelled = patient.cancel_execution(&id).await;
     let fetched = patient
         .call("get_execution", json!({ "executionId": id }))
         .await;
     for result in [cancelled, fetched] {
-        assert_eq!(execution(&result)["status"], "cancelled");
+        assert_status(&result, "cancelled");
         contains(
             &result["content"][0],
             "Completed and not compensated: `a-0`, `a-1`.",
@@ -70,41 +64,21 @@ async fn the_compensation_of_a_corrected_call_requires_approval() {
           "compensate": { "uses": "office__set", "with": { "n": -100 } } },
         { "id": "b", "uses": "office__get", "needs": ["a"], "with": failure },
     ] });
-    let id = pending(
-        &agent
-            .call("submit_plan", json!({ "text": "Add 100", "plan": plan }))
-            .await,
-    );
-    let correct = |step, inputs| {
-        office.world.ask(&[
-            "execution",
-            "correct",
-            &id,
-            step,
-            "--inputs",
-            inputs,
-            "--reason",
-            "only 10",
-        ]);
-    };
+    let id = pending(&agent.submit_plan("Add 100", &plan).await);
+    let correct = |step, inputs| office.world.ask(&correction(&id, step, inputs, "only 10"));
     correct("a", r#"{"n": 10}"#);
-    agent
-        .wait_until_pending_with(&id, "has been waiting for")
-        .await;
-    let prompt = office
+    agent.wait_until_blocked(&id).await;
+    office
         .world
         .type_in(&["execution", "approve", &id, "--yes"])
-        .out;
-    assert!(prompt.contains("/n: 100 -> 10"), "{prompt}");
+        .stdout_has("/n: 100 -> 10");
     assert!(office.calls().is_empty());
     office.approve_as("second", &id).await;
     agent
         .wait_until_pending_with(&id, "check that this step still reverses it")
         .await;
     correct("a-undo", r#"{"n": -10}"#);
-    agent
-        .wait_until_pending_with(&id, "has been waiting for")
-        .await;
+    agent.wait_until_blocked(&id).await;
     office.approve_as("third", &id).await;
     contains(
         &patient.wait_for(&id).await["content"][0],
@@ -114,7 +88,7 @@ async fn the_compensation_of_a_corrected_call_requires_approval() {
         office.calls(),
         [json!({ "n": 10 }), failure, json!({ "n": -10 })]
     );
-    office.replays_without_differences();
+    office.world.replays_without_differences();
 }
 
 #[tokio::test]
@@ -126,42 +100,25 @@ async fn an_unknown_outcome_can_be_recorded_after_compensation() {
         { "id": "b", "uses": "office__set", "needs": ["a"], "with": { "n": 1 } },
         { "id": "c", "uses": "office__set", "needs": ["b"], "with": { "reply": "crash" } },
     ] });
-    let submit = || agent.call("submit_plan", json!({ "text": "Set it", "plan": plan }));
+    let submit = || agent.submit_plan("Set it", &plan);
     let eager = office.agent(0).await;
-    let arguments = json!({ "text": "Set it", "plan": plan });
-    let waiting = pending(&eager.call("submit_plan", arguments).await);
-    eager
-        .wait_until_pending_with(&waiting, "has been waiting for")
-        .await;
+    let waiting = pending(&eager.submit_plan("Set it", &plan).await);
+    eager.wait_until_blocked(&waiting).await;
     office.approve(&waiting);
     let unknown = submit().await;
     contains(&unknown["content"][0], "submit only the missing steps");
-    let kept = agent
-        .call("cancel_execution", json!({ "executionId": id(&unknown) }))
-        .await;
+    let kept = agent.cancel_execution(id(&unknown)).await;
     assert_eq!(kept["isError"], true);
 
-    let words = [
-        "execution",
-        "resolve",
-        id(&unknown),
-        "c",
-        "--not-done",
-        "--reason",
-        "not in the log",
-    ];
+    let words = resolution(id(&unknown), "c", &["--not-done"], "not in the log");
     let resolved = office.world.ask(&words);
-    assert_eq!(
-        (&resolved["status"], &resolved["runId"]),
-        (&json!("failed"), &Value::Null)
-    );
+    assert_eq!(resolved["status"], "failed");
+    assert_eq!(resolved["runId"], Value::Null);
     let settled = submit().await;
-    assert_eq!(
-        (id(&settled), &execution(&settled)["status"]),
-        (id(&unknown), &json!("failed"))
-    );
+    assert_eq!(id(&settled), id(&unknown));
+    assert_status(&settled, "failed");
     assert_eq!(office.calls().len(), 4);
-    office.replays_without_differences();
+    office.world.replays_without_differences();
 }
 
 #[tokio::test]
@@ -172,12 +129,8 @@ async fn a_preview_reports_the_verdict_of_each_step() {
         { "id": "a", "uses": "office__get", "with": {} },
         { "id": "b", "uses": "office__send", "with": {} },
     ] });
-    let preview = agent
-        .call(
-            "preview_plan",
-            json!({ "text": "Read and send", "plan": plan }),
-        )
-        .await;
+    let arguments = json!({ "text": "Read and send", "plan": plan });
+    let preview = agent.call("preview_plan", arguments).await;
     assert_eq!(
         preview["structuredContent"]["steps"],
         json!({ "a": "autonomous", "b": "assist" })
@@ -189,9 +142,7 @@ async fn cancelling_a_pending_call_succeeds() {
     let office = Office::open().await;
     let (agent, patient) = (office.agent(0).await, office.patient_agent().await);
     let id = pending(&agent.call("office__send", json!({})).await);
-    let cancelled = patient
-        .call("cancel_execution", json!({ "executionId": id }))
-        .await;
+    let cancelled = patient.cancel_execution(&id).await;
     assert_eq!(cancelled["isError"], false, "{cancelled}");
     contains(&cancelled["content"][0], "Nothing was executed.");
     assert!(office.calls().is_empty());
@@ -207,17 +158,11 @@ async fn the_approver_of_a_compensation_sees_the_error_of_the_tool() {
         { "id": "a", "uses": "office__set", "with": { "reply": failure },
           "compensate": { "uses": "office__set", "with": {} } },
     ] });
-    let id = pending(
-        &agent
-            .call("submit_plan", json!({ "text": "Move it", "plan": plan }))
-            .await,
-    );
-    agent
-        .wait_until_pending_with(&id, "has been waiting for")
-        .await;
+    let id = pending(&agent.submit_plan("Move it", &plan).await);
+    agent.wait_until_blocked(&id).await;
     let approval = office.approval(&id);
     assert!(approval.to_string().contains("no such file"), "{approval}");
-    office.replays_without_differences();
+    office.world.replays_without_differences();
 }
 
 #[tokio::test]
@@ -225,52 +170,34 @@ async fn an_operator_supplies_an_output_only_if_a_step_reads_it() {
     let office = Office::open().await;
     let agent = office.patient_agent().await;
     let resolve = |id: &str, step: &str| {
-        let words = [
-            "execution",
-            "resolve",
-            id,
-            step,
-            "--done",
-            "--reason",
-            "logged",
-        ];
+        let words = resolution(id, step, &["--done"], "logged");
         office.world.type_in(&words)
     };
     let crash = || agent.call("office__set", json!({ "reply": "crash" }));
-    assert_eq!(resolve(id(&crash().await), "call").code, 0);
+    resolve(id(&crash().await), "call").exits(0);
     let resolved = crash().await;
-    assert_eq!(execution(&resolved)["status"], "completed");
+    assert_status(&resolved, "completed");
     contains(&resolved["content"][2], "took effect");
 
     let plan = json!({ "steps": [
         { "id": "a", "uses": "office__set", "with": { "reply": "crash" } },
         { "id": "b", "uses": "office__set", "with": { "seen": { "$from": "/steps/a/output/text" } } },
     ] });
-    let unknown = agent
-        .call(
-            "submit_plan",
-            json!({ "text": "Set it twice", "plan": plan }),
-        )
-        .await;
-    let rejected = resolve(id(&unknown), "a");
-    assert!(rejected.err.contains("/output/text"), "{}", rejected.err);
+    let unknown = agent.submit_plan("Set it twice", &plan).await;
+    resolve(id(&unknown), "a").stderr_has("/output/text");
     assert_eq!(office.calls().len(), 2);
 
     let (eager, arguments) = (office.agent(0).await, json!({ "reply": "crash" }));
     let typed = pending(&eager.call("office__send_typed", arguments.clone()).await);
-    eager
-        .wait_until_pending_with(&typed, "has been waiting for")
-        .await;
+    eager.wait_until_blocked(&typed).await;
     office.approve(&typed);
     agent.wait_for(&typed).await;
-    assert_eq!(resolve(&typed, "call").code, 0);
+    resolve(&typed, "call").exits(0);
     let resolved = agent.call("office__send_typed", arguments).await;
-    assert_eq!(
-        (&resolved["isError"], &resolved["structuredContent"]),
-        (&json!(true), &Value::Null)
-    );
+    assert_eq!(resolved["isError"], true);
+    assert_eq!(resolved["structuredContent"], Value::Null);
     contains(&resolved["content"][0], "SUCCEEDED WITHOUT OUTPUT");
-    office.replays_without_differences();
+    office.world.replays_without_differences();
 }
 
 #[tokio::test]
@@ -278,16 +205,9 @@ async fn an_output_from_an_operator_is_marked() {
     let office = Office::open().await;
     let agent = office.patient_agent().await;
     let unknown = agent.call("office__set", json!({ "reply": "crash" })).await;
-    let done = [
-        "--done",
-        "--output",
-        r#"{"text": "ok"}"#,
-        "--reason",
-        "it is in the log",
-    ];
-    office
-        .world
-        .ask(&[&["execution", "resolve", id(&unknown), "call"], &done[..]].concat());
+    let done = ["--done", "--output", r#"{"text": "ok"}"#];
+    let words = resolution(id(&unknown), "call", &done, "it is in the log");
+    office.world.ask(&words);
     for tool in ["wait_for_result", "get_execution"] {
         let result = agent
             .call(tool, json!({ "executionId": id(&unknown) }))
@@ -307,19 +227,15 @@ async fn an_unflagged_tool_error_stops_a_plan_and_reaches_the_agent_unchanged() 
     let arguments = json!({ "reply": { "content": content, "isError": false } });
     for (tool, status) in [("office__set", "failed"), ("office__get", "completed")] {
         let result = agent.call(tool, arguments.clone()).await;
-        assert_eq!(
-            (&result["content"], &result["isError"]),
-            (&content, &json!(false))
-        );
-        assert_eq!(execution(&result)["status"], status);
+        assert_eq!(result["content"], content);
+        assert_eq!(result["isError"], false);
+        assert_status(&result, status);
     }
     let plan = json!({ "steps": [
         { "id": "a", "uses": "office__set", "with": arguments },
         { "id": "b", "uses": "office__set", "needs": ["a"], "with": {} },
     ] });
-    let result = agent
-        .call("submit_plan", json!({ "text": "Set twice", "plan": plan }))
-        .await;
+    let result = agent.submit_plan("Set twice", &plan).await;
     contains(&result["content"][0], "no such table");
     assert_eq!(office.calls().len(), 3);
 }
@@ -329,20 +245,18 @@ async fn a_repeated_plan_joins_the_pending_one_regardless_of_its_text() {
     let office = Office::open().await;
     let (agent, patient) = (office.agent(0).await, office.patient_agent().await);
     let plan = json!({ "steps": [{ "id": "a", "uses": "office__send", "with": {} }] });
-    let submit = |text| agent.call("submit_plan", json!({ "text": text, "plan": plan }));
+    let submit = |text| agent.submit_plan(text, &plan);
     let (first, second) = tokio::join!(submit("Send it"), submit("Send the message"));
     let id = pending(&first);
     assert_eq!(
         [pending(&second), pending(&submit("Send").await)],
         [id.as_str(); 2]
     );
-    agent
-        .wait_until_pending_with(&id, "has been waiting for")
-        .await;
+    agent.wait_until_blocked(&id).await;
     office.approve(&id);
     patient.wait_for(&id).await;
     assert_eq!(office.calls().len(), 1);
-    office.replays_without_differences();
+    office.world.replays_without_differences();
 }
 
 #[tokio::test]
@@ -371,7 +285,7 @@ async fn compensation_requires_approval_only_while_a_write_has_an_unknown_outcom
         let result = patient.wait_for(&id).await;
         contains(&result["content"][0], "Compensated: `a`.");
     }
-    office.replays_without_differences();
+    office.world.replays_without_differences();
 }
 
 #[tokio::test]
@@ -382,10 +296,8 @@ async fn a_completed_read_is_not_a_partial_effect() {
         { "id": "a", "uses": "office__get", "with": {} },
         { "id": "b", "uses": "office__set", "needs": ["a"], "with": { "reply": { "content": [], "isError": true } } },
     ] });
-    let failed = agent
-        .call("submit_plan", json!({ "text": "Copy it", "plan": plan }))
-        .await;
-    assert_eq!(execution(&failed)["status"], "failed");
+    let failed = agent.submit_plan("Copy it", &plan).await;
+    assert_status(&failed, "failed");
     for advice in ["Do NOT submit", "not compensated"] {
         assert!(!failed.to_string().contains(advice), "{failed}");
     }
@@ -396,17 +308,11 @@ async fn an_approver_is_warned_of_a_misspelled_input() {
     let office = Office::open().await;
     let agent = office.agent(0).await;
     let id = pending(&agent.call("office__send", json!({ "dryrun": true })).await);
-    agent
-        .wait_until_pending_with(&id, "has been waiting for")
-        .await;
-    let prompt = office
+    agent.wait_until_blocked(&id).await;
+    office
         .world
         .type_in(&["execution", "approve", &id, "--yes"])
-        .out;
-    assert!(
-        prompt.contains("may ignore the unknown input `/dryrun`"),
-        "{prompt}"
-    );
+        .stdout_has("may ignore the unknown input `/dryrun`");
 }
 
 #[tokio::test]
@@ -418,9 +324,7 @@ async fn a_failed_compensation_is_an_incident_until_an_operator_resolves_it() {
         { "id": "a", "uses": "office__set", "with": {}, "compensate": { "uses": "office__set", "with": failure } },
         { "id": "b", "uses": "office__get", "needs": ["a"], "with": failure },
     ] });
-    let result = agent
-        .call("submit_plan", json!({ "text": "Set it", "plan": plan }))
-        .await;
+    let result = agent.submit_plan("Set it", &plan).await;
     let id = id(&result);
     let incident = eventually(|| {
         let listed = world.ask(&["incident", "list", "--execution", id]);
@@ -436,16 +340,11 @@ async fn a_failed_compensation_is_an_incident_until_an_operator_resolves_it() {
     let commands: Vec<_> = commands.filter_map(|it| it.split_once(id)).collect();
     assert_eq!(commands.len(), 1, "{advice}");
     assert_eq!(commands[0].1, " a-undo --done|--not-done --reason …");
-    let words = ["execution", "resolve", id, "a-undo", "--done"];
-    let resolved = world.type_in(&[&words[..], &["--reason", "checked"]].concat());
-    assert!(
-        resolved.out.contains("the rollback is complete"),
-        "{}{}",
-        resolved.out,
-        resolved.err
-    );
+    world
+        .type_in(&resolution(id, "a-undo", &["--done"], "checked"))
+        .stdout_has("the rollback is complete");
     assert_eq!(office.calls().len(), 3);
-    office.replays_without_differences();
+    office.world.replays_without_differences();
 }
 
 #[tokio::test]
@@ -457,13 +356,12 @@ async fn a_resolution_can_leave_the_execution_stopped() {
         { "id": "b", "uses": "office/set", "needs": ["a"], "with": {} },
     ] });
     let id = world.submit(&["Set it twice", "--draft", &plan.to_string()]);
-    assert_eq!(world.type_in(&["execution", "watch", &id]).code, 1);
-    let words = ["execution", "resolve", &id, "a", "--done", "--no-resume"];
-    let resolved = world.ask(&[&words[..], &["--reason", "checked"]].concat());
+    world.watch(&id).exits(1);
+    let resolved = world.ask(&resolution(&id, "a", &["--done", "--no-resume"], "checked"));
     assert_eq!(resolved["status"], "failed");
     assert_eq!(resolved["runId"], Value::Null);
     assert_eq!(office.calls().len(), 1);
-    office.replays_without_differences();
+    office.world.replays_without_differences();
 }
 
 #[tokio::test]
@@ -475,11 +373,9 @@ async fn an_effect_is_still_reported_after_its_repetition_was_cancelled() {
         { "id": "b", "uses": "office/get", "needs": ["a"], "with": { "reply": { "content": [], "isError": true } } },
     ] });
     let id = world.submit(&["Send it", "--draft", &plan.to_string()]);
-    agent
-        .wait_until_pending_with(&id, "has been waiting for")
-        .await;
+    agent.wait_until_blocked(&id).await;
     office.approve(&id);
-    assert_eq!(world.type_in(&["execution", "watch", &id]).code, 1);
+    world.watch(&id).exits(1);
     world.ask(&["execution", "retry", &id, "--from", "a", "--confirm", "a"]);
     eventually(|| {
         let pending = world.ask(&["approvals", "--execution", &id]);
@@ -492,9 +388,9 @@ async fn an_effect_is_still_reported_after_its_repetition_was_cancelled() {
             .filter(|it| it.contains("CANCELLED"))
     })
     .await;
-    assert!(
-        advice.contains("Completed and not compensated: an earlier run of `a`."),
-        "{advice}"
+    assert_contains(
+        &advice,
+        "Completed and not compensated: an earlier run of `a`.",
     );
 
     let again = pending(&agent.call("office__send", json!({ "to": "ann" })).await);

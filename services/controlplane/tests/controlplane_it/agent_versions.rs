@@ -2,9 +2,16 @@
 
 use contracts::canonical::Digest;
 use futures::future::join_all;
-use serde_json::json;
+use serde_json::{Value, json};
 
-use crate::agent::{Office, contains, execution, pending};
+use crate::{
+    agent::{Office, assert_status, contains, execution, pending},
+    cli::{assert_contains, edit_json},
+};
+
+fn retry(attempts: u32) -> Value {
+    json!({ "maxAttempts": attempts, "backoffMs": 1, "backoffMsMax": 1 })
+}
 
 #[tokio::test]
 async fn an_upgrade_does_not_repeat_calls() {
@@ -19,23 +26,12 @@ async fn an_upgrade_does_not_repeat_calls() {
     let old = office
         .world
         .submit(&[text, "--draft", &draft, "--channel", "mcp", "--key", &key]);
-    assert_eq!(
-        pending(
-            &agent
-                .call("office__send", json!({ "_callId": "old" }))
-                .await
-        ),
-        old
-    );
+    let keyed = json!({ "_callId": "old" });
+    assert_eq!(pending(&agent.call("office__send", keyed).await), old);
 
     let calls = [json!({}), json!({ "_callId": "new" })];
     let all = async || {
-        let results = join_all(
-            calls
-                .iter()
-                .map(|it| agent.call("office__send", it.clone())),
-        )
-        .await;
+        let results = join_all(calls.clone().map(|it| agent.call("office__send", it))).await;
         results.iter().map(pending).collect::<Vec<_>>()
     };
     let before = all().await;
@@ -58,15 +54,13 @@ async fn a_raised_effect_applies_to_old_versions_and_to_lost_responses() {
         .await;
     office.restart_bridge().await;
     let lost = patient.wait_for(&crash).await;
-    assert_eq!(execution(&lost)["status"], "unknown", "{lost}");
+    assert_status(&lost, "unknown");
 
     let plan = json!({ "steps": [{ "id": "a", "uses": "office@1.0.0/get", "with": {} }] });
-    let pinned = agent
-        .call("submit_plan", json!({ "text": "Read it", "plan": plan }))
-        .await;
+    let pinned = agent.submit_plan("Read it", &plan).await;
     assert!(execution(&pinned)["approvalUrl"].is_string(), "{pinned}");
     assert_eq!(office.calls().len(), 1);
-    office.replays_without_differences();
+    office.world.replays_without_differences();
 }
 
 #[tokio::test]
@@ -74,13 +68,10 @@ async fn an_import_does_not_enable_a_disabled_version() {
     let office = Office::open().await;
     office.upgrade();
     office.world.ask(&["skill", "disable", "office"]);
-    let again = office.import("2.0.0");
-    assert_eq!(again.code, 1, "{}", again.out);
-    assert!(
-        again.err.contains("`office@2.0.0` is disabled"),
-        "{}",
-        again.err
-    );
+    office
+        .import("2.0.0")
+        .exits(1)
+        .stderr_has("`office@2.0.0` is disabled");
 }
 
 #[tokio::test]
@@ -89,17 +80,15 @@ async fn a_rejected_import_leaves_the_bridge_file_unchanged() {
     let file = || std::fs::read(office.world.directory.path().join("office.bridge.json")).unwrap();
     let before = file();
     office.edit("send", "effect", "read");
-    let lowered = office.import("2.0.0");
-    assert!(lowered.err.contains("a lower effect"), "{}", lowered.err);
+    office.import("2.0.0").stderr_has("a lower effect");
     assert_eq!(file(), before);
 }
 
 #[tokio::test]
 async fn activating_a_policy_warns_of_actions_that_are_not_installed() {
     let office = Office::open().await;
-    let directory = office.world.directory.path().join("bundle");
+    let directory = office.world.write_default_bundle();
     let path = directory.to_str().unwrap();
-    office.world.ask(&["policy", "default", "--write", path]);
     let forbid = |id, action| {
         format!(r#"@id("{id}") forbid (principal, action, resource == SkillAction::"{action}");"#)
     };
@@ -108,23 +97,16 @@ async fn activating_a_policy_warns_of_actions_that_are_not_installed() {
         + r#"@id("few") forbid (principal, action, resource)
              when { context has limits && context.limits has sent && context.limits.sent.count > 1 };"#;
     std::fs::write(directory.join("own.cedar"), policies).unwrap();
-    let file = directory.join("bundle.json");
-    let mut bundle: serde_json::Value =
-        serde_json::from_slice(&std::fs::read(&file).unwrap()).unwrap();
-    bundle["limits"] = json!({ "sent": { "of": ["office/snd"], "per": "day" } });
-    std::fs::write(file, bundle.to_string()).unwrap();
+    edit_json(directory.join("bundle.json"), |bundle| {
+        bundle["limits"] = json!({ "sent": { "of": ["office/snd"], "per": "day" } });
+    });
     let printed = office.world.type_in(&["policy", "activate", path]);
     let printed = printed.out + &printed.err;
-    assert!(
-        printed.contains(
-            "`wrong` refers to `office-part2/send`, which is not installed: did you mean `office/send`?"
-        ),
-        "{printed}"
+    assert_contains(
+        &printed,
+        "`wrong` refers to `office-part2/send`, which is not installed: did you mean `office/send`?",
     );
-    assert!(
-        printed.contains("limit `sent` refers to `office/snd`"),
-        "{printed}"
-    );
+    assert_contains(&printed, "limit `sent` refers to `office/snd`");
     assert!(!printed.contains("`right`"), "{printed}");
 }
 
@@ -132,48 +114,30 @@ async fn activating_a_policy_warns_of_actions_that_are_not_installed() {
 async fn an_old_version_is_not_retried_if_the_current_version_forbids_retries() {
     let mut office = Office::open().await;
     office.edit("send", "remembersKeys", true);
-    office.edit(
-        "send",
-        "retry",
-        json!({ "maxAttempts": 3, "backoffMs": 1, "backoffMsMax": 1 }),
-    );
+    office.edit("send", "retry", retry(3));
     office.upgrade();
     office.edit("send", "remembersKeys", false);
-    office.edit(
-        "send",
-        "retry",
-        json!({ "maxAttempts": 1, "backoffMs": 1, "backoffMsMax": 1 }),
-    );
-    assert_eq!(office.import("3.0.0").code, 0);
+    office.edit("send", "retry", retry(1));
+    office.import("3.0.0").exits(0);
     office.restart_bridge().await;
     let plan = json!({ "steps": [{ "id": "a", "uses": "office@2.0.0/send", "with": { "reply": "crash" } }] });
-    let arguments = json!({ "text": "Send it", "plan": plan });
-    let id = pending(&office.agent(0).await.call("submit_plan", arguments).await);
+    let id = pending(&office.agent(0).await.submit_plan("Send it", &plan).await);
     office.approve(&id);
     let ended = office.patient_agent().await.wait_for(&id).await;
-    assert_eq!(
-        (&execution(&ended)["status"], office.calls().len()),
-        (&json!("unknown"), 1)
-    );
-    office.replays_without_differences();
+    assert_status(&ended, "unknown");
+    assert_eq!(office.calls().len(), 1);
+    office.world.replays_without_differences();
 }
 
 #[tokio::test]
 async fn changing_an_amount_to_a_smaller_unit_requires_a_reason() {
     let office = Office::open().await;
-    office.edit(
-        "send",
-        "amount",
-        json!({ "decimal": "/amount", "currency": "/currency" }),
-    );
+    let amount = json!({ "decimal": "/amount", "currency": "/currency" });
+    office.edit("send", "amount", amount);
     office.upgrade();
-    office.edit(
-        "send",
-        "amount",
-        json!({ "minor": "/amount", "currency": "/currency" }),
-    );
-    let lowered = office.import("3.0.0");
-    assert!(lowered.err.contains("a smaller unit"), "{}", lowered.err);
+    let amount = json!({ "minor": "/amount", "currency": "/currency" });
+    office.edit("send", "amount", amount);
+    office.import("3.0.0").stderr_has("a smaller unit");
 }
 
 #[tokio::test]
@@ -181,13 +145,9 @@ async fn an_old_version_with_another_default_currency_has_an_unknown_amount() {
     let office = Office::open().await;
     office.edit("send", "effect", "money");
     for (version, currency) in [("2.0.0", "USD"), ("3.0.0", "JPY")] {
-        office.edit(
-            "send",
-            "amount",
-            json!({ "minor": "/amount", "defaultCurrency": currency }),
-        );
-        let imported = office.import(version);
-        assert_eq!(imported.code, 0, "{}", imported.err);
+        let amount = json!({ "minor": "/amount", "defaultCurrency": currency });
+        office.edit("send", "amount", amount);
+        office.import(version).exits(0);
     }
     let agent = office.patient_agent().await;
     for (uses, is_high) in [("office@3.0.0/send", false), ("office@2.0.0/send", true)] {
@@ -207,16 +167,12 @@ async fn an_old_version_with_another_default_currency_has_an_unknown_amount() {
 async fn editing_the_effect_or_retry_does_not_repeat_a_call_whose_response_was_lost() {
     let mut office = Office::open().await;
     office.edit("get", "effect", "write");
-    office.edit(
-        "get",
-        "retry",
-        json!({ "maxAttempts": 3, "backoffMs": 1, "backoffMsMax": 1 }),
-    );
+    office.edit("get", "retry", retry(3));
     office.upgrade();
     office.restart_bridge().await;
     let agent = office.patient_agent().await;
     let lost = agent.call("office__get", json!({ "reply": "crash" })).await;
-    assert_eq!(execution(&lost)["status"], "unknown", "{lost}");
+    assert_status(&lost, "unknown");
     assert_eq!(office.calls().len(), 1);
 }
 
@@ -242,11 +198,8 @@ async fn a_raised_risk_applies_to_pending_calls() {
     patient.wait_for(&unchanged).await;
     assert_eq!(office.calls(), [json!({ "n": 1 })]);
     office.approve(&allowed);
-    assert_eq!(
-        execution(&patient.wait_for(&allowed).await)["status"],
-        "completed"
-    );
-    office.replays_without_differences();
+    assert_status(&patient.wait_for(&allowed).await, "completed");
+    office.world.replays_without_differences();
 }
 
 #[tokio::test]
@@ -266,17 +219,13 @@ async fn a_pending_call_is_never_sent_to_a_different_server() {
 #[tokio::test]
 async fn removing_an_action_warns_that_the_earlier_version_still_has_it() {
     let office = Office::open().await;
-    let file = office.world.directory.path().join("office.skill.json");
-    let mut manifest: serde_json::Value =
-        serde_json::from_slice(&std::fs::read(&file).unwrap()).unwrap();
-    manifest["metadata"]["actions"]
-        .as_object_mut()
-        .unwrap()
-        .remove("send");
-    std::fs::write(file, manifest.to_string()).unwrap();
+    edit_json(office.world.scratch("office.skill.json"), |manifest| {
+        let actions = manifest["metadata"]["actions"].as_object_mut().unwrap();
+        actions.remove("send");
+    });
     let imported = office.import("2.0.0");
     let warning = "plans that specify `office@1.0.0` can still call `send`: to prevent that, run `skill disable office \
      --only 1.0.0`";
-    assert!(imported.err.contains(warning), "{}", imported.err);
+    imported.stderr_has(warning);
     assert!(!office.import("3.0.0").err.contains("can still call"));
 }

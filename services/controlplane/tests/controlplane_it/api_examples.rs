@@ -1,7 +1,7 @@
 //! Sends every example in the published OpenAPI document to a running system and validates the response against the
 //! document. The objects that each example needs are created first.
 
-use std::{collections::BTreeMap, fs, time::Duration};
+use std::{collections::BTreeMap, time::Duration};
 
 use contracts::registry::{
     Grant, OperationName,
@@ -15,7 +15,7 @@ use serde_json::{Map, Value, json};
 use tokio::sync::{Mutex, mpsc};
 use worker::Call;
 
-use crate::{gateway::client, operations::raised, world::World};
+use crate::{cli::HELLO_MESSAGE, gateway::client, operations::raised, world::World};
 
 /// An example request from the OpenAPI document.
 struct Example {
@@ -150,8 +150,7 @@ type Real = BTreeMap<&'static str, String>;
 impl Desk {
     async fn open() -> Self {
         let world = World::up_notifying().await;
-        let context: Value = serde_json::from_str(&world.file("context.json")).unwrap();
-        let url = context["url"].as_str().unwrap().to_owned();
+        let url = world.context_field("/url");
         let grants = Grant::ALL.map(Grant::as_str);
         let granted = grants.iter().flat_map(|grant| ["--grant", grant]);
         let words: Vec<_> = ["user", "add", PRINCIPAL]
@@ -159,7 +158,7 @@ impl Desk {
             .chain(granted)
             .collect();
         let token = world.ask(&words)["token"].as_str().unwrap().to_owned();
-        let called = Mutex::new(worker(&world, &context).await);
+        let called = Mutex::new(worker(&world).await);
         let mut desk = Self {
             called,
             client: client(),
@@ -174,7 +173,7 @@ impl Desk {
             ("/v1/execution.list", json!({})),
             ("/v1/plan.compile", json!({})),
         ] {
-            desk.until(async |desk: &Self| {
+            until(async || {
                 let answer = desk.send(&Self::post(path, &body)).await;
                 (answer.0 != 401).then_some(())
             })
@@ -184,8 +183,8 @@ impl Desk {
     }
 
     async fn get(&self, path: &str) -> Value {
-        let asked = self.client.get(format!("{}{path}", self.url));
-        let answer = asked.bearer_auth(&self.token).send().await.unwrap();
+        let request = self.client.get(format!("{}{path}", self.url));
+        let answer = request.bearer_auth(&self.token).send().await.unwrap();
         answer.json().await.unwrap()
     }
 
@@ -207,69 +206,51 @@ impl Desk {
         if !example.query.is_empty() {
             url.query_pairs_mut().extend_pairs(&example.query);
         }
-        let asked = self.client.request(example.method.clone(), url);
-        let mut asked = asked.bearer_auth(&self.token);
+        let request = self.client.request(example.method.clone(), url);
+        let mut request = request.bearer_auth(&self.token);
         for (name, value) in &example.headers {
-            asked = asked.header(name, value);
+            request = request.header(name, value);
         }
         if let Some((kind, body)) = &example.body {
-            asked = asked.header("content-type", kind).body(body.to_string());
+            request = request.header("content-type", kind).body(body.to_string());
         }
-        let answer = asked.send().await.unwrap();
+        let answer = request.send().await.unwrap();
         let status = answer.status().as_u16();
         let kind = answer.headers()["content-type"].to_str().unwrap();
         let kind = kind.split(';').next().unwrap().to_owned();
         (status, kind, answer.json().await.unwrap_or_default())
     }
 
-    async fn until<T>(&self, found: impl AsyncFn(&Self) -> Option<T>) -> T {
-        let asking = async {
-            loop {
-                if let Some(found) = found(self).await {
-                    return found;
-                }
-                tokio::time::sleep(Duration::from_millis(50)).await;
-            }
-        };
-        let asked = tokio::time::timeout(Duration::from_secs(30), asking).await;
-        asked.expect("timed out waiting for the expected state")
-    }
-
     /// Submits an intent as another user and waits until its execution reaches `status`.
-    async fn asked_for(&self, draft: &str, options: &[&str], status: &str) -> Real {
+    async fn submit(&self, draft: &str, options: &[&str], status: &str) -> Real {
         let mut words = vec!["--as", "submitter", "intent", "submit", "Say hello"];
         words.extend(["--draft", draft]);
         words.extend(options);
         let submitted = self.world.ask(&words);
-        let (execution, intent) = (
-            text(&submitted["executionId"]),
-            text(&submitted["intentId"]),
-        );
+        let execution = text(&submitted["executionId"]);
         let path = format!("/v1/executions/{execution}");
-        let record = self
-            .until(async |desk: &Self| {
-                let record = desk.get(&path).await["execution"].take();
-                (record["status"] == status).then_some(record)
-            })
-            .await;
+        let record = until(async || {
+            let record = self.get(&path).await["execution"].take();
+            (record["status"] == status).then_some(record)
+        })
+        .await;
         BTreeMap::from([
             (EXECUTION, execution),
-            (INTENT, intent),
+            (INTENT, text(&submitted["intentId"])),
             (PLAN, text(&record["planId"])),
         ])
     }
 
     async fn blocked(&self) -> Real {
         let mut real = self
-            .asked_for(HELLO, &["--mode", "assist"], "blocked")
+            .submit(HELLO_MESSAGE, &["--mode", "assist"], "blocked")
             .await;
         let execution = real[EXECUTION].clone();
-        let item = self
-            .until(async |desk: &Self| {
-                let path = format!("/v1/approvals?executionId={execution}");
-                desk.get(&path).await["items"].get_mut(0).map(Value::take)
-            })
-            .await;
+        let item = until(async || {
+            let path = format!("/v1/approvals?executionId={execution}");
+            self.get(&path).await["items"].get_mut(0).map(Value::take)
+        })
+        .await;
         let shown = &item["approval"];
         real.insert(BLOCK, text(&shown["blockId"]));
         real.insert(PLAN_HASH, text(&shown["planHash"]));
@@ -282,7 +263,7 @@ impl Desk {
         match operation {
             "plan.compile" | "plan.verify" | "execution.start" | "execution.cancel"
             | "execution.get" | "trace.get" | "policy.explain" | "evidence.get" => {
-                self.asked_for(HELLO, &["--start", "manual"], "verified")
+                self.submit(HELLO_MESSAGE, &["--start", "manual"], "verified")
                     .await
             }
             "execution.correct"
@@ -293,7 +274,7 @@ impl Desk {
             | "execution.resume.many"
             | "execution.retry.many" => self.blocked().await,
             "execution.pause" | "execution.abort" | "execution.shutdown" | "execution.signal"
-            | "execution.comment" => self.asked_for(WAITS, &[], "running").await,
+            | "execution.comment" => self.submit(WAITS, &[], "running").await,
             // Only the requester can send this report.
             "execution.caller.report" => {
                 let draft: Value = serde_json::from_str(WAITS).unwrap();
@@ -303,7 +284,7 @@ impl Desk {
             }
             "execution.step.report" => self.called().await,
             "execution.resume" => {
-                let real = self.asked_for(WAITS, &[], "running").await;
+                let real = self.submit(WAITS, &[], "running").await;
                 let run = format!("{}:1", real[EXECUTION]);
                 let pause = json!({ "runId": run, "pausedBy": PRINCIPAL });
                 let answer = self.send(&Self::post("/v1/execution.pause", &pause)).await;
@@ -315,7 +296,7 @@ impl Desk {
                 raised(&self.world, &real[EXECUTION]).await;
                 real
             }
-            "execution.retry" => self.asked_for(FAILS, &[], "failed").await,
+            "execution.retry" => self.submit(FAILS, &[], "failed").await,
             "execution.resolve" => self.unanswered().await,
             _ => Real::new(),
         }
@@ -324,7 +305,7 @@ impl Desk {
     /// Runs a step until its worker is called, and returns its IDs and the call's completion token.
     async fn called(&self) -> Real {
         self.install_desk();
-        let mut real = self.asked_for(CALLS, &[], "running").await;
+        let mut real = self.submit(CALLS, &[], "running").await;
         let call = self.call().await;
         assert_eq!(call.execution_id, real[EXECUTION]);
         real.insert(TOKEN, call.token.unwrap());
@@ -334,7 +315,7 @@ impl Desk {
     /// Runs a step whose worker does not respond in time.
     async fn unanswered(&self) -> Real {
         self.install_desk();
-        let real = self.asked_for(LAPSES, &[], "failed").await;
+        let real = self.submit(LAPSES, &[], "failed").await;
         assert_eq!(self.call().await.execution_id, real[EXECUTION]);
         real
     }
@@ -351,25 +332,19 @@ impl Desk {
         manifest["skill"]["key"] = json!("acme.desk");
         manifest["skill"]["entryPoint"] = json!("nats:desk");
         manifest["metadata"]["actions"]["add"]["effect"] = json!("read");
-        let file = self.world.directory.path().join("desk.json");
-        let signed = self.world.directory.path().join("signed.json");
-        fs::write(&file, manifest.to_string()).unwrap();
-        let [file, signed] = [&file, &signed].map(|path| path.to_str().unwrap());
-        self.world.ask(&["skill", "sign", file, "--out", signed]);
-        self.world.ask(&["skill", "install", signed]);
+        self.world.install_skill(&manifest);
     }
 
     /// Replaces the signature placeholder with a signature that this control plane trusts.
     fn sign(&self, body: &mut Value) {
         if body["manifest"]["signature"]["signature"] == SIGNATURE {
-            let file = self.world.directory.path().join("manifest.json");
-            fs::write(&file, body["manifest"].to_string()).unwrap();
-            body["manifest"] = self.world.ask(&["skill", "sign", file.to_str().unwrap()]);
+            let file = self.world.write("manifest.json", &body["manifest"]);
+            body["manifest"] = self.world.ask(&["skill", "sign", &file]);
         }
     }
 
     /// Sends an example and checks that it succeeds with a documented status, media type and body.
-    async fn holds(&self, mut example: Example) {
+    async fn check(&self, mut example: Example) {
         let real = self.real(&example.operation).await;
         example.path = put(&example.path, &real);
         for (_, value) in &mut example.query {
@@ -390,13 +365,10 @@ impl Desk {
         );
         let mut whole: Map<String, Value> = schema.as_object().unwrap().clone();
         whole.insert("components".to_owned(), self.document["components"].clone());
-        let faults = compiler::schema::validate_instance(&whole.into(), &body).unwrap();
-        assert!(faults.is_empty(), "{name}: {faults:#?}\n{body:#}");
+        let errors = compiler::schema::validate_instance(&whole.into(), &body).unwrap();
+        assert!(errors.is_empty(), "{name}: {errors:#?}\n{body:#}");
     }
 }
-
-const HELLO: &str =
-    r#"{"steps":[{"id":"hello","uses":"core.echo/echo","with":{"message":"hello"}}]}"#;
 
 const CALLS: &str = r#"{"steps":[{"id":"hello","uses":"acme.desk/add","with":{"text":"hello"}}]}"#;
 
@@ -405,11 +377,11 @@ const LAPSES: &str = r#"{"steps":[{"id":"hello","uses":"acme.desk/add","with":{"
     "timeoutMs":300,"retry":{"maxAttempts":1}}]}"#;
 
 /// Starts a worker that accepts calls and never responds, so that other clients can report the outcome.
-async fn worker(world: &World, context: &Value) -> mpsc::UnboundedReceiver<Call> {
+async fn worker(world: &World) -> mpsc::UnboundedReceiver<Call> {
     let password = world.file("secrets/worker.password");
-    let url = context["natsUrl"].as_str().unwrap();
+    let url = world.context_field("/natsUrl");
     let limits = worker::Limits::default();
-    let worker = worker::Worker::connect(url, "worker", password.trim(), limits);
+    let worker = worker::Worker::connect(&url, "worker", password.trim(), limits);
     let worker = worker.await.unwrap();
     let (calls, called) = mpsc::unbounded_channel();
     tokio::spawn(async move {
@@ -448,7 +420,7 @@ async fn every_example_succeeds_with_a_documented_response() {
         assert!(examples.iter().any(|it| it.operation == name), "{name}");
     }
     for example in examples {
-        desk.holds(example).await;
+        desk.check(example).await;
     }
 }
 
@@ -470,4 +442,17 @@ fn every_placeholder_appears_in_an_example() {
     ] {
         assert!(document.contains(name), "{name}");
     }
+}
+
+async fn until<T>(query: impl AsyncFn() -> Option<T>) -> T {
+    let polling = async {
+        loop {
+            if let Some(found) = query().await {
+                return found;
+            }
+            tokio::time::sleep(Duration::from_millis(50)).await;
+        }
+    };
+    let found = tokio::time::timeout(Duration::from_secs(30), polling).await;
+    found.expect("timed out waiting for the expected state")
 }

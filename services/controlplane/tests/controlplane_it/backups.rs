@@ -1,15 +1,13 @@
 //! Tests of `backup` on a control plane that is in use, and of `restore` to another location.
 
-use std::{fs, path::Path, process::Output, thread};
+use std::{fs, path::Path, thread};
 
 use serde_json::{Value, json};
 
 use crate::{
-    submitting::wait_until,
-    world::{Answer, STOP_WITHIN, World, command, data_in, directory, type_in},
+    cli::{HELLO, run},
+    world::{Answer, World, command, data_in, directory, type_in},
 };
-
-const HELLO: &str = r#"{"steps":[{"id":"hello","uses":"core.echo/echo","with":{}}]}"#;
 
 /// A plan that is running when the backup is taken and resumes on a timer.
 const WAIT: &str = r#"{"steps":[
@@ -24,21 +22,7 @@ fn backup(world: &World, to: &Path) -> Answer {
 fn restore(backup: &Path, data: &Path, options: &[&str]) -> Answer {
     let [backup, data] = [backup, data].map(|path| path.to_str().unwrap());
     let words = [&["restore", backup, "--data", data][..], options].concat();
-    let Output {
-        status,
-        stdout,
-        stderr,
-    } = command(&words).output().unwrap();
-    Answer {
-        code: status.code().unwrap(),
-        out: String::from_utf8(stdout).unwrap(),
-        err: String::from_utf8(stderr).unwrap(),
-    }
-}
-
-async fn stop(world: &World) {
-    world.process().interrupt();
-    assert!(world.process().wait(STOP_WITHIN).await.success());
+    run(&mut command(&words))
 }
 
 fn events_of(world: &World, execution: &str) -> Vec<Value> {
@@ -51,25 +35,23 @@ async fn a_live_backup_resumes_elsewhere_without_repeating_steps() {
     let world = World::up().await;
     let hello = ["Say hello", "--draft", HELLO];
     let done = world.submit(&hello);
-    wait_until(&world, &done, "execution.completed").await;
+    world.wait_until(&done, "execution.completed").await;
     let before = events_of(&world, &done);
-    let blocked = world.submit(&[&hello[..], &["--mode", "assist"]].concat());
-    wait_until(&world, &blocked, "execution.step.blocked").await;
+    let blocked = world.submit_blocked("Say hello", HELLO).await;
     let waits = world.submit(&["Wait", "--draft", WAIT]);
-    wait_until(&world, &waits, "execution.step.started").await;
+    world.wait_until(&waits, "execution.step.started").await;
 
     let context = world.path("context.json");
     let busy = thread::spawn(move || {
         let context = context.to_str().unwrap();
         for _ in 0..20 {
             let submit = ["--context", context, "intent", "submit"];
-            assert_eq!(type_in(&[&submit[..], &hello].concat()).code, 0);
+            type_in(&[&submit[..], &hello].concat()).exits(0);
         }
     });
     let place = directory();
     let kept = place.path().join("backup");
-    let taken = backup(&world, &kept);
-    assert_eq!(taken.code, 0, "{}", taken.err);
+    backup(&world, &kept).exits(0);
     busy.join().unwrap();
     let again = backup(&world, &kept);
     assert_eq!(
@@ -77,23 +59,22 @@ async fn a_live_backup_resumes_elsewhere_without_repeating_steps() {
         "a backup must not be overwritten: {}",
         again.err
     );
-    stop(&world).await;
+    world.stop().await;
 
     let data = data_in(place.path());
-    let restored = restore(&kept, &data, &[]);
-    assert_eq!(restored.code, 0, "{}{}", restored.out, restored.err);
-    let twice = restore(&kept, &data, &[]);
-    assert_eq!(twice.code, 2, "{}", twice.err);
+    restore(&kept, &data, &[]).exits(0);
+    restore(&kept, &data, &[]).exits(2);
 
     let world = World::up_in(place).await;
-    let approved = world.type_in(&["execution", "approve", &blocked, "--yes"]);
-    assert_eq!(approved.code, 0, "{}", approved.err);
+    world
+        .type_in(&["execution", "approve", &blocked, "--yes"])
+        .exits(0);
     let all = world.ask(&["execution", "list", "--limit", "100"]);
     let all = all["items"].as_array().unwrap();
     assert!(all.len() >= 3, "{all:?}");
     for execution in all {
         let id = execution["executionId"].as_str().unwrap();
-        wait_until(&world, id, "execution.completed").await;
+        world.wait_until(id, "execution.completed").await;
         let events = events_of(&world, id);
         let ended = events
             .iter()
@@ -102,29 +83,19 @@ async fn a_live_backup_resumes_elsewhere_without_repeating_steps() {
         assert_eq!(ended.count(), steps, "{events:?}");
     }
     assert_eq!(events_of(&world, &done), before);
-    let replayed = world.type_in(&["replay", "--all"]);
-    assert_eq!(replayed.code, 0, "{}{}", replayed.out, replayed.err);
+    world.replays_without_differences();
 }
 
 #[tokio::test]
 async fn restore_rejects_a_corrupt_backup_and_can_cancel_unfinished_executions() {
     let world = World::up().await;
-    let blocked = world.submit(&["Say hello", "--draft", HELLO, "--mode", "assist"]);
-    wait_until(&world, &blocked, "execution.step.blocked").await;
-    let yearly = [
-        "schedule",
-        "create",
-        "yearly",
-        "Say hello",
-        "--cron",
-        "@yearly",
-    ];
-    let created = world.ask(&[&yearly[..], &["--draft", HELLO]].concat());
+    let blocked = world.submit_blocked("Say hello", HELLO).await;
+    let yearly = ["schedule", "create", "yearly", "Say hello"];
+    let created = world.ask(&[yearly, ["--cron", "@yearly", "--draft", HELLO]].concat());
     let place = directory();
     let kept = place.path().join("backup");
-    let taken = backup(&world, &kept);
-    assert_eq!(taken.code, 0, "{}", taken.err);
-    stop(&world).await;
+    backup(&world, &kept).exits(0);
+    world.stop().await;
 
     let data = data_in(place.path());
     let refused = |name: &str, change: fn(&mut Vec<u8>), says: &str| {
@@ -133,9 +104,7 @@ async fn restore_rejects_a_corrupt_backup_and_can_cancel_unfinished_executions()
         let mut changed = whole.clone();
         change(&mut changed);
         fs::write(&file, changed).unwrap();
-        let refused = restore(&kept, &data, &[]);
-        assert_eq!(refused.code, 1, "{}{}", refused.out, refused.err);
-        assert!(refused.err.contains(says), "{}", refused.err);
+        restore(&kept, &data, &[]).exits(1).stderr_has(says);
         assert!(
             !data.exists(),
             "restoring an invalid backup must not create anything"
@@ -151,16 +120,14 @@ async fn restore_rejects_a_corrupt_backup_and_can_cancel_unfinished_executions()
     let described = kept.join("backup.json");
     let description = fs::read(&described).unwrap();
     fs::remove_file(&described).unwrap();
-    let cut_off = restore(&kept, &data, &[]);
-    assert_eq!(cut_off.code, 2, "{}", cut_off.err);
+    restore(&kept, &data, &[]).exits(2);
     fs::write(&described, description).unwrap();
 
-    let restored = restore(&kept, &data, &["--unfinished", "cancel"]);
-    assert_eq!(restored.code, 0, "{}{}", restored.out, restored.err);
-    let said = &restored.out;
-    assert!(said.contains("restored, 1 cancelled"), "{said}");
+    restore(&kept, &data, &["--unfinished", "cancel"])
+        .exits(0)
+        .stdout_has("restored, 1 cancelled");
     let world = World::up_in(place).await;
-    wait_until(&world, &blocked, "execution.failed").await;
+    world.wait_until(&blocked, "execution.failed").await;
     let record = world.ask(&["execution", "get", &blocked]);
     assert_eq!(record["execution"]["failure"]["code"], "CANCELLED");
     // Runs due after the backup may already have happened, so the schedule is recreated.
@@ -168,6 +135,5 @@ async fn restore_rejects_a_corrupt_backup_and_can_cancel_unfinished_executions()
     let (before, after) = (&created["schedule"], &listed["items"][0]);
     assert_eq!(before["next"], after["next"]);
     assert_ne!(before["createdAt"], after["createdAt"]);
-    let replayed = world.type_in(&["replay", "--all"]);
-    assert_eq!(replayed.code, 0, "{}{}", replayed.out, replayed.err);
+    world.replays_without_differences();
 }

@@ -3,25 +3,23 @@
 
 use serde_json::Value;
 
-use crate::world::{command, directory, type_in};
+use crate::{
+    cli::run,
+    world::{Answer, command, directory, type_in},
+};
 
 const OTHER_CONDITIONS: &str = "measured under different conditions";
 
 fn bench(words: &[&str]) -> Value {
-    let common = [
-        "-n",
-        "8",
-        "-c",
-        "4",
-        "--rounds",
-        "2",
-        "--warm-up",
-        "2",
-        "--json",
-    ];
-    let answer = type_in(&[&["bench"], words, &common].concat());
-    assert_eq!(answer.code, 0, "{}", answer.err);
-    serde_json::from_str(&answer.out).unwrap()
+    bench_rounds("8", "2", words).json()
+}
+
+/// Runs `bench`, which must succeed, with four concurrent submissions.
+fn bench_rounds(executions: &str, rounds: &str, words: &[&str]) -> Answer {
+    let size = ["-n", executions, "-c", "4", "--rounds", rounds];
+    let answer = type_in(&[&["bench"], words, &size, &["--warm-up", "2", "--json"]].concat());
+    answer.exits(0);
+    answer
 }
 
 fn positive(report: &Value, figure: &str) {
@@ -61,57 +59,25 @@ fn a_report_includes_the_measurements_their_floors_and_the_conditions() {
 
 #[test]
 fn submissions_rejected_by_a_limit_are_counted_separately() {
-    let words = [
-        "bench",
-        "--no-floor",
-        "--rate",
-        "200",
-        "-n",
-        "60",
-        "--rounds",
-        "1",
-        "--warm-up",
-        "2",
-        "--json",
-    ];
-    let mut bench = command(&words);
-    let ran = bench
-        .env("CONTROL_PLANE_WAITING_MAX", "5")
-        .output()
-        .unwrap();
-    let said = String::from_utf8_lossy(&ran.stderr);
-    assert!(ran.status.success(), "{said}");
-    let report: Value = serde_json::from_slice(&ran.stdout).unwrap();
+    let mut bench = command(&["bench", "--no-floor", "--rate", "200", "--json"]);
+    bench.args(["-n", "60", "--rounds", "1", "--warm-up", "2"]);
+    bench.env("CONTROL_PLANE_WAITING_MAX", "5");
+    let report = run(&mut bench).exits(0).json();
     let [executed, refused] = ["/rounds/0/services/executions", "/refused"]
         .map(|figure| report.pointer(figure).and_then(Value::as_u64).unwrap());
     // At most five executions may be waiting, and the count is read once per second.
     assert!(executed > 0 && refused > 0, "{report:#}");
-    assert_eq!(
-        (executed + refused, &report["unanswered"]),
-        (60, &0.into()),
-        "{report:#}"
-    );
+    assert_eq!(executed + refused, 60, "{report:#}");
+    assert_eq!(report["unanswered"], 0, "{report:#}");
 }
 
 #[test]
 fn bench_runs_against_a_three_server_cluster() {
-    let few = [
-        "-n",
-        "20",
-        "-c",
-        "4",
-        "--rounds",
-        "1",
-        "--warm-up",
-        "2",
-        "--json",
-    ];
     let report = |words: &[&str]| -> Value {
-        let answer = type_in(&[&["bench"], words, &["--servers", "3"], &few].concat());
-        assert_eq!(answer.code, 0, "{}", answer.err);
+        let answer = bench_rounds("20", "1", &[words, &["--servers", "3"]].concat());
         let servers = answer.err.matches("nats://127.0.0.1:").count();
         assert_eq!(servers, 3, "{}", answer.err);
-        serde_json::from_str(&answer.out).unwrap()
+        answer.json()
     };
     let both = report(&["--durability", "disk"]);
     for figure in [
@@ -159,12 +125,12 @@ fn two_reports_are_compared() {
     std::fs::write(&file, report.to_string()).unwrap();
     let file = file.to_str().unwrap();
     let compared = type_in(&["bench", "compare", file, file, "--json"]);
-    assert_eq!(compared.code, 0, "{}", compared.err);
-    let compared: Value = serde_json::from_str(&compared.out).unwrap();
+    compared.exits(0);
+    let compared = compared.json();
     let compared = compared.as_array().unwrap();
     assert!(compared.len() >= 5, "{compared:?}");
     assert!(compared.iter().all(|it| it["ratio"] == 1.0));
-    let none = type_in(&["bench", "compare", file, "/nowhere"]);
-    assert_eq!(none.code, 2);
-    assert!(none.err.contains("/nowhere"), "{}", none.err);
+    type_in(&["bench", "compare", file, "/nowhere"])
+        .exits(2)
+        .stderr_has("/nowhere");
 }

@@ -66,14 +66,14 @@ async fn the_enforced_bounds_match_the_published_schemas() {
                 let mut errors = validator.iter_errors(&input);
                 let is_allowed = !errors.any(|it| it.instance_path().to_string() == path);
                 let text = input.to_string();
-                let said = world.type_in(&["--json", "ask", operation.short_name(), &text]);
-                let told: Value = serde_json::from_str(said.err.trim()).unwrap_or_default();
+                let answer = world.type_in(&["--json", "ask", operation.short_name(), &text]);
+                let error: Value = serde_json::from_str(answer.err.trim()).unwrap_or_default();
                 // Only clients with their own credential may report steps.
-                if told["problem"]["code"] == "FORBIDDEN" {
-                    assert_eq!(operation, OperationName::StepReport, "{told}");
+                if error["problem"]["code"] == "FORBIDDEN" {
+                    assert_eq!(operation, OperationName::StepReport, "{error}");
                     continue;
                 }
-                let findings = told["problem"]["findings"].as_array().cloned();
+                let findings = error["problem"]["findings"].as_array().cloned();
                 let findings = findings.unwrap_or_default();
                 let refused = findings.iter().find(|found| found["path"] == path.as_str());
                 let length = probe.to_string().len();
@@ -81,7 +81,7 @@ async fn the_enforced_bounds_match_the_published_schemas() {
                 assert_eq!(
                     is_allowed,
                     refused.is_none(),
-                    "{}: `{member}` set to {shown} (length {length}): {told}",
+                    "{}: `{member}` set to {shown} (length {length}): {error}",
                     operation.short_name()
                 );
                 tried += 1;

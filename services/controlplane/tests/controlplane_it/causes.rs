@@ -7,12 +7,13 @@
 use contracts::{
     event::EventName, problem::Code, registry::OperationName, schedule::SCHEDULES_MAX,
 };
+use futures::future::join_all;
 use serde_json::{Value, json};
 
 use crate::{
     every_error::Around,
     stage::{Stage, assisted, desk, echo, foreign, installation, intent, manifest},
-    transports::{Door, Said, WORKSPACE},
+    transports::{Reply, Transport, WORKSPACE},
 };
 
 const NOBODY: &str = "0198f3b1-0000-7000-8000-000000000000";
@@ -21,12 +22,12 @@ const NOBODY: &str = "0198f3b1-0000-7000-8000-000000000000";
 pub enum Cause {
     /// A request that is the same for every transport.
     Request(Request),
-    /// A separate request for each transport.
-    Each(Vec<(Door, Request)>),
+    /// A request whose problem has different details for each transport.
+    Each(Request),
     /// A content type and a body that the CLI never sends.
     Bytes(&'static str, Vec<u8>),
     /// The reason why only some transports can trigger the code, and their responses.
-    Only(&'static str, Vec<(Door, Said)>),
+    Only(&'static str, Vec<(Transport, Reply)>),
     /// The reason why no caller can trigger the code.
     Never(&'static str),
 }
@@ -52,35 +53,27 @@ fn caused(who: &'static str, operation: OperationName, input: Value) -> Cause {
 }
 
 impl Request {
-    pub async fn through(&self, stage: &Stage, door: Door) -> Said {
+    pub async fn through(&self, stage: &Stage, transport: Transport) -> Reply {
         let key = self.key.as_deref();
         let (who, operation, input) = (self.who, self.operation, &self.input);
-        let doors = &stage.doors;
-        doors
-            .through(door, WORKSPACE, who, operation, input, key)
+        let plane = &stage.plane;
+        plane
+            .through(transport, WORKSPACE, who, operation, input, key)
             .await
     }
 
     /// Sends the request over all transports concurrently, because each response is slow.
-    pub async fn through_all(&self, stage: &Stage) -> Vec<(Door, Said)> {
-        let (http, nats, command) = tokio::join!(
-            self.through(stage, Door::Http),
-            self.through(stage, Door::Nats),
-            self.through(stage, Door::Command),
-        );
-        vec![
-            (Door::Http, http),
-            (Door::Nats, nats),
-            (Door::Command, command),
-        ]
+    pub async fn through_all(&self, stage: &Stage) -> Vec<(Transport, Reply)> {
+        let send = async |transport| (transport, self.through(stage, transport).await);
+        join_all(Transport::ALL.map(send)).await
     }
 }
 
 /// Sets up the preconditions for a code and returns how to trigger it.
 #[expect(clippy::too_many_lines, reason = "the match lists every code")]
 pub async fn cause(stage: &Stage, around: &mut Around, code: Code) -> Cause {
-    if let Some(said) = around.slow.remove(&code) {
-        return Cause::Only("requires a delay or a suspended process", said);
+    if let Some(replies) = around.slow.remove(&code) {
+        return Cause::Only("requires a delay or a suspended process", replies);
     }
     match code {
         Code::InvalidInput
@@ -92,7 +85,7 @@ pub async fn cause(stage: &Stage, around: &mut Around, code: Code) -> Cause {
         | Code::NotFound
         | Code::MethodNotAllowed
         | Code::AnswerTooLarge
-        | Code::BatchIncomplete => of_the_wire(stage, code).await,
+        | Code::BatchIncomplete => of_transport(stage, code).await,
         Code::Unauthenticated
         | Code::Forbidden
         | Code::ActorMismatch
@@ -106,7 +99,7 @@ pub async fn cause(stage: &Stage, around: &mut Around, code: Code) -> Cause {
         | Code::IncidentNotFound
         | Code::HoldNotFound
         | Code::ScheduleNotFound
-        | Code::PolicyNotFound => of_who_and_what(around, code),
+        | Code::PolicyNotFound => of_access_and_lookup(around, code),
         Code::ScheduleExists | Code::TooManySchedules => of_schedules(stage, code).await,
         Code::IdempotencyConflict
         | Code::AlreadyStarted
@@ -131,12 +124,12 @@ pub async fn cause(stage: &Stage, around: &mut Around, code: Code) -> Cause {
             let execution = stage.awaiting_signal().await;
             let signal = OperationName::ExecutionSignal;
             let mut input = json!({ "executionId": execution, "name": "go", "data": 1 });
-            stage.doors.ask("submitter", signal, &input).await.ok();
+            stage.plane.ask("submitter", signal, &input).await.ok();
             input["data"] = json!(2);
             caused("submitter", signal, input)
         }
         Code::MayNotResolve | Code::NothingToResolve | Code::AlreadyResolved => {
-            of_what_failed(stage, code).await
+            of_resolutions(stage, code).await
         }
         Code::NotEligible
         | Code::RequesterCannotApprove
@@ -192,7 +185,7 @@ pub async fn cause(stage: &Stage, around: &mut Around, code: Code) -> Cause {
     }
 }
 
-async fn of_the_wire(stage: &Stage, code: Code) -> Cause {
+async fn of_transport(stage: &Stage, code: Code) -> Cause {
     let json = "application/json";
     match code {
         Code::InvalidInput => caused(
@@ -219,60 +212,48 @@ async fn of_the_wire(stage: &Stage, code: Code) -> Cause {
         Code::UnsupportedMediaType => Cause::Bytes("text/xml", b"<text/>".to_vec()),
         Code::NotFound => {
             // An unknown operation has no responder on NATS, and the CLI never requests one.
-            let admin = stage.doors.person(WORKSPACE, "admin");
+            let admin = stage.plane.person(WORKSPACE, "admin");
             let subject = format!("cp.api.{WORKSPACE}.admin.weather.get");
             let answer = admin.guest.request(&subject, &[], b"{}".to_vec()).await;
             assert!(answer.is_none(), "{answer:?}");
-            let said = stage.doors.get(WORKSPACE, "admin", "/v1/weather.get").await;
-            Cause::Only("NATS has no responder", vec![(Door::Http, said)])
+            let reply = stage.plane.get(WORKSPACE, "admin", "/v1/weather.get").await;
+            Cause::Only("NATS has no responder", vec![(Transport::Http, reply)])
         }
         Code::MethodNotAllowed => {
             let path = "/v1/intent.submit";
-            let said = stage.doors.get(WORKSPACE, "submitter", path).await;
-            assert_eq!(said.headers["allow"], "POST");
-            Cause::Only("only HTTP has methods", vec![(Door::Http, said)])
+            let reply = stage.plane.get(WORKSPACE, "submitter", path).await;
+            assert_eq!(reply.headers["allow"], "POST");
+            Cause::Only("only HTTP has methods", vec![(Transport::Http, reply)])
         }
         Code::AnswerTooLarge => {
             let mut input = intent(&echo());
             input["metadata"] = json!({ "x": "x".repeat(1_042_000) });
             let ids = stage.submitted(&input).await;
-            let asked = json!({ "executionId": ids["executionId"], "includePayloads": true });
-            let asked = request("admin", OperationName::TraceGet, asked);
-            asked.through(stage, Door::Http).await.ok();
-            asked.through(stage, Door::Command).await.ok();
-            let said = asked.through(stage, Door::Nats).await;
+            let input = json!({ "executionId": ids["executionId"], "includePayloads": true });
+            let call = request("admin", OperationName::TraceGet, input);
+            call.through(stage, Transport::Http).await.ok();
+            call.through(stage, Transport::Command).await.ok();
+            let reply = call.through(stage, Transport::Nats).await;
             Cause::Only(
                 "only NATS messages have a size limit",
-                vec![(Door::Nats, said)],
+                vec![(Transport::Nats, reply)],
             )
         }
         _ => {
             let batch = "application/cloudevents-batch+json";
-            let said = stage
-                .doors
-                .post(
-                    WORKSPACE,
-                    "submitter",
-                    "/v1/events",
-                    batch,
-                    b"[{}]".to_vec(),
-                )
-                .await;
-            Cause::Only("only HTTP accepts batches", vec![(Door::Http, said)])
+            let (plane, body) = (&stage.plane, b"[{}]".to_vec());
+            let reply = plane.post("submitter", "/v1/events", batch, body).await;
+            Cause::Only("only HTTP accepts batches", vec![(Transport::Http, reply)])
         }
     }
 }
 
-fn of_who_and_what(around: &Around, code: Code) -> Cause {
+fn of_access_and_lookup(around: &Around, code: Code) -> Cause {
     let execution = around.blocked.execution.as_str();
     match code {
+        // HTTP rejects the token and NATS rejects the subject, so the two problems have different details.
         Code::Unauthenticated => {
-            // HTTP rejects the token and NATS rejects the subject, so the two problems have different details.
-            let each = Door::ALL.map(|door| {
-                let asked = request("gone", OperationName::ExecutionList, json!({}));
-                (door, asked)
-            });
-            Cause::Each(each.into())
+            Cause::Each(request("gone", OperationName::ExecutionList, json!({})))
         }
         Code::Forbidden => caused("viewer", OperationName::IntentSubmit, intent(&echo())),
         Code::ActorMismatch => {
@@ -343,7 +324,7 @@ async fn of_schedules(stage: &Stage, code: Code) -> Cause {
     };
     for number in 0..count {
         let schedule = yearly(&format!("number-{number}"));
-        stage.doors.ask("submitter", create, &schedule).await.ok();
+        stage.plane.ask("submitter", create, &schedule).await.ok();
     }
     let mut another = yearly("number-0");
     another["text"] = json!("Say goodbye");
@@ -357,19 +338,19 @@ async fn of_plans(stage: &Stage, around: &Around, code: Code) -> Cause {
     match code {
         Code::IdempotencyConflict => {
             let submit = OperationName::IntentSubmit;
-            let asked = Request {
+            let call = Request {
                 key: Some("once".to_owned()),
                 ..request("submitter", submit, intent(&echo()))
             };
-            asked.through(stage, Door::Http).await.ok();
+            call.through(stage, Transport::Http).await.ok();
             let input = json!({ "workspaceId": WORKSPACE, "text": "something else" });
-            Cause::Request(Request { input, ..asked })
+            Cause::Request(Request { input, ..call })
         }
         Code::AlreadyStarted | Code::ModeNotPermitted => {
-            let mut input = stage.judged(assisted()).await;
+            let mut input = stage.verified(assisted()).await;
             let start = OperationName::ExecutionStart;
             if code == Code::AlreadyStarted {
-                stage.doors.ask("submitter", start, &input).await.ok();
+                stage.plane.ask("submitter", start, &input).await.ok();
                 input["mode"] = json!("observe");
             } else {
                 input["mode"] = json!("autonomous");
@@ -384,7 +365,7 @@ async fn of_plans(stage: &Stage, around: &Around, code: Code) -> Cause {
             let mut input = stage.submitted(&assisted()).await;
             let execution = input["executionId"].as_str().unwrap();
             let blocked = EventName::StepBlocked;
-            stage.doors.until(WORKSPACE, execution, blocked).await;
+            stage.plane.until(WORKSPACE, execution, blocked).await;
             input["draft"] = echo();
             caused("submitter", OperationName::PlanCompile, input)
         }
@@ -403,7 +384,7 @@ async fn of_plans(stage: &Stage, around: &Around, code: Code) -> Cause {
             caused("submitter", OperationName::PlanCompile, input)
         }
         Code::PolicyNotActive => {
-            let mut input = stage.judged(intent(&echo())).await;
+            let mut input = stage.verified(intent(&echo())).await;
             input["policyVersion"] = json!("0".repeat(64));
             caused("submitter", OperationName::PlanVerify, input)
         }
@@ -432,13 +413,9 @@ async fn of_runs(stage: &Stage, around: &Around, code: Code) -> Cause {
         Code::RetryNotPermitted => {
             let blocked = stage.blocked(None).await;
             let cancel = json!({ "executionId": blocked.execution, "cancelledBy": "admin" });
-            let operation = OperationName::ExecutionCancel;
-            stage.doors.ask("admin", operation, &cancel).await.ok();
-            let failed = EventName::ExecutionFailed;
-            stage
-                .doors
-                .until(WORKSPACE, &blocked.execution, failed)
-                .await;
+            let (plane, failed) = (&stage.plane, EventName::ExecutionFailed);
+            plane.admin(OperationName::ExecutionCancel, &cancel).await;
+            plane.until(WORKSPACE, &blocked.execution, failed).await;
             let input = json!({ "runId": blocked.run, "retriedBy": "admin" });
             caused("admin", OperationName::ExecutionRetry, input)
         }
@@ -446,11 +423,8 @@ async fn of_runs(stage: &Stage, around: &Around, code: Code) -> Cause {
             let mut draft = desk("briefly");
             let retry = json!({ "maxAttempts": 3, "backoffMs": 600_000, "backoffMsMax": 600_000 });
             draft["steps"][0]["retry"] = retry;
-            let ids = stage.submitted(&intent(&draft)).await;
-            let execution = ids["executionId"].as_str().unwrap();
-            let failed = EventName::StepFailed;
-            stage.doors.until(WORKSPACE, execution, failed).await;
-            let mut report = stage.report(execution);
+            let execution = stage.run_draft(&draft, EventName::StepFailed).await;
+            let mut report = stage.report(&execution);
             report["outcome"] = json!("failed");
             report.as_object_mut().unwrap().remove("output");
             caused("reporter", OperationName::StepReport, report)
@@ -463,10 +437,10 @@ async fn of_runs(stage: &Stage, around: &Around, code: Code) -> Cause {
     }
 }
 
-async fn of_what_failed(stage: &Stage, code: Code) -> Cause {
+async fn of_resolutions(stage: &Stage, code: Code) -> Cause {
     let resolve = OperationName::ExecutionResolve;
     let failed = EventName::ExecutionFailed;
-    let said = |execution: &str, step: &str| {
+    let not_done = |execution: &str, step: &str| {
         json!({
             "executionId": execution, "stepId": step, "resolution": "not_done",
             "reason": "it is not there",
@@ -474,34 +448,30 @@ async fn of_what_failed(stage: &Stage, code: Code) -> Cause {
     };
     match code {
         Code::MayNotResolve => {
-            let mut asked = intent(&desk("fail"));
-            asked["mode"] = json!("assist");
-            let ids = stage.submitted_by("alone", &asked).await;
-            let execution = ids["executionId"].as_str().unwrap();
+            let mut input = intent(&desk("fail"));
+            input["mode"] = json!("assist");
             let blocked = EventName::StepBlocked;
-            let block = stage.doors.until(WORKSPACE, execution, blocked).await;
+            let (execution, block) = &stage.run_until("alone", &input, blocked).await;
             let vote = json!({
                 "executionId": execution, "stepId": "only", "planHash": block["planHash"],
             });
             let approve = OperationName::ExecutionApprove;
-            stage.doors.ask("approver", approve, &vote).await.ok();
-            stage.doors.until(WORKSPACE, execution, failed).await;
-            caused("alone", resolve, said(execution, "only"))
+            stage.plane.ask("approver", approve, &vote).await.ok();
+            stage.plane.until(WORKSPACE, execution, failed).await;
+            caused("alone", resolve, not_done(execution, "only"))
         }
         Code::NothingToResolve => {
             let mut draft = desk("fail");
             let next = json!({ "id": "next", "uses": "core.echo/echo", "needs": ["only"] });
             draft["steps"].as_array_mut().unwrap().push(next);
-            let ids = stage.submitted(&intent(&draft)).await;
-            let execution = ids["executionId"].as_str().unwrap();
-            stage.doors.until(WORKSPACE, execution, failed).await;
-            caused("admin", resolve, said(execution, "next"))
+            let execution = stage.run_draft(&draft, failed).await;
+            caused("admin", resolve, not_done(&execution, "next"))
         }
         _ => {
             let run = stage.failed().await;
-            let mut input = said(run.split(':').next().unwrap(), "only");
+            let mut input = not_done(run.split(':').next().unwrap(), "only");
             input["runId"] = json!(run);
-            stage.doors.ask("admin", resolve, &input).await.ok();
+            stage.plane.ask("admin", resolve, &input).await.ok();
             input["resolution"] = json!("done");
             caused("admin", resolve, input)
         }

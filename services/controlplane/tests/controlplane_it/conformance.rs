@@ -107,14 +107,14 @@ pub fn check_problem(problem: &Value) {
 pub fn check_event(raw: &Raw) -> EventName {
     let headers = Headers::from_wire(raw.headers.iter().map(|(name, value)| (name, value)));
     let headers = headers.unwrap_or_else(|error| panic!("{}: {error}", raw.subject));
-    let told: Value = headers
+    let fields: Value = headers
         .iter()
         .map(|(name, value)| (name.to_owned(), json!(value)))
         .collect();
-    let found = faults(&HEADERS, &told);
+    let found = faults(&HEADERS, &fields);
     assert!(
         found.is_empty(),
-        "the headers of `{}` do not match the published schema: {found:#?}\n{told:#}",
+        "the headers of `{}` do not match the published schema: {found:#?}\n{fields:#}",
         raw.subject
     );
     let attributes = Attributes::from_headers(&headers);
@@ -214,12 +214,12 @@ fn unknown_and_missing_fields_are_reported_with_their_paths() {
     assert!(found(&more).contains("invented"), "{}", found(&more));
     let mut less = answer.clone();
     less.as_object_mut().unwrap().remove("cancelledAt");
-    let told = found(&less);
+    let errors = found(&less);
     assert!(
-        told.contains("/cancelledAt: required by the reference"),
-        "{told}"
+        errors.contains("/cancelledAt: required by the reference"),
+        "{errors}"
     );
-    assert!(told.contains("\"cancelledAt\" is a required"), "{told}");
+    assert!(errors.contains("\"cancelledAt\" is a required"), "{errors}");
     let mut other = answer;
     other["cancelledAt"] = json!("yesterday");
     assert!(

@@ -25,9 +25,9 @@ async fn demo_once_finishes_as_expected_and_leaves_no_processes() {
     demo.line("all 6 intents finished as expected").await;
     assert!(demo.wait(STOP_WITHIN).await.success());
     assert_eq!(processes_of(directory.path()), []);
-    let told = demo.output().join("\n");
+    let output = demo.output().join("\n");
     let is_cut_off = |line: &str| line.ends_with("risk ") || line.contains(": ,");
-    assert!(!told.lines().any(is_cut_off), "{told}");
+    assert!(!output.lines().any(is_cut_off), "{output}");
     for part in [
         "plan       2 steps",
         "approved   by approver: “the photo shows the broken switch”",
@@ -39,7 +39,7 @@ async fn demo_once_finishes_as_expected_and_leaves_no_processes() {
         "reversed   `reserve-0`",
         "0 differences",
     ] {
-        assert!(told.contains(part), "`{part}` is not in\n{told}");
+        assert!(output.contains(part), "`{part}` is not in\n{output}");
     }
 }
 
@@ -54,24 +54,11 @@ async fn the_demo_keeps_running_with_a_refund_pending_approval() {
     let waiting = report["waiting"].as_str().unwrap();
     let context = report["context"].as_str().unwrap();
 
-    let approved = type_in(&[
-        "--context",
-        context,
-        "execution",
-        "approve",
-        waiting,
-        "--yes",
-    ]);
-    assert_eq!(approved.code, 0, "{}", approved.err);
-    assert!(
-        approved.out.contains("\"amountMinor\": 2450"),
-        "{}",
-        approved.out
-    );
-    let words = "Where is order 1002?";
-    let asked = ["--context", context, "intent", "submit", words, "--watch"];
-    let asked = [&asked[..], &["--param", "orderId=1002"]].concat();
-    assert_eq!(type_in(&asked).code, 0);
+    let cli = |words: &[&str]| type_in(&[&["--context", context], words].concat());
+    let approved = cli(&["execution", "approve", waiting, "--yes"]);
+    approved.exits(0).stdout_has("\"amountMinor\": 2450");
+    let submit = ["intent", "submit", "Where is order 1002?", "--watch"];
+    cli(&[&submit[..], &["--param", "orderId=1002"]].concat()).exits(0);
     demo.interrupt();
     assert!(demo.wait(STOP_WITHIN).await.success());
     assert_eq!(processes_of(directory.path()), []);
@@ -80,16 +67,8 @@ async fn the_demo_keeps_running_with_a_refund_pending_approval() {
 #[test]
 fn by_default_it_runs_only_the_refund() {
     let answer = type_in(&["demo", "--once"]);
-    assert_eq!(answer.code, 0, "{}{}", answer.out, answer.err);
-    assert_eq!(
-        answer.out.matches("\n  execution ").count(),
-        1,
-        "{}",
-        answer.out
-    );
-    assert!(
-        answer.out.contains("approved   by approver"),
-        "{}",
-        answer.out
-    );
+    answer.exits(0);
+    let executions = answer.out.matches("\n  execution ").count();
+    assert_eq!(executions, 1, "{}", answer.out);
+    answer.stdout_has("approved   by approver");
 }

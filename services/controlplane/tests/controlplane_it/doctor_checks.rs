@@ -16,23 +16,35 @@ use ops::doctor::{
     clocks,
     disk::{self, StorageUsage},
     finding::{Finding, State},
-    permissions::{self, ReportedPermissions, User},
+    permissions::{self, ReportedPermissions as Reported, User},
     workers,
 };
 use serde_json::Value;
-use testkit::nats::{NatsServer, ServerOptions};
 
-use crate::world::{STOP_WITHIN, World, directory, type_in};
+use crate::{
+    installing::{broker_config, start_broker},
+    world::{World, directory, type_in},
+};
 
 /// Checks each finding's state and a fragment of its text or advice.
 #[track_caller]
 fn then(findings: &[Finding], wanted: &[(State, &str)]) {
     assert_eq!(findings.len(), wanted.len(), "{findings:#?}");
     for (finding, (state, part)) in findings.iter().zip(wanted) {
-        let said = format!("{} {:?}", finding.text, finding.advice);
-        assert_eq!(finding.state, *state, "{said}");
-        assert!(said.contains(part), "`{part}` is not in `{said}`");
+        let text = format!("{} {:?}", finding.text, finding.advice);
+        assert_eq!(finding.state, *state, "{text}");
+        assert!(text.contains(part), "`{part}` is not in `{text}`");
     }
+}
+
+#[track_caller]
+fn passes(findings: &[Finding], part: &str) {
+    then(findings, &[(State::Well, part)]);
+}
+
+#[track_caller]
+fn fails(findings: &[Finding], part: &str) {
+    then(findings, &[(State::Wrong, part)]);
 }
 
 fn at(ms: i64) -> Timestamp {
@@ -49,23 +61,14 @@ fn an_address_is_evaluated_by_its_response() {
             clock: None,
         }])
     };
-    then(
-        &given(Reply::Ready),
-        &[(State::Well, "is responding at http://here")],
-    );
+    passes(&given(Reply::Ready), "is responding at http://here");
     let not_ready = Reply::NotReady(vec!["no leader".to_owned()]);
-    then(
-        &given(not_ready),
-        &[(State::Wrong, "is not ready: no leader")],
-    );
-    then(
+    fails(&given(not_ready), "is not ready: no leader");
+    fails(
         &given(Reply::Unrecognized(404)),
-        &[(State::Wrong, "a different server responded")],
+        "a different server responded",
     );
-    then(
-        &given(Reply::NoResponse("refused".to_owned())),
-        &[(State::Wrong, "start it")],
-    );
+    fails(&given(Reply::NoResponse("refused".to_owned())), "start it");
 }
 
 #[test]
@@ -83,10 +86,10 @@ fn the_clock_check_allows_for_the_response_time() {
         }])
     };
     for (theirs, step_ms) in [(100_500, 1), (103_000, 1), (98_000, 1), (97_000, 1000)] {
-        then(&given(theirs, step_ms), &[(State::Well, "")]);
+        passes(&given(theirs, step_ms), "");
     }
-    then(&given(107_000, 1), &[(State::Wrong, "is 6 s ahead of")]);
-    then(&given(95_000, 1), &[(State::Wrong, "is 4 s behind")]);
+    fails(&given(107_000, 1), "is 6 s ahead of");
+    fails(&given(95_000, 1), "is 4 s behind");
     then(&clocks::evaluate(&[]), &[(State::Unknown, "")]);
 }
 
@@ -99,12 +102,9 @@ fn a_nearly_full_disk_is_reported() {
             capacity: 100 << 30,
         }])
     };
-    then(
-        &given(50 << 30),
-        &[(State::Well, "50% full, with 50 GiB free")],
-    );
-    then(&given(95 << 30), &[(State::Wrong, "add space")]);
-    then(&given(200 << 30), &[(State::Wrong, "with 0 MiB free")]);
+    passes(&given(50 << 30), "50% full, with 50 GiB free");
+    fails(&given(95 << 30), "add space");
+    fails(&given(200 << 30), "with 0 MiB free");
 }
 
 #[test]
@@ -117,19 +117,10 @@ fn a_certificate_must_be_renewed_two_weeks_before_it_expires() {
             at(100 * DAY),
         )]
     };
-    then(
-        &given(Certificate::Trusted(at(190 * DAY))),
-        &[(State::Well, "90 days")],
-    );
-    then(
-        &given(Certificate::Trusted(at(113 * DAY))),
-        &[(State::Wrong, "renew it now")],
-    );
+    passes(&given(Certificate::Trusted(at(190 * DAY))), "90 days");
+    fails(&given(Certificate::Trusted(at(113 * DAY))), "renew it now");
     let refused = Certificate::Rejected("expired".to_owned());
-    then(
-        &given(refused),
-        &[(State::Wrong, "is not trusted: expired")],
-    );
+    fails(&given(refused), "is not trusted: expired");
 }
 
 #[test]
@@ -142,44 +133,27 @@ fn a_broker_user_must_have_the_required_permissions_and_no_more() {
         allow_responses: false,
     };
     let needs = may(&["cp.skill.>", "$JS.ACK.A.b.>"], &["$JS.API.X"]);
-    let given = |told| {
+    let given = |reported| {
         permissions::evaluate(&[User {
             name: "executor".to_owned(),
             required: needs.clone(),
-            reported: told,
+            reported,
         }])
     };
-    then(
-        &given(ReportedPermissions::Granted(needs.clone())),
-        &[(State::Well, "1 of the broker's users")],
-    );
+    let granted = |permissions| given(Reported::Granted(permissions));
+    passes(&granted(needs.clone()), "1 of the broker's users");
     let wider = may(&["cp.*.>", "$JS.ACK.>"], &["$JS.API.X"]);
-    then(
-        &given(ReportedPermissions::Granted(wider)),
-        &[(State::Well, "")],
-    );
+    passes(&granted(wider), "");
     let older = may(&["cp.skill.*"], &["$JS.API.X"]);
-    let said = "lacks permission to publish to `cp.skill.>` and 1 more";
-    then(
-        &given(ReportedPermissions::Granted(older)),
-        &[(State::Wrong, said)],
-    );
+    let text = "lacks permission to publish to `cp.skill.>` and 1 more";
+    fails(&granted(older), text);
     let open = may(&["cp.skill.>", "$JS.ACK.>"], &[]);
-    then(
-        &given(ReportedPermissions::Granted(open)),
-        &[(State::Wrong, "`$JS.API.X`, which belongs")],
-    );
-    then(
-        &given(ReportedPermissions::Granted(may(&[">"], &[]))),
-        &[(State::Wrong, "can publish to every subject")],
-    );
-    then(
-        &given(ReportedPermissions::Unavailable),
-        &[(State::Wrong, "broker-config")],
-    );
-    then(
-        &given(ReportedPermissions::Rejected("no".to_owned())),
-        &[(State::Wrong, "rejected the user `executor`: no")],
+    fails(&granted(open), "`$JS.API.X`, which belongs");
+    fails(&granted(may(&[">"], &[])), "can publish to every subject");
+    fails(&given(Reported::Unavailable), "broker-config");
+    fails(
+        &given(Reported::Rejected("no".to_owned())),
+        "rejected the user `executor`: no",
     );
     then(
         &permissions::evaluate(&[]),
@@ -267,10 +241,7 @@ fn missing_users_and_workers_are_reported() {
         file: Some(("principals.json".to_owned(), 0)),
         ..AccessInfo::default()
     };
-    then(
-        &access::evaluate(&nobody),
-        &[(State::Wrong, "has no principals")],
-    );
+    fails(&access::evaluate(&nobody), "has no principals");
 
     let skills = [("a", Some(true)), ("b", Some(false)), ("c", None)];
     let skills = skills.map(|(name, served)| (name.to_owned(), served));
@@ -285,7 +256,7 @@ fn missing_users_and_workers_are_reported() {
 }
 
 /// Returns the text of each finding in the given state.
-fn said(report: &str, state: &str) -> Vec<String> {
+fn texts(report: &str, state: &str) -> Vec<String> {
     let report: Value = serde_json::from_str(report).unwrap();
     let groups = report["groups"].as_array().unwrap().iter();
     let findings = groups.flat_map(|group| group["findings"].as_array().unwrap());
@@ -299,14 +270,14 @@ fn said(report: &str, state: &str) -> Vec<String> {
 async fn a_control_plane_passes_all_checks_until_it_is_broken() {
     let world = World::up().await;
     let before = world.file("context.json");
-    let well = world.type_in(&["doctor", "--json"]);
+    let healthy = world.type_in(&["doctor", "--json"]);
     // The machine's disk may really be full. That is the only failure that this test cannot rule out.
-    let wrong = said(&well.out, "wrong");
+    let wrong = texts(&healthy.out, "wrong");
     let disk = format!("`{}`", world.path("").display()).replace("/`", "`");
     let is_full_disk = |text: &String| text.contains(&disk) && text.contains("% full");
     assert!(wrong.iter().all(is_full_disk), "{wrong:?}");
-    assert_eq!(well.code, i32::from(!wrong.is_empty()), "{}", well.err);
-    assert_eq!(said(&well.out, "unknown"), Vec::<String>::new());
+    healthy.exits(i32::from(!wrong.is_empty()));
+    assert_eq!(texts(&healthy.out, "unknown"), Vec::<String>::new());
     for group in [
         "addresses",
         "broker",
@@ -316,30 +287,25 @@ async fn a_control_plane_passes_all_checks_until_it_is_broken() {
         "people",
         "workers",
     ] {
-        assert!(
-            well.out.contains(&format!("\"about\":\"{group}\"")),
-            "{}",
-            well.out
-        );
+        healthy.stdout_has(&format!("\"about\":\"{group}\""));
     }
 
     // Introduce a wrong broker password and a revoked token, which also leaves no approver.
     fs::write(world.path("secrets/planner.password"), "another").unwrap();
     world.ask(&["user", "revoke", "approver"]);
-    let ill = world.type_in(&["doctor", "--json"]);
-    assert_eq!(ill.code, 1, "{}", ill.err);
-    let wrong = said(&ill.out, "wrong").join("\n");
+    let broken = world.type_in(&["doctor", "--json"]);
+    broken.exits(1);
+    let wrong = texts(&broken.out, "wrong").join("\n");
     for part in ["rejected the user `planner`", "has nobody"] {
         assert!(wrong.contains(part), "`{part}` is not in\n{wrong}");
     }
 
-    world.process().interrupt();
-    assert!(world.process().wait(STOP_WITHIN).await.success());
+    world.stop().await;
     let context = world.path("before.json");
     fs::write(&context, before).unwrap();
-    let gone = type_in(&["--context", context.to_str().unwrap(), "doctor"]);
-    assert_eq!(gone.code, 3, "{}{}", gone.out, gone.err);
-    assert!(gone.out.contains("start nats-server"), "{}", gone.out);
+    type_in(&["--context", context.to_str().unwrap(), "doctor"])
+        .exits(3)
+        .stdout_has("start nats-server");
 }
 
 #[tokio::test]
@@ -348,41 +314,20 @@ async fn streams_and_users_are_checked_on_a_broker_without_services() {
     let passwords = directory.path().join("passwords");
     let passwords = passwords.to_str().unwrap();
     let streams = ["--streams", "2"];
-    let store = ["--store", "@DATA@", "--passwords", passwords];
-    let config = type_in(&[&["broker-config"][..], &store, &streams].concat());
-    // The test chooses the address and port.
-    let config = config.out.replacen("listen: \"127.0.0.1:4222\"\n", "", 1);
-    let server = NatsServer::start(ServerOptions {
-        config,
-        sync_always: false,
-    })
-    .await;
+    let server = start_broker(broker_config(passwords, &streams)).await;
     let url = server.url();
     let doctor = || {
         let options = ["--nats-url", &url, "--nats-passwords", passwords];
         type_in(&[&["--context", "/nowhere", "doctor"][..], &options].concat())
     };
-    let empty = doctor();
-    assert_eq!(empty.code, 1, "{}", empty.err);
-    assert!(
-        empty.out.contains("run `controlplane install`"),
-        "{}",
-        empty.out
-    );
+    doctor().exits(1).stdout_has("run `controlplane install`");
 
     let password = format!("{passwords}/installer.password");
-    let install = [
-        "install",
-        "--nats-url",
-        &url,
-        "--nats-password-file",
-        &password,
-    ];
-    let installed = type_in(&[&install[..], &streams].concat());
-    assert_eq!(installed.code, 0, "{}", installed.err);
-    let made = doctor();
-    assert_eq!(made.code, 0, "{}{}", made.out, made.err);
-    for part in ["survive a power failure", "11 of the broker's users"] {
-        assert!(made.out.contains(part), "`{part}` is not in\n{}", made.out);
-    }
+    let install = ["install", "--nats-url", &url];
+    let login = ["--nats-password-file", &password];
+    let installed = type_in(&[&install[..], &login, &streams].concat());
+    installed.exits(0);
+    doctor()
+        .exits(0)
+        .stdout_has_all(&["survive a power failure", "11 of the broker's users"]);
 }

@@ -11,12 +11,13 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 use testkit::{
     authority::{Authority, Certificate},
-    nats::{NatsServer, ServerOptions},
+    nats::NatsServer,
     process::{Process, binary},
 };
 
 use crate::{
-    submitting::wait_until,
+    cli::HELLO_MESSAGE,
+    installing::{broker_config, start_broker},
     world::{Answer, World, directory, type_in},
 };
 
@@ -38,19 +39,9 @@ impl Place {
         issue("broker");
         issue("services");
         let principals = directory.path().join("principals.json");
-        let added = type_in(&[
-            "--json",
-            "user",
-            "add",
-            "sam",
-            "--role",
-            "submitter",
-            "--workspace",
-            "demo",
-            "--principals",
-            principals.to_str().unwrap(),
-        ]);
-        let added: Value = serde_json::from_str(&added.out).unwrap();
+        let add = ["--json", "user", "add", "sam", "--role", "submitter"];
+        let file = ["--principals", principals.to_str().unwrap()];
+        let added = type_in(&[&add[..], &file, &["--workspace", "demo"]].concat()).json();
         Self {
             ca,
             client: issue("client"),
@@ -68,29 +59,16 @@ impl Place {
     }
 
     async fn broker(&self) -> (NatsServer, String) {
-        let config = type_in(&[
-            "broker-config",
-            "--passwords",
-            &self.text("passwords"),
-            "--store",
-            "@DATA@",
-            "--principals",
-            &self.text("principals.json"),
-            "--tls-cert",
-            &self.text("broker.crt"),
-            "--tls-key",
-            &self.text("broker.key"),
-            "--tls-client-ca",
-            &self.text("ca.crt"),
-        ]);
-        assert_eq!(config.code, 0, "{}", config.err);
-        // The test chooses the address and port.
-        let config = config.out.replacen("listen: \"127.0.0.1:4222\"\n", "", 1);
-        let server = NatsServer::start(ServerOptions {
-            config,
-            sync_always: false,
-        })
-        .await;
+        let files = [
+            ("--principals", "principals.json"),
+            ("--tls-cert", "broker.crt"),
+            ("--tls-key", "broker.key"),
+            ("--tls-client-ca", "ca.crt"),
+        ];
+        let files = files.map(|(option, name)| (option, self.text(name)));
+        let options = files.each_ref().map(|(option, file)| [*option, file]);
+        let config = broker_config(&self.text("passwords"), options.as_flattened());
+        let server = start_broker(config).await;
         let url = server.url().replacen("nats://", "tls://", 1);
         (server, url)
     }
@@ -110,13 +88,8 @@ impl Place {
 
     fn install(&self, url: &str, nats: &[String]) -> Answer {
         let password = self.text("passwords/installer.password");
-        let mut words = vec![
-            "install",
-            "--nats-url",
-            url,
-            "--nats-password-file",
-            &password,
-        ];
+        let mut words = vec!["install", "--nats-url", url];
+        words.extend(["--nats-password-file", &password]);
         words.extend(nats.iter().map(String::as_str));
         type_in(&words)
     }
@@ -173,8 +146,7 @@ async fn the_cli_connects_to_services_over_https_and_nats_with_tls() {
         3,
         "the broker's certificate is not trusted"
     );
-    let installed = place.install(&url, &place.nats());
-    assert_eq!(installed.code, 0, "{}", installed.err);
+    place.install(&url, &place.nats()).exits(0);
     let (_intake, intake) = place.service("intake", &url).await;
     let (_projector, queries) = place.service("projector", &url).await;
 
@@ -196,8 +168,9 @@ async fn the_cli_connects_to_services_over_https_and_nats_with_tls() {
             "user": "operator", "passwordFile": place.path("passwords/operator.password"),
         },
     });
-    let submitted = place.ask(&context, &["intent", "submit", "Say hello"]);
-    assert_eq!(submitted.code, 0, "{}", submitted.err);
+    place
+        .ask(&context, &["intent", "submit", "Say hello"])
+        .exits(0);
     for words in [
         vec!["execution", "list"],
         vec!["--over", "nats", "execution", "list"],
@@ -214,21 +187,23 @@ async fn the_cli_connects_to_services_over_https_and_nats_with_tls() {
         url.clone(),
     ] {
         let good = format!("the certificate of {address} is valid until");
-        assert!(examined.out.contains(&good), "{}", examined.out);
+        examined.stdout_has(&good);
     }
 
     // A server is trusted only if a known CA signed its certificate.
     context["caFile"] = json!(null);
     let examined = place.ask(&context, &["doctor"]);
     let refused = format!("the certificate of https://{intake} is not trusted");
-    assert!(examined.out.contains(&refused), "{}", examined.out);
-    let refused = place.ask(&context, &["execution", "list"]);
-    assert_eq!(refused.code, 3, "{}", refused.err);
-    assert!(refused.err.contains("caFile"), "{}", refused.err);
+    examined.stdout_has(&refused);
+    place
+        .ask(&context, &["execution", "list"])
+        .exits(3)
+        .stderr_has("caFile");
     context["caFile"] = json!(place.path("nowhere"));
-    let refused = place.ask(&context, &["execution", "list"]);
-    assert_eq!(refused.code, 2, "{}", refused.err);
-    assert!(refused.err.contains("nowhere"), "{}", refused.err);
+    place
+        .ask(&context, &["execution", "list"])
+        .exits(2)
+        .stderr_has("nowhere");
     context["natsTls"] = json!({});
     let refused = place.ask(&context, &["--over", "nats", "execution", "list"]);
     assert_ne!(refused.code, 0, "{}", refused.out);
@@ -243,49 +218,27 @@ async fn up_runs_on_a_broker_with_tls() {
     let nats = place.nats();
     options.extend(nats.iter().map(String::as_str));
     let world = World::up_with(&options).await;
-    let hello = r#"{"steps":[{"id":"hello","uses":"core.echo/echo","with":{"message":"x"}}]}"#;
-    let id = world.submit(&["Say hello", "--draft", hello]);
-    wait_until(&world, &id, "execution.completed").await;
-    let replayed = world.type_in(&["replay", "--all"]);
-    assert_eq!(replayed.code, 0, "{}{}", replayed.out, replayed.err);
+    let id = world.submit(&["Say hello", "--draft", HELLO_MESSAGE]);
+    world.wait_until(&id, "execution.completed").await;
+    world.replays_without_differences();
 }
 
 #[tokio::test]
 async fn up_requires_tls_to_serve_other_hosts() {
     let place = Place::new();
     let (cert, key) = (place.text("services.crt"), place.text("services.key"));
-    let (data, ca, other) = (
-        place.text("data"),
-        place.text("ca.crt"),
-        place.text("client.key"),
-    );
+    let [data, ca, other] = ["data", "ca.crt", "client.key"].map(|name| place.text(name));
     let refused = type_in(&["up", "--data", &data, "--listen", "0.0.0.0:0"]);
-    assert_eq!(refused.code, 2, "{}", refused.err);
-    assert!(refused.err.contains("--tls-cert"), "{}", refused.err);
-    let unfit = [
-        "up",
-        "--data",
-        &data,
-        "--tls-cert",
-        &cert,
-        "--tls-key",
-        &other,
-    ];
-    let refused = type_in(&unfit);
-    assert_eq!(refused.code, 2, "{}", refused.err);
-    assert!(
-        refused.err.contains("does not match the key"),
-        "{}",
-        refused.err
-    );
+    refused.exits(2).stderr_has("--tls-cert");
+    let mismatched = ["--tls-cert", &cert, "--tls-key", &other];
+    let refused = type_in(&[&["up", "--data", &data][..], &mismatched].concat());
+    refused.exits(2).stderr_has("does not match the key");
 
     let everywhere = ["--listen", "0.0.0.0:0", "--tls-ca", &ca];
     let encrypted = ["--tls-cert", &cert, "--tls-key", &key];
     let world = World::up_with(&[&everywhere[..], &encrypted[..]].concat()).await;
-    let context: Value = serde_json::from_str(&world.file("context.json")).unwrap();
-    let url = context["url"].as_str().unwrap();
+    let url = world.context_field("/url");
     assert!(url.starts_with("https://127.0.0.1:"), "{url}");
-    let hello = r#"{"steps":[{"id":"hello","uses":"core.echo/echo","with":{"message":"x"}}]}"#;
-    let id = world.submit(&["Say hello", "--draft", hello]);
-    wait_until(&world, &id, "execution.completed").await;
+    let id = world.submit(&["Say hello", "--draft", HELLO_MESSAGE]);
+    world.wait_until(&id, "execution.completed").await;
 }

@@ -15,9 +15,9 @@ use tokio::time::Instant;
 
 use crate::{
     causes::{Cause, Request, cause, request},
-    hold_commands::{OneTooMany, Stopped},
     stage::{Blocked, Stage, echo, intent},
-    transports::{Door, PATIENCE, Said, TRACE_ID, TRACEPARENT, WORKSPACE},
+    stalling::{OneTooMany, Stopped},
+    transports::{PATIENCE, Reply, TRACE_ID, TRACEPARENT, Transport, WORKSPACE},
 };
 
 /// The executions that most requests refer to.
@@ -30,13 +30,13 @@ pub struct Around {
     pub awaiting: Value,
     pub report: Value,
     /// Responses that require a long wait or a suspended process, collected in advance.
-    pub slow: BTreeMap<Code, Vec<(Door, Said)>>,
+    pub slow: BTreeMap<Code, Vec<(Transport, Reply)>>,
 }
 
 impl Around {
     async fn set(stage: &Stage) -> Self {
         let awaiting = stage.awaiting_draft().await;
-        let mut slow = while_services_stand_still(stage).await;
+        let mut slow = while_executor_is_suspended(stage).await;
         slow.insert(Code::RateLimited, one_too_many(stage).await);
         slow.insert(Code::LogUnavailable, without_a_log(stage).await);
         Self {
@@ -53,41 +53,41 @@ impl Around {
 #[tokio::test]
 async fn every_code_that_a_caller_can_trigger_is_returned_over_each_transport() {
     let stage = Stage::set().await;
-    stage.is_gone("gone").await;
+    stage.revoke("gone").await;
     let mut around = Around::set(&stage).await;
     let mut never = Vec::new();
     for code in Code::ALL {
         match cause(&stage, &mut around, code).await {
             Cause::Request(request) => {
-                let http = request.through(&stage, Door::Http).await;
+                let http = request.through(&stage, Transport::Http).await;
                 complete(code, &http);
-                let nats = request.through(&stage, Door::Nats).await;
+                let nats = request.through(&stage, Transport::Nats).await;
                 complete(code, &nats);
                 assert_eq!(lasting(&http), lasting(&nats), "{code}");
-                let typed = request.through(&stage, Door::Command).await;
+                let typed = request.through(&stage, Transport::Command).await;
                 as_typed(code, &http, &typed);
             }
-            Cause::Each(requests) => {
-                for (door, request) in requests {
-                    told(code, door, &request.through(&stage, door).await);
+            Cause::Each(request) => {
+                for transport in Transport::ALL {
+                    check_response(code, transport, &request.through(&stage, transport).await);
                 }
             }
             Cause::Bytes(content_type, bytes) => {
                 let headers = [("traceparent", TRACEPARENT), ("content-type", content_type)];
                 let operation = OperationName::IntentSubmit;
-                let (doors, who) = (&stage.doors, "submitter");
-                let http = doors.over_http(WORKSPACE, who, operation, &headers, bytes.clone());
+                let (plane, who) = (&stage.plane, "submitter");
+                let http = plane.over_http(WORKSPACE, who, operation, &headers, bytes.clone());
                 let http = http.await;
                 complete(code, &http);
-                let nats = doors.over_nats(WORKSPACE, who, operation, &headers, bytes);
+                let nats = plane.over_nats(WORKSPACE, who, operation, &headers, bytes);
                 let nats = nats.await;
                 complete(code, &nats);
                 assert_eq!(http.body, nats.body, "{code}");
             }
-            Cause::Only(why, said) => {
-                assert!(!why.is_empty() && !said.is_empty(), "{code}");
-                for (door, said) in said {
-                    told(code, door, &said);
+            Cause::Only(why, replies) => {
+                assert!(!why.is_empty() && !replies.is_empty(), "{code}");
+                for (transport, reply) in replies {
+                    check_response(code, transport, &reply);
                 }
             }
             Cause::Never(why) => never.push((code, why)),
@@ -114,48 +114,48 @@ async fn every_code_that_a_caller_can_trigger_is_returned_over_each_transport() 
 }
 
 #[track_caller]
-fn told(code: Code, door: Door, said: &Said) {
-    match door {
-        Door::Http | Door::Nats => complete(code, said),
-        Door::Command => as_typed(code, said, said),
+fn check_response(code: Code, transport: Transport, reply: &Reply) {
+    match transport {
+        Transport::Http | Transport::Nats => complete(code, reply),
+        Transport::Command => as_typed(code, reply, reply),
     }
 }
 
 /// Checks that a problem matches the catalog and that all its other fields are present.
 #[track_caller]
-fn complete(code: Code, said: &Said) {
-    let body = &said.body;
-    assert_eq!(said.code(), code.as_str(), "{said:#?}");
-    assert_eq!(said.status, code.http(), "{said:#?}");
-    assert_eq!(body["status"], code.http(), "{said:#?}");
-    assert_eq!(body["title"], code.title(), "{said:#?}");
+fn complete(code: Code, reply: &Reply) {
+    let body = &reply.body;
+    assert_eq!(reply.code(), code.as_str(), "{reply:#?}");
+    assert_eq!(reply.status, code.http(), "{reply:#?}");
+    assert_eq!(body["status"], code.http(), "{reply:#?}");
+    assert_eq!(body["title"], code.title(), "{reply:#?}");
     assert_eq!(body["type"], format!("urn:control-plane:problem:{code}"));
     let detail = body["detail"].as_str().unwrap_or_default();
-    assert!(!detail.is_empty(), "{said:#?}");
+    assert!(!detail.is_empty(), "{reply:#?}");
     let instance = body["instance"].as_str().unwrap_or_default();
-    assert!(instance.starts_with("/v1/"), "{code}: {said:#?}");
-    assert_eq!(body["traceId"], TRACE_ID, "{code}: {said:#?}");
+    assert!(instance.starts_with("/v1/"), "{code}: {reply:#?}");
+    assert_eq!(body["traceId"], TRACE_ID, "{code}: {reply:#?}");
     let findings = body["findings"].as_array().cloned().unwrap_or_default();
     let needs_findings = matches!(
         code,
         Code::InvalidInput | Code::PlanRejected | Code::PolicyRefused | Code::BatchIncomplete
     );
-    assert!(!needs_findings || !findings.is_empty(), "{said:#?}");
+    assert!(!needs_findings || !findings.is_empty(), "{reply:#?}");
     for finding in &findings {
         let path = finding["path"].as_str().unwrap();
-        assert!(path.is_empty() || path.starts_with('/'), "{said:#?}");
-        assert!(!finding["code"].as_str().unwrap().is_empty(), "{said:#?}");
+        assert!(path.is_empty() || path.starts_with('/'), "{reply:#?}");
+        assert!(!finding["code"].as_str().unwrap().is_empty(), "{reply:#?}");
         assert!(!finding["message"].as_str().unwrap().is_empty());
     }
     if matches!(code.http(), 429 | 503) {
-        let wait: u64 = said.headers["retry-after"].parse().unwrap();
-        assert!(wait >= 1, "{said:#?}");
+        let wait: u64 = reply.headers["retry-after"].parse().unwrap();
+        assert!(wait >= 1, "{reply:#?}");
     }
 }
 
 /// Checks that the CLI printed the same problem.
 #[track_caller]
-fn as_typed(code: Code, http: &Said, typed: &Said) {
+fn as_typed(code: Code, http: &Reply, typed: &Reply) {
     assert_eq!(typed.code(), code.as_str(), "{typed:#?}");
     assert_eq!(typed.status, code.http(), "{typed:#?}");
     assert_eq!(typed.body["title"], code.title(), "{typed:#?}");
@@ -165,37 +165,37 @@ fn as_typed(code: Code, http: &Said, typed: &Said) {
 }
 
 /// Returns the body without `position`, which differs for each recorded request.
-fn lasting(said: &Said) -> Value {
-    let mut lasting = said.body.clone();
+fn lasting(reply: &Reply) -> Value {
+    let mut lasting = reply.body.clone();
     lasting.as_object_mut().unwrap().remove("position");
     lasting
 }
 
 /// Collects the problems that occur only while the executor is suspended: for a retry that has not started, a
 /// report that has not been processed, and a vote after the deadline. Also includes the problems from
-/// [`what_does_not_come`].
-async fn while_services_stand_still(stage: &Stage) -> BTreeMap<Code, Vec<(Door, Said)>> {
+/// [`timeouts`].
+async fn while_executor_is_suspended(stage: &Stage) -> BTreeMap<Code, Vec<(Transport, Reply)>> {
     let failed = stage.failed().await;
     let report = stage.accepted().await;
     let late = stage.blocked(Some("soon")).await;
-    let executor = Stopped::the(&stage.doors.world, "executor");
+    let executor = Stopped::the(&stage.plane.world, "executor");
     let mut caused = BTreeMap::new();
 
     let retry = json!({ "runId": failed, "retriedBy": "admin" });
     let operation = OperationName::ExecutionRetry;
-    let next = stage.doors.ask("admin", operation, &retry).await;
+    let next = stage.plane.ask("admin", operation, &retry).await;
     let pause = json!({ "runId": next.text("runId"), "pausedBy": "admin" });
     let pause = request("admin", OperationName::ExecutionPause, pause);
     caused.insert(Code::NotRunning, pause.through_all(stage).await);
 
     let operation = OperationName::StepReport;
-    stage.doors.ask("reporter", operation, &report).await.ok();
+    stage.plane.ask("reporter", operation, &report).await.ok();
     let mut other = report;
     other["output"] = json!({ "done": false });
     let other = request("reporter", operation, other);
     caused.insert(Code::AlreadyReported, other.through_all(stage).await);
 
-    caused.extend(what_does_not_come(stage).await);
+    caused.extend(timeouts(stage).await);
 
     // This vote has the wrong plan hash, so it can never count. It is repeated until the rejection reports that
     // the approval has expired.
@@ -203,29 +203,29 @@ async fn while_services_stand_still(stage: &Stage) -> BTreeMap<Code, Vec<(Door, 
     vote["planHash"] = json!("0".repeat(64));
     let vote = request("approver", OperationName::ExecutionApprove, vote);
     let until = Instant::now() + PATIENCE;
-    while vote.through(stage, Door::Http).await.code() == Code::PlanHashMismatch.as_str() {
+    while vote.through(stage, Transport::Http).await.code() == Code::PlanHashMismatch.as_str() {
         assert!(Instant::now() < until, "the approval never expired");
     }
     caused.insert(Code::ApprovalExpired, vote.through_all(stage).await);
-    executor.goes_on();
+    drop(executor);
     caused
 }
 
 /// Sends requests that time out: one waits for a position that the log has not reached, and one waits for a plan
 /// while the planner is suspended.
-async fn what_does_not_come(stage: &Stage) -> BTreeMap<Code, Vec<(Door, Said)>> {
-    let planner = Stopped::the(&stage.doors.world, "planner");
+async fn timeouts(stage: &Stage) -> BTreeMap<Code, Vec<(Transport, Reply)>> {
+    let planner = Stopped::the(&stage.plane.world, "planner");
     let ids = stage.submitted(&intent(&echo())).await;
     let compile = request("submitter", OperationName::PlanCompile, ids);
     let mut ahead = Positions::start();
-    for stream in stage.doors.journal.streams() {
-        let sequence = stage.doors.journal.last_sequence(stream).await.unwrap() + 1_000_000;
+    for stream in stage.plane.journal.streams() {
+        let sequence = stage.plane.journal.last_sequence(stream).await.unwrap() + 1_000_000;
         ahead.advance(Position { stream, sequence });
     }
     let list = json!({ "atLeast": ahead.to_string() });
     let list = request("admin", OperationName::ExecutionList, list);
     let (pending, behind) = tokio::join!(compile.through_all(stage), list.through_all(stage));
-    planner.goes_on();
+    drop(planner);
     BTreeMap::from([
         (Code::OutcomePending, pending),
         (Code::PositionNotReached, behind),
@@ -233,46 +233,46 @@ async fn what_does_not_come(stage: &Stage) -> BTreeMap<Code, Vec<(Door, Said)>> 
 }
 
 /// Exhausts a principal's concurrent request limit, so that every transport rejects its next request.
-async fn one_too_many(stage: &Stage) -> Vec<(Door, Said)> {
+async fn one_too_many(stage: &Stage) -> Vec<(Transport, Reply)> {
     let list = request("busy", OperationName::ExecutionList, json!({}));
     let limit = Limits::default().in_flight_per_principal_max;
-    let places = OneTooMany::of(&stage.doors, "busy", limit).await;
-    let said = list.through_all(stage).await;
-    for (_, said) in &said {
-        let detail = said.body["detail"].as_str().unwrap();
+    let places = OneTooMany::of(&stage.plane, "busy", limit).await;
+    let replies = list.through_all(stage).await;
+    for (_, reply) in &replies {
+        let detail = reply.body["detail"].as_str().unwrap();
         assert!(
             detail.contains(&format!("{limit} concurrent requests per principal")),
-            "{said:#?}"
+            "{reply:#?}"
         );
     }
     places.are_free().await;
     let until = Instant::now() + PATIENCE;
-    while !list.through(stage, Door::Http).await.is_answer() {
+    while !list.through(stage, Transport::Http).await.is_answer() {
         assert!(
             Instant::now() < until,
             "the request slots were never released"
         );
     }
-    said
+    replies
 }
 
 /// Submits an intent while the broker is suspended. An intent that is not stored is not acknowledged. When it is
 /// retried with the same key after the broker resumes, it runs exactly once.
-async fn without_a_log(stage: &Stage) -> Vec<(Door, Said)> {
+async fn without_a_log(stage: &Stage) -> Vec<(Transport, Reply)> {
     let submit = Request {
         key: Some("while nobody stores".to_owned()),
         ..request("submitter", OperationName::IntentSubmit, intent(&echo()))
     };
     let before = stage.completed().await;
-    let broker = Stopped::the(&stage.doors.world, "nats-server");
+    let broker = Stopped::the(&stage.plane.world, "nats-server");
     let (http, typed) = tokio::join!(
-        submit.through(stage, Door::Http),
-        submit.through(stage, Door::Command)
+        submit.through(stage, Transport::Http),
+        submit.through(stage, Transport::Command)
     );
-    broker.goes_on();
+    drop(broker);
     let until = Instant::now() + PATIENCE;
     let again = loop {
-        let again = submit.through(stage, Door::Http).await;
+        let again = submit.through(stage, Transport::Http).await;
         if again.is_answer() {
             break again;
         }
@@ -280,17 +280,17 @@ async fn without_a_log(stage: &Stage) -> Vec<(Door, Said)> {
         assert!(Instant::now() < until, "{again:#?}");
     };
     let execution = again.text("executionId");
-    let over_nats = submit.through(stage, Door::Nats).await;
+    let over_nats = submit.through(stage, Transport::Nats).await;
     assert_eq!(over_nats.text("executionId"), execution);
     let completed = EventName::ExecutionCompleted;
-    stage.doors.until(WORKSPACE, &execution, completed).await;
+    stage.plane.until(WORKSPACE, &execution, completed).await;
     for execution in [&execution, &before] {
-        let names = stage.doors.names(WORKSPACE, execution).await;
+        let names = stage.plane.names(WORKSPACE, execution).await;
         let received = names
             .iter()
             .filter(|name| **name == EventName::IntentReceived);
         assert_eq!(received.count(), 1, "{names:?}");
     }
     // A suspended broker delivers no requests, so there is no response over NATS.
-    vec![(Door::Http, http), (Door::Command, typed)]
+    vec![(Transport::Http, http), (Transport::Command, typed)]
 }

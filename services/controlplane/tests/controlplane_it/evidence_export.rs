@@ -4,33 +4,27 @@ use std::fs;
 
 use serde_json::{Value, json};
 
-use crate::world::{World, type_in};
+use crate::{
+    cli::read_json,
+    world::{World, type_in},
+};
 
 type Forge = fn(&mut Value);
-
-const HELLO: &str = r#"{"steps":[{"id":"hello","uses":"core.echo/echo","with":{}}]}"#;
-
-fn hello(world: &World) -> String {
-    let id = world.submit(&["Say hello", "--draft", HELLO]);
-    assert_eq!(world.type_in(&["execution", "watch", &id]).code, 0);
-    id
-}
 
 #[tokio::test]
 async fn a_saved_checkpoint_detects_a_replaced_log() {
     let mut world = World::up().await;
     let kept = world.directory.path().join("kept.checkpoint");
     let keep = ["evidence", "checkpoint", "--keep", kept.to_str().unwrap()];
-    let first = world.type_in(&keep);
-    assert_eq!(first.code, 0, "{}", first.err);
-    hello(&world);
-    let grown = world.type_in(&keep);
-    assert_eq!(grown.code, 0, "{}", grown.err);
-    let told = grown.out;
-    assert!(told.contains("consistent with that checkpoint"), "{told}");
+    world.type_in(&keep).exits(0);
+    world.run_hello();
+    world
+        .type_in(&keep)
+        .exits(0)
+        .stdout_has("consistent with that checkpoint");
 
     let replay = ["replay", "--all", "--checkpoint", kept.to_str().unwrap()];
-    assert_eq!(world.type_in(&replay).code, 0);
+    world.type_in(&replay).exits(0);
 
     // Replace the log with a longer one in the same directory.
     let before = fs::read_to_string(&kept).unwrap();
@@ -41,38 +35,35 @@ async fn a_saved_checkpoint_detects_a_replaced_log() {
     }
     world.again().await;
     for _ in 0..2 {
-        hello(&world);
+        world.run_hello();
     }
-    let exchanged = world.type_in(&keep);
-    assert_eq!(exchanged.code, 1, "{}", exchanged.out);
-    let told = exchanged.err;
-    assert!(told.contains("contradict each other"), "{told}");
+    world
+        .type_in(&keep)
+        .exits(1)
+        .stderr_has("contradict each other");
     // Together, the saved checkpoint and the rejected one prove the contradiction.
     assert_eq!(fs::read_to_string(&kept).unwrap(), before);
     let other = fs::read_to_string(kept.with_extension("checkpoint.refused")).unwrap();
     assert!(other.contains("CONTROL_PLANE_CATALOGUE"), "{other}");
-    let replayed = world.type_in(&replay);
-    assert_eq!(replayed.code, 1, "{}", replayed.err);
-    assert!(
-        replayed.out.contains("do not match the checkpoint"),
-        "{}",
-        replayed.out
-    );
+    world
+        .type_in(&replay)
+        .exits(1)
+        .stdout_has("do not match the checkpoint");
 }
 
 #[tokio::test]
 async fn evidence_is_verified_without_a_control_plane() {
     let world = World::up().await;
-    let id = hello(&world);
-    let file = world.directory.path().join("evidence.json");
-    let kept = world.directory.path().join("kept.checkpoint");
-    let (path, kept) = (file.to_str().unwrap(), kept.to_str().unwrap());
+    let id = world.run_hello();
+    let path = &world.scratch("evidence.json");
+    let kept = &world.scratch("kept.checkpoint");
     world.ask(&["evidence", "checkpoint", "--keep", kept]);
-    hello(&world);
+    world.run_hello();
     let get = ["evidence", "get", &id, "--output", path];
-    let got = world.type_in(&[&get[..], &["--checkpoint", kept]].concat());
-    assert_eq!(got.code, 0, "{}", got.err);
-    let evidence: Value = serde_json::from_slice(&fs::read(&file).unwrap()).unwrap();
+    world
+        .type_in(&[&get[..], &["--checkpoint", kept]].concat())
+        .exits(0);
+    let evidence = read_json(path);
     let key = evidence["verifier"].as_str().unwrap();
 
     let nowhere = world.directory.path().join("nowhere.json");
@@ -83,8 +74,8 @@ async fn evidence_is_verified_without_a_control_plane() {
         type_in(&words)
     };
     let good = verify(key);
-    assert_eq!(good.code, 0, "{}{}", good.out, good.err);
-    let report: Value = serde_json::from_str(&good.out).unwrap();
+    good.exits(0);
+    let report = good.json();
     assert_eq!(report["summary"]["differences"], 0);
     assert!(report["grownSince"].is_string(), "{report:#}");
     assert_eq!(report["executionId"], json!(id));
@@ -94,8 +85,7 @@ async fn evidence_is_verified_without_a_control_plane() {
     // The key of another control plane is rejected, regardless of its name.
     let stranger = World::up().await;
     let other = stranger.ask(&["evidence", "checkpoint"]);
-    let other = verify(other["verifier"].as_str().unwrap());
-    assert_eq!(other.code, 1, "{}", other.out);
+    verify(other["verifier"].as_str().unwrap()).exits(1);
 
     // Evidence must contain exactly the signed events: all of them, in order, and from the same log.
     let forgeries: [(Forge, &str); 5] = [
@@ -120,11 +110,11 @@ async fn evidence_is_verified_without_a_control_plane() {
     for (forge, named) in forgeries {
         let mut forged = evidence.clone();
         forge(&mut forged);
-        fs::write(&file, forged.to_string()).unwrap();
+        fs::write(path, forged.to_string()).unwrap();
         let found = verify(key);
-        assert_eq!(found.code, 1, "{}", found.err);
-        let told = found.out + &found.err;
-        assert!(told.contains(named), "{told}");
+        found.exits(1);
+        let output = found.out + &found.err;
+        assert!(output.contains(named), "{output}");
     }
 }
 
@@ -132,36 +122,26 @@ async fn evidence_is_verified_without_a_control_plane() {
 #[tokio::test]
 async fn files_produce_the_same_output_as_the_control_plane() {
     let world = World::up().await;
-    let id = hello(&world);
-    let path = |name: &str| world.directory.path().join(name);
-    let (log, evidence) = (path("log.jsonl"), path("evidence.json"));
-    let (log, evidence) = (log.to_str().unwrap(), evidence.to_str().unwrap());
+    let id = world.run_hello();
+    let (log, evidence) = (&world.scratch("log.jsonl"), &world.scratch("evidence.json"));
     for write in [
         vec!["events", "export", "--output", log],
         vec!["evidence", "get", &id, "--output", evidence],
     ] {
-        assert_eq!(world.type_in(&write).code, 0);
+        world.type_in(&write).exits(0);
     }
-    let trace = ["--json", "trace", "get", &id, "--payloads"];
-    let told = world.type_in(&trace).out;
-    assert!(told.contains("execution.completed"), "{told}");
-    for file in [log, evidence] {
-        let from = type_in(&[&trace[..], &["--from", file]].concat());
-        assert_eq!(from.out, told, "{}", from.err);
-    }
-    let account = ["events", "account", &id];
-    let told = world.type_in(&account).out;
-    assert!(told.contains("Say hello"), "{told}");
-    for file in [log, evidence] {
-        let from = type_in(&[&account[..], &["--from", file]].concat());
-        assert_eq!(from.out, told, "{}", from.err);
-    }
-    let show = ["--json", "events", "show", "--execution", &id];
-    let stored = world.type_in(&show);
-    assert_eq!(stored.code, 0, "{}", stored.err);
+    // Returns the output of the control plane, after checking that both files produce the same.
+    let compare = |words: &[&str]| {
+        let live = world.type_in(words);
+        for file in [log, evidence] {
+            let from = type_in(&[words, &["--from", file]].concat());
+            assert_eq!(from.out, live.out, "{}", from.err);
+        }
+        live
+    };
+    compare(&["--json", "trace", "get", &id, "--payloads"]).stdout_has("execution.completed");
+    compare(&["events", "account", &id]).stdout_has("Say hello");
+    let stored = compare(&["--json", "events", "show", "--execution", &id]);
+    stored.exits(0);
     assert_eq!(stored.out.lines().count(), 7, "{}", stored.out);
-    for file in [log, evidence] {
-        let from = type_in(&[&show[..], &["--from", file]].concat());
-        assert_eq!(from.out, stored.out, "{}", from.err);
-    }
 }

@@ -7,13 +7,12 @@ use axum::{
 };
 use edge::session::codes::Codes;
 use local::up::gateway::{self, Upstreams};
-use mcp::http::McpEndpoint;
 use reqwest::{Client, Method, StatusCode};
 use serde_json::{Value, json};
 use tokio::{net::TcpListener, sync::mpsc};
 use tokio_util::sync::CancellationToken;
 
-use crate::world::World;
+use crate::{mock::listen, world::World};
 
 pub fn client() -> Client {
     // Fails harmlessly if another test has already installed the provider.
@@ -29,35 +28,28 @@ async fn service(name: &'static str) -> SocketAddr {
             .iter()
             .map(|(name, value)| (name.to_string(), value.to_str().unwrap().to_owned()))
             .collect();
-        let asked = format!("{} {}", request.method(), request.uri());
-        let answer = Json(json!({ "service": name, "asked": asked, "headers": headers }));
+        let target = format!("{} {}", request.method(), request.uri());
+        let answer = Json(json!({ "service": name, "target": target, "headers": headers }));
         (
             [("connection", "x-hop"), ("x-hop", "1"), ("x-end", "2")],
             answer,
         )
     });
-    listening(routes).await
+    listen(routes).await
 }
 
-async fn listening(routes: Router) -> SocketAddr {
-    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let address = listener.local_addr().unwrap();
-    tokio::spawn(async move { axum::serve(listener, routes).await });
-    address
-}
-
-async fn gateway(behind: Upstreams) -> String {
+/// Starts a gateway and returns its URL and its sign-in codes.
+async fn gateway(intake: SocketAddr, projector: SocketAddr) -> (String, Codes) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = format!("http://{}", listener.local_addr().unwrap());
-    tokio::spawn(gateway::serve(
-        Codes::default(),
-        listener,
-        None,
-        behind,
-        agents(behind),
-        CancellationToken::new(),
-    ));
-    url
+    let behind = Upstreams { intake, projector };
+    // The MCP endpoint has its own HTTP client, which needs the crypto provider that `client` installs.
+    let _ = client();
+    let agents = behind.mcp_endpoint("http://127.0.0.1").unwrap();
+    let (codes, stop) = (Codes::default(), CancellationToken::new());
+    let serving = gateway::serve(codes.clone(), listener, None, behind, agents, stop);
+    tokio::spawn(serving);
+    (url, codes)
 }
 
 async fn nowhere() -> SocketAddr {
@@ -65,19 +57,9 @@ async fn nowhere() -> SocketAddr {
     listener.local_addr().unwrap()
 }
 
-fn agents(behind: Upstreams) -> McpEndpoint {
-    // The MCP endpoint has its own HTTP client, which needs the crypto provider that `client` installs.
-    let _ = client();
-    behind.mcp_endpoint("http://127.0.0.1").unwrap()
-}
-
 #[tokio::test]
 async fn each_request_is_routed_to_the_right_service() {
-    let url = gateway(Upstreams {
-        intake: service("intake").await,
-        projector: service("projector").await,
-    })
-    .await;
+    let (url, _) = gateway(service("intake").await, service("projector").await).await;
     let client = client();
     for (method, path, wanted) in [
         ("POST", "/v1/intent.submit", "intake"),
@@ -104,10 +86,10 @@ async fn each_request_is_routed_to_the_right_service() {
         ("DELETE", "/session", "projector"),
     ] {
         let method: Method = method.parse().unwrap();
-        let asked = client.request(method.clone(), format!("{url}{path}"));
-        let answer: Value = asked.send().await.unwrap().json().await.unwrap();
+        let request = client.request(method.clone(), format!("{url}{path}"));
+        let answer: Value = request.send().await.unwrap().json().await.unwrap();
         assert_eq!(answer["service"], wanted, "{method} {path}");
-        assert_eq!(answer["asked"], format!("{method} {path}"));
+        assert_eq!(answer["target"], format!("{method} {path}"));
     }
     for path in [
         "/metrics",
@@ -126,8 +108,8 @@ async fn each_request_is_routed_to_the_right_service() {
 /// Signs in like a browser that follows a sign-in link.
 async fn follow(link: &str) -> StatusCode {
     let (page, code) = link.split_once("/sign-in#code=").unwrap();
-    let asked = client().post(format!("{page}/session"));
-    let answer = asked.json(&json!({ "code": code })).send().await;
+    let request = client().post(format!("{page}/session"));
+    let answer = request.json(&json!({ "code": code })).send().await;
     answer.unwrap().status()
 }
 
@@ -140,22 +122,7 @@ async fn a_sign_in_link_works_once_and_for_its_own_user() {
             StatusCode::NO_CONTENT
         }),
     );
-    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let url = format!("http://{}", listener.local_addr().unwrap());
-    let codes = Codes::default();
-    let behind = Upstreams {
-        intake: nowhere().await,
-        projector: listening(routes).await,
-    };
-    let stop = CancellationToken::new();
-    tokio::spawn(gateway::serve(
-        codes.clone(),
-        listener,
-        None,
-        behind,
-        agents(behind),
-        stop,
-    ));
+    let (url, codes) = gateway(nowhere().await, listen(routes).await).await;
     let link = gateway::sign_in_link(&codes, &url, "the token of the user");
     let other = gateway::sign_in_link(&codes, &url, "the token of the user");
     assert_eq!(follow(&link).await, StatusCode::NO_CONTENT);
@@ -165,23 +132,8 @@ async fn a_sign_in_link_works_once_and_for_its_own_user() {
 
 #[tokio::test]
 async fn a_sign_in_link_stays_valid_after_a_failed_attempt() {
-    let gone = listening(Router::new().fallback(async || StatusCode::SERVICE_UNAVAILABLE)).await;
-    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let url = format!("http://{}", listener.local_addr().unwrap());
-    let codes = Codes::default();
-    let behind = Upstreams {
-        intake: gone,
-        projector: gone,
-    };
-    let stop = CancellationToken::new();
-    tokio::spawn(gateway::serve(
-        codes.clone(),
-        listener,
-        None,
-        behind,
-        agents(behind),
-        stop,
-    ));
+    let gone = listen(Router::new().fallback(async || StatusCode::SERVICE_UNAVAILABLE)).await;
+    let (url, codes) = gateway(gone, gone).await;
     let link = gateway::sign_in_link(&codes, &url, "token");
     for _ in 0..2 {
         assert_eq!(follow(&link).await, StatusCode::SERVICE_UNAVAILABLE);
@@ -190,19 +142,15 @@ async fn a_sign_in_link_stays_valid_after_a_failed_attempt() {
 
 #[tokio::test]
 async fn hop_by_hop_headers_are_not_forwarded() {
-    let url = gateway(Upstreams {
-        intake: nowhere().await,
-        projector: service("projector").await,
-    })
-    .await;
-    let asked = client()
+    let (url, _) = gateway(nowhere().await, service("projector").await).await;
+    let request = client()
         .get(format!("{url}/v1/executions"))
         .header("connection", "close, x-secret-hop")
         .header("x-secret-hop", "1")
         .header("te", "trailers")
         .header("traceparent", "as it is")
         .bearer_auth("token");
-    let answer = asked.send().await.unwrap();
+    let answer = request.send().await.unwrap();
     assert!(answer.headers().get("x-hop").is_none());
     assert_eq!(answer.headers()["x-end"], "2");
     let answer: Value = answer.json().await.unwrap();
@@ -217,11 +165,7 @@ async fn hop_by_hop_headers_are_not_forwarded() {
 
 #[tokio::test]
 async fn an_unreachable_service_returns_a_problem_with_retry_after() {
-    let url = gateway(Upstreams {
-        intake: nowhere().await,
-        projector: service("projector").await,
-    })
-    .await;
+    let (url, _) = gateway(nowhere().await, service("projector").await).await;
     let client = client();
     let submit = client.post(format!("{url}/v1/intents")).body("{}");
     let answer = submit.send().await.unwrap();
@@ -257,11 +201,7 @@ async fn a_feed_is_streamed_without_buffering() {
     let body = std::sync::Arc::new(body);
     let routes =
         Router::new().fallback(async move || Response::new(body.lock().unwrap().take().unwrap()));
-    let url = gateway(Upstreams {
-        intake: nowhere().await,
-        projector: listening(routes).await,
-    })
-    .await;
+    let (url, _) = gateway(nowhere().await, listen(routes).await).await;
     let feed = client().get(format!("{url}/v1/executions/7/events"));
     let mut feed = feed.send().await.unwrap();
     for piece in ["one", "two"] {
@@ -275,17 +215,15 @@ async fn a_feed_is_streamed_without_buffering() {
 #[tokio::test]
 async fn up_serves_commands_and_queries_at_one_address() {
     let world = World::up().await;
-    let context: Value = serde_json::from_str(&world.file("context.json")).unwrap();
+    let context = world.context();
     let url = context["url"].as_str().unwrap();
-    let token = context["identities"]["submitter"]["token"]
-        .as_str()
-        .unwrap();
+    let token = &world.context_field("/identities/submitter/token");
     let client = client();
     let ask = async |method: &str, path: &str| {
         let input = json!({ "workspaceId": context["workspace"], "text": "Hello" });
         let method: Method = method.parse().unwrap();
-        let asked = client.request(method, format!("{url}{path}"));
-        asked.bearer_auth(token).json(&input).send().await.unwrap()
+        let request = client.request(method, format!("{url}{path}")).json(&input);
+        request.bearer_auth(token).send().await.unwrap()
     };
     let submitted = ask("POST", "/v1/intents").await;
     assert_eq!(submitted.status(), StatusCode::CREATED);
@@ -308,7 +246,7 @@ async fn up_serves_commands_and_queries_at_one_address() {
 #[tokio::test]
 async fn a_signed_in_browser_can_send_commands_and_queries() {
     let world = World::up().await;
-    let context: Value = serde_json::from_str(&world.file("context.json")).unwrap();
+    let context = world.context();
     let url = context["url"].as_str().unwrap();
     let client = client();
     let token = json!({ "token": context["identities"]["submitter"]["token"] });
@@ -318,8 +256,8 @@ async fn a_signed_in_browser_can_send_commands_and_queries() {
     let (cookie, _) = cookie.split_once(';').unwrap();
     let submit = || {
         let input = json!({ "workspaceId": context["workspace"], "text": "Hello" });
-        let asked = client.post(format!("{url}/v1/intents")).json(&input);
-        asked.header("cookie", cookie).header("origin", url)
+        let request = client.post(format!("{url}/v1/intents")).json(&input);
+        request.header("cookie", cookie).header("origin", url)
     };
     let forged = submit().send().await.unwrap();
     assert_eq!(forged.status(), StatusCode::FORBIDDEN);
@@ -327,8 +265,8 @@ async fn a_signed_in_browser_can_send_commands_and_queries() {
     let submitted = submitted.await.unwrap();
     assert_eq!(submitted.status(), StatusCode::CREATED);
     let place = submitted.headers()["location"].to_str().unwrap();
-    let asked = client.get(format!("{url}{place}")).header("cookie", cookie);
-    assert_eq!(asked.send().await.unwrap().status(), StatusCode::OK);
+    let request = client.get(format!("{url}{place}")).header("cookie", cookie);
+    assert_eq!(request.send().await.unwrap().status(), StatusCode::OK);
 }
 
 /// A service rejects some requests without reading their bodies, and closes the connection. This must not cause any
@@ -336,8 +274,7 @@ async fn a_signed_in_browser_can_send_commands_and_queries() {
 #[tokio::test]
 async fn rejecting_a_request_with_an_unread_body_does_not_affect_others() {
     let world = World::up().await;
-    let context: Value = serde_json::from_str(&world.file("context.json")).unwrap();
-    let url = context["url"].as_str().unwrap();
+    let url = world.context_field("/url");
     let client = client();
     for _ in 0..200 {
         for method in [Method::OPTIONS, Method::TRACE, Method::PUT, Method::POST] {

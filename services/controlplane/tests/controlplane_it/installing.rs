@@ -1,14 +1,17 @@
 //! Tests of `install`, the only command that creates streams, and of a control plane on an externally managed
 //! broker.
 
-use std::{fs, os::unix::fs::PermissionsExt as _};
+use std::{fs, os::unix::fs::PermissionsExt as _, path::Path};
 
 use testkit::{
     nats::{NatsServer, ServerOptions},
     process::Process,
 };
 
-use crate::world::{STOP_WITHIN, World, command, directory, type_in};
+use crate::{
+    cli::assert_contains,
+    world::{STOP_WITHIN, World, command, directory, type_in},
+};
 
 #[tokio::test]
 async fn install_creates_missing_streams_and_rejects_different_settings() {
@@ -20,11 +23,8 @@ async fn install_creates_missing_streams_and_rejects_different_settings() {
         "id": "ada", "type": "user", "workspace": "acme", "roles": ["submitter"], "grants": [],
         "tokenHash": "0".repeat(64),
     });
-    fs::write(
-        &principals,
-        serde_json::json!({ "principals": [held] }).to_string(),
-    )
-    .unwrap();
+    let document = serde_json::json!({ "principals": [held] });
+    fs::write(&principals, document.to_string()).unwrap();
     let install = |streams: &str| {
         type_in(&[
             "install",
@@ -38,68 +38,45 @@ async fn install_creates_missing_streams_and_rejects_different_settings() {
         ])
     };
     let first = install("2");
-    assert_eq!(first.code, 0, "{}", first.err);
-    let report: serde_json::Value = serde_json::from_str(&first.out).unwrap();
+    first.exits(0);
+    let report = first.json();
     let made = report["made"].as_array().unwrap();
     assert_eq!(made.len(), 9);
     assert_eq!(made[8], "CONTROL_PLANE_INBOX_acme");
-    let second: serde_json::Value = serde_json::from_str(&install("2").out).unwrap();
+    let second = install("2").json();
     assert_eq!(second["made"].as_array().unwrap().len(), 0);
-    let other = install("4");
-    assert_eq!(other.code, 1);
-    assert!(other.err.contains("2 streams"), "{}", other.err);
-    assert_eq!(install("3").code, 2);
+    install("4").exits(1).stderr_has("2 streams");
+    install("3").exits(2);
     server.kill9().await;
-    assert_eq!(install("2").code, 3);
+    install("2").exits(3);
 }
 
 /// Republishing is off by default. Enabling it does not affect anything else.
 #[tokio::test]
 async fn stored_events_are_republished_when_enabled() {
     let world = World::up_with(&["--republish"]).await;
-    assert!(
-        world
-            .process()
-            .output()
-            .join("\n")
-            .contains("events-reader")
-    );
+    assert_contains(&world.process().output().join("\n"), "events-reader");
     let config = world.file("broker/nats-server.conf");
     let reader = config.split("user: \"events-reader\"").nth(1).unwrap();
-    assert!(
-        reader.contains(r#"subscribe: { allow: ["events.demo.>"] }"#),
-        "{reader}"
-    );
+    assert_contains(reader, r#"subscribe: { allow: ["events.demo.>"] }"#);
     assert!(reader.contains(r#"publish: { deny: [">"] }"#), "{reader}");
-    let url = serde_json::from_str::<serde_json::Value>(&world.file("context.json")).unwrap();
-    let url = url["natsUrl"].as_str().unwrap().to_owned();
+    let url = world.context_field("/natsUrl");
     let password = world.path("secrets/installer.password");
+    let login = ["--nats-password-file", password.to_str().unwrap()];
     let install = |republish: &[&str]| {
-        let words = [
-            "install",
-            "--json",
-            "--nats-url",
-            &url,
-            "--nats-password-file",
-        ];
-        let answer = type_in(&[&words[..], &[password.to_str().unwrap()], republish].concat());
-        assert_eq!(answer.code, 0, "{}", answer.err);
-        let report: serde_json::Value = serde_json::from_str(&answer.out).unwrap();
+        let words = ["install", "--json", "--nats-url", &url];
+        let answer = type_in(&[&words[..], &login, republish].concat());
+        let report = answer.exits(0).json();
         report["changed"].as_array().unwrap().len()
     };
     assert_eq!(install(&["--republish"]), 0);
     assert_eq!(install(&["--republish", "off"]), 2);
     assert_eq!(install(&[]), 0);
     assert_eq!(install(&["--republish", "on"]), 2);
-    let draft = r#"{"steps":[{"id":"hello","uses":"core.echo/echo","with":{}}]}"#;
-    let id = world.submit(&["Say hello", "--draft", draft]);
-    assert_eq!(world.type_in(&["execution", "watch", &id]).code, 0);
+    world.run_hello();
     // This broker's configuration has an archiving user, so the projector archives.
-    let said = world.file("logs/projector.log");
-    assert!(
-        said.contains("archiving events outside the live window"),
-        "{said}"
-    );
+    let log = world.file("logs/projector.log");
+    assert_contains(&log, "archiving events outside the live window");
 }
 
 #[tokio::test]
@@ -107,27 +84,12 @@ async fn up_runs_on_a_broker_configured_with_broker_config() {
     let directory = directory();
     let passwords = directory.path().join("passwords");
     let passwords = passwords.to_str().unwrap();
-    let config = type_in(&[
-        "broker-config",
-        "--passwords",
-        passwords,
-        "--store",
-        "@DATA@",
-    ]);
-    assert_eq!(config.code, 0, "{}", config.err);
-    // The test chooses the address and port.
-    let config = config.out.replacen("listen: \"127.0.0.1:4222\"\n", "", 1);
+    let config = broker_config(passwords, &[]);
     assert!(config.contains("sync_interval: always"), "{config}");
-    let server = NatsServer::start(ServerOptions {
-        config,
-        sync_always: false,
-    })
-    .await;
+    let server = start_broker(config).await;
     let url = server.url();
     let world = World::up_with(&["--nats-url", &url, "--nats-passwords", passwords]).await;
-    let draft = r#"{"steps":[{"id":"hello","uses":"core.echo/echo","with":{}}]}"#;
-    let id = world.submit(&["Say hello", "--draft", draft]);
-    assert_eq!(world.type_in(&["execution", "watch", &id]).code, 0);
+    world.run_hello();
     world.process().term();
     assert!(world.process().wait(STOP_WITHIN).await.success());
     assert_eq!(world.processes(), []);
@@ -142,44 +104,28 @@ async fn an_unusable_nats_server_is_rejected_with_advice() {
     let directory = directory();
     let file = directory.path().join("nats-server");
     let data = directory.path().join("data");
-    let start = |script: &str| {
-        fs::write(&file, format!("#!/bin/sh\n{script}\n")).unwrap();
-        fs::set_permissions(&file, fs::Permissions::from_mode(0o700)).unwrap();
-        let file = file.to_str().unwrap();
-        type_in(&[
-            "up",
-            "--data",
-            data.to_str().unwrap(),
-            "--nats-server",
-            file,
-        ])
+    let up = |file: &Path, content: &[u8]| {
+        fs::write(file, content).unwrap();
+        fs::set_permissions(file, fs::Permissions::from_mode(0o700)).unwrap();
+        let [data, file] = [&data, file].map(|path| path.to_str().unwrap());
+        type_in(&["up", "--data", data, "--nats-server", file])
     };
-    let old = start("echo nats-server: v2.10.7");
-    assert_eq!(old.code, 1);
-    assert!(old.err.contains("is nats-server 2.10"), "{}", old.err);
-    let other = start("exit 3");
-    assert_eq!(other.code, 1);
-    assert!(other.err.contains("omit `--nats-server`"), "{}", other.err);
+    let start = |script: &str| up(&file, format!("#!/bin/sh\n{script}\n").as_bytes());
+    start("echo nats-server: v2.10.7")
+        .exits(1)
+        .stderr_has("is nats-server 2.10");
+    start("exit 3").exits(1).stderr_has("omit `--nats-server`");
 
     // The header of an executable for 64-bit ARM.
     let foreign = b"\x7fELF\x02\x01\x01\0\0\0\0\0\0\0\0\0\x02\0\xb7\0";
-    let other = directory.path().join("foreign");
-    fs::write(&other, foreign).unwrap();
-    fs::set_permissions(&other, fs::Permissions::from_mode(0o700)).unwrap();
-    let (data_name, other) = (data.to_str().unwrap(), other.to_str().unwrap());
-    let foreign = type_in(&["up", "--data", data_name, "--nats-server", other]);
-    assert_eq!(foreign.code, 1);
-    assert!(
-        foreign.err.contains("not an executable for this platform"),
-        "{}",
-        foreign.err
-    );
+    up(&directory.path().join("foreign"), foreign)
+        .exits(1)
+        .stderr_has("not an executable for this platform");
 
     let dies = "[ \"$1\" = --version ] && { echo nats-server: v2.14.0; exit; }; echo alas; echo ay; exit 3";
-    let first = start(&dies.replace("alas", "an earlier life"));
-    assert!(first.err.contains("an earlier life"), "{}", first.err);
+    start(&dies.replace("alas", "an earlier life")).stderr_has("an earlier life");
     let dead = start(dies);
-    assert_eq!(dead.code, 1);
+    dead.exits(1);
     // The message ends with the output of the last process, line by line, and contains no output from earlier
     // ones.
     assert!(
@@ -196,15 +142,25 @@ async fn a_listen_address_that_is_in_use_is_reported() {
     let address = taken.local_addr().unwrap().to_string();
     let directory = directory();
     let data = directory.path().join("data");
-    let words = [
-        "up",
-        "--data",
-        data.to_str().unwrap(),
-        "--listen",
-        address.as_str(),
-    ];
+    let words = ["up", "--data", data.to_str().unwrap(), "--listen", &address];
     let up = Process::spawn("up", command(&words), &directory.path().join("up.log"));
     assert_eq!(up.wait(STOP_WITHIN).await.code(), Some(1));
     up.line("specify another address with `--listen`").await;
     assert_eq!(crate::world::processes_of(directory.path()), []);
+}
+
+/// Returns the output of `broker-config` without its listen address, so that the test can choose one.
+pub fn broker_config(passwords: &str, options: &[&str]) -> String {
+    let words = ["broker-config", "--store", "@DATA@", "--passwords"];
+    let config = type_in(&[&words[..], &[passwords], options].concat());
+    config.exits(0);
+    config.out.replacen("listen: \"127.0.0.1:4222\"\n", "", 1)
+}
+
+pub async fn start_broker(config: String) -> NatsServer {
+    let options = ServerOptions {
+        config,
+        sync_always: false,
+    };
+    NatsServer::start(options).await
 }

@@ -24,9 +24,11 @@ use tokio::{
     time::{Instant, timeout},
 };
 
-use crate::world::{STOP_WITHIN, World};
-
-const HELLO: &str = r#"{"steps":[{"id":"hello","uses":"core.echo/echo","with":{}}]}"#;
+use crate::{
+    cli::{HELLO, assert_contains},
+    mock::listen,
+    world::World,
+};
 
 const SERVICES: [&str; 5] = ["intake", "planner", "verifier", "executor", "projector"];
 
@@ -34,34 +36,34 @@ const SERVICES: [&str; 5] = ["intake", "planner", "verifier", "executor", "proje
 const PATIENCE: Duration = Duration::from_secs(30);
 
 /// A service name and a span that the service exported.
-type Told = (String, Span);
+type ServiceSpan = (String, Span);
 
 /// A mock trace collector.
 struct Collector {
     url: String,
-    told: watch::Receiver<Vec<Told>>,
+    spans: watch::Receiver<Vec<ServiceSpan>>,
 }
 
 impl Collector {
     async fn start() -> Self {
-        let (tell, told) = watch::channel(Vec::new());
+        let (sender, spans) = watch::channel(Vec::new());
         let routes = Router::new()
             .route("/v1/traces", post(take))
-            .with_state(Arc::new(tell));
-        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let url = format!("http://{}", listener.local_addr().unwrap());
-        tokio::spawn(async move { axum::serve(listener, routes).await.unwrap() });
-        Self { url, told }
+            .with_state(Arc::new(sender));
+        let url = format!("http://{}", listen(routes).await);
+        Self { url, spans }
     }
 
     /// Returns the spans of a trace once the `wanted` spans and all their ancestors have arrived.
-    async fn trace(&mut self, trace: &str, wanted: &BTreeSet<String>) -> Vec<Told> {
-        let of_trace = |told: &[Told]| -> Vec<Told> {
-            let mine = told.iter().filter(|(_, span)| hex(&span.trace_id) == trace);
+    async fn trace(&mut self, trace: &str, wanted: &BTreeSet<String>) -> Vec<ServiceSpan> {
+        let of_trace = |spans: &[ServiceSpan]| -> Vec<ServiceSpan> {
+            let mine = spans
+                .iter()
+                .filter(|(_, span)| hex(&span.trace_id) == trace);
             mine.cloned().collect()
         };
-        let complete = |told: &Vec<Told>| {
-            let mine = of_trace(told);
+        let complete = |spans: &Vec<ServiceSpan>| {
+            let mine = of_trace(spans);
             let ids: BTreeSet<String> = mine.iter().map(|(_, it)| hex(&it.span_id)).collect();
             let named = mine.iter().map(|(_, it)| hex(&it.parent_span_id));
             ids.is_superset(wanted)
@@ -69,25 +71,28 @@ impl Collector {
                     .filter(|it| !it.is_empty())
                     .all(|it| ids.contains(&it))
         };
-        let arrived = timeout(PATIENCE, self.told.wait_for(complete))
+        let arrived = timeout(PATIENCE, self.spans.wait_for(complete))
             .await
             .is_ok();
-        let told = of_trace(&self.told.borrow());
-        let names: Vec<&str> = told.iter().map(|(_, span)| span.name.as_str()).collect();
+        let spans = of_trace(&self.spans.borrow());
+        let names: Vec<&str> = spans.iter().map(|(_, span)| span.name.as_str()).collect();
         assert!(arrived, "only these spans arrived: {names:?}");
-        told
+        spans
     }
 }
 
-async fn take(State(tell): State<Arc<watch::Sender<Vec<Told>>>>, body: Bytes) -> StatusCode {
+async fn take(
+    State(sender): State<Arc<watch::Sender<Vec<ServiceSpan>>>>,
+    body: Bytes,
+) -> StatusCode {
     let Ok(request) = ExportTraceServiceRequest::decode(body) else {
         return StatusCode::BAD_REQUEST;
     };
     for of_process in request.resource_spans {
         let resource = of_process.resource.unwrap();
         let service = text(&resource.attributes, "service.name").unwrap();
-        let spans = of_process.scope_spans.into_iter().flat_map(|it| it.spans);
-        tell.send_modify(|told| told.extend(spans.map(|span| (service.clone(), span))));
+        let received = of_process.scope_spans.into_iter().flat_map(|it| it.spans);
+        sender.send_modify(|all| all.extend(received.map(|span| (service.clone(), span))));
     }
     StatusCode::OK
 }
@@ -114,8 +119,9 @@ type Headers = BTreeMap<String, String>;
 /// Returns the events of an execution by span ID, which is the first 8 bytes of the event ID.
 fn events(world: &World, id: &str) -> BTreeMap<String, Headers> {
     let file = world.path("log.jsonl");
-    let exported = world.type_in(&["events", "export", "--output", file.to_str().unwrap()]);
-    assert_eq!(exported.code, 0, "{}", exported.err);
+    world
+        .type_in(&["events", "export", "--output", file.to_str().unwrap()])
+        .exits(0);
     let text = std::fs::read_to_string(file).unwrap();
     let lines = text.lines().skip(1);
     let lines = lines.map(|line| serde_json::from_str::<Line>(line).unwrap());
@@ -129,13 +135,6 @@ fn events(world: &World, id: &str) -> BTreeMap<String, Headers> {
     by_span
 }
 
-fn finished(world: &World) -> String {
-    let id = world.submit(&["Say hello", "--draft", HELLO]);
-    let watched = world.type_in(&["execution", "watch", &id]);
-    assert_eq!(watched.code, 0, "{}{}", watched.out, watched.err);
-    id
-}
-
 #[tokio::test]
 async fn an_execution_is_one_trace_and_appears_in_every_service_log() {
     let mut collector = Collector::start().await;
@@ -145,13 +144,10 @@ async fn an_execution_is_one_trace_and_appears_in_every_service_log() {
         ("CONTROL_PLANE_LOG_FORMAT", "json"),
     ])
     .await;
-    let said = world.process().output().join("\n");
-    assert!(
-        said.contains(&format!("export to {}", collector.url)),
-        "{said}"
-    );
+    let output = world.process().output().join("\n");
+    assert_contains(&output, &format!("export to {}", collector.url));
 
-    let id = finished(&world);
+    let id = world.run_hello();
     let trace = Digest::of(id.as_bytes()).to_string()[..32].to_owned();
     let events = events(&world, &id);
     assert!(events.len() >= 7, "{events:?}");
@@ -160,22 +156,21 @@ async fn an_execution_is_one_trace_and_appears_in_every_service_log() {
     }
 
     let wanted: BTreeSet<String> = events.keys().cloned().collect();
-    let told = collector.trace(&trace, &wanted).await;
-    is_one_tree(&told);
-    names_its_events(&told, &events, &id);
+    let spans = collector.trace(&trace, &wanted).await;
+    is_one_tree(&spans);
+    names_its_events(&spans, &events, &id);
     is_found_in_every_log(&world, &id, &trace);
     counts(&world).await;
 
-    world.process().interrupt();
-    assert!(world.process().wait(STOP_WITHIN).await.success());
+    world.stop().await;
 }
 
-fn is_one_tree(told: &[Told]) {
-    let parents: BTreeMap<String, String> = told
+fn is_one_tree(spans: &[ServiceSpan]) {
+    let parents: BTreeMap<String, String> = spans
         .iter()
         .map(|(_, span)| (hex(&span.span_id), hex(&span.parent_span_id)))
         .collect();
-    assert_eq!(parents.len(), told.len(), "a span was exported twice");
+    assert_eq!(parents.len(), spans.len(), "a span was exported twice");
     let roots = parents.values().filter(|parent| parent.is_empty());
     assert_eq!(roots.count(), 1, "{parents:?}");
     for span in parents.keys() {
@@ -194,16 +189,16 @@ fn is_one_tree(told: &[Told]) {
 
 /// Checks that each event is a span of the service that wrote it. The only other spans are the
 /// request and the call.
-fn names_its_events(told: &[Told], events: &BTreeMap<String, Headers>, id: &str) {
+fn names_its_events(spans: &[ServiceSpan], events: &BTreeMap<String, Headers>, id: &str) {
     let one = |name: &str| -> &Span {
-        let mut found = told.iter().filter(|(_, span)| span.name == name);
+        let mut found = spans.iter().filter(|(_, span)| span.name == name);
         let (_, span) = found
             .next()
             .unwrap_or_else(|| panic!("no span named `{name}`"));
         assert!(found.next().is_none(), "more than one span named `{name}`");
         span
     };
-    for (service, span) in told {
+    for (service, span) in spans {
         assert!(
             span.start_time_unix_nano <= span.end_time_unix_nano,
             "{span:?}"
@@ -221,7 +216,7 @@ fn names_its_events(told: &[Told], events: &BTreeMap<String, Headers>, id: &str)
         let at = u64::try_from(at.as_millis()).unwrap() * 1_000_000;
         assert_eq!(span.end_time_unix_nano, at);
     }
-    let beside: Vec<&str> = told
+    let beside: Vec<&str> = spans
         .iter()
         .filter(|(_, span)| !events.contains_key(&hex(&span.span_id)))
         .map(|(_, span)| span.name.as_str())
@@ -262,10 +257,8 @@ fn is_found_in_every_log(world: &World, id: &str, trace: &str) {
         let log = world.file(&format!("logs/{service}.log"));
         assert!(!log.contains(secret), "`{service}` logged a token");
         let lines = log.lines().map(|line| {
-            let read: Value = serde_json::from_str(line).unwrap_or_else(|error| {
-                panic!("`{service}` logged invalid JSON {line:?}: {error}")
-            });
-            read
+            serde_json::from_str::<Value>(line)
+                .unwrap_or_else(|error| panic!("`{service}` logged invalid JSON {line:?}: {error}"))
         });
         let about: Vec<Value> = lines.filter(|line| line["execution"] == id).collect();
         assert!(
@@ -287,18 +280,14 @@ async fn calls_without_a_worker_are_counted_while_the_step_waits() {
     let world = World::up().await;
     let mut manifest = crate::policy_commands::sample();
     manifest["metadata"]["actions"]["add"]["effect"] = "read".into();
-    let (plain, signed) = (world.path("skill.json"), world.path("signed.json"));
-    let (plain, signed) = (plain.to_str().unwrap(), signed.to_str().unwrap());
-    std::fs::write(plain, manifest.to_string()).unwrap();
-    world.ask(&["skill", "sign", plain, "--out", signed]);
-    world.ask(&["skill", "install", signed]);
+    world.install_skill(&manifest);
     let unserved = async || {
         let all = scraped(&world).await;
         let name = "control_plane_calls_without_worker_total";
         let line = all.lines().find(|line| line.starts_with(name)).unwrap();
         line.rsplit(' ').next().unwrap().parse::<u64>().unwrap()
     };
-    finished(&world);
+    world.run_hello();
     assert_eq!(unserved().await, 0);
 
     let draft = HELLO.replace("core.echo/echo", "test.notes/add");
@@ -392,11 +381,10 @@ const AFTER_ONE: [&str; 17] = [
 async fn without(endpoint: &str) -> BTreeMap<&'static str, usize> {
     let began = Instant::now();
     let world = World::up_told(&[("OTEL_EXPORTER_OTLP_ENDPOINT", endpoint)]).await;
-    finished(&world);
+    world.run_hello();
 
     let stopping = Instant::now();
-    world.process().interrupt();
-    assert!(world.process().wait(STOP_WITHIN).await.success());
+    world.stop().await;
     // A service that does not stop within ten seconds is killed.
     assert!(stopping.elapsed() < Duration::from_secs(9));
     let minutes = usize::try_from(began.elapsed().as_secs() / 60).unwrap() + 1;
@@ -445,16 +433,16 @@ async fn invalid_otel_settings_are_reported_and_do_not_prevent_startup() {
         ("OTEL_EXPORTER_OTLP_HEADERS", "authorization"),
     ])
     .await;
-    let id = finished(&world);
+    let id = world.run_hello();
     let trace = Digest::of(id.as_bytes()).to_string()[..32].to_owned();
     let wanted = events(&world, &id).into_keys().collect();
     collector.trace(&trace, &wanted).await;
-    let told = world.process().output().join("\n");
+    let output = world.process().output().join("\n");
     for service in SERVICES {
         let log = world.file(&format!("logs/{service}.log"));
         for name in ["OTEL_EXPORTER_OTLP_PROTOCOL", "OTEL_EXPORTER_OTLP_HEADERS"] {
             assert!(log.contains(name), "{service}: {log}");
-            assert!(told.contains(name), "{told}");
+            assert_contains(&output, name);
         }
     }
 }

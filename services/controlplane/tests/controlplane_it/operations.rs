@@ -16,10 +16,7 @@ use journal::{
 };
 use serde_json::{Value, json};
 
-use crate::{submitting::wait_until, world::World};
-
-const HELLO: &str =
-    r#"{"steps":[{"id":"hello","uses":"core.echo/echo","with":{"message":"hello"}}]}"#;
+use crate::{cli::HELLO_MESSAGE, world::World};
 
 /// Stores an incident for an execution, as the executor does for a message that it cannot handle, and returns its
 /// ID. The execution must not have an incident yet.
@@ -60,20 +57,14 @@ async fn an_operator_can_explain_and_cancel_executions_and_resolve_incidents() {
     let world = World::up().await;
     let mut waiting = Vec::new();
     for words in ["one", "two", "three"] {
-        let id = world.submit(&[words, "--draft", HELLO, "--mode", "assist"]);
-        wait_until(&world, &id, "execution.step.blocked").await;
-        waiting.push(id);
+        waiting.push(world.submit_blocked(words, HELLO_MESSAGE).await);
     }
     let [one, two, three] = waiting.as_slice() else {
         panic!("{waiting:?}");
     };
     let position = world.ask(&["execution", "get", three])["position"].clone();
-    let listed = [
-        "execution",
-        "list",
-        "--at-least",
-        position.as_str().unwrap(),
-    ];
+    let position = position.as_str().unwrap();
+    let listed = ["execution", "list", "--at-least", position];
     assert_eq!(world.ask(&listed)["total"], 3);
 
     let explained = world.ask(&["execution", "explain", one]);
@@ -81,39 +72,35 @@ async fn an_operator_can_explain_and_cancel_executions_and_resolve_incidents() {
     assert_eq!(first["kind"], "approval", "{explained:#}");
     assert_eq!(first["stepId"], "hello");
     assert!(text(first, "/text").contains("has been waiting for one approval"));
-    let shown = world.type_in(&["execution", "explain", one]).out;
-    assert!(
-        shown.contains(&format!("execution approve {one} hello")),
-        "{shown}"
-    );
+    world
+        .type_in(&["execution", "explain", one])
+        .stdout_has(&format!("execution approve {one} hello"));
 
     // Filters require confirmation of the matches, and there is no terminal to prompt on.
     let cancel = ["execution", "cancel", "--text", "t"];
     let counted = world.ask(&[cancel.as_slice(), &["--dry-run"]].concat());
     assert_eq!(counted["total"], 2, "{counted:#}");
-    let unasked = world.type_in(&cancel);
-    assert_eq!(unasked.code, 2, "{}", unasked.err);
-    assert!(
-        unasked.out.contains("2 executions matched"),
-        "{}",
-        unasked.out
-    );
+    world
+        .type_in(&cancel)
+        .exits(2)
+        .stdout_has("2 executions matched");
     let done = world.ask(&[cancel.as_slice(), &["--yes", "--reason", "over"]].concat());
     let outcomes = done["outcomes"].as_array().unwrap();
     assert_eq!(outcomes.len(), 2);
     assert!(outcomes.iter().all(|it| it["result"] == "done"), "{done:#}");
     for id in [two, three] {
-        wait_until(&world, id, "execution.failed").await;
+        world.wait_until(id, "execution.failed").await;
     }
     // One of these has finished, and the other is still paused by the command.
-    let paused = world.type_in(&["execution", "pause", one, two]);
-    assert_eq!(paused.code, 1);
-    assert!(paused.out.contains("RUN_ENDED"), "{}", paused.out);
+    world
+        .type_in(&["execution", "pause", one, two])
+        .exits(1)
+        .stdout_has("RUN_ENDED");
     assert_eq!(
         world.ask(&["execution", "get", one])["execution"]["status"],
         "paused"
     );
-    assert_eq!(world.type_in(&["execution", "cancel"]).code, 2);
+    world.type_in(&["execution", "cancel"]).exits(2);
 
     let incident = raised(&world, one).await;
     let open = ["incident", "list", "--execution", one];
@@ -146,7 +133,7 @@ async fn an_operator_can_explain_and_cancel_executions_and_resolve_incidents() {
         let waits = text(service, "/service") != "projector";
         assert_eq!(service["waiting"].is_u64(), waits, "{health:#}");
     }
-    let stopped = world.submit(&["last", "--draft", HELLO]);
-    wait_until(&world, &stopped, "execution.completed").await;
+    let stopped = world.submit(&["last", "--draft", HELLO_MESSAGE]);
+    world.wait_until(&stopped, "execution.completed").await;
     assert_eq!(world.ask(&["incident", "list"])["open"], 0);
 }

@@ -8,7 +8,10 @@ use serde_json::{Value, json};
 use testkit::nats::{NatsServer, ServerOptions};
 use worker::{Limits, Worker};
 
-use crate::world::{World, directory, type_in};
+use crate::{
+    installing::broker_config,
+    world::{World, directory},
+};
 
 fn jwt(issuer: &KeyPair, subject: &KeyPair, mut nats: Value) -> String {
     nats["version"] = json!(2);
@@ -65,21 +68,12 @@ async fn services_and_workers_connect_with_jwt_credentials() {
     let directory = directory();
     let passwords = directory.path().join("passwords");
     let passwords = passwords.to_str().unwrap();
-    let written = type_in(&[
-        "broker-config",
-        "--passwords",
-        passwords,
-        "--store",
-        "store",
-    ]);
-    assert_eq!(written.code, 0, "{}", written.err);
+    broker_config(passwords, &[]);
     for file in fs::read_dir(passwords).unwrap() {
         fs::write(file.unwrap().path(), credentials(&account)).unwrap();
     }
     let world = World::up_with(&["--nats-url", &url, "--nats-passwords", passwords]).await;
-    let draft = r#"{"steps":[{"id":"hello","uses":"core.echo/echo","with":{}}]}"#;
-    let id = world.submit(&["Say hello", "--draft", draft]);
-    assert_eq!(world.type_in(&["execution", "watch", &id]).code, 0);
+    world.run_hello();
 
     for (issuer, is_accepted) in [(&account, true), (&KeyPair::new_account(), false)] {
         let credentials = credentials(issuer);

@@ -6,12 +6,9 @@ use serde_json::Value;
 use testkit::process::Process;
 
 use crate::{
-    submitting::wait_until,
-    world::{World, command, kill9},
+    cli::HELLO_MESSAGE,
+    world::{World, kill9},
 };
-
-const HELLO: &str =
-    r#"{"steps":[{"id":"hello","uses":"core.echo/echo","with":{"message":"hello"}}]}"#;
 
 fn ids(list: &Value) -> Vec<String> {
     let items = list["items"].as_array().unwrap();
@@ -22,17 +19,11 @@ fn ids(list: &Value) -> Vec<String> {
 #[tokio::test]
 async fn executions_can_be_filtered() {
     let world = World::up().await;
-    let hello = [
-        "intent",
-        "submit",
-        "Hello there",
-        "--draft",
-        HELLO,
-        "--watch",
-    ];
-    assert_eq!(world.type_in(&hello).code, 0);
-    let waits = world.submit(&["100% sure_", "--draft", HELLO, "--mode", "assist"]);
-    wait_until(&world, &waits, "execution.step.blocked").await;
+    let hello = ["intent", "submit", "Hello there", "--watch"];
+    world
+        .type_in(&[&hello[..], &["--draft", HELLO_MESSAGE]].concat())
+        .exits(0);
+    let waits = world.submit_blocked("100% sure_", HELLO_MESSAGE).await;
     let position = world.ask(&["execution", "get", &waits])["position"].clone();
     let position = position.as_str().unwrap();
     let list = |words: &[&str]| {
@@ -81,10 +72,11 @@ async fn executions_can_be_filtered() {
         let expected: Vec<String> = expected.into_iter().cloned().collect();
         assert_eq!(list(words), expected, "{words:?}");
     }
-    let told = world.type_in(&["execution", "list", "--all"]);
-    assert!(told.out.contains("2 of 2"), "{}", told.out);
-    assert!(told.out.contains("WAITING FOR"), "{}", told.out);
-    assert!(told.out.contains("MODE"), "{}", told.out);
+    world
+        .type_in(&["execution", "list", "--all"])
+        .stdout_has("2 of 2")
+        .stdout_has("WAITING FOR")
+        .stdout_has("MODE");
     for words in [
         ["--status", "sleeping"],
         ["--waiting-for", "godot"],
@@ -100,22 +92,19 @@ async fn executions_can_be_filtered() {
 #[tokio::test]
 async fn an_approver_can_list_pending_approvals() {
     let world = World::up().await;
-    let nothing = world.type_in(&["approvals"]);
-    assert!(
-        nothing.out.contains("no pending approvals"),
-        "{}",
-        nothing.out
-    );
-    let id = world.submit(&["Hello", "--draft", HELLO, "--mode", "assist"]);
-    wait_until(&world, &id, "execution.step.blocked").await;
+    world
+        .type_in(&["approvals"])
+        .stdout_has("no pending approvals");
+    let id = world.submit_blocked("Hello", HELLO_MESSAGE).await;
     let position = world.ask(&["execution", "get", &id])["position"].clone();
     let at_least = ["approvals", "--at-least", position.as_str().unwrap()];
     let waiting = world.ask(&at_least);
     assert_eq!(ids(&waiting), std::slice::from_ref(&id));
     assert_eq!(waiting["items"][0]["mayVote"], true);
-    let told = world.type_in(&["approvals"]);
-    assert!(told.out.contains(&id), "{}", told.out);
-    assert!(told.out.contains("execution approve"), "{}", told.out);
+    world
+        .type_in(&["approvals"])
+        .stdout_has(&id)
+        .stdout_has("execution approve");
     // The requester cannot vote, and the list reports that.
     let own = world.ask(&[&["--as", "submitter"][..], &at_least].concat());
     assert_eq!(own["total"], 0);
@@ -142,11 +131,7 @@ fn money_is_formatted_in_the_units_of_its_currency() {
 }
 
 fn tail(world: &World, name: &str, words: &[&str]) -> Process {
-    let context = world.path("context.json");
-    let context = ["--context", context.to_str().unwrap()];
-    let words = [&context[..], &["events", "tail"], words].concat();
-    let log = world.directory.path().join(format!("{name}.log"));
-    Process::spawn(name, command(&words), &log)
+    world.spawn(name, &[&["events", "tail"], words].concat())
 }
 
 #[tokio::test]
@@ -164,7 +149,7 @@ async fn events_tail_continues_after_a_projector_restart() {
     );
     let mut all = Vec::new();
     for round in 0..3 {
-        let id = world.submit(&["Hello", "--draft", HELLO]);
+        let id = world.submit(&["Hello", "--draft", HELLO_MESSAGE]);
         follow.line(&id).await;
         people.line(&id).await;
         all.push(id);
@@ -178,25 +163,26 @@ async fn events_tail_continues_after_a_projector_restart() {
         .iter()
         .map(|line| serde_json::from_str(line).unwrap())
         .collect();
-    let told: Vec<&str> = events
+    let ids: Vec<&str> = events
         .iter()
         .map(|event| event["correlationid"].as_str().unwrap())
         .collect();
-    assert_eq!(told, all);
+    assert_eq!(ids, all);
     assert!(
         events
             .iter()
             .all(|it| it["type"] == "controlPlane.execution.completed")
     );
     people.line("execution.completed").await;
-    let said = people.output().join("\n");
-    assert!(said.contains("intent.received"), "{said}");
+    let output = people.output().join("\n");
+    assert!(output.contains("intent.received"), "{output}");
     assert!(
-        !said.contains('\u{1b}'),
-        "output must not be colored without a terminal: {said}"
+        !output.contains('\u{1b}'),
+        "output must not be colored without a terminal: {output}"
     );
 
-    let unknown = world.type_in(&["events", "tail", "--type", "plan.eaten"]);
-    assert_eq!(unknown.code, 1);
-    assert!(unknown.err.contains("plan.eaten"), "{}", unknown.err);
+    world
+        .type_in(&["events", "tail", "--type", "plan.eaten"])
+        .exits(1)
+        .stderr_has("plan.eaten");
 }

@@ -117,7 +117,7 @@ fn the_version_and_the_capabilities_report_the_same_build() {
 fn completions_are_generated_for_every_shell() {
     for shell in ["bash", "zsh", "fish"] {
         let answer = type_in(&["completion", shell]);
-        assert_eq!(answer.code, 0);
+        answer.exits(0);
         assert!(answer.out.contains("broker-config"), "{shell}");
     }
 }

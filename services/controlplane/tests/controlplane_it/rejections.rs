@@ -6,6 +6,7 @@ use serde_json::json;
 use super::{NOBODY, Request, Shown, rules};
 use crate::{
     causes::yearly,
+    cli::{correction, resolution},
     stage::{installation, manifest},
     transports::WORKSPACE,
 };
@@ -70,28 +71,21 @@ pub fn refused(shown: &Shown, operation: OperationName) -> (Request, Code) {
             let input = json!({
                 "executionId": execution, "stepId": "none", "inputs": {}, "reason": "why not",
             });
-            let words = ["execution", "correct", execution, "none", "--inputs", "{}"];
-            let words = [&words[..], &["--reason", "why not"]].concat();
-            (
-                Request::of("approver", input).typed(&words),
-                Code::StepNotFound,
-            )
+            let words = correction(execution, "none", "{}", "why not");
+            let request = Request::of("approver", input).typed(&words);
+            (request, Code::StepNotFound)
         }
         OperationName::ExecutionSignal => {
             let input = json!({ "executionId": NOBODY, "name": "go" });
             let words = ["execution", "signal", NOBODY, "go"];
-            (
-                Request::of("submitter", input).typed(&words),
-                Code::ExecutionNotFound,
-            )
+            let request = Request::of("submitter", input).typed(&words);
+            (request, Code::ExecutionNotFound)
         }
         OperationName::ExecutionComment => {
             let input = json!({ "executionId": NOBODY, "text": "it is urgent" });
             let words = ["execution", "comment", NOBODY, "it is urgent"];
-            (
-                Request::of("submitter", input).typed(&words),
-                Code::ExecutionNotFound,
-            )
+            let request = Request::of("submitter", input).typed(&words);
+            (request, Code::ExecutionNotFound)
         }
         OperationName::ExecutionCallerReport => {
             let input = json!({ "executionId": NOBODY, "state": "collected" });
@@ -102,15 +96,7 @@ pub fn refused(shown: &Shown, operation: OperationName) -> (Request, Code) {
                 "executionId": execution, "stepId": "only", "resolution": "not_done",
                 "reason": "it is not there",
             });
-            let words = [
-                "execution",
-                "resolve",
-                execution,
-                "only",
-                "--not-done",
-                "--reason",
-                "it is not there",
-            ];
+            let words = resolution(execution, "only", &["--not-done"], "it is not there");
             (Request::of("admin", input).typed(&words), Code::NotFailed)
         }
         OperationName::ExecutionAbort => {
@@ -179,11 +165,8 @@ pub fn refused(shown: &Shown, operation: OperationName) -> (Request, Code) {
         }
         OperationName::NoticeTest => {
             let input = json!({ "destination": "nobody" });
-            let request = Request::of("viewer", input);
-            (
-                request.typed(&["notice", "test", "nobody"]),
-                Code::Forbidden,
-            )
+            let request = Request::of("viewer", input).typed(&["notice", "test", "nobody"]);
+            (request, Code::Forbidden)
         }
         OperationName::NoticeList => {
             let request = Request::of("viewer", json!({}));

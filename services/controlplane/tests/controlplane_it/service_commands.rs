@@ -8,23 +8,18 @@ use testkit::{
     process::{Process, binary},
 };
 
-use crate::world::{STOP_WITHIN, World, directory, type_in};
+use crate::{
+    cli::{HELLO, run},
+    world::{STOP_WITHIN, World, directory, type_in},
+};
 
 /// Runs a program and returns its exit code and output.
-fn answer(program: &str, before: &[&str], words: &[&str]) -> (Option<i32>, String, String) {
-    let output = Command::new(binary(program))
-        .args(before)
-        .args(words)
-        // A service without a broker exits immediately.
-        .env("CONTROL_PLANE_NATS_URL", "none://")
-        .output()
-        .unwrap();
-    let text = |bytes| String::from_utf8(bytes).unwrap();
-    (
-        output.status.code(),
-        text(output.stdout),
-        text(output.stderr),
-    )
+fn answer(program: &str, before: &[&str], words: &[&str]) -> (i32, String, String) {
+    let mut command = Command::new(binary(program));
+    // A service without a broker exits immediately.
+    command.env("CONTROL_PLANE_NATS_URL", "none://");
+    let answer = run(command.args(before).args(words));
+    (answer.code, answer.out, answer.err)
 }
 
 #[test]
@@ -42,17 +37,16 @@ fn a_service_subcommand_behaves_like_the_standalone_binary() {
         let (_, command, _) = answer("controlplane", &[], &["-V"]);
         assert_eq!(within, command.replace("controlplane", name));
         let (alone, _, _) = answer(name, &[], &[]);
-        let (within, _, said) = answer("controlplane", &["service", name], &[]);
-        assert_eq!((alone, within), (Some(1), Some(1)), "{said}");
-        assert!(said.contains(&format!("{name} is exiting")), "{said}");
+        let (within, _, stderr) = answer("controlplane", &["service", name], &[]);
+        assert_eq!((alone, within), (1, 1), "{stderr}");
+        assert!(stderr.contains(&format!("{name} is exiting")), "{stderr}");
     }
 }
 
 #[tokio::test]
 async fn a_service_runs_until_it_is_terminated() {
     let server = NatsServer::start(ServerOptions::default()).await;
-    let installed = type_in(&["install", "--nats-url", &server.url()]);
-    assert_eq!(installed.code, 0, "{}", installed.err);
+    type_in(&["install", "--nats-url", &server.url()]).exits(0);
     let directory = directory();
     let service = |name: &str, mut command: Command| {
         command
@@ -71,12 +65,8 @@ async fn a_service_runs_until_it_is_terminated() {
         let comm = std::fs::read_to_string(format!("/proc/{}/comm", planner.pid())).unwrap();
         assert_eq!(comm, "planner\n");
         planner.term();
-        assert!(
-            planner
-                .wait(STOP_WITHIN + Duration::from_secs(1))
-                .await
-                .success()
-        );
+        let status = planner.wait(STOP_WITHIN + Duration::from_secs(1)).await;
+        assert!(status.success());
     }
 }
 
@@ -90,8 +80,7 @@ async fn an_embedded_service_aborts_at_a_failpoint() {
         ("CONTROL_PLANE_FAILPOINT_FILE", mark.to_str().unwrap()),
     ])
     .await;
-    let hello = r#"{"steps":[{"id":"hello","uses":"core.echo/echo","with":{}}]}"#;
-    let id = world.submit(&["Say hello", "--draft", hello]);
+    let id = world.submit(&["Say hello", "--draft", HELLO]);
     world.process().line("`executor` exited (signal: 6").await;
-    assert_eq!(world.type_in(&["execution", "watch", &id]).code, 0);
+    world.watch(&id).exits(0);
 }

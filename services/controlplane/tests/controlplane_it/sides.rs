@@ -5,10 +5,10 @@ use std::{
     collections::{BTreeMap, BTreeSet},
 };
 
-use contracts::registry::OperationName;
+use contracts::registry::OperationName as Op;
 use serde_json::{Value, json};
 
-use crate::transports::{Newcomer, Said};
+use crate::transports::{Newcomer, Reply};
 
 /// The roles of the users in each workspace, with their `user add` options. A user's name is the role followed by
 /// the workspace's marker.
@@ -33,7 +33,7 @@ pub struct Side {
     /// detected there too.
     pub marked: RefCell<BTreeSet<String>>,
     /// Operations that were tried on objects of the other workspace.
-    pub foreign: RefCell<BTreeSet<OperationName>>,
+    pub foreign: RefCell<BTreeSet<Op>>,
 }
 
 /// IDs that an operation can refer to.
@@ -162,7 +162,7 @@ impl Side {
     /// Checks that a string contains nothing from the other workspace, and records whether it contains this
     /// workspace's marker.
     #[track_caller]
-    pub fn looks_through(&self, other: &Self, text: &str, what: &dyn std::fmt::Display) {
+    pub fn check_no_leak(&self, other: &Self, text: &str, what: &dyn std::fmt::Display) {
         for secret in [other.marker, other.workspace] {
             assert!(
                 !text.contains(secret),
@@ -179,290 +179,193 @@ impl Side {
 /// Returns requests about the objects in `about`, which may belong to this workspace, belong to the other one, or
 /// not exist. The objects in `own` belong to this workspace.
 #[expect(clippy::too_many_lines, reason = "the list covers every operation")]
-pub fn asked_of(side: &Side, about: &Ids, own: &Ids) -> Vec<(&'static str, OperationName, Value)> {
+pub fn requests_for(side: &Side, about: &Ids, own: &Ids) -> Vec<(&'static str, Op, Value)> {
     let Ids {
         execution,
         intent,
         plan,
-        block,
         skill,
-        policy,
-        person,
+        ..
     } = about;
+    let [submitter, approver, admin] = ["submitter", "approver", "admin"].map(|it| side.person(it));
     let run = format!("{execution}:1");
-    let (submitter, approver, admin) = (
-        side.person("submitter"),
-        side.person("approver"),
-        side.person("admin"),
-    );
-    vec![
+    // These closures add the execution, or its only step, to the fields of a request.
+    let of_execution = |mut fields: Value| {
+        fields["executionId"] = json!(execution);
+        fields
+    };
+    let of_step = |mut fields: Value| {
+        fields["stepId"] = json!("only");
+        of_execution(fields)
+    };
+    let by_id = || of_execution(json!({}));
+    let by_ids = || json!({ "executionIds": [execution] });
+    let by_plan = || of_execution(json!({ "planId": plan }));
+    let with_plan = || json!({ "executionId": own.execution, "planId": plan });
+    let with_intent = json!({ "executionId": own.execution, "intentId": intent });
+    let with_policy =
+        json!({ "executionId": own.execution, "planId": own.plan, "policyVersion": about.policy });
+    let with_block = json!({
+                    "executionId": own.execution, "stepId": "only", "approvedBy": approver,
+                    "blockId": about.block,
+    });
+    let draft = of_execution(json!({ "intentId": intent, "draft": side.draft() }));
+    let rejection = json!({ "rejectedBy": approver, "reason": side.text("no") });
+    let correction =
+        json!({ "inputs": { "how": side.text("gently") }, "reason": side.text("fragile") });
+    let signal = json!({ "name": "go", "data": side.text("now") });
+    let resolution = json!({ "resolution": "not_done", "reason": side.text("not there") });
+    let report = json!({ "token": "0".repeat(64), "outcome": "completed", "output": {} });
+    let requests = [
+        (Op::ExecutionGet, by_id()),
         (
-            "admin",
-            OperationName::ExecutionGet,
-            json!({ "executionId": execution }),
+            Op::TraceGet,
+            of_execution(json!({ "includePayloads": true })),
+        ),
+        (Op::PolicyExplain, by_id()),
+        (Op::PolicyExplain, of_step(json!({}))),
+        (Op::PolicyGet, json!({ "hash": about.policy })),
+        (Op::PolicySimulate, of_execution(json!({ "bundle": {} }))),
+        (Op::EvidenceGet, by_id()),
+        (Op::ApprovalList, of_execution(json!({ "all": true }))),
+        (Op::ExecutionList, json!({ "actorId": about.person })),
+        (Op::ExecutionList, json!({ "skillKey": skill })),
+        (Op::PlanCompile, of_execution(json!({ "intentId": intent }))),
+        (Op::PlanCompile, draft),
+        (Op::PlanCompile, with_intent),
+        (Op::PlanVerify, by_plan()),
+        (Op::PlanVerify, with_plan()),
+        (Op::PlanVerify, with_policy),
+        (Op::ExecutionStart, by_plan()),
+        (Op::ExecutionStart, with_plan()),
+        (
+            Op::ExecutionApprove,
+            of_step(json!({ "approvedBy": approver })),
+        ),
+        (Op::ExecutionApprove, with_block),
+        (Op::ExecutionReject, of_step(rejection)),
+        (
+            Op::ExecutionCancel,
+            of_execution(json!({ "cancelledBy": submitter })),
         ),
         (
-            "admin",
-            OperationName::TraceGet,
-            json!({ "executionId": execution, "includePayloads": true }),
-        ),
-        (
-            "admin",
-            OperationName::PolicyExplain,
-            json!({ "executionId": execution }),
-        ),
-        (
-            "admin",
-            OperationName::PolicyExplain,
-            json!({ "executionId": execution, "stepId": "only" }),
-        ),
-        ("admin", OperationName::PolicyGet, json!({ "hash": policy })),
-        (
-            "admin",
-            OperationName::PolicySimulate,
-            json!({ "executionId": execution, "bundle": {} }),
-        ),
-        (
-            "admin",
-            OperationName::EvidenceGet,
-            json!({ "executionId": execution }),
-        ),
-        (
-            "approver",
-            OperationName::ApprovalList,
-            json!({ "executionId": execution, "all": true }),
-        ),
-        (
-            "admin",
-            OperationName::ExecutionList,
-            json!({ "actorId": person }),
-        ),
-        (
-            "admin",
-            OperationName::ExecutionList,
-            json!({ "skillKey": skill }),
-        ),
-        (
-            "submitter",
-            OperationName::PlanCompile,
-            json!({ "executionId": execution, "intentId": intent }),
-        ),
-        (
-            "submitter",
-            OperationName::PlanCompile,
-            json!({ "executionId": execution, "intentId": intent, "draft": side.draft() }),
-        ),
-        (
-            "submitter",
-            OperationName::PlanCompile,
-            json!({ "executionId": own.execution, "intentId": intent }),
-        ),
-        (
-            "submitter",
-            OperationName::PlanVerify,
-            json!({ "executionId": execution, "planId": plan }),
-        ),
-        (
-            "submitter",
-            OperationName::PlanVerify,
-            json!({ "executionId": own.execution, "planId": plan }),
-        ),
-        (
-            "submitter",
-            OperationName::PlanVerify,
-            json!({ "executionId": own.execution, "planId": own.plan, "policyVersion": policy }),
-        ),
-        (
-            "submitter",
-            OperationName::ExecutionStart,
-            json!({ "executionId": execution, "planId": plan }),
-        ),
-        (
-            "submitter",
-            OperationName::ExecutionStart,
-            json!({ "executionId": own.execution, "planId": plan }),
-        ),
-        (
-            "approver",
-            OperationName::ExecutionApprove,
-            json!({ "executionId": execution, "stepId": "only", "approvedBy": approver }),
-        ),
-        (
-            "approver",
-            OperationName::ExecutionApprove,
-            json!({
-                "executionId": own.execution, "stepId": "only", "approvedBy": approver,
-                "blockId": block,
-            }),
-        ),
-        (
-            "approver",
-            OperationName::ExecutionReject,
-            json!({
-                "executionId": execution, "stepId": "only", "rejectedBy": approver,
-                "reason": side.text("no"),
-            }),
-        ),
-        (
-            "submitter",
-            OperationName::ExecutionCancel,
-            json!({ "executionId": execution, "cancelledBy": submitter }),
-        ),
-        (
-            "admin",
-            OperationName::ExecutionPause,
+            Op::ExecutionPause,
             json!({ "runId": run, "pausedBy": admin }),
         ),
         (
-            "admin",
-            OperationName::ExecutionResume,
+            Op::ExecutionResume,
             json!({ "runId": run, "resumedBy": admin }),
         ),
         (
-            "admin",
-            OperationName::ExecutionRetry,
+            Op::ExecutionRetry,
             json!({ "runId": run, "retriedBy": admin }),
         ),
+        (Op::ExecutionCorrect, of_step(correction)),
+        (Op::ExecutionSignal, of_execution(signal)),
         (
-            "approver",
-            OperationName::ExecutionCorrect,
-            json!({
-                "executionId": execution, "stepId": "only", "inputs": { "how": side.text("gently") },
-                "reason": side.text("fragile"),
-            }),
+            Op::ExecutionComment,
+            of_execution(json!({ "text": side.text("urgent") })),
         ),
         (
-            "submitter",
-            OperationName::ExecutionSignal,
-            json!({ "executionId": execution, "name": "go", "data": side.text("now") }),
+            Op::ExecutionCallerReport,
+            of_execution(json!({ "state": "disconnected" })),
         ),
+        (Op::ExecutionResolve, of_step(resolution)),
         (
-            "submitter",
-            OperationName::ExecutionComment,
-            json!({ "executionId": execution, "text": side.text("urgent") }),
-        ),
-        (
-            "submitter",
-            OperationName::ExecutionCallerReport,
-            json!({ "executionId": execution, "state": "disconnected" }),
-        ),
-        (
-            "admin",
-            OperationName::ExecutionResolve,
-            json!({
-                "executionId": execution, "stepId": "only", "resolution": "not_done",
-                "reason": side.text("not there"),
-            }),
-        ),
-        (
-            "admin",
-            OperationName::ExecutionAbort,
+            Op::ExecutionAbort,
             json!({ "runId": run, "abortedBy": admin }),
         ),
         (
-            "admin",
-            OperationName::ExecutionShutdown,
+            Op::ExecutionShutdown,
             json!({ "runId": run, "shutdownBy": admin }),
         ),
+        (Op::StepReport, of_step(report)),
+        (Op::ExecutionCancelMany, by_ids()),
+        (Op::ExecutionPauseMany, by_ids()),
+        (Op::ExecutionResumeMany, by_ids()),
+        (Op::ExecutionRetryMany, by_ids()),
+        (Op::IncidentList, by_id()),
+        (Op::IncidentResolve, json!({ "incidentId": run })),
         (
-            "reporter",
-            OperationName::StepReport,
-            json!({
-                "executionId": execution, "stepId": "only", "token": "0".repeat(64),
-                "outcome": "completed", "output": {},
-            }),
-        ),
-        (
-            "admin",
-            OperationName::ExecutionCancelMany,
-            json!({ "executionIds": [execution] }),
-        ),
-        (
-            "admin",
-            OperationName::ExecutionPauseMany,
-            json!({ "executionIds": [execution] }),
-        ),
-        (
-            "admin",
-            OperationName::ExecutionResumeMany,
-            json!({ "executionIds": [execution] }),
-        ),
-        (
-            "admin",
-            OperationName::ExecutionRetryMany,
-            json!({ "executionIds": [execution] }),
-        ),
-        (
-            "admin",
-            OperationName::IncidentList,
-            json!({ "executionId": execution }),
-        ),
-        (
-            "admin",
-            OperationName::IncidentResolve,
-            json!({ "incidentId": run }),
-        ),
-        (
-            "admin",
-            OperationName::SkillDisable,
+            Op::SkillDisable,
             json!({ "skillKey": skill, "disabledBy": admin }),
         ),
-    ]
+    ];
+    requests.map(|(op, input)| (role(op), op, input)).into()
+}
+
+/// Returns the role that requests an operation.
+#[expect(
+    clippy::wildcard_enum_match_arm,
+    reason = "the admin requests the rest"
+)]
+fn role(operation: Op) -> &'static str {
+    match operation {
+        Op::PlanCompile
+        | Op::PlanVerify
+        | Op::ExecutionStart
+        | Op::ExecutionCancel
+        | Op::ExecutionSignal
+        | Op::ExecutionComment
+        | Op::ExecutionCallerReport => "submitter",
+        Op::ApprovalList | Op::ExecutionApprove | Op::ExecutionReject | Op::ExecutionCorrect => {
+            "approver"
+        }
+        Op::StepReport => "reporter",
+        _ => "admin",
+    }
 }
 
 /// Operations that create an object or do not refer to an existing one. They cannot be tried on objects of the
 /// other workspace.
-pub const NAMES_NOTHING: [OperationName; 18] = [
-    OperationName::IntentSubmit,
-    OperationName::SkillInstall,
-    OperationName::SkillList,
-    OperationName::SkillVerify,
-    OperationName::ActionList,
-    OperationName::PolicyActivate,
-    OperationName::PolicyList,
-    OperationName::NoticeSet,
-    OperationName::NoticeTest,
-    OperationName::NoticeList,
-    OperationName::HoldPlace,
-    OperationName::HoldLift,
-    OperationName::HoldList,
-    OperationName::ScheduleCreate,
-    OperationName::ScheduleDisable,
-    OperationName::ScheduleList,
-    OperationName::EvidenceCheckpoint,
-    OperationName::HealthGet,
+pub const NAMES_NOTHING: [Op; 18] = [
+    Op::IntentSubmit,
+    Op::SkillInstall,
+    Op::SkillList,
+    Op::SkillVerify,
+    Op::ActionList,
+    Op::PolicyActivate,
+    Op::PolicyList,
+    Op::NoticeSet,
+    Op::NoticeTest,
+    Op::NoticeList,
+    Op::HoldPlace,
+    Op::HoldLift,
+    Op::HoldList,
+    Op::ScheduleCreate,
+    Op::ScheduleDisable,
+    Op::ScheduleList,
+    Op::EvidenceCheckpoint,
+    Op::HealthGet,
 ];
 
 /// Returns requests whose responses contain the names and text submitted with an execution of this workspace.
-pub fn telling(own: &Ids) -> Vec<(OperationName, Value)> {
+pub fn marked_requests(own: &Ids) -> Vec<(Op, Value)> {
     let execution = &own.execution;
     vec![
+        (Op::ExecutionGet, json!({ "executionId": execution })),
         (
-            OperationName::ExecutionGet,
-            json!({ "executionId": execution }),
-        ),
-        (
-            OperationName::TraceGet,
+            Op::TraceGet,
             json!({ "executionId": execution, "includePayloads": true }),
         ),
-        (OperationName::ExecutionList, json!({ "limit": 100 })),
-        (OperationName::ApprovalList, json!({ "all": true })),
+        (Op::ExecutionList, json!({ "limit": 100 })),
+        (Op::ApprovalList, json!({ "all": true })),
     ]
 }
 
 /// Returns a response with its IDs replaced by placeholders, so that responses about different objects can be
 /// compared.
-pub fn told(said: &Said, ids: &Ids) -> (u16, Value, BTreeMap<String, String>) {
-    let mut body = said.body.clone();
+pub fn normalize(reply: &Reply, ids: &Ids) -> (u16, Value, BTreeMap<String, String>) {
+    let mut body = reply.body.clone();
     body.as_object_mut().unwrap().remove("position");
     let mut text = body.to_string();
     for (id, name) in ids.named() {
         text = text.replace(id, name);
     }
-    let mut headers = said.headers.clone();
+    let mut headers = reply.headers.clone();
     // These headers differ for every response.
     for name in ["date", "content-length", "etag"] {
         headers.remove(name);
     }
-    (said.status, serde_json::from_str(&text).unwrap(), headers)
+    (reply.status, serde_json::from_str(&text).unwrap(), headers)
 }

@@ -4,7 +4,10 @@ use std::fs;
 
 use serde_json::{Value, json};
 
-use crate::{submitting::wait_until, world::World};
+use crate::{
+    cli::{assert_contains, edit_json},
+    world::World,
+};
 
 /// Returns a manifest signed by Node.js with an RSA key, and the trust settings for its publisher.
 fn foreign() -> (Value, Value) {
@@ -18,20 +21,10 @@ fn foreign() -> (Value, Value) {
     (case["manifest"].take(), table["trust"].take())
 }
 
-fn write(world: &World, name: &str, value: &Value) -> String {
-    let path = world.directory.path().join(name);
-    fs::write(&path, value.to_string()).unwrap();
-    path.to_str().unwrap().to_owned()
-}
-
 /// Activates the default bundle with these trust settings.
 fn trust(world: &World, trust: &Value) {
-    let bundle = world.directory.path().join("bundle");
-    world.ask(&["policy", "default", "--write", bundle.to_str().unwrap()]);
-    let file = bundle.join("bundle.json");
-    let mut settings: Value = serde_json::from_slice(&fs::read(&file).unwrap()).unwrap();
-    settings["trust"] = trust.clone();
-    fs::write(&file, settings.to_string()).unwrap();
+    let bundle = world.write_default_bundle();
+    edit_json(bundle.join("bundle.json"), |it| it["trust"] = trust.clone());
     world.ask(&["policy", "activate", bundle.to_str().unwrap()]);
 }
 
@@ -54,52 +47,45 @@ async fn a_rejected_manifest_does_not_block_the_genuine_one() {
     trust(&world, &trusted);
     let mut forged = genuine.clone();
     forged["metadata"]["actions"]["read"]["risk"] = json!("high");
-    let forged = write(&world, "forged.json", &forged);
-    let genuine_file = write(&world, "genuine.json", &genuine);
+    let forged = world.write("forged.json", &forged);
+    let genuine_file = world.write("genuine.json", &genuine);
 
     // `skill verify` reports the same results as an installation, but records nothing.
-    let looked = world.type_in(&["skill", "verify", &forged]);
-    assert_eq!(looked.code, 1);
-    for part in [
-        "SIGNATURE_INVALID",
-        "publisher      passed",
-        "signature      failed",
-    ] {
-        assert!(looked.out.contains(part), "{part}: {}", looked.out);
-    }
-    let looked = world.ask(&["skill", "verify", &genuine_file]);
-    assert_eq!(looked["verified"], true, "{looked:#}");
+    world
+        .type_in(&["skill", "verify", &forged])
+        .exits(1)
+        .stdout_has_all(&[
+            "SIGNATURE_INVALID",
+            "publisher      passed",
+            "signature      failed",
+        ]);
+    let verified = world.ask(&["skill", "verify", &genuine_file]);
+    assert_eq!(verified["verified"], true, "{verified:#}");
     assert_eq!(events_of_skills(&world).len(), 0);
 
-    let refused = world.type_in(&["skill", "install", &forged]);
-    assert_eq!(refused.code, 1);
-    assert!(refused.err.contains("SIGNATURE_INVALID"), "{}", refused.err);
+    world
+        .type_in(&["skill", "install", &forged])
+        .exits(1)
+        .stderr_has("SIGNATURE_INVALID");
     let events = events_of_skills(&world);
     assert_eq!(
         events.len(),
         2,
         "the request and its rejection: {events:#?}"
     );
-    assert!(
-        events[1]
-            .to_string()
-            .contains("controlPlane.skill.rejected")
-    );
+    assert_contains(&events[1].to_string(), "controlPlane.skill.rejected");
     let listed = world.ask(&["skill", "list", "--all"]);
     assert_eq!(listed["items"][0]["status"], "rejected", "{listed:#}");
 
     let installed = world.ask(&["skill", "install", &genuine_file]);
     assert_eq!(installed["verified"], true);
-    assert_eq!(installed["manifestDigest"], looked["manifestDigest"]);
+    assert_eq!(installed["manifestDigest"], verified["manifestDigest"]);
 
     // The same version with different content is rejected, regardless of who signed it.
-    let conflict = world.type_in(&["skill", "install", &forged]);
-    assert_eq!(conflict.code, 1);
-    assert!(
-        conflict.err.contains("SKILL_VERSION_CONFLICT"),
-        "{}",
-        conflict.err
-    );
+    world
+        .type_in(&["skill", "install", &forged])
+        .exits(1)
+        .stderr_has("SKILL_VERSION_CONFLICT");
     let again = world.ask(&["skill", "install", &genuine_file]);
     assert_eq!(again["installationId"], installed["installationId"]);
     let replayed = world.ask(&["replay", "--all"]);
@@ -111,7 +97,7 @@ async fn a_plan_pins_skill_content_and_stops_before_a_step_whose_skill_is_disabl
     let world = World::up().await;
     let (manifest, trusted) = foreign();
     trust(&world, &trusted);
-    let manifest = write(&world, "manifest.json", &manifest);
+    let manifest = world.write("manifest.json", &manifest);
     let installed = world.ask(&["skill", "install", &manifest]);
     let digest = installed["manifestDigest"].as_str().unwrap();
 
@@ -121,9 +107,7 @@ async fn a_plan_pins_skill_content_and_stops_before_a_step_whose_skill_is_disabl
     let draft = r#"{"steps":[
         {"id":"wait","uses":"core.wait/wait","with":{"ms":1500}},
         {"id":"weather","uses":"acme.weather/read","needs":["wait"],"with":{}}]}"#;
-    let words = ["How is the weather?", "--draft", draft, "--mode", "assist"];
-    let id = world.submit(&words);
-    wait_until(&world, &id, "execution.step.blocked").await;
+    let id = world.submit_blocked("How is the weather?", draft).await;
     let trace = world.ask(&["trace", "get", &id, "--payloads"]).to_string();
     let pin = format!("acme.weather@2.1.0#{digest}");
     assert!(trace.contains(&pin), "{pin} is not in {trace}");
@@ -131,13 +115,10 @@ async fn a_plan_pins_skill_content_and_stops_before_a_step_whose_skill_is_disabl
     let reason = "the publisher withdrew it";
     world.ask(&["skill", "disable", "acme.weather", "--reason", reason]);
     world.ask(&["execution", "approve", &id, "wait", "--yes"]);
-    let watched = world.type_in(&["execution", "watch", &id]);
-    assert_eq!(watched.code, 1, "{}", watched.out);
-    assert!(watched.out.contains("SKILL_UNAVAILABLE"), "{}", watched.out);
+    world.watch(&id).exits(1).stdout_has("SKILL_UNAVAILABLE");
     let record = world.ask(&["execution", "get", &id]);
     assert_eq!(record["execution"]["status"], "failed");
-    let told = record.to_string();
-    assert!(told.contains("acme.weather"), "{told}");
+    assert_contains(&record.to_string(), "acme.weather");
     let trace = world.ask(&["trace", "get", &id, "--payloads"]);
     let started: Vec<_> = trace["entries"]
         .as_array()

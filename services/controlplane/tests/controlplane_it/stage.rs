@@ -21,7 +21,7 @@ use tempfile::TempDir;
 use testkit::user_client::UserClient;
 use tokio::time::Instant;
 
-use crate::transports::{Doors, Newcomer, PATIENCE, WORKSPACE};
+use crate::transports::{Newcomer, PATIENCE, Plane, WORKSPACE};
 
 const SIGNER: [u8; 32] = [7; 32];
 
@@ -55,7 +55,7 @@ permit (principal, action == Action::"runAssisted", resource == SkillAction::"te
 "#;
 
 pub struct Stage {
-    pub doors: Doors,
+    pub plane: Plane,
     /// The tokens of steps that will be completed asynchronously, by execution.
     tokens: Arc<Mutex<BTreeMap<String, String>>>,
     _worker: UserClient,
@@ -67,7 +67,6 @@ pub struct Stage {
 pub struct Blocked {
     pub execution: String,
     pub run: String,
-    pub step: &'static str,
     pub block: Value,
 }
 
@@ -75,7 +74,7 @@ impl Blocked {
     /// Returns an approval of the step that includes the plan hash, the inputs digest and the block ID.
     pub fn approval(&self, by: &str) -> Value {
         json!({
-            "executionId": self.execution, "stepId": self.step, "approvedBy": by,
+            "executionId": self.execution, "stepId": "only", "approvedBy": by,
             "planHash": self.block["planHash"], "inputsDigest": self.block["inputsDigest"],
             "blockId": self.block["blockId"],
         })
@@ -94,8 +93,8 @@ impl Stage {
         let notices = folder.path().join("notices.json");
         std::fs::write(&notices, r#"{"destinations": {}}"#).unwrap();
         let options = ["--notices", notices.to_str().unwrap()];
-        let doors = Doors::open(&options, &newcomers).await;
-        let worker = doors.guest("worker", "_INBOX_worker").await;
+        let plane = Plane::open(&options, &newcomers).await;
+        let worker = plane.guest("worker", "_INBOX_worker").await;
         let tokens: Arc<Mutex<BTreeMap<String, String>>> = Arc::default();
         let subject = format!("cp.skill.{WORKSPACE}.desk");
         let given = Arc::clone(&tokens);
@@ -103,17 +102,13 @@ impl Stage {
             .respond(&subject, move |headers, call| work(&given, headers, call))
             .await;
         let bundle = json!({ "bundle": bundle() });
-        doors
-            .ask("admin", OperationName::PolicyActivate, &bundle)
-            .await
-            .ok();
+        plane.admin(OperationName::PolicyActivate, &bundle).await;
         let installation = installation(&manifest("1.0.0"));
-        doors
-            .ask("admin", OperationName::SkillInstall, &installation)
-            .await
-            .ok();
+        plane
+            .admin(OperationName::SkillInstall, &installation)
+            .await;
         Self {
-            doors,
+            plane,
             tokens,
             _worker: worker,
             _notices: folder,
@@ -127,18 +122,28 @@ impl Stage {
 
     pub async fn submitted_by(&self, who: &str, input: &Value) -> Value {
         let submit = OperationName::IntentSubmit;
-        let said = self.doors.ask(who, submit, input).await;
-        json!({ "executionId": said.text("executionId"), "intentId": said.text("intentId") })
+        let reply = self.plane.ask(who, submit, input).await;
+        json!({ "executionId": reply.text("executionId"), "intentId": reply.text("intentId") })
+    }
+
+    /// Submits an intent and waits for an event. Returns the execution ID and the event.
+    pub async fn run_until(&self, who: &str, input: &Value, event: EventName) -> (String, Value) {
+        let ids = self.submitted_by(who, input).await;
+        let execution = ids["executionId"].as_str().unwrap();
+        let event = self.plane.until(WORKSPACE, execution, event).await;
+        (execution.to_owned(), event)
+    }
+
+    /// Submits a draft, waits for an event, and returns the execution ID.
+    pub async fn run_draft(&self, draft: &Value, event: EventName) -> String {
+        self.run_until("submitter", &intent(draft), event).await.0
     }
 
     /// Submits an intent with a manual start, waits for its verdict, and returns `executionId` and `planId`.
-    pub async fn judged(&self, input: Value) -> Value {
-        let mut input = input;
+    pub async fn verified(&self, mut input: Value) -> Value {
         input["start"] = json!("manual");
-        let ids = self.submitted(&input).await;
-        let execution = ids["executionId"].as_str().unwrap();
-        let verified = EventName::PlanVerified;
-        let verified = self.doors.until(WORKSPACE, execution, verified).await;
+        let event = EventName::PlanVerified;
+        let (execution, verified) = self.run_until("submitter", &input, event).await;
         json!({ "executionId": execution, "planId": verified["planId"] })
     }
 
@@ -152,14 +157,10 @@ impl Stage {
             Some(action) => intent(&desk(action)),
             None => assisted(),
         };
-        let ids = self.submitted_by(who, &input).await;
-        let execution = ids["executionId"].as_str().unwrap();
-        let event = EventName::StepBlocked;
-        let block = self.doors.until(WORKSPACE, execution, event).await;
+        let (execution, block) = self.run_until(who, &input, EventName::StepBlocked).await;
         Blocked {
-            execution: execution.to_owned(),
             run: format!("{execution}:1"),
-            step: "only",
+            execution,
             block,
         }
     }
@@ -168,31 +169,20 @@ impl Stage {
     pub async fn awaiting_signal(&self) -> String {
         let step = json!({ "id": "only", "uses": "core.signal/wait", "with": { "name": "go" } });
         let then = json!({ "id": "then", "uses": "core.wait/wait", "with": { "ms": 600_000 } });
-        let ids = self
-            .submitted(&intent(&json!({ "steps": [step, then] })))
-            .await;
-        let execution = ids["executionId"].as_str().unwrap();
-        let started = EventName::StepStarted;
-        self.doors.until(WORKSPACE, execution, started).await;
-        execution.to_owned()
+        let draft = json!({ "steps": [step, then] });
+        self.run_draft(&draft, EventName::StepStarted).await
     }
 
     /// Creates an execution whose step fails, and returns its run ID.
     pub async fn failed(&self) -> String {
-        let ids = self.submitted(&intent(&desk("fail"))).await;
-        let execution = ids["executionId"].as_str().unwrap();
         let failed = EventName::ExecutionFailed;
-        self.doors.until(WORKSPACE, execution, failed).await;
+        let execution = self.run_draft(&desk("fail"), failed).await;
         format!("{execution}:1")
     }
 
     /// Creates an execution and waits for it to complete.
     pub async fn completed(&self) -> String {
-        let ids = self.submitted(&intent(&echo())).await;
-        let execution = ids["executionId"].as_str().unwrap();
-        let completed = EventName::ExecutionCompleted;
-        self.doors.until(WORKSPACE, execution, completed).await;
-        execution.to_owned()
+        self.run_draft(&echo(), EventName::ExecutionCompleted).await
     }
 
     /// Creates an execution that is waiting for an external draft, and returns `executionId` and `intentId`.
@@ -200,19 +190,19 @@ impl Stage {
         let words = json!({ "workspaceId": WORKSPACE, "text": "nobody knows how" });
         let ids = self.submitted(&words).await;
         let execution = ids["executionId"].as_str().unwrap();
-        let asked = EventName::DraftRequested;
-        self.doors.until(WORKSPACE, execution, asked).await;
+        let requested = EventName::DraftRequested;
+        self.plane.until(WORKSPACE, execution, requested).await;
         ids
     }
 
     /// Revokes a principal's tokens and waits until intake and the projector reject them.
-    pub async fn is_gone(&self, who: &str) {
-        self.doors
+    pub async fn revoke(&self, who: &str) {
+        self.plane
             .world
             .ask(&["user", "revoke", who, "--workspace", WORKSPACE]);
         let until = Instant::now() + PATIENCE;
         for operation in [OperationName::ExecutionList, OperationName::ExecutionCancel] {
-            while self.doors.ask(who, operation, &json!({})).await.status != 401 {
+            while self.plane.ask(who, operation, &json!({})).await.status != 401 {
                 assert!(Instant::now() < until, "`{who}` can still authenticate");
             }
         }
@@ -220,11 +210,8 @@ impl Stage {
 
     /// Starts a step that its worker accepts for asynchronous completion, and returns a success report for it.
     pub async fn accepted(&self) -> Value {
-        let ids = self.submitted(&intent(&desk("later"))).await;
-        let execution = ids["executionId"].as_str().unwrap();
         let accepted = EventName::StepAccepted;
-        self.doors.until(WORKSPACE, execution, accepted).await;
-        self.report(execution)
+        self.report(&self.run_draft(&desk("later"), accepted).await)
     }
 
     /// Returns a success report for the last attempt that the worker received.

@@ -4,59 +4,45 @@ use client::votes::find_step_details;
 use contracts::{canonical::Digest, facts::facts_digest, operations::trace::TraceEntry};
 use controlplane::output::execution::describe_actor;
 use serde_json::json;
-use testkit::process::Process;
 use tokio::task::spawn_blocking;
 
 use crate::{
+    cli::HELLO_MESSAGE,
     stage::Stage,
-    world::{Answer, STOP_WITHIN, World, command, type_in},
+    world::{Answer, STOP_WITHIN, World, type_in},
 };
 
-const HELLO: &str =
-    r#"{"steps":[{"id":"hello","uses":"core.echo/echo","with":{"message":"hello"}}]}"#;
+const SUBMIT_WITH_KEY: &[&str] = &[
+    "intent",
+    "submit",
+    "Say hello",
+    "--draft",
+    HELLO_MESSAGE,
+    "--key",
+    "k",
+];
 
 #[tokio::test]
 async fn an_operator_submits_inspects_and_replays_an_execution() {
     let world = World::up().await;
 
-    let watched = world.type_in(&[
-        "intent",
-        "submit",
-        "Say hello",
-        "--draft",
-        HELLO,
-        "--key",
-        "k",
-        "--watch",
-    ]);
-    assert_eq!(watched.code, 0, "{}{}", watched.out, watched.err);
-    assert!(
-        watched.out.contains("execution.completed"),
-        "{}",
-        watched.out
-    );
+    let watched = world.type_in(&[SUBMIT_WITH_KEY, &["--watch"]].concat());
+    watched.exits(0).stdout_has("execution.completed");
     assert!(
         !watched.out.contains('\u{1b}'),
         "color is only for terminals"
     );
 
-    let again = world.ask(&[
-        "intent",
-        "submit",
-        "Say hello",
-        "--draft",
-        HELLO,
-        "--key",
-        "k",
-    ]);
+    let again = world.ask(SUBMIT_WITH_KEY);
     let position = again["position"].as_str().unwrap();
     let list = world.ask(&["execution", "list", "--at-least", position]);
     assert_eq!(list["total"], 1);
     let id = list["items"][0]["executionId"].as_str().unwrap();
     let record = world.ask(&["execution", "get", id]);
     assert_eq!(record["execution"]["status"], "completed");
-    let shown = world.type_in(&["execution", "get", id]);
-    assert!(shown.out.contains("core.echo@1.0.0/echo"), "{}", shown.out);
+    world
+        .type_in(&["execution", "get", id])
+        .stdout_has("core.echo@1.0.0/echo");
     let trace = world.ask(&["trace", "get", id, "--payloads"]);
     let outputs: Vec<_> = trace["entries"]
         .as_array()
@@ -66,46 +52,39 @@ async fn an_operator_submits_inspects_and_replays_an_execution() {
         .map(|entry| entry["payload"]["output"].clone())
         .collect();
     assert_eq!(outputs, [json!({ "message": "hello" })]);
-    let explained = world.type_in(&["policy", "explain", id]);
-    assert!(
-        explained.out.contains("reads-run-by-themselves"),
-        "{}",
-        explained.out
-    );
+    world
+        .type_in(&["policy", "explain", id])
+        .stdout_has("reads-run-by-themselves");
 
     // A repeated key returns the same execution, or is rejected if the request differs.
     assert_eq!(
-        world.submit(&["Say hello", "--draft", HELLO, "--key", "k"]),
+        world.submit(&["Say hello", "--draft", HELLO_MESSAGE, "--key", "k"]),
         id
     );
-    let other = world.type_in(&["intent", "submit", "Something else", "--key", "k"]);
-    assert_eq!(other.code, 1);
-    assert!(other.err.contains("IDEMPOTENCY_CONFLICT"), "{}", other.err);
+    world
+        .type_in(&["intent", "submit", "Something else", "--key", "k"])
+        .exits(1)
+        .stderr_has("IDEMPOTENCY_CONFLICT");
     let again = world.type_in(&["--json", "intent", "submit", "Something else", "--key", "k"]);
     let problem: serde_json::Value = serde_json::from_str(&again.err).unwrap();
     assert_eq!(problem["problem"]["code"], "IDEMPOTENCY_CONFLICT");
 
-    let manual = world.submit(&["Say hello", "--draft", HELLO, "--start", "manual"]);
-    wait_until(&world, &manual, "plan.verified").await;
+    let manual = world.submit(&["Say hello", "--draft", HELLO_MESSAGE, "--start", "manual"]);
+    world.wait_until(&manual, "plan.verified").await;
     world.ask(&["execution", "start", &manual]);
-    assert_eq!(world.type_in(&["execution", "watch", &manual]).code, 0);
+    world.watch(&manual).exits(0);
 
     let replayed = world.ask(&["replay", "--all"]);
     assert_eq!(replayed["summary"]["differences"], 0);
     assert_eq!(replayed["summary"]["executions"], 2);
     assert_eq!(world.ask(&["replay", id])["summary"]["executions"], 1);
-    let export = world.directory.path().join("export.jsonl");
-    let export = export.to_str().unwrap();
+    let export = &world.scratch("export.jsonl");
     let exported = world.ask(&["events", "export", "--output", export]);
     let written = Digest::of(&std::fs::read(export).unwrap());
     assert_eq!(exported["sha256"], written.to_string());
     let lines = std::fs::read_to_string(export).unwrap();
-    assert!(
-        lines
-            .lines()
-            .skip(1)
-            .all(|line| line.contains("\"storedAt\":\""))
-    );
+    let mut events = lines.lines().skip(1);
+    assert!(events.all(|line| line.contains("\"storedAt\":\"")));
     assert_eq!(world.ask(&["replay", "--from", export]), replayed);
 }
 
@@ -116,20 +95,15 @@ async fn watch_follows_a_retried_execution_until_it_finishes() {
     let stage = Stage::set().await;
     let run = stage.failed().await;
     let (id, _) = run.split_once(':').unwrap();
-    let world = &stage.doors.world;
+    let world = &stage.plane.world;
     world.ask(&["execution", "retry", id]);
     let (context, id) = (world.path("context.json"), id.to_owned());
     let watching = spawn_blocking(move || {
-        type_in(&[
-            "--context",
-            context.to_str().unwrap(),
-            "execution",
-            "watch",
-            &id,
-        ])
+        let context = context.to_str().unwrap();
+        type_in(&["--context", context, "execution", "watch", &id])
     });
     let watched = watching.await.unwrap();
-    assert_eq!(watched.code, 1);
+    watched.exits(1);
     let ends = watched.out.matches("execution.failed").count();
     assert_eq!(ends, 2, "{}", watched.out);
 }
@@ -144,33 +118,27 @@ async fn all_items_of_a_list_are_approved_together() {
         { "id": "sum", "uses": "core.echo/echo", "with": { "all": { "$from": "/steps/greet/output" } } }
     ] }"#;
     let id = world.submit(&["Greet them", "--draft", draft, "--mode", "assist"]);
-    let watching = watch(&world, &id, &["--json"]);
+    let watching = world.follow(&id, &["--json"]);
     watching.nth_line(2, "execution.step.blocked").await;
-    let single = world.type_in(&["execution", "approve", &id, "--yes"]);
-    assert_eq!(single.code, 2, "{}", single.out);
-    assert!(
-        single
-            .err
-            .contains("specify one of greet-0, greet-1, or use `--all`"),
-        "{}",
-        single.err
-    );
-    let approved = world.type_in(&["execution", "approve", &id, "--all", "--yes"]);
-    assert_eq!(approved.code, 0, "{}", approved.err);
-    for part in [
-        "Dear Ann",
-        "Dear Ben",
-        "approved  greet-0",
-        "approved  greet-1",
-    ] {
-        assert!(approved.out.contains(part), "{part} in {}", approved.out);
-    }
+    world
+        .type_in(&["execution", "approve", &id, "--yes"])
+        .exits(2)
+        .stderr_has("specify one of greet-0, greet-1, or use `--all`");
+    world
+        .type_in(&["execution", "approve", &id, "--all", "--yes"])
+        .exits(0)
+        .stdout_has_all(&[
+            "Dear Ann",
+            "Dear Ben",
+            "approved  greet-0",
+            "approved  greet-1",
+        ]);
     // The last step requests approval after the others have completed.
     watching.nth_line(3, "execution.step.blocked").await;
-    let approved = world.type_in(&["--json", "execution", "approve", &id, "--all", "--yes"]);
-    assert_eq!(approved.code, 0, "{}", approved.err);
-    let watched = world.type_in(&["execution", "watch", &id]);
-    assert_eq!(watched.code, 0, "{}", watched.out);
+    world
+        .type_in(&["--json", "execution", "approve", &id, "--all", "--yes"])
+        .exits(0);
+    world.watch(&id).exits(0);
     let record = world.ask(&["execution", "get", &id, "--payloads"]);
     let values = record["values"].as_array().unwrap();
     let sum = values.iter().find(|step| step["stepId"] == "sum").unwrap();
@@ -178,43 +146,38 @@ async fn all_items_of_a_list_are_approved_together() {
         sum["output"]["all"],
         json!([{ "text": "Dear Ann" }, { "text": "Dear Ben" }])
     );
-    let none = world.type_in(&["execution", "approve", &id, "--all", "--yes"]);
-    assert_eq!(none.code, 1, "{}", none.out);
+    world
+        .type_in(&["execution", "approve", &id, "--all", "--yes"])
+        .exits(1);
 }
 
 #[tokio::test]
 async fn a_vote_covers_the_displayed_inputs_and_requires_an_eligible_approver() {
     let world = World::up().await;
     // In assist mode, every step requires approval.
-    let words = ["Say hello", "--draft", HELLO, "--mode", "assist"];
-    let id = world.submit(&words);
-    wait_until(&world, &id, "execution.step.blocked").await;
+    let id = world.submit_blocked("Say hello", HELLO_MESSAGE).await;
 
-    let shown = world.type_in(&["execution", "approve", &id, "--yes", "nobody"]);
-    assert_eq!(shown.code, 1);
-    let by_requester = world.type_in(&["--as", "submitter", "execution", "approve", &id, "--yes"]);
-    assert_eq!(by_requester.code, 1, "{}", by_requester.out);
-    assert!(
-        by_requester.err.contains("execution.approve"),
-        "{}",
-        by_requester.err
-    );
+    world
+        .type_in(&["execution", "approve", &id, "--yes", "nobody"])
+        .exits(1);
+    world
+        .type_in(&["--as", "submitter", "execution", "approve", &id, "--yes"])
+        .exits(1)
+        .stderr_has("execution.approve");
 
     // The CLI has no terminal here, so it cannot prompt for confirmation.
     for options in [&[][..], &["--json"]] {
         let unasked = [options, &["execution", "approve", &id]].concat();
-        let unasked = world.type_in(&unasked);
-        assert_eq!(unasked.code, 2, "{}", unasked.out);
-        assert!(unasked.err.contains("pass `--yes`"), "{}", unasked.err);
+        world.type_in(&unasked).exits(2).stderr_has("pass `--yes`");
     }
     let open = world.ask(&["execution", "get", &id]);
     assert_eq!(open["execution"]["status"], "blocked", "no vote was cast");
 
     let approved = world.type_in(&["execution", "approve", &id, "--yes", "--note", "fine"]);
-    assert_eq!(approved.code, 0, "{}", approved.err);
+    approved.exits(0);
     let record = world.ask(&["execution", "get", &id]);
     let hash = record["execution"]["planHash"].as_str().unwrap();
-    for part in [
+    approved.stdout_has_all(&[
         "Say hello",
         "hello: core.echo@1.0.0/echo",
         "pinned      ",
@@ -222,15 +185,8 @@ async fn a_vote_covers_the_displayed_inputs_and_requires_an_eligible_approver() 
         "effect      read",
         hash,
         "\"message\": \"hello\"",
-    ] {
-        assert!(
-            approved.out.contains(part),
-            "{part} is not in {}",
-            approved.out
-        );
-    }
-    let watched = world.type_in(&["execution", "watch", &id]);
-    assert_eq!(watched.code, 0, "{}", watched.out);
+    ]);
+    world.watch(&id).exits(0);
     let trace = world.ask(&["trace", "get", &id, "--payloads"]);
     let entries = trace["entries"].as_array().unwrap();
     let vote = entries
@@ -242,29 +198,23 @@ async fn a_vote_covers_the_displayed_inputs_and_requires_an_eligible_approver() 
     assert!(vote["payload"]["inputsDigest"].is_string());
 
     // No approval is pending now.
-    assert_eq!(
-        world.type_in(&["execution", "approve", &id, "--yes"]).code,
-        1
-    );
+    world
+        .type_in(&["execution", "approve", &id, "--yes"])
+        .exits(1);
 
-    let rejected = world.submit(&words);
-    wait_until(&world, &rejected, "execution.step.blocked").await;
-    let no = world.type_in(&["execution", "reject", &rejected, "--yes", "--reason", "no"]);
-    assert_eq!(no.code, 0, "{}", no.err);
-    let watched = world.type_in(&["execution", "watch", &rejected]);
+    let rejected = world.submit_blocked("Say hello", HELLO_MESSAGE).await;
+    world
+        .type_in(&["execution", "reject", &rejected, "--yes", "--reason", "no"])
+        .exits(0);
+    let watched = world.watch(&rejected);
     assert_eq!(watched.code, 1, "the execution did not complete");
     let record = world.ask(&["execution", "get", &rejected]);
     assert_eq!(record["execution"]["failure"]["code"], "APPROVAL_REJECTED");
 
-    let cancelled = world.submit(&words);
-    world.ask(&[
-        "execution",
-        "cancel",
-        &cancelled,
-        "--reason",
-        "changed my mind",
-    ]);
-    assert_eq!(world.type_in(&["execution", "watch", &cancelled]).code, 1);
+    let cancelled = world.submit(&["Say hello", "--draft", HELLO_MESSAGE, "--mode", "assist"]);
+    let reason = "changed my mind";
+    world.ask(&["execution", "cancel", &cancelled, "--reason", reason]);
+    world.watch(&cancelled).exits(1);
     let record = world.ask(&["execution", "get", &cancelled]);
     assert_eq!(record["execution"]["failure"]["code"], "CANCELLED");
 }
@@ -274,23 +224,20 @@ async fn all_findings_of_an_invalid_plan_are_shown() {
     let world = World::up().await;
     let draft = r#"{"steps":[{"id":"a","uses":"no.skill/run","needs":["b"],"with":{}}]}"#;
     let id = world.submit(&["Do it", "--draft", draft]);
-    let watched = world.type_in(&["execution", "watch", &id]);
-    assert_eq!(watched.code, 1);
+    let watched = world.watch(&id);
+    watched.exits(1);
     let shown = world.type_in(&["execution", "get", &id]);
     for part in [
         "/steps/0/needs/0  UNKNOWN_STEP",
         "/steps/0/uses     UNKNOWN_SKILL",
     ] {
-        assert!(shown.out.contains(part), "{part} is not in {}", shown.out);
-        assert!(
-            watched.out.contains(part),
-            "{part} is not in {}",
-            watched.out
-        );
+        shown.stdout_has(part);
+        watched.stdout_has(part);
     }
-    let faulty = world.type_in(&["execution", "list", "--limit", "100000"]);
-    assert_eq!(faulty.code, 1);
-    assert!(faulty.err.contains("/limit"), "{}", faulty.err);
+    world
+        .type_in(&["execution", "list", "--limit", "100000"])
+        .exits(1)
+        .stderr_has("/limit");
 }
 
 #[test]
@@ -325,39 +272,36 @@ fn an_actor_is_shown_with_the_proxy_that_acted_for_it() {
 
 #[test]
 fn invalid_usage_exits_with_2_and_an_unreachable_control_plane_with_3() {
-    assert_eq!(type_in(&["intent", "submit"]).code, 2);
-    assert_eq!(type_in(&["execution", "get", "not-an-id"]).code, 2);
-    assert_eq!(type_in(&["intent", "submit", " "]).code, 2);
+    type_in(&["intent", "submit"]).exits(2);
+    type_in(&["execution", "get", "not-an-id"]).exits(2);
+    type_in(&["intent", "submit", " "]).exits(2);
     let id = "0198f300-0000-7000-8000-000000000000";
     let reject = ["execution", "reject", id, "--reason", ""];
     assert_eq!(type_in(&reject).code, 2, "a rejection requires a reason");
-    assert_eq!(type_in(&["replay"]).code, 2);
-    assert_eq!(
-        type_in(&["replay", "--all", "--from", "/does/not/exist"]).code,
-        2
-    );
-    let nowhere = type_in(&["--context", "/does/not/exist", "execution", "list"]);
-    assert_eq!(nowhere.code, 3);
-    assert!(nowhere.err.contains("controlplane up"), "{}", nowhere.err);
+    type_in(&["replay"]).exits(2);
+    type_in(&["replay", "--all", "--from", "/does/not/exist"]).exits(2);
+    type_in(&["--context", "/does/not/exist", "execution", "list"])
+        .exits(3)
+        .stderr_has("controlplane up");
 }
 
 #[tokio::test]
 async fn watch_reports_what_an_execution_is_waiting_for_only_while_it_waits() {
     let world = World::up().await;
     let id = world.submit(&["Do something about it"]);
-    let watching = watch(&world, &id, &[]);
+    let watching = world.follow(&id, &[]);
     watching.line("text matches no playbook").await;
     watching.line(&format!("execution cancel {id}")).await;
     world.ask(&["execution", "cancel", &id]);
     assert_eq!(watching.wait(STOP_WITHIN).await.code(), Some(1));
 
-    let id = world.submit(&["Say hello", "--draft", HELLO, "--mode", "assist"]);
-    let watching = watch(&world, &id, &[]);
+    let id = world.submit(&["Say hello", "--draft", HELLO_MESSAGE, "--mode", "assist"]);
+    let watching = world.follow(&id, &[]);
     let hint = format!("execution approve {id} hello");
     watching.line(&hint).await;
     world.ask(&["execution", "approve", &id, "--yes"]);
     assert!(watching.wait(STOP_WITHIN).await.success());
-    let later = world.type_in(&["execution", "watch", &id]);
+    let later = world.watch(&id);
     assert!(
         !later.out.contains(&hint),
         "the execution is not waiting now: {}",
@@ -374,42 +318,19 @@ async fn errors_about_an_invalid_context_suggest_a_fix() {
         type_in(&["--context", file.to_str().unwrap(), "execution", "list"])
     };
     let context = world.file("context.json");
-    assert_eq!(list(&context).code, 0);
-    let cut = list(&context[..40]);
-    assert_eq!(cut.code, 2);
-    assert!(
-        cut.err.contains("`controlplane up` rewrites it"),
-        "{}",
-        cut.err
-    );
+    list(&context).exits(0);
+    list(&context[..40])
+        .exits(2)
+        .stderr_has("`controlplane up` rewrites it");
     let token = &context.split("\"token\": \"").nth(1).unwrap()[..8];
-    let stranger = list(&context.replace(token, "00000000"));
-    assert_eq!(stranger.code, 1);
-    assert!(stranger.err.contains("UNAUTHENTICATED"), "{}", stranger.err);
+    list(&context.replace(token, "00000000"))
+        .exits(1)
+        .stderr_has("UNAUTHENTICATED");
     world.kill9().await;
-    let nobody = list(&context);
-    assert_eq!(nobody.code, 3);
-    assert!(nobody.err.contains("Connection refused"), "{}", nobody.err);
-    assert!(
-        nobody
-            .err
-            .contains("check that `controlplane up` is running"),
-        "{}",
-        nobody.err
-    );
-}
-
-/// Reads the live feed until the event occurs.
-pub async fn wait_until(world: &World, id: &str, event: &str) {
-    watch(world, id, &["--json"]).line(event).await;
-}
-
-fn watch(world: &World, id: &str, options: &[&str]) -> Process {
-    let context = world.path("context.json");
-    let context = ["--context", context.to_str().unwrap()];
-    let words = [options, &context, &["execution", "watch", id]].concat();
-    let log = world.directory.path().join(format!("watch-{id}.log"));
-    Process::spawn("watch", command(&words), &log)
+    list(&context)
+        .exits(3)
+        .stderr_has("Connection refused")
+        .stderr_has("check that `controlplane up` is running");
 }
 
 /// Every command returns the same result over NATS, where the CLI connects as its identity's broker user.
@@ -421,24 +342,14 @@ async fn commands_return_the_same_results_over_nats() {
         all.extend(words);
         world.type_in(&all)
     };
-    let submit = [
-        "intent",
-        "submit",
-        "Say hello",
-        "--draft",
-        HELLO,
-        "--key",
-        "k",
-    ];
-    let submitted = over(&submit, "nats");
-    assert_eq!(submitted.code, 0, "{}{}", submitted.out, submitted.err);
-    let submitted: serde_json::Value = serde_json::from_str(&submitted.out).unwrap();
+    let submitted = over(SUBMIT_WITH_KEY, "nats");
+    submitted.exits(0);
+    let submitted = submitted.json();
     let id = submitted["executionId"].as_str().unwrap();
-    let watched = world.type_in(&["execution", "watch", id]);
-    assert_eq!(watched.code, 0, "{}{}", watched.out, watched.err);
+    world.watch(id).exits(0);
     let unknown = "00000000-0000-7000-8000-000000000007";
     for words in [
-        &submit[..],
+        SUBMIT_WITH_KEY,
         &["intent", "submit", "Something else", "--key", "k"],
         &["execution", "list"],
         &["execution", "get", id],

@@ -18,6 +18,7 @@ use journal::{
     tail::Scope,
 };
 use ops::users::password_file;
+use reqwest::{Method, RequestBuilder};
 use serde_json::{Value, json};
 use testkit::user_client::UserClient;
 
@@ -38,25 +39,25 @@ pub const TRACE_ID: &str = "4bf92f3577b34da6a3ce929d0e0e4736";
 
 /// A transport for requesting an operation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Door {
+pub enum Transport {
     Http,
     Nats,
     Command,
 }
 
-impl Door {
+impl Transport {
     pub const ALL: [Self; 3] = [Self::Http, Self::Nats, Self::Command];
 }
 
 /// A result or a problem. When it comes from the CLI, it has no headers, and a problem has fewer fields.
 #[derive(Debug, Clone)]
-pub struct Said {
+pub struct Reply {
     pub status: u16,
     pub headers: BTreeMap<String, String>,
     pub body: Value,
 }
 
-impl Said {
+impl Reply {
     pub fn is_answer(&self) -> bool {
         matches!(self.status, 200..300)
     }
@@ -89,7 +90,7 @@ pub struct Person {
     pub guest: UserClient,
 }
 
-pub struct Doors {
+pub struct Plane {
     pub world: World,
     pub context: Context,
     pub journal: Arc<dyn Journal>,
@@ -105,7 +106,7 @@ pub struct Newcomer {
     pub may: &'static [&'static str],
 }
 
-impl Doors {
+impl Plane {
     /// Starts a control plane and adds the extra principals. The broker loads its users only at startup, so
     /// everything is restarted once.
     pub async fn open(options: &[&str], newcomers: &[Newcomer]) -> Self {
@@ -202,34 +203,39 @@ impl Doors {
     }
 
     /// Sends a request over HTTP as a principal of the workspace that `up` created.
-    pub async fn ask(&self, who: &str, operation: OperationName, input: &Value) -> Said {
-        self.through(Door::Http, WORKSPACE, who, operation, input, None)
+    pub async fn ask(&self, who: &str, operation: OperationName, input: &Value) -> Reply {
+        self.through(Transport::Http, WORKSPACE, who, operation, input, None)
             .await
+    }
+
+    /// Sends a request that must succeed as `admin`.
+    pub async fn admin(&self, operation: OperationName, input: &Value) {
+        self.ask("admin", operation, input).await.ok();
     }
 
     /// Sends a request over a transport, with an optional idempotency key.
     pub async fn through(
         &self,
-        door: Door,
+        transport: Transport,
         workspace: &str,
         who: &str,
         operation: OperationName,
         input: &Value,
         key: Option<&str>,
-    ) -> Said {
+    ) -> Reply {
         let body = serde_json::to_vec(input).unwrap();
         let mut headers = vec![("traceparent", TRACEPARENT)];
         headers.extend(key.map(|key| ("idempotency-key", key)));
-        match door {
-            Door::Http => {
+        match transport {
+            Transport::Http => {
                 self.over_http(workspace, who, operation, &headers, body)
                     .await
             }
-            Door::Nats => {
+            Transport::Nats => {
                 self.over_nats(workspace, who, operation, &headers, body)
                     .await
             }
-            Door::Command => {
+            Transport::Command => {
                 let input = input.to_string();
                 let mut words = vec!["ask", operation.short_name(), &input];
                 words.extend(key.iter().flat_map(|key| ["--key", key]));
@@ -246,14 +252,9 @@ impl Doors {
         operation: OperationName,
         headers: &[(&str, &str)],
         body: Vec<u8>,
-    ) -> Said {
+    ) -> Reply {
         let path = format!("/v1/{}", operation.short_name());
-        let token = &self.person(workspace, who).token;
-        let mut request = self
-            .http
-            .post(format!("{}{path}", self.context.url))
-            .bearer_auth(token)
-            .body(body);
+        let mut request = self.request(Method::POST, workspace, who, &path).body(body);
         let is_typed = headers.iter().any(|(name, _)| *name == "content-type");
         if !is_typed {
             request = request.header("content-type", "application/json");
@@ -261,50 +262,34 @@ impl Doors {
         for (name, value) in headers {
             request = request.header(*name, *value);
         }
-        let said = sent(request).await;
-        check(operation, &said);
-        said
+        let reply = sent(request).await;
+        check(operation, &reply);
+        reply
+    }
+
+    fn request(&self, method: Method, workspace: &str, who: &str, path: &str) -> RequestBuilder {
+        let token = &self.person(workspace, who).token;
+        let url = format!("{}{path}", self.context.url);
+        self.http.request(method, url).bearer_auth(token)
     }
 
     /// Sends a GET request to a path.
-    pub async fn get(&self, workspace: &str, who: &str, path: &str) -> Said {
-        let token = &self.person(workspace, who).token;
-        let request = self
-            .http
-            .get(format!("{}{path}", self.context.url))
-            .header("traceparent", TRACEPARENT)
-            .bearer_auth(token);
-        sent(request).await
+    pub async fn get(&self, workspace: &str, who: &str, path: &str) -> Reply {
+        let request = self.request(Method::GET, workspace, who, path);
+        sent(request.header("traceparent", TRACEPARENT)).await
     }
 
-    /// Posts a raw body to a path.
-    pub async fn post(
-        &self,
-        workspace: &str,
-        who: &str,
-        path: &str,
-        content_type: &str,
-        body: Vec<u8>,
-    ) -> Said {
-        let token = &self.person(workspace, who).token;
-        let request = self
-            .http
-            .post(format!("{}{path}", self.context.url))
-            .header("traceparent", TRACEPARENT)
-            .header("content-type", content_type)
-            .bearer_auth(token)
-            .body(body);
-        sent(request).await
+    /// Posts a raw body to a path, as a principal of the workspace that `up` created.
+    pub async fn post(&self, who: &str, path: &str, content_type: &str, body: Vec<u8>) -> Reply {
+        let request = self.request(Method::POST, WORKSPACE, who, path).body(body);
+        let request = request.header("traceparent", TRACEPARENT);
+        sent(request.header("content-type", content_type)).await
     }
 
     /// Opens a live feed.
     pub async fn feed(&self, workspace: &str, who: &str, path: &str) -> reqwest::Response {
-        let token = &self.person(workspace, who).token;
-        let request = self
-            .http
-            .get(format!("{}{path}", self.context.url))
-            .header("accept", "text/event-stream")
-            .bearer_auth(token);
+        let request = self.request(Method::GET, workspace, who, path);
+        let request = request.header("accept", "text/event-stream");
         request.send().await.unwrap()
     }
 
@@ -316,29 +301,30 @@ impl Doors {
         operation: OperationName,
         headers: &[(&str, &str)],
         body: Vec<u8>,
-    ) -> Said {
+    ) -> Reply {
         let person = self.person(workspace, who);
         let subject = caller_subject(&person.workspace, &person.id, operation.short_name());
-        let reply = person.guest.request(&subject, headers, body).await;
-        let reply = reply.unwrap_or_else(|| panic!("no responder on `{subject}`"));
-        let headers = reply.headers.iter();
+        let message = person.guest.request(&subject, headers, body).await;
+        let message = message.unwrap_or_else(|| panic!("no responder on `{subject}`"));
+        let headers = message.headers.iter();
         let headers: BTreeMap<String, String> = headers
             .map(|(name, value)| (name.to_ascii_lowercase(), value.clone()))
             .collect();
-        let said = Said {
+        let reply = Reply {
             status: headers["cp-status"].parse().unwrap(),
-            body: serde_json::from_slice(&reply.payload).unwrap(),
+            body: serde_json::from_slice(&message.payload).unwrap(),
             headers,
         };
-        let told = said.headers.get("nats-service-error-code");
-        let expected = (!said.is_answer()).then(|| said.status.to_string());
-        assert_eq!(told, expected.as_ref(), "{said:#?}");
-        if !said.is_answer() {
-            let line = format!("{}: {}", said.code(), said.body["title"].as_str().unwrap());
-            assert_eq!(said.headers["nats-service-error"], line);
+        let error_code = reply.headers.get("nats-service-error-code");
+        let expected = (!reply.is_answer()).then(|| reply.status.to_string());
+        assert_eq!(error_code, expected.as_ref(), "{reply:#?}");
+        if !reply.is_answer() {
+            let title = reply.body["title"].as_str().unwrap();
+            let line = format!("{}: {title}", reply.code());
+            assert_eq!(reply.headers["nats-service-error"], line);
         }
-        check(operation, &said);
-        said
+        check(operation, &reply);
+        reply
     }
 
     /// Runs a CLI command that requests the operation.
@@ -348,7 +334,7 @@ impl Doors {
         who: &str,
         operation: OperationName,
         words: &[&str],
-    ) -> Said {
+    ) -> Reply {
         let context = context_of(&self.world, workspace);
         let mut all = vec!["--json".to_owned(), "--context".to_owned()];
         all.push(context.to_str().unwrap().to_owned());
@@ -367,20 +353,16 @@ impl Doors {
         };
         let parsed: Value = serde_json::from_str(text)
             .unwrap_or_else(|error| panic!("{words:?} printed invalid JSON ({error}): {text}"));
-        let body = if is_answer {
+        let (status, body) = if is_answer {
             check_answer(operation, &parsed);
-            parsed
+            (200, parsed)
         } else {
             let problem = parsed["problem"].clone();
             assert!(problem.is_object(), "{words:?} was not rejected: {text}");
-            problem
+            let status = problem["status"].as_u64().unwrap();
+            (u16::try_from(status).unwrap(), problem)
         };
-        let status = if is_answer {
-            200
-        } else {
-            u16::try_from(body["status"].as_u64().unwrap()).unwrap()
-        };
-        Said {
+        Reply {
             status,
             headers: BTreeMap::new(),
             body,
@@ -443,7 +425,7 @@ impl Doors {
     }
 }
 
-async fn sent(request: reqwest::RequestBuilder) -> Said {
+async fn sent(request: RequestBuilder) -> Reply {
     let response = request.send().await.unwrap();
     let status = response.status().as_u16();
     let headers = response.headers().iter();
@@ -453,7 +435,7 @@ async fn sent(request: reqwest::RequestBuilder) -> Said {
     let text = response.text().await.unwrap();
     let body = serde_json::from_str(&text)
         .unwrap_or_else(|error| panic!("the response is not valid JSON ({error}): {text}"));
-    Said {
+    Reply {
         status,
         headers,
         body,
@@ -461,12 +443,12 @@ async fn sent(request: reqwest::RequestBuilder) -> Said {
 }
 
 #[track_caller]
-fn check(operation: OperationName, said: &Said) {
-    if said.is_answer() {
-        check_answer(operation, &said.body);
+fn check(operation: OperationName, reply: &Reply) {
+    if reply.is_answer() {
+        check_answer(operation, &reply.body);
     } else {
-        check_problem(&said.body);
-        assert_eq!(said.headers["content-type"], "application/problem+json");
+        check_problem(&reply.body);
+        assert_eq!(reply.headers["content-type"], "application/problem+json");
     }
 }
 
@@ -501,7 +483,7 @@ fn of_text(text: &str, ids: &mut Vec<String>) -> String {
         return "<instant>".to_owned();
     }
     // IDs also occur inside strings, such as paths.
-    let mut told = String::new();
+    let mut normalized = String::new();
     let mut rest = text;
     while !rest.is_empty() {
         let id = rest
@@ -514,13 +496,13 @@ fn of_text(text: &str, ids: &mut Vec<String>) -> String {
                 ids.len() - 1
             });
             // Writing to a String cannot fail.
-            let _ = write!(told, "<id {number}>");
+            let _ = write!(normalized, "<id {number}>");
             rest = &rest[36..];
         } else {
             let first = rest.chars().next().unwrap();
-            told.push(first);
+            normalized.push(first);
             rest = &rest[first.len_utf8()..];
         }
     }
-    told
+    normalized
 }

@@ -1,7 +1,6 @@
 //! Values pass unchanged from the command line through all services to a worker and back.
 
 use std::{
-    fs,
     future::{pending, ready},
     sync::{Arc, Mutex},
     thread,
@@ -13,7 +12,10 @@ use testkit::user_client::UserClient;
 use tokio::{runtime, sync::oneshot};
 use worker::{Call, Failure, Limits, Reply, Response, Worker};
 
-use crate::{submitting::wait_until, world::World};
+use crate::{
+    cli::{correction, read_json},
+    world::World,
+};
 
 /// A control plane with two skills: `kit`, served by the Rust worker kit, and `plain`, whose worker supports no
 /// protocol extensions.
@@ -28,8 +30,7 @@ struct Setup {
 impl Setup {
     async fn new() -> Self {
         let world = World::up().await;
-        let context: Value = serde_json::from_str(&world.file("context.json")).unwrap();
-        let url = context["natsUrl"].as_str().unwrap().to_owned();
+        let url = world.context_field("/natsUrl");
         let password = world.file("secrets/worker.password").trim_end().to_owned();
         let received = Arc::<Mutex<String>>::default();
         let last = Arc::clone(&received);
@@ -86,27 +87,12 @@ impl Setup {
                 "echo": action, "deviate": action, "fail": action, "flood": action, "pay": pay,
             } },
         });
-        let file = self.write("manifest.json", &manifest);
-        let signed = self
-            .world
-            .type_in(&["skill", "sign", &file, "--out", &file]);
-        assert_eq!(signed.code, 0, "{}", signed.err);
-        self.world.ask(&["skill", "install", &file]);
-    }
-
-    fn path(&self, name: &str) -> String {
-        let path = self.world.directory.path().join(name);
-        path.to_str().unwrap().to_owned()
-    }
-
-    fn write(&self, name: &str, value: &Value) -> String {
-        fs::write(self.path(name), value.to_string()).unwrap();
-        self.path(name)
+        self.world.install_skill(&manifest);
     }
 
     fn draft(&self, uses: &str, inputs: &Value) -> String {
         let step = json!({ "id": "a", "uses": uses, "with": { "$literal": inputs } });
-        self.write("draft.json", &json!({ "steps": [step] }))
+        self.world.write("draft.json", &json!({ "steps": [step] }))
     }
 
     /// Submits one step and waits for an event of its execution.
@@ -115,16 +101,13 @@ impl Setup {
         let id = self
             .world
             .submit(&[&["call", "--draft", &draft], options].concat());
-        wait_until(&self.world, &id, until).await;
+        self.world.wait_until(&id, until).await;
         id
     }
 
     /// Returns the summary and the values of the only step.
     fn step(&self, id: &str) -> (Value, Value) {
-        let got = self
-            .world
-            .type_in(&["--json", "execution", "get", id, "--payloads"]);
-        let mut got: Value = serde_json::from_str(&got.out).unwrap();
+        let mut got = self.world.ask(&["execution", "get", id, "--payloads"]);
         (got["execution"]["steps"][0].take(), got["values"][0].take())
     }
 
@@ -171,7 +154,7 @@ async fn arguments_and_results_pass_unchanged() {
     assert_eq!(facts["amount"]["minor"], 900_000, "{facts:#}");
     assert_eq!(facts["inputs"]["account"], i64::MAX, "{facts:#}");
     world.ask(&["execution", "approve", &id, "--yes"]);
-    wait_until(world, &id, COMPLETED).await;
+    world.wait_until(&id, COMPLETED).await;
     let (_, values) = setup.step(&id);
     assert_eq!(values["output"], inputs);
     assert_eq!(values["native"], json!([inputs]));
@@ -179,17 +162,8 @@ async fn arguments_and_results_pass_unchanged() {
     let id = setup.run("kit/pay", &inputs, &[], BLOCKED).await;
     inputs["id"] = json!(i64::MAX - 1);
     inputs["$sum"]["minor"] = json!(800_000);
-    let corrected = setup.write("inputs.json", &inputs);
-    world.ask(&[
-        "execution",
-        "correct",
-        &id,
-        "a",
-        "--inputs",
-        &corrected,
-        "--reason",
-        "less",
-    ]);
+    let corrected = world.write("inputs.json", &inputs);
+    world.ask(&correction(&id, "a", &corrected, "less"));
     assert_eq!(setup.step(&id).1["inputs"], inputs);
 
     // This number exceeds the maximum by one, but the two are equal as doubles.
@@ -227,13 +201,14 @@ async fn large_values_are_transferred_in_chunks() {
         .run("kit/echo", &inputs, &["--mode", "assist"], BLOCKED)
         .await;
     world.ask(&["execution", "approve", &id, "--yes"]);
-    wait_until(world, &id, COMPLETED).await;
+    world.wait_until(&id, COMPLETED).await;
     let (_, values) = setup.step(&id);
     assert!(values["output"] == inputs && values["native"][0] == inputs);
-    let evidence = setup.path("evidence.json");
-    let written = world.type_in(&["evidence", "get", &id, "--output", &evidence]);
-    assert_eq!(written.code, 0, "{}", written.err);
-    let evidence_json: Value = serde_json::from_slice(&fs::read(&evidence).unwrap()).unwrap();
+    let evidence = world.scratch("evidence.json");
+    world
+        .type_in(&["evidence", "get", &id, "--output", &evidence])
+        .exits(0);
+    let evidence_json = read_json(&evidence);
     let key = evidence_json["verifier"].as_str().unwrap();
     world.ask(&["evidence", "verify", &evidence, "--key", key]);
 
@@ -247,8 +222,9 @@ async fn large_values_are_transferred_in_chunks() {
 
     for bytes in [INPUT_BYTES_MAX, 2 * INPUT_BYTES_MAX] {
         let draft = setup.draft("kit/echo", &json!({ "text": "x".repeat(bytes) }));
-        let rejected = world.type_in(&["intent", "submit", "call", "--draft", &draft]);
-        assert!(rejected.err.contains("BODY_TOO_LARGE"), "{}", rejected.err);
+        world
+            .type_in(&["intent", "submit", "call", "--draft", &draft])
+            .stderr_has("BODY_TOO_LARGE");
     }
     setup.replays();
 }
@@ -264,7 +240,7 @@ async fn long_decimals_and_field_order_are_preserved() {
         "t":{{"$text":"rate {{{{/steps/a/output/z}}}}"}}}}}}]}}"#
     );
     let id = world.submit(&["call", "--draft", &draft]);
-    wait_until(world, &id, COMPLETED).await;
+    world.wait_until(&id, COMPLETED).await;
     let got = world
         .type_in(&["--json", "execution", "get", &id, "--payloads"])
         .out;
@@ -274,41 +250,30 @@ async fn long_decimals_and_field_order_are_preserved() {
     }
 
     // An agent sends and receives the same digits.
-    let context: Value = serde_json::from_str(&world.file("context.json")).unwrap();
     let call = format!(
         r#"{{"jsonrpc":"2.0","id":1,"method":"tools/call","params":{{"name":"kit__echo","arguments":{inputs}}}}}"#
     );
     let request = client::api::client()
         .unwrap()
-        .post(format!("{}/mcp", context["url"].as_str().unwrap()))
-        .bearer_auth(
-            context["identities"]["submitter"]["token"]
-                .as_str()
-                .unwrap(),
-        )
+        .post(format!("{}/mcp", world.context_field("/url")))
+        .bearer_auth(world.context_field("/identities/submitter/token"))
         .header("Accept", "application/json, text/event-stream")
         .header("Content-Type", "application/json");
-    let response = request
-        .body(call)
-        .send()
-        .await
-        .unwrap()
-        .text()
-        .await
-        .unwrap();
+    let response = request.body(call).send().await.unwrap();
+    let response = response.text().await.unwrap();
     assert!(response.contains(inputs), "{response}");
     assert!(!response.contains("$decimal"), "{response}");
 
     // A worker that does not use a kit receives the plain number.
     let draft = format!(r#"{{"steps":[{{"id":"a","uses":"plain/echo","with":{inputs}}}]}}"#);
     let id = world.submit(&["call", "--draft", &draft]);
-    wait_until(world, &id, FAILED).await;
+    world.wait_until(&id, FAILED).await;
     let received = setup.received.lock().unwrap().clone();
     assert!(received.contains(inputs), "{received}");
 
     let fraction =
         r#"{"steps":[{"id":"a","uses":"kit/echo","with":{"id":7.00000000000000000001}}]}"#;
     let id = world.submit(&["call", "--draft", fraction]);
-    wait_until(world, &id, "plan.rejected").await;
+    world.wait_until(&id, "plan.rejected").await;
     setup.replays();
 }

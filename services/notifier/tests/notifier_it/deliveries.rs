@@ -7,17 +7,15 @@ use tempfile::TempDir;
 use tokio::time::Instant;
 
 use crate::{
+    cli::HELLO,
     receivers::{Receiver, SECRET},
     world::World,
 };
 
-/// A single-step draft, which requires approval when it is submitted in `assist` mode.
-pub const HELLO: &str = r#"{"steps":[{"id":"hello","uses":"core.echo/echo","with":{}}]}"#;
-
 /// A control plane and the directory that contains its destinations file.
-pub struct Told {
+pub struct Setup {
     pub world: World,
-    pub folder: TempDir,
+    _folder: TempDir,
 }
 
 /// Returns a webhook entry for the operator's destinations file.
@@ -34,43 +32,42 @@ pub fn file(folder: &Path, destinations: &Value) -> String {
     file.to_str().unwrap().to_owned()
 }
 
-impl Told {
+impl Setup {
     /// Starts a control plane with these destinations and subscribes each one to the same four triggers.
     pub async fn up(destinations: &Value, variables: &[(&str, &str)]) -> Self {
         let folder = crate::world::directory();
         let file = file(folder.path(), destinations);
         let mut all = vec![("CONTROL_PLANE_NOTICES_FILE", file.as_str())];
         all.extend(variables);
-        let told = Self {
+        let setup = Self {
             world: World::up_told(&all).await,
-            folder,
+            _folder: folder,
         };
         let names: Vec<_> = destinations.as_object().unwrap().keys().collect();
-        let answer = told.set(&json!([{
+        let answer = setup.set(&json!([{
             "on": ["approval.waits", "approval.expires", "execution.failed", "incident.raised"],
             "to": names,
         }]));
         for destination in answer["destinations"].as_array().unwrap() {
             assert_eq!(destination["state"], "ready", "{answer}");
         }
-        told
+        setup
     }
 
     /// Sets the notification rules and returns the response.
     pub fn set(&self, rules: &Value) -> Value {
-        let file = self.folder.path().join("rules.json");
-        fs::write(&file, json!({ "rules": rules }).to_string()).unwrap();
-        self.world.ask(&["notice", "set", file.to_str().unwrap()])
+        let file = self.world.write("rules.json", &json!({ "rules": rules }));
+        self.world.ask(&["notice", "set", &file])
     }
 
     /// Submits an execution that requires approval and returns its ID.
-    pub fn asks(&self) -> String {
+    pub fn submit_assisted(&self) -> String {
         let words = ["Say hello", "--draft", HELLO, "--mode", "assist"];
         self.world.submit(&words)
     }
 
     /// Returns the status of a destination, as reported by `notice list`.
-    pub fn stands(&self, name: &str) -> Value {
+    pub fn status(&self, name: &str) -> Value {
         let listed = self.world.ask(&["notice", "list"]);
         let mut destinations = listed["destinations"].as_array().unwrap().iter();
         let found = destinations.find(|it| it["name"] == name);
@@ -82,11 +79,11 @@ impl Told {
     pub fn until(&self, name: &str, state: &str) -> Value {
         let until = Instant::now() + testkit::process::WAIT_TIMEOUT;
         loop {
-            let stands = self.stands(name);
-            if stands["state"] == state {
-                return stands;
+            let status = self.status(name);
+            if status["state"] == state {
+                return status;
             }
-            assert!(Instant::now() < until, "{stands}");
+            assert!(Instant::now() < until, "{status}");
         }
     }
 }

@@ -3,52 +3,45 @@
 use serde_json::{Value, json};
 
 use crate::{
-    deliveries::{Told, file, webhook},
-    receivers::{Mood, Receiver},
+    cli::assert_contains,
+    deliveries::{Setup, file, webhook},
+    receivers::{Behavior, Receiver},
     world::{directory, type_in},
 };
 
 #[tokio::test]
 async fn only_configured_destinations_are_contacted_and_redirects_are_not_followed() {
-    let mut astray = Receiver::new(Mood::Redirects);
-    let mut steady = Receiver::new(Mood::Takes);
+    let mut astray = Receiver::new(Behavior::Redirects);
+    let mut steady = Receiver::new(Behavior::Accepts);
     let destinations = json!({ "astray": webhook(&astray), "steady": webhook(&steady) });
-    let told = Told::up(&destinations, &[]).await;
+    let setup = Setup::up(&destinations, &[]).await;
     let test = |name: &str| {
-        let answer = told.world.type_in(&["--json", "notice", "test", name]);
-        let said: Value = serde_json::from_str(&answer.out).unwrap_or_default();
-        (answer.code, said["destination"]["error"].clone())
+        let answer = setup.world.type_in(&["--json", "notice", "test", name]);
+        let report: Value = serde_json::from_str(&answer.out).unwrap_or_default();
+        (answer.code, report["destination"]["error"].clone())
     };
     assert_eq!(test("steady"), (0, Value::Null));
     assert_eq!(steady.next().await.verified()["type"], "notice.test");
     let (code, why) = test("astray");
     assert_eq!(code, 1);
-    assert!(
-        why.as_str().unwrap().contains("redirects are not followed"),
-        "{why}"
-    );
+    assert_contains(why.as_str().unwrap(), "redirects are not followed");
     assert_eq!(astray.rest().len(), 1, "a redirect was followed");
     let (code, why) = test("nobody");
     assert_eq!(code, 1);
-    assert!(
-        why.as_str()
-            .unwrap()
-            .contains("no destination with this name is configured"),
-        "{why}"
+    assert_contains(
+        why.as_str().unwrap(),
+        "no destination with this name is configured",
     );
 
     // A misspelled name is reported immediately and does not block other destinations.
-    let set = told.set(&json!([{ "on": ["execution.failed"], "to": ["steddy", "steady"] }]));
+    let set = setup.set(&json!([{ "on": ["execution.failed"], "to": ["steddy", "steady"] }]));
     assert_eq!(set["destinations"][0]["state"], "ready");
     assert_eq!(set["destinations"][1]["state"], "unknown");
     // A URL is not a valid destination name.
-    let rules = told.folder.path().join("rules.json");
     let rule = json!({ "rules": [{ "on": ["execution.failed"], "to": ["http://127.0.0.1:1/"] }] });
-    std::fs::write(&rules, rule.to_string()).unwrap();
-    let refused = told
-        .world
-        .type_in(&["notice", "set", rules.to_str().unwrap()]);
-    assert_eq!(refused.code, 1, "{}", refused.err);
+    let rules = setup.world.write("rules.json", &rule);
+    let refused = setup.world.type_in(&["notice", "set", &rules]);
+    refused.exits(1);
 }
 
 #[test]
@@ -60,7 +53,7 @@ fn an_invalid_destinations_file_is_rejected_before_startup() {
         changed[member] = value;
         changed
     };
-    for (destination, said) in [
+    for (destination, message) in [
         (with("url", json!("https://127.0.0.1/")), "private network"),
         (
             with("url", json!("http://shop.example/")),
@@ -76,13 +69,9 @@ fn an_invalid_destinations_file_is_rejected_before_startup() {
     ] {
         let file = file(directory.path(), &json!({ "desk": destination }));
         let data = directory.path().join("data");
-        let answer = type_in(&["up", "--data", data.to_str().unwrap(), "--notices", &file]);
-        assert_eq!(answer.code, 2, "{}", answer.err);
-        assert!(
-            answer.err.contains(said),
-            "`{said}` is not in {}",
-            answer.err
-        );
+        type_in(&["up", "--data", data.to_str().unwrap(), "--notices", &file])
+            .exits(2)
+            .stderr_has(message);
     }
 }
 

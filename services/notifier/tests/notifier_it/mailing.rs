@@ -5,7 +5,7 @@ use std::fs;
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use serde_json::json;
 
-use crate::{deliveries::Told, receivers::PostOffice, world::directory};
+use crate::{cli::assert_contains, deliveries::Setup, receivers::PostOffice, world::directory};
 
 #[tokio::test]
 async fn a_rejected_recipient_is_reported_and_a_deferred_one_is_retried_alone() {
@@ -18,8 +18,8 @@ async fn a_rejected_recipient_is_reported_and_a_deferred_one_is_retried_alone() 
         "user": "notices@shop.example", "tokenFile": token, "from": "notices@shop.example",
         "to": ["unknown@shop.example", "greylisted@shop.example", "lead@shop.example"],
     });
-    let told = Told::up(&json!({ "team": team }), &[]).await;
-    told.asks();
+    let setup = Setup::up(&json!({ "team": team }), &[]).await;
+    setup.submit_assisted();
 
     let (first, second) = (office.next().await, office.next().await);
     assert!(
@@ -41,15 +41,13 @@ async fn a_rejected_recipient_is_reported_and_a_deferred_one_is_retried_alone() 
         ]
     );
 
-    told.asks();
+    setup.submit_assisted();
     let third = office.next().await;
     assert!(
         third.starts_with("RCPT TO:<greylisted@shop.example>RCPT TO:<lead@"),
         "{third}"
     );
-    let error = told.until("team", "failing")["error"].to_string();
-    assert!(
-        error.contains(" of 3 recipients") && !error.contains('@'),
-        "{error}"
-    );
+    let error = setup.until("team", "failing")["error"].to_string();
+    assert_contains(&error, " of 3 recipients");
+    assert!(!error.contains('@'), "{error}");
 }

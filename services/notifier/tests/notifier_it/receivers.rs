@@ -20,10 +20,11 @@ use serde_json::Value;
 use tokio::{
     io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader},
     net::{TcpListener, TcpStream},
-    runtime::Builder,
     sync::mpsc,
     time::timeout,
 };
+
+use crate::mock::ThreadServer;
 
 /// The maximum time to wait for an expected message. It is generous because tests share the CPU cores.
 const WITHIN: Duration = Duration::from_mins(1);
@@ -35,8 +36,8 @@ pub const SECRET: &str = "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw";
 
 /// How a receiver responds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Mood {
-    Takes,
+pub enum Behavior {
+    Accepts,
     /// Returns 500 for every request.
     Fails,
     /// Never responds.
@@ -54,44 +55,40 @@ pub struct Hook {
 
 pub struct Receiver {
     pub url: String,
-    mood: Arc<Mutex<Mood>>,
+    behavior: Arc<Mutex<Behavior>>,
     hooks: mpsc::UnboundedReceiver<Hook>,
+    _server: ThreadServer,
 }
 
 #[derive(Clone)]
 struct Desk {
-    mood: Arc<Mutex<Mood>>,
+    behavior: Arc<Mutex<Behavior>>,
     hooks: mpsc::UnboundedSender<Hook>,
 }
 
 impl Receiver {
-    pub fn new(mood: Mood) -> Self {
+    pub fn new(behavior: Behavior) -> Self {
         let (sender, hooks) = mpsc::unbounded_channel();
-        let mood = Arc::new(Mutex::new(mood));
+        let behavior = Arc::new(Mutex::new(behavior));
         let desk = Desk {
-            mood: Arc::clone(&mood),
+            behavior: Arc::clone(&behavior),
             hooks: sender,
         };
-        let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
-        let url = format!("http://{}/hook", listener.local_addr().unwrap());
         let routes = Router::new()
             .route("/hook", post(take))
             .route("/elsewhere", post(take))
             .with_state(desk);
-        // Run on a separate thread, so that the receiver responds while a test is blocked on a command.
-        std::thread::spawn(move || {
-            let runtime = Builder::new_current_thread().enable_all().build();
-            runtime.unwrap().block_on(async {
-                listener.set_nonblocking(true).unwrap();
-                let listener = TcpListener::from_std(listener).unwrap();
-                axum::serve(listener, routes).await.unwrap();
-            });
-        });
-        Self { url, mood, hooks }
+        let server = ThreadServer::start(routes);
+        Self {
+            url: format!("http://{}/hook", server.address),
+            behavior,
+            hooks,
+            _server: server,
+        }
     }
 
-    pub fn becomes(&self, mood: Mood) {
-        *self.mood.lock().unwrap() = mood;
+    pub fn becomes(&self, behavior: Behavior) {
+        *self.behavior.lock().unwrap() = behavior;
     }
 
     pub async fn next(&mut self) -> Hook {
@@ -111,13 +108,13 @@ impl Receiver {
 }
 
 async fn take(State(desk): State<Desk>, headers: HeaderMap, body: Bytes) -> Response {
-    let mood = *desk.mood.lock().unwrap();
+    let behavior = *desk.behavior.lock().unwrap();
     let _ = desk.hooks.send(Hook { headers, body });
-    match mood {
-        Mood::Takes => StatusCode::NO_CONTENT.into_response(),
-        Mood::Fails => StatusCode::INTERNAL_SERVER_ERROR.into_response(),
-        Mood::Hangs => std::future::pending().await,
-        Mood::Redirects => (StatusCode::FOUND, [(LOCATION, "/elsewhere")]).into_response(),
+    match behavior {
+        Behavior::Accepts => StatusCode::NO_CONTENT.into_response(),
+        Behavior::Fails => StatusCode::INTERNAL_SERVER_ERROR.into_response(),
+        Behavior::Hangs => std::future::pending().await,
+        Behavior::Redirects => (StatusCode::FOUND, [(LOCATION, "/elsewhere")]).into_response(),
     }
 }
 
@@ -136,14 +133,7 @@ impl Hook {
         let now = u64::try_from(System.now().as_millis() / 1000).unwrap();
         let apart = now.abs_diff(timestamp.parse().unwrap());
         assert!(apart <= TOLERANCE_S, "{apart} s");
-        let signed = [
-            self.id().as_bytes(),
-            b".",
-            timestamp.as_bytes(),
-            b".",
-            &self.body,
-        ]
-        .concat();
+        let signed = [format!("{}.{timestamp}.", self.id()).as_bytes(), &self.body].concat();
         let secret = STANDARD
             .decode(SECRET.strip_prefix("whsec_").unwrap())
             .unwrap();

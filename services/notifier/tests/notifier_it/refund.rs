@@ -6,15 +6,16 @@ use serde_json::{Value, json};
 use testkit::process::Process;
 
 use crate::{
+    cli::assert_contains,
     deliveries::{file, webhook},
-    receivers::{Mood, PostOffice, Receiver},
+    receivers::{Behavior, PostOffice, Receiver},
     world::{command, data_in, directory, type_in},
 };
 
 #[tokio::test]
 async fn a_refund_is_approved_through_the_link_in_the_notification() {
-    let mut desk = Receiver::new(Mood::Takes);
-    let mut chat = Receiver::new(Mood::Takes);
+    let mut desk = Receiver::new(Behavior::Accepts);
+    let mut chat = Receiver::new(Behavior::Accepts);
     let mut office = PostOffice::new().await;
     let directory = directory();
     fs::write(directory.path().join("chat"), &chat.url).unwrap();
@@ -30,30 +31,21 @@ async fn a_refund_is_approved_through_the_link_in_the_notification() {
         }),
     );
     let data = data_in(directory.path());
-    let words = [
-        "demo",
-        "--json",
-        "--data",
-        data.to_str().unwrap(),
-        "--notices",
-        &notices,
-    ];
+    let data = data.to_str().unwrap();
+    let words = ["demo", "--json", "--data", data, "--notices", &notices];
     let demo = Process::spawn("demo", command(&words), &directory.path().join("demo.log"));
     let report: Value = serde_json::from_str(&demo.line("\"waiting\"").await).unwrap();
     let context = report["context"].as_str().unwrap();
-    let run = |words: &[&str]| {
-        let answer = type_in(&[&["--context", context, "--json"], words].concat());
-        assert_eq!(answer.code, 0, "{words:?}: {}{}", answer.out, answer.err);
-        serde_json::from_str::<Value>(&answer.out).unwrap()
+    let cli = |words: &[&str]| {
+        type_in(&[&["--context", context, "--json"], words].concat())
+            .exits(0)
+            .json()
     };
     let rules = directory.path().join("rules.json");
     let to = ["desk", "chat", "mail"];
-    fs::write(
-        &rules,
-        json!({ "rules": [{ "on": ["approval.waits"], "to": to }] }).to_string(),
-    )
-    .unwrap();
-    run(&["notice", "set", rules.to_str().unwrap()]);
+    let document = json!({ "rules": [{ "on": ["approval.waits"], "to": to }] });
+    fs::write(&rules, document.to_string()).unwrap();
+    cli(&["notice", "set", rules.to_str().unwrap()]);
 
     let refund = "Please refund order 1002";
     let params = [
@@ -64,37 +56,31 @@ async fn a_refund_is_approved_through_the_link_in_the_notification() {
     ];
     let mut words = vec!["intent", "submit", refund];
     words.extend(params.iter().flat_map(|param| ["--param", param]));
-    let execution = run(&words)["executionId"].as_str().unwrap().to_owned();
+    let execution = cli(&words)["executionId"].as_str().unwrap().to_owned();
 
     let hook = desk.next().await.verified();
     assert_eq!(hook["type"], "approval.waits");
-    let told = &hook["data"];
-    assert_eq!(told["requestedBy"], "submitter");
-    assert_eq!(told["amount"], json!({ "minor": 500, "currency": "EUR" }));
+    let notice = &hook["data"];
+    assert_eq!(notice["requestedBy"], "submitter");
+    assert_eq!(notice["amount"], json!({ "minor": 500, "currency": "EUR" }));
     assert!(
-        told["expiresAt"].is_string() && !told["why"].as_str().unwrap().is_empty(),
-        "{told}"
+        notice["expiresAt"].is_string() && !notice["why"].as_str().unwrap().is_empty(),
+        "{notice}"
     );
-    let title = told["title"].as_str().unwrap();
+    let title = notice["title"].as_str().unwrap();
     assert_eq!(title, "`support.refunds/refund` of 5.00 EUR needs 1 vote");
-    let url = told["url"].as_str().unwrap();
+    let url = notice["url"].as_str().unwrap();
 
-    let text = chat.next().await.json()["text"]
-        .as_str()
-        .unwrap()
-        .to_owned();
-    assert!(
-        text.contains(title) && text.contains(&format!("<{url}|")),
-        "{text}"
-    );
+    let message = chat.next().await.json();
+    let text = message["text"].as_str().unwrap();
+    assert_contains(text, title);
+    assert_contains(text, &format!("<{url}|"));
     let mail = office.next().await;
     assert!(mail.starts_with("RCPT TO:<lead@shop.example>"), "{mail}");
     // The body of a mail may contain soft line breaks.
     let unfolded = mail.replace("=\n", "").replace("=3D", "=");
-    assert!(
-        unfolded.contains(url) && unfolded.contains("5.00 EUR"),
-        "{mail}"
-    );
+    assert_contains(&unfolded, url);
+    assert_contains(&unfolded, "5.00 EUR");
     // The intent's text is personal data. It is omitted from notifications, so that grants control who can read
     // it.
     assert!(!hook.to_string().contains(refund) && !text.contains(refund) && !mail.contains(refund));
@@ -111,7 +97,7 @@ async fn a_refund_is_approved_through_the_link_in_the_notification() {
     let named = url.rsplit('/').next().unwrap();
     let (named, step) = named.split_once("?step=").unwrap();
     assert_eq!(named, execution);
-    run(&["execution", "approve", named, step, "--yes"]);
+    cli(&["execution", "approve", named, step, "--yes"]);
     let mail_waits = desk.next().await.verified();
     assert_eq!(mail_waits["data"]["action"], "send");
     demo.interrupt();

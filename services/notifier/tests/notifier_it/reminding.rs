@@ -5,8 +5,9 @@ use std::{fs, time::Duration};
 use serde_json::json;
 
 use crate::{
-    deliveries::{HELLO, Told, webhook},
-    receivers::{Hook, Mood, Receiver},
+    cli::{HELLO, assert_contains},
+    deliveries::{Setup, webhook},
+    receivers::{Behavior, Hook, Receiver},
 };
 
 /// A policy whose approvals expire after ten seconds. The reminder is sent after half of that time.
@@ -18,26 +19,29 @@ permit (principal, action == Action::"runAssisted", resource == SkillAction::"co
 "#;
 
 /// Activates the default policies with one additional policy.
-fn activate(told: &Told, policy: &str) {
-    let bundle = told.folder.path().join("policy");
-    let path = bundle.to_str().unwrap();
-    told.world.type_in(&["policy", "default", "--write", path]);
-    fs::write(bundle.join("added.cedar"), policy).unwrap();
-    told.world.ask(&["policy", "activate", path]);
+fn activate(setup: &Setup, policy: &str) {
+    let world = &setup.world;
+    let bundle = world.scratch("policy");
+    // The command fails if an earlier call has already written the files.
+    world.type_in(&["policy", "default", "--write", &bundle]);
+    fs::write(format!("{bundle}/added.cedar"), policy).unwrap();
+    world.ask(&["policy", "activate", &bundle]);
 }
 
 #[tokio::test]
 async fn reminders_are_sent_only_for_approvals_that_are_still_pending() {
-    let mut desk = Receiver::new(Mood::Takes);
-    let told = Told::up(&json!({ "desk": webhook(&desk) }), &[]).await;
-    activate(&told, SOON);
+    let mut desk = Receiver::new(Behavior::Accepts);
+    let setup = Setup::up(&json!({ "desk": webhook(&desk) }), &[]).await;
+    activate(&setup, SOON);
 
-    let decided = told.asks();
-    let waiting = told.asks();
+    let decided = setup.submit_assisted();
+    let waiting = setup.submit_assisted();
     for _ in 0..2 {
         assert_eq!(desk.next().await.verified()["type"], "approval.waits");
     }
-    told.world.ask(&["execution", "approve", &decided, "--yes"]);
+    setup
+        .world
+        .ask(&["execution", "approve", &decided, "--yes"]);
 
     let reminder = desk.next().await.verified();
     assert_eq!(reminder["type"], "approval.expires");
@@ -59,50 +63,42 @@ permit (principal, action == Action::"runAssisted", resource == SkillAction::"co
 
 #[tokio::test]
 async fn only_an_escalated_step_is_notified_listed_and_can_be_approved() {
-    let mut desk = Receiver::new(Mood::Takes);
-    let told = Told::up(&json!({ "desk": webhook(&desk) }), &[]).await;
-    told.set(&json!([{ "on": ["approval.waits", "approval.escalated"], "to": ["desk"] }]));
-    activate(&told, &escalating(99));
-    let early = told.asks();
+    let mut desk = Receiver::new(Behavior::Accepts);
+    let setup = Setup::up(&json!({ "desk": webhook(&desk) }), &[]).await;
+    setup.set(&json!([{ "on": ["approval.waits", "approval.escalated"], "to": ["desk"] }]));
+    activate(&setup, &escalating(99));
+    let early = setup.submit_assisted();
     assert_eq!(desk.next().await.verified()["type"], "approval.waits");
-    let refused = told
+    setup
         .world
-        .type_in(&["execution", "approve", &early, "--yes"]);
-    assert!(
-        refused
-            .err
-            .contains("is not eligible to vote on this step until"),
-        "{}",
-        refused.err
-    );
+        .type_in(&["execution", "approve", &early, "--yes"])
+        .stderr_has("is not eligible to vote on this step until");
 
-    activate(&told, &escalating(1));
-    let escalated = told.asks();
+    activate(&setup, &escalating(1));
+    let escalated = setup.submit_assisted();
     let notices = [desk.next().await.verified(), desk.next().await.verified()];
     let notice = notices.iter().find(|it| it["type"] == "approval.escalated");
     assert_eq!(notice.unwrap()["data"]["executionId"], escalated.as_str());
-    let listed = told.world.ask(&["approvals"]);
+    let listed = setup.world.ask(&["approvals"]);
     assert_eq!(listed["total"], 1, "{listed}");
     assert_eq!(listed["items"][0]["executionId"], escalated.as_str());
-    told.world
+    setup
+        .world
         .ask(&["execution", "approve", &escalated, "--yes"]);
-    assert_eq!(
-        told.world.type_in(&["execution", "watch", &escalated]).code,
-        0
-    );
-    assert_eq!(told.world.type_in(&["replay", "--all"]).code, 0);
+    setup.world.watch(&escalated).exits(0);
+    setup.world.replays_without_differences();
 }
 
 #[tokio::test]
 async fn a_notification_is_retried_beyond_a_day_while_its_step_is_pending() {
     const TWO_DAYS_MS: u64 = 2 * 24 * 60 * 60 * 1000;
-    let mut desk = Receiver::new(Mood::Fails);
+    let mut desk = Receiver::new(Behavior::Fails);
     let folder = crate::world::directory();
     let clock = folder.path().join("clock");
     let variables = [("CONTROL_PLANE_CLOCK_OFFSET_FILE", clock.to_str().unwrap())];
-    let told = Told::up(&json!({ "desk": webhook(&desk) }), &variables).await;
-    activate(&told, &SOON.replace("10s", "168h"));
-    told.asks();
+    let setup = Setup::up(&json!({ "desk": webhook(&desk) }), &variables).await;
+    activate(&setup, &SOON.replace("10s", "168h"));
+    setup.submit_assisted();
     let first = desk.next().await;
     fs::write(&clock, TWO_DAYS_MS.to_string()).unwrap();
 
@@ -114,24 +110,22 @@ async fn a_notification_is_retried_beyond_a_day_while_its_step_is_pending() {
 
 #[tokio::test]
 async fn a_denied_plan_is_reported_only_if_a_schedule_submitted_it() {
-    let mut desk = Receiver::new(Mood::Takes);
-    let told = Told::up(&json!({ "desk": webhook(&desk) }), &[]).await;
+    let mut desk = Receiver::new(Behavior::Accepts);
+    let setup = Setup::up(&json!({ "desk": webhook(&desk) }), &[]).await;
     let policy = r#"@id("never") @reason("no greetings")
 forbid (principal, action, resource == SkillAction::"core.echo/echo");"#;
-    activate(&told, policy);
+    activate(&setup, policy);
     let intent = ["Say hello", "--draft", HELLO];
-    told.world
+    setup
+        .world
         .type_in(&[&["intent", "submit"], &intent[..]].concat());
     let schedule = ["schedule", "create", "greeting", "--cron", "* * * * *"];
-    told.world.ask(&[&schedule[..], &intent].concat());
+    setup.world.ask(&[&schedule[..], &intent].concat());
 
     let notice = desk.next_after(Duration::from_mins(1)).await.verified();
     assert_eq!(notice["type"], "execution.failed");
     let data = &notice["data"];
     assert_eq!(data["title"], "A run of schedule `greeting` was rejected");
     assert_eq!(data["code"], "PLAN_REJECTED");
-    assert!(
-        data["why"].as_str().unwrap().contains("no greetings"),
-        "{data}"
-    );
+    assert_contains(data["why"].as_str().unwrap(), "no greetings");
 }

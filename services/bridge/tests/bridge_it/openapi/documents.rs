@@ -5,7 +5,8 @@ use std::fs;
 use bridge::http::import::{self, Options};
 use serde_json::{Map, json};
 
-use super::{accepts, action, described, document, http, imported, with_body};
+use super::{accepts, action, described, document, http, imported, only, with_body};
+use crate::cli::assert_contains;
 
 #[test]
 fn each_schema_dialect_keeps_its_meaning() {
@@ -164,10 +165,7 @@ fn long_and_repeated_ids_get_distinct_stable_names() {
     document["paths"]["/cache"]["get"] = json!({ "operationId": "x".repeat(100) });
     let all = described(&document);
     assert_eq!(all.discovered.actions.len(), 3);
-    let options = Options {
-        only: vec!["patch /cache".to_owned()],
-        ..Options::default()
-    };
+    let options = only("patch /cache");
     let one = imported(&document.to_string(), &options).unwrap();
     let actions: Vec<_> = http(&one).actions.iter().collect();
     assert_eq!((actions.len(), actions[0].1.method.as_str()), (1, "PATCH"));
@@ -209,16 +207,9 @@ fn servers_have_variables_and_can_differ_by_operation() {
 
 #[test]
 fn an_unusable_document_is_rejected_with_the_cause() {
-    let options = Options {
-        only: vec!["other".to_owned()],
-        ..Options::default()
-    };
     let shop = document("get", "/", json!({})).to_string();
-    assert!(
-        imported(&shop, &options)
-            .unwrap_err()
-            .contains("the most similar are `run`")
-    );
+    let error = imported(&shop, &only("other")).unwrap_err();
+    assert_contains(&error, "the most similar are `run`");
     for (text, cause) in [
         ("swagger: '1.2'", "its version is `1.2`"),
         ("[1, 2]", "no `openapi` or `swagger` field"),

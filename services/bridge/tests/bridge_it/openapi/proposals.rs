@@ -6,7 +6,10 @@ use contracts::manifest::Effect;
 use serde_json::{Map, Value, json};
 
 use super::{action, described, document};
-use crate::world::{World, type_in};
+use crate::{
+    cli::{assert_contains, edit_json, read_json},
+    world::{Answer, World, type_in},
+};
 
 fn object(properties: &Value) -> Value {
     json!({ "type": "object", "properties": properties })
@@ -14,11 +17,8 @@ fn object(properties: &Value) -> Value {
 
 fn posting(path: &str, properties: &Value) -> Value {
     let content = json!({ "application/json": { "schema": object(properties) } });
-    document(
-        "post",
-        path,
-        json!({ "requestBody": { "content": content } }),
-    )
+    let operation = json!({ "requestBody": { "content": content } });
+    document("post", path, operation)
 }
 
 #[test]
@@ -87,34 +87,17 @@ fn a_read_with_a_url_argument_is_labeled() {
     }
 }
 
-fn import_command(directory: &Path, document: &Value) -> Vec<String> {
+/// Imports a document into a directory with the CLI.
+fn import_with(directory: &Path, document: &Value, options: &[&str]) -> Answer {
     let file = directory.join("api.json");
     fs::write(&file, document.to_string()).unwrap();
     let [file, out] = [&file, directory].map(|path| path.to_str().unwrap());
-    let words = ["skill", "import", "openapi", file, "--out", out];
-    words.map(str::to_owned).into()
+    type_in(&[&["skill", "import", "openapi", file, "--out", out], options].concat())
 }
 
 fn import(directory: &Path, document: &Value) -> Value {
-    let command = import_command(directory, document);
-    let words: Vec<&str> = command
-        .iter()
-        .map(String::as_str)
-        .chain(["--json"])
-        .collect();
-    let answer = type_in(&words);
-    assert_eq!(answer.code, 0, "{}{}", answer.out, answer.err);
-    serde_json::from_str(&answer.out).unwrap()
-}
-
-fn read(file: &Path) -> Value {
-    serde_json::from_slice(&fs::read(file).unwrap()).unwrap()
-}
-
-fn edit(file: &Path, change: impl FnOnce(&mut Value)) {
-    let mut content = read(file);
-    change(&mut content);
-    fs::write(file, content.to_string()).unwrap();
+    let answer = import_with(directory, document, &["--json"]);
+    answer.exits(0).json()
 }
 
 #[test]
@@ -130,7 +113,7 @@ fn importing_again_keeps_edits_and_reports_changes() {
         let repeated = import(here, &document);
         assert_eq!(repeated["version"], "1.0.0");
         assert_eq!(repeated["keptEdits"], json!([]));
-        edit(&manifest, |manifest| {
+        edit_json(&manifest, |manifest| {
             let actions = &mut manifest["metadata"]["actions"];
             actions.as_object_mut().unwrap().remove("delete_unwanted");
             actions["run"]["risk"] = json!("high");
@@ -138,7 +121,7 @@ fn importing_again_keeps_edits_and_reports_changes() {
             actions["run"]["input"]["properties"]["body"]["properties"]["size"]["maximum"] =
                 json!(9);
         });
-        edit(&bridge, |bridge| {
+        edit_json(&bridge, |bridge| {
             let api = &mut bridge["skills"][0]["tools"]["http"];
             api["server"]["headers"] = json!({ "X-Key": "literal-secret" });
             api["actions"]["run"]["reportsLater"] = json!(true);
@@ -150,14 +133,14 @@ fn importing_again_keeps_edits_and_reports_changes() {
         document["paths"]["/things"]["post"]["summary"] = json!("New");
         let report = import(here, &document);
 
-        let actions = &read(&manifest)["metadata"]["actions"];
+        let actions = &read_json(&manifest)["metadata"]["actions"];
         let run = &actions["run"];
         let kept = json!([run["risk"], run["labels"], run["description"]]);
         assert_eq!(kept, json!(["high", ["http", "personal"], "New"]));
         let size = &run["input"]["properties"]["body"]["properties"]["size"];
         assert_eq!(size.get("maximum").is_some(), has_saved_proposal);
         assert_eq!(actions.get("delete_unwanted").is_none(), has_saved_proposal);
-        let skills = &read(&bridge)["skills"];
+        let skills = &read_json(&bridge)["skills"];
         assert_eq!(
             json!([skills[0]["version"], skills[1]["version"]]),
             json!(["1.0.1", "1.0.0"])
@@ -169,11 +152,8 @@ fn importing_again_keeps_edits_and_reports_changes() {
         assert!(changes.contains(&json!({ "path": "/run/definition/description", "to": "New" })));
         assert!(changes.contains(&json!({ "path": "/get_old", "from": "{…}" })));
         assert!(!report.to_string().contains("literal-secret"));
-        assert!(
-            read(&here.join("shop.skill.json.bak"))
-                .to_string()
-                .contains("maximum")
-        );
+        let backup = read_json(here.join("shop.skill.json.bak"));
+        assert_contains(&backup.to_string(), "maximum");
         assert_eq!(import(here, &document)["changes"], json!([]));
     }
 }
@@ -190,14 +170,14 @@ fn an_edited_amount_follows_a_changed_unit() {
         )
     };
     import(here, &refund("integer"));
-    edit(&manifest, |manifest| {
+    edit_json(&manifest, |manifest| {
         let currency = &mut manifest["metadata"]["actions"]["run"]["amount"]["defaultCurrency"];
         assert_eq!(currency, "EUR");
         *currency = json!("CHF");
     });
     import(here, &refund("number"));
     assert_eq!(
-        read(&manifest)["metadata"]["actions"]["run"]["amount"],
+        read_json(&manifest)["metadata"]["actions"]["run"]["amount"],
         json!({ "decimal": "/body/amount", "currency": "/body/currency", "defaultCurrency": "CHF" })
     );
 }
@@ -209,7 +189,7 @@ fn an_operation_with_a_new_id_keeps_its_name_and_edits() {
     let mut document = document("post", "/notes", json!({}));
     document["paths"]["/payouts"] = json!({ "post": { "operationId": "payout" } });
     import(here, &document);
-    edit(&manifest, |manifest| {
+    edit_json(&manifest, |manifest| {
         let actions = &mut manifest["metadata"]["actions"];
         actions.as_object_mut().unwrap().remove("payout");
         actions["run"]["risk"] = json!("high");
@@ -218,7 +198,7 @@ fn an_operation_with_a_new_id_keeps_its_name_and_edits() {
     document["paths"]["/payouts"]["post"]["operationId"] = json!("makePayout");
     for _ in 0..2 {
         import(here, &document);
-        let actions = read(&manifest)["metadata"]["actions"].take();
+        let actions = read_json(&manifest)["metadata"]["actions"].take();
         assert_eq!(
             actions.as_object().unwrap().keys().collect::<Vec<_>>(),
             ["run"]
@@ -235,14 +215,14 @@ fn the_edits_of_an_absent_operation_apply_when_it_returns() {
     let mut all = few.clone();
     all["paths"]["/a"] = json!({ "post": {}, "delete": {} });
     import(directory.path(), &all);
-    edit(&manifest, |it| {
+    edit_json(&manifest, |it| {
         let actions = it["metadata"]["actions"].as_object_mut().unwrap();
         actions["post_a"]["risk"] = json!("high");
         actions.remove("delete_a").unwrap();
     });
     let actions = |document: &Value| {
         import(directory.path(), document);
-        read(&manifest)["metadata"]["actions"].take()
+        read_json(&manifest)["metadata"]["actions"].take()
     };
     assert_eq!(actions(&few).get("post_a"), None);
     few["paths"]["/b"] = json!({ "get": {} });
@@ -270,25 +250,13 @@ fn the_http_method_alone_never_makes_an_action_idempotent() {
 fn earlier_versions_get_new_credentials_and_never_a_replaced_server() {
     let directory = tempfile::tempdir().unwrap();
     let import = |path: &str, url: &str, token: &str| {
-        let command = import_command(directory.path(), &document("post", path, json!({})));
         let token = directory.path().join(token);
-        let options = [
-            "--key",
-            "shop",
-            "--url",
-            url,
-            "--token-file",
-            token.to_str().unwrap(),
-        ];
-        let answer = type_in(
-            &command
-                .iter()
-                .map(String::as_str)
-                .chain(options)
-                .collect::<Vec<_>>(),
-        );
-        assert_eq!(answer.code, 0, "{}", answer.err);
-        let skills = read(&directory.path().join("shop.bridge.json"))["skills"].take();
+        let token = token.to_str().unwrap();
+        let options = ["--key", "shop", "--url", url, "--token-file", token];
+        let document = document("post", path, json!({}));
+        let answer = import_with(directory.path(), &document, &options);
+        answer.exits(0);
+        let skills = read_json(directory.path().join("shop.bridge.json"))["skills"].take();
         (answer.out + &answer.err, skills.as_array().unwrap().clone())
     };
     let (printed, _) = import("/a", "https://old.example.com", "tokn");
@@ -320,17 +288,11 @@ fn an_invalid_bridge_file_is_reported_by_field_and_not_overwritten() {
     let document = document("get", "/", json!({}));
     import(directory.path(), &document);
     let bridge = directory.path().join("shop.bridge.json");
-    edit(&bridge, |it| {
+    edit_json(&bridge, |it| {
         it["skills"][0]["tools"]["http"]["server"]["privat"] = json!(true);
     });
-    let command = import_command(directory.path(), &document);
-    let answer = type_in(&command.iter().map(String::as_str).collect::<Vec<_>>());
-    assert!(
-        answer.err.contains("/tools/http/server/privat"),
-        "{}",
-        answer.err
-    );
-    assert!(read(&bridge).to_string().contains("privat"));
+    import_with(directory.path(), &document, &[]).stderr_has("/tools/http/server/privat");
+    assert!(read_json(&bridge).to_string().contains("privat"));
 }
 
 #[tokio::test]
@@ -343,25 +305,18 @@ async fn a_thousand_operations_are_installed_as_one_skill() {
     let operation = json!({ "description": "x".repeat(900), "parameters": parameters });
     let path = |number| (format!("/things/{number}"), json!({ "get": operation }));
     document["paths"] = (0..1000).map(path).collect::<Map<_, _>>().into();
-    let command = import_command(here, &document);
-    let words: Vec<&str> = command
-        .iter()
-        .map(String::as_str)
-        .chain(["--install"])
-        .collect();
-    let report = world.ask(&words);
-    assert_eq!(
-        (&report["actions"], &report["skills"][1]),
-        (&json!(1000), &Value::Null)
-    );
+    let (file, out) = (world.write("api.json", &document), here.to_str().unwrap());
+    let import = ["skill", "import", "openapi", &file];
+    let report = world.ask(&[&import[..], &["--out", out, "--install"]].concat());
+    assert_eq!(report["actions"], 1000);
+    assert_eq!(report["skills"][1], Value::Null);
 
     let (manifest, signed) = (here.join("shop.skill.json"), here.join("signed.json"));
-    assert!(read(&manifest).to_string().len() > 1 << 20);
+    assert!(read_json(&manifest).to_string().len() > 1 << 20);
     let [manifest, signed] = [&manifest, &signed].map(|it| it.to_str().unwrap());
     world.ask(&["skill", "sign", manifest, "--out", signed]);
     assert_eq!(world.ask(&["skill", "verify", signed])["verified"], true);
-    let replay = world.type_in(&["replay", "--all"]);
-    assert_eq!(replay.code, 0, "{}{}", replay.out, replay.err);
+    world.replays_without_differences();
 }
 
 #[test]

@@ -7,7 +7,7 @@ use bridge::{http::import::Options, proposal::OAuthClient};
 use serde_json::{Value, json};
 use worker::Reply;
 
-use super::{Attached, action, document, with_body};
+use super::{Attached, accepts, action, document, only, with_body, with_token};
 
 /// The expected values come from the table of style examples in the OpenAPI specification.
 #[tokio::test]
@@ -88,10 +88,7 @@ async fn values_cannot_change_the_structure_of_a_request() {
         json!({ "id": "" }),
         json!({ "id": "1", "X-Reason": "a\r\nb: c" }),
     ] {
-        let Reply::Error(failure) = api.call("run", inputs).await.reply else {
-            panic!("the inputs were accepted");
-        };
-        assert_eq!(failure.code, "INVALID_INPUT");
+        api.rejects(inputs).await;
     }
     assert!(api.recorded.lock().unwrap().is_empty());
 }
@@ -198,10 +195,7 @@ async fn a_form_rejects_values_that_only_the_json_format_can_express() {
         );
         for format in ["application/x-www-form-urlencoded", "multipart/form-data"] {
             let inputs = json!({ "body": body, "bodyMediaType": format });
-            let Reply::Error(failure) = api.call("run", inputs).await.reply else {
-                panic!("{body} was sent as {format}");
-            };
-            assert_eq!(failure.code, "INVALID_INPUT");
+            api.rejects(inputs).await;
         }
     }
     assert!(api.recorded.lock().unwrap().is_empty());
@@ -229,12 +223,8 @@ async fn a_body_has_its_declared_media_type() {
 #[tokio::test]
 async fn the_schema_of_a_file_accepts_only_what_can_be_sent() {
     let document = with_body("image/png", &json!({}));
-    let (api, described) = (Attached::new(&document).await, super::described(&document));
-    let is_valid = |file: &Value| {
-        let schema = &super::action(&described, "run").input;
-        let faults = compiler::schema::validate_instance(schema, &json!({ "body": file }));
-        faults.unwrap().is_empty()
-    };
+    let api = Attached::new(&document).await;
+    let is_valid = |file: &Value| accepts(action(&api.described, "run"), &json!({ "body": file }));
     for (file, bytes) in [
         (json!("a"), &b"a"[..]),
         (json!({ "text": "a", "filename": "a.txt" }), b"a"),
@@ -290,12 +280,7 @@ fn secured(scheme: &Value) -> Value {
 #[tokio::test]
 async fn a_token_is_sent_as_the_security_scheme_specifies() {
     let directory = tempfile::tempdir().unwrap();
-    let mut options = Options::default();
-    let file = options
-        .access
-        .token_file
-        .insert(directory.path().join("token"));
-    fs::write(file, "user:secret\n").unwrap();
+    let options = with_token(directory.path(), "user:secret\n");
     let key = |place: &str| json!({ "type": "apiKey", "in": place, "name": "key" });
     let http = |scheme: &str| json!({ "type": "http", "scheme": scheme });
     for (scheme, header, expected) in [
@@ -373,10 +358,7 @@ async fn a_path_parameter_cannot_select_another_operation() {
     document["paths"]["/orders/{id}.{format}"] = typed("format", json!({ "enum": ["csv"] }));
     document["paths"]["/orders/{id}/lines"] = typed("id", json!({ "type": "integer" }));
     document["paths"]["/orders/{id}/history"] = json!({ "get": {} });
-    let options = Options {
-        only: vec!["run".to_owned()],
-        ..Options::default()
-    };
+    let options = only("run");
     let api = Attached::with(&document, options, |_| ().into_response()).await;
     for id in [
         "8/purge",
@@ -389,10 +371,7 @@ async fn a_path_parameter_cannot_select_another_operation() {
         "8/files/a/b",
         "8/../../admin",
     ] {
-        let Reply::Error(failure) = api.call("run", json!({ "id": id })).await.reply else {
-            panic!("`{id}` was sent");
-        };
-        assert_eq!(failure.code, "INVALID_INPUT", "{id}");
+        api.rejects(json!({ "id": id })).await;
     }
     assert!(api.recorded.lock().unwrap().is_empty());
     for (id, path) in [

@@ -1,7 +1,5 @@
 //! Successful calls are reported as successful, and their responses are preserved.
 
-use std::fs;
-
 use axum::{
     http::{Response, StatusCode},
     response::IntoResponse as _,
@@ -10,39 +8,21 @@ use bridge::http::{Api, import::Options};
 use serde_json::{Value, json};
 use worker::Reply;
 
-use super::{Attached, Recorded, document, http};
+use super::{Attached, Recorded, document, http, with_token};
+use crate::cli::assert_contains;
 
 fn respond(request: &Recorded) -> axum::response::Response {
     let token = request.headers.get("authorization");
     let token = token.map_or("", |it| it.to_str().unwrap());
+    let typed = |kind, body: &'static [u8]| (200, ("content-type", kind), body);
     let (status, header, body): (u16, _, &[u8]) = match request.target.split_once('/').unwrap().1 {
-        "pdf" => (200, ("content-type", "application/pdf"), b"%PDF\xff"),
-        "latin" => (
-            200,
-            ("content-type", "text/csv; charset=ISO-8859-1"),
-            b"M\xfcller",
-        ),
-        "windows" => (
-            200,
-            ("content-type", "text/csv; charset=Windows-1252"),
-            b"5 \x80",
-        ),
-        "japanese" => (
-            200,
-            ("content-type", "text/plain; charset=Shift_JIS"),
-            b"\x93\xfa",
-        ),
-        "truncated" => (
-            200,
-            ("content-type", "text/plain; charset=Shift_JIS"),
-            b"\x93",
-        ),
-        "broken" => (200, ("content-type", "application/json"), b"{\"a\":"),
-        "long" => (
-            200,
-            ("content-type", "application/json"),
-            b"[1851234567890123457]",
-        ),
+        "pdf" => typed("application/pdf", b"%PDF\xff"),
+        "latin" => typed("text/csv; charset=ISO-8859-1", b"M\xfcller"),
+        "windows" => typed("text/csv; charset=Windows-1252", b"5 \x80"),
+        "japanese" => typed("text/plain; charset=Shift_JIS", b"\x93\xfa"),
+        "truncated" => typed("text/plain; charset=Shift_JIS", b"\x93"),
+        "broken" => typed("application/json", b"{\"a\":"),
+        "long" => typed("application/json", b"[1851234567890123457]"),
         "page" => (200, ("link", "</page?after=7>; rel=\"next\""), b""),
         "busy" => (429, ("retry-after", "1"), b""),
         "created" => (303, ("location", "/page"), b""),
@@ -83,10 +63,7 @@ async fn output(api: &Attached, case: &str) -> Value {
 }
 
 async fn failure(api: &Attached, case: &str) -> worker::Failure {
-    match api.call("run", json!({ "case": case })).await.reply {
-        Reply::Error(failure) => failure,
-        other => panic!("{case}: {other:?}"),
-    }
+    crate::served::failure(api.call("run", json!({ "case": case })).await.reply)
 }
 
 #[tokio::test]
@@ -116,11 +93,8 @@ async fn bodies_and_headers_are_preserved() {
 async fn a_download_returns_its_exact_bytes_on_request() {
     let returning = |media_type: &str, schema: Value| {
         let content = json!({ media_type: { "schema": schema } });
-        document(
-            "get",
-            "/{case}",
-            json!({ "responses": { "200": { "content": content } } }),
-        )
+        let operation = json!({ "responses": { "200": { "content": content } } });
+        document("get", "/{case}", operation)
     };
     let (object, file) = (
         json!({ "type": "object" }),
@@ -196,12 +170,7 @@ async fn an_action_without_a_response_format_keeps_its_output_shape() {
 #[tokio::test]
 async fn an_echoed_credential_is_masked() {
     let directory = tempfile::tempdir().unwrap();
-    let mut options = Options::default();
-    let file = options
-        .access
-        .token_file
-        .insert(directory.path().join("token"));
-    fs::write(file, "sample-token-5f1c").unwrap();
+    let options = with_token(directory.path(), "sample-token-5f1c");
     let api = attached("get", options).await;
     let text = output(&api, "echo-text").await;
     assert_eq!(text["body"], "Bearer [REDACTED]");
@@ -210,12 +179,8 @@ async fn an_echoed_credential_is_masked() {
         output(&api, "echo-bytes").await["bodyBase64"],
         "QmVhcmVyIFtSRURBQ1RFRF0="
     );
-    assert!(
-        failure(&api, "echo-error")
-            .await
-            .message
-            .ends_with("Bearer [REDACTED]")
-    );
+    let error = failure(&api, "echo-error").await;
+    assert!(error.message.ends_with("Bearer [REDACTED]"));
 }
 
 #[tokio::test]
@@ -245,8 +210,6 @@ async fn compressed_bodies_and_rejections_arrive_whole() {
     assert_eq!(output(&api, "zipped").await["body"], "ok");
     let rejected = api.call("run", json!({ "case": "invalid" })).await;
     let native = rejected.native.unwrap().to_string();
-    assert!(
-        native.contains("r-7") && native.contains(&"x".repeat(2000)),
-        "{native}"
-    );
+    assert_contains(&native, "r-7");
+    assert_contains(&native, &"x".repeat(2000));
 }

@@ -10,11 +10,11 @@ use tokio::{
 
 use crate::{
     sides::{Ids, ROLES, Side},
-    transports::{Doors, PATIENCE},
+    transports::{PATIENCE, Plane},
 };
 
 /// The live feeds and inboxes of a workspace: everything that receives data without a further request.
-pub struct Ears {
+pub struct Listeners {
     /// Feeds for this workspace, each with its path.
     feeds: Vec<(&'static str, watch::Receiver<String>)>,
     /// Feeds for executions that belong to the other workspace or do not exist. They must stay empty.
@@ -23,22 +23,27 @@ pub struct Ears {
 }
 
 /// Opens a live feed and collects everything that it sends from now on.
-async fn told_by(doors: &Doors, workspace: &str, who: &str, path: &str) -> watch::Receiver<String> {
-    let mut response = doors.feed(workspace, who, path).await;
+async fn collect_feed(
+    plane: &Plane,
+    workspace: &str,
+    who: &str,
+    path: &str,
+) -> watch::Receiver<String> {
+    let mut response = plane.feed(workspace, who, path).await;
     assert_eq!(response.status(), 200, "{path}");
-    let (tell, told) = watch::channel(String::new());
+    let (sender, received) = watch::channel(String::new());
     tokio::spawn(async move {
         while let Ok(Some(chunk)) = response.chunk().await {
             let text = String::from_utf8_lossy(&chunk);
-            tell.send_modify(|told| told.push_str(&text));
+            sender.send_modify(|all| all.push_str(&text));
         }
     });
-    told
+    received
 }
 
-impl Ears {
-    pub async fn of(doors: &Doors, side: &Side) -> Self {
-        let mut ears = Self {
+impl Listeners {
+    pub async fn of(plane: &Plane, side: &Side) -> Self {
+        let mut listeners = Self {
             feeds: Vec::new(),
             silent: Vec::new(),
             inboxes: Vec::new(),
@@ -48,54 +53,54 @@ impl Ears {
             ("admin", "/v1/events"),
             ("approver", "/v1/approvals/events"),
         ] {
-            let told = told_by(doors, workspace, &side.person(role), path).await;
-            ears.feeds.push((path, told));
+            let feed = collect_feed(plane, workspace, &side.person(role), path).await;
+            listeners.feeds.push((path, feed));
         }
         for (role, _) in ROLES {
-            let person = doors.person(workspace, &side.person(role));
+            let person = plane.person(workspace, &side.person(role));
             // The subscription is limited to this workspace's account. Other accounts receive responses on the
             // same subjects.
             let answers = format!("{CALLER_INBOX_PREFIX}.>");
-            ears.inboxes.push(person.guest.listen(&answers).await);
+            listeners.inboxes.push(person.guest.listen(&answers).await);
         }
-        ears
+        listeners
     }
 
     /// Opens feeds from the start of the log for an execution of the other workspace and for one that does not
     /// exist.
-    pub async fn listen_to(&mut self, doors: &Doors, side: &Side, theirs: &Ids) {
+    pub async fn listen_to(&mut self, plane: &Plane, side: &Side, theirs: &Ids) {
         for ids in [theirs, &side.nowhere()] {
             let path = format!("/v1/events?after=v1&executionId={}", ids.execution);
-            let told = told_by(doors, side.workspace, &side.person("admin"), &path).await;
-            self.silent.push(told);
+            let feed = collect_feed(plane, side.workspace, &side.person("admin"), &path).await;
+            self.silent.push(feed);
         }
     }
 
     /// Waits until each feed has sent this workspace's marker, and the first feed has also sent `execution`. Then
     /// checks everything that was received.
-    pub async fn heard_nothing_of(&mut self, side: &Side, other: &Side, execution: &str) {
+    pub async fn check_isolation(&mut self, side: &Side, other: &Side, execution: &str) {
         for (number, (path, feed)) in self.feeds.iter_mut().enumerate() {
             // Not every execution needs approval, so only the first feed must mention it.
-            let is_told = feed.wait_for(|told| {
-                told.contains(side.marker) && (number > 0 || told.contains(execution))
+            let has_marker = feed.wait_for(|text| {
+                text.contains(side.marker) && (number > 0 || text.contains(execution))
             });
-            let waited = timeout(PATIENCE, is_told).await;
+            let waited = timeout(PATIENCE, has_marker).await;
             assert!(
-                waited.is_ok_and(|told| told.is_ok()),
+                waited.is_ok_and(|text| text.is_ok()),
                 "{path} did not report the last execution"
             );
         }
         let (theirs, own) = (other.executions.borrow(), side.executions.borrow());
         for (path, feed) in &self.feeds {
             let feed = feed.borrow();
-            side.looks_through(other, &feed, path);
+            side.check_no_leak(other, &feed, path);
             assert!(theirs.iter().all(|ids| !feed.contains(&ids.execution)));
         }
         let feed = self.feeds[0].1.borrow();
         assert!(feed.contains("data:"), "{}", *feed);
-        let told = own.iter().filter(|ids| feed.contains(&ids.execution));
+        let reported = own.iter().filter(|ids| feed.contains(&ids.execution));
         assert!(
-            told.count() > own.len() / 2,
+            reported.count() > own.len() / 2,
             "the feed reported too few executions"
         );
         for feed in &self.silent {
@@ -113,7 +118,7 @@ impl Ears {
                     heard.headers,
                     String::from_utf8_lossy(&heard.payload)
                 );
-                side.looks_through(other, &text, &"an inbox on NATS");
+                side.check_no_leak(other, &text, &"an inbox on NATS");
                 answers += 1;
             }
         }
@@ -127,14 +132,14 @@ impl Ears {
 }
 
 /// Checks that the broker denies every user of a workspace access to the other workspace's subjects.
-pub async fn is_refused_by_the_broker(doors: &Doors, side: &Side, other: &Side) {
+pub async fn is_refused_by_the_broker(plane: &Plane, side: &Side, other: &Side) {
     let (their, them) = (other.workspace, other.person("submitter"));
     for (role, _) in ROLES {
         let me = side.person(role);
-        let person = doors.person(side.workspace, &me);
+        let person = plane.person(side.workspace, &me);
         let user = caller_name(&person.workspace, &person.id);
-        let mut guest = doors.guest(&user, CALLER_INBOX_PREFIX).await;
-        tries_what_is_anothers(&mut guest, &user, their, &them).await;
+        let mut guest = plane.guest(&user, CALLER_INBOX_PREFIX).await;
+        check_foreign_subjects(&mut guest, &user, their, &them).await;
         // A user's name in its own workspace grants no permissions in the other one.
         for subject in [
             format!("cp.api.{their}.{me}.execution.list"),
@@ -147,7 +152,7 @@ pub async fn is_refused_by_the_broker(doors: &Doors, side: &Side, other: &Side) 
     }
 }
 
-pub async fn tries_what_is_anothers(guest: &mut UserClient, user: &str, their: &str, them: &str) {
+pub async fn check_foreign_subjects(guest: &mut UserClient, user: &str, their: &str, them: &str) {
     for subject in [
         format!("cp.api.{their}.>"),
         format!("cp.api.{their}.{them}.>"),

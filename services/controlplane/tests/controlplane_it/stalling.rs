@@ -9,11 +9,11 @@ use tokio::{
 };
 
 use crate::{
-    transports::{Doors, WORKSPACE},
+    transports::{Plane, WORKSPACE},
     world::World,
 };
 
-/// A suspended control plane process. It resumes when `goes_on` is called or this value is dropped.
+/// A suspended control plane process. It resumes when this value is dropped.
 pub struct Stopped {
     pid: i32,
 }
@@ -23,10 +23,6 @@ impl Stopped {
         let pid = world.pid_of(name);
         signal("-STOP", pid);
         Self { pid }
-    }
-
-    pub fn goes_on(self) {
-        drop(self);
     }
 }
 
@@ -50,9 +46,9 @@ pub struct OneTooMany {
 
 impl OneTooMany {
     /// Opens one request for each of `places` slots.
-    pub async fn of(doors: &Doors, who: &str, places: usize) -> Self {
-        let address = doors.world.file("run/projector.address");
-        let token = &doors.person(WORKSPACE, who).token;
+    pub async fn of(plane: &Plane, who: &str, places: usize) -> Self {
+        let address = plane.world.file("run/projector.address");
+        let token = &plane.person(WORKSPACE, who).token;
         let head = format!(
             "POST /v1/execution.list HTTP/1.1\r\nhost: test\r\nauthorization: Bearer {token}\r\n\
              content-type: application/json\r\ncontent-length: 2\r\nexpect: 100-continue\r\n\r\n"
