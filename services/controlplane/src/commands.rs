@@ -3,7 +3,6 @@
 pub mod approvals;
 pub mod ask;
 pub mod backup;
-pub mod bench;
 pub mod bridge;
 pub mod doctor;
 pub mod events;
@@ -63,7 +62,7 @@ enum Command {
     /// Run a demo: a control plane, a worker, and a refund that requires approval
     Demo(demo::Args),
     /// Benchmark executions on this machine
-    Bench(Box<bench::Args>),
+    Bench(Box<bench::harness::Args>),
     /// Submit intents
     #[command(subcommand)]
     Intent(intent::Command),
@@ -179,7 +178,7 @@ pub async fn run(line: CommandLine) -> ExitCode {
 async fn dispatch(command: Command, global: &GlobalArgs) -> Result<ExitCode, Failure> {
     match command {
         Command::Up(args) => Box::pin(up::run(args, global)).await?,
-        Command::Bench(args) => Box::pin(bench::run(*args, global)).await?,
+        Command::Bench(args) => Box::pin(bench::harness::run(*args, global)).await?,
         Command::Demo(args) => Box::pin(demo::run(args, global)).await?,
         Command::Replay(args) => return replay::run(args, global).await,
         Command::Evidence(command) => return evidence::run(command, global).await,
