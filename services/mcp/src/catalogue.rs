@@ -8,6 +8,7 @@ use contracts::{
     ids::SkillKey,
     operations::action::{ActionSummary, ListInput, ListOutput},
     registry::OperationName,
+    wording::edit_distance,
 };
 use rmcp::ErrorData;
 
@@ -64,6 +65,24 @@ pub async fn find(api: &Api, name: &str) -> Result<Option<ActionSummary>, ErrorD
             return Ok(found);
         }
         cursor = page.next_cursor;
+    }
+}
+
+/// Returns advice for an unknown tool name: a similar name from the first page of its skill's actions, if there is one.
+pub async fn unknown_tool_advice(api: &Api, name: &str) -> String {
+    let is_plausible = name.len() <= NAME_BYTES_MAX;
+    let actions = if is_plausible {
+        page(api, extract_skill(name), None).await.ok()
+    } else {
+        None
+    };
+    let names = actions
+        .iter()
+        .flat_map(|it| &it.items)
+        .map(action_tool_name);
+    match names.map(|it| (edit_distance(&it, name), it)).min() {
+        Some((1 | 2, similar)) => format!("did you mean `{similar}`? If not, list the tools again"),
+        Some(_) | None => "list the tools again".to_owned(),
     }
 }
 

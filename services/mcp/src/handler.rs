@@ -236,7 +236,8 @@ impl ServerHandler for AgentServer {
         }
         let action = catalogue::find(&request.api, &name).await?;
         let Some((tool, action)) = action.and_then(|it| Some((tools::tool(&it)?, it))) else {
-            let message = format!("unknown tool `{name}`: list the tools again");
+            let advice = catalogue::unknown_tool_advice(&request.api, &name).await;
+            let message = format!("unknown tool `{name}`: {advice}");
             return Err(ErrorData::invalid_params(message, None));
         };
         let outcome = request.call_action(&action, arguments).await?;

@@ -197,13 +197,13 @@ async fn resolve_tool_names(request: &Request, draft: &mut Value) -> Result<(), 
             if let Some(Value::String(uses)) = step.pointer_mut(pointer)
                 && !uses.contains('/')
             {
-                let action = catalogue::find(&request.api, uses).await?;
-                let unknown = || {
-                    invalid_params(format!(
-                        "unknown tool `{uses}` in `uses`: list the tools again"
-                    ))
+                let Some(action) = catalogue::find(&request.api, uses).await? else {
+                    let advice = catalogue::unknown_tool_advice(&request.api, uses).await;
+                    return Err(invalid_params(format!(
+                        "unknown tool `{uses}` in `uses`: {advice}"
+                    )));
                 };
-                *uses = action.ok_or_else(unknown)?.uses;
+                *uses = action.uses;
             }
         }
     }

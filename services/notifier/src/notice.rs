@@ -238,10 +238,12 @@ fn pending_approval(
     let (skill, action) = (&review.step.uses.key, &review.step.action);
     let amount_text = review.amount.map(format_money);
     let of_amount = amount_text.as_ref().map(|it| format!(" of {it}"));
+    let rollback = review.step.undoes.as_ref();
     let description = format!(
-        "`{}/{action}`{}",
+        "`{}/{action}`{}{}",
         sanitize_text(skill.as_str()),
-        of_amount.unwrap_or_default()
+        of_amount.unwrap_or_default(),
+        rollback.map_or_else(String::new, |id| format!(" (rollback of step `{id}`)"))
     );
     let quorum = u64::from(blocked.approval.quorum);
     let missing = quorum.saturating_sub(block.votes.len() as u64);

@@ -10,6 +10,7 @@
 //! * [`clocks`]: clock skew
 //! * [`access`]: tokens, and the approvers that policies require
 //! * [`workers`]: whether a worker is connected for each skill
+//! * [`notices`]: whether notifications reach their destinations
 //! * [`incidents`]: open incidents
 
 pub mod access;
@@ -20,6 +21,7 @@ pub mod clocks;
 pub mod disk;
 pub mod finding;
 pub mod incidents;
+pub mod notices;
 pub mod permissions;
 pub mod setup;
 pub mod workers;

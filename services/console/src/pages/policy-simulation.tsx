@@ -202,7 +202,7 @@ const SHOWN = 50;
 
 function Changes({ outcome }: { outcome: Outcome }) {
   const [count, setCount] = useState(SHOWN);
-  const { judged, provisional, changed, notJudged, isFinished } = outcome;
+  const { judged: evaluated, provisional, changed, notJudged, isFinished } = outcome;
   const looser = changed.filter(({ change }) => change === 'looser');
   // List less strict verdicts first, because they matter most.
   const sorted = [...looser, ...changed.filter(({ change }) => change !== 'looser')];
@@ -214,7 +214,7 @@ function Changes({ outcome }: { outcome: Outcome }) {
       <dl class="tally" aria-live="polite">
         <div>
           <dt>{isFinished ? 'Evaluated' : 'Evaluating…'}</dt>
-          <dd>{format(judged)}</dd>
+          <dd>{format(evaluated)}</dd>
         </div>
         <div class={looser.length > 0 ? 'tally-looser' : undefined}>
           <dt>Less strict</dt>
@@ -226,13 +226,13 @@ function Changes({ outcome }: { outcome: Outcome }) {
         </div>
         <div>
           <dt>Unchanged</dt>
-          <dd>{format(judged - changed.length)}</dd>
+          <dd>{format(evaluated - changed.length)}</dd>
         </div>
       </dl>
-      {isFinished && changed.length === 0 && judged > 0 && (
+      {isFinished && changed.length === 0 && evaluated > 0 && (
         <EmptyState title="No changes">Every execution would get the same verdict.</EmptyState>
       )}
-      {isFinished && judged === 0 && <EmptyState title="No executions to evaluate yet" />}
+      {isFinished && evaluated === 0 && <EmptyState title="No executions to evaluate yet" />}
       <ul class="changes">
         {shown.map((one) => (
           <Change key={one.executionId} change={one} title={titles.get(one.executionId)} />

@@ -26,7 +26,7 @@ export const VIEWS: View[] = [
   },
   { key: 'held', name: 'On hold', tone: 'held', filter: { waitingFor: 'hold' } },
   { key: 'paused', name: 'Paused', tone: 'held', filter: statuses('paused') },
-  { key: 'failed', name: 'Failed or stopped', tone: 'failed', filter: statuses('failed', 'corrupt') },
+  { key: 'failed', name: 'Failed', tone: 'failed', filter: statuses('failed', 'corrupt') },
   { key: 'refused', name: 'Plan rejected', tone: 'refused', filter: statuses('rejected') },
   { key: 'completed', name: 'Completed', tone: 'done', filter: statuses('completed') },
 ];

@@ -6,7 +6,7 @@ use client::failure::Failure;
 use ops::doctor::{
     access, addresses, broker, certificates, clocks, disk,
     finding::{Finding, State},
-    incidents, permissions,
+    incidents, notices, permissions,
     setup::{Args, Setup},
     workers,
 };
@@ -71,6 +71,10 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<ExitCode, Failure> {
             Group {
                 about: "workers",
                 findings: workers::check(&setup).await,
+            },
+            Group {
+                about: "notices",
+                findings: notices::check(&setup).await,
             },
             Group {
                 about: "incidents",

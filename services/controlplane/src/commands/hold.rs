@@ -30,7 +30,7 @@ pub enum Command {
     Lift {
         #[command(flatten)]
         scope: Scope,
-        /// Resume rate per second (default: 1,000, with each agent's calls resumed one at a time)
+        /// Executions to resume per second (default: 1,000, with each agent's calls resumed one at a time)
         #[arg(long, value_name = "N")]
         rate: Option<u32>,
         /// Reason to record in the audit trail

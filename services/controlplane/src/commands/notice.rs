@@ -10,12 +10,14 @@ use contracts::{
     problem::Code,
     registry::OperationName,
 };
+use ops::doctor::notices::CONFIGURE;
 use serde_json::Value;
 use terminal::{
     screen::{Screen, sanitize_text},
     session::GlobalArgs,
 };
 
+const NO_RULES: &str = "no notification rules: add some with `notice set`";
 const NO_NOTIFIER: &str = "no notifier responded: notifications are not sent until you start one, for example with `up --notices FILE`";
 
 #[derive(Debug, clap::Subcommand)]
@@ -41,6 +43,9 @@ pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
         Command::Set { file } => {
             let output: SetOutput = api.call(OperationName::NoticeSet, &read(&file)?).await?;
             screen.print_result(&output, || {
+                if output.rules.is_empty() {
+                    return NO_RULES.to_owned();
+                }
                 let status_table = output.destinations.as_ref().map_or_else(
                     || screen.waiting(&format!("the rules were saved, but {NO_NOTIFIER}")),
                     |destinations| render_destinations(screen, destinations),
@@ -53,7 +58,7 @@ pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
             let output: ListOutput = api.call(OperationName::NoticeList, &ListInput {}).await?;
             screen.print_result(&output, || {
                 if output.rules.is_empty() {
-                    return "no notification rules: add some with `notice set`".to_owned();
+                    return NO_RULES.to_owned();
                 }
                 let status_table = render_destinations(screen, &output.destinations);
                 format!("{}\n\n{status_table}", render_rules(screen, &output.rules))
@@ -118,6 +123,9 @@ fn render_rules(screen: Screen, rules: &[NoticeRule]) -> String {
 }
 
 fn render_destinations(screen: Screen, destinations: &[Destination]) -> String {
+    if destinations.is_empty() {
+        return screen.waiting(NO_NOTIFIER);
+    }
     let rows: Vec<_> = destinations
         .iter()
         .map(|it| {
@@ -130,5 +138,13 @@ fn render_destinations(screen: Screen, destinations: &[Destination]) -> String {
             ]
         })
         .collect();
-    screen.table(&["DESTINATION", "KIND", "STATE", "SINCE", "ERROR"], &rows)
+    let table = screen.table(&["DESTINATION", "KIND", "STATE", "SINCE", "ERROR"], &rows);
+    let unknown = destinations
+        .iter()
+        .filter(|it| it.state == DestinationState::Unknown);
+    unknown.fold(table, |text, Destination { name, .. }| {
+        let warning =
+            format!("destination `{name}` is not configured, so it receives nothing: {CONFIGURE}");
+        format!("{text}\n{}", screen.waiting(&warning))
+    })
 }

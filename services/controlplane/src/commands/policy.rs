@@ -47,6 +47,9 @@ pub enum Command {
     Check {
         /// A directory with `*.cedar` files and `bundle.json`, or a single JSON bundle file
         bundle: PathBuf,
+        /// Exit with 1 if there are warnings, such as a misspelled action name
+        #[arg(long)]
+        strict: bool,
     },
     /// Explain the verdict on a plan or step
     Explain {
@@ -103,7 +106,7 @@ pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
             Ok(())
         }
         Command::Simulate(args) => simulate::run(args, global).await,
-        Command::Check { bundle } => check(global, &files::read(&bundle)?).await,
+        Command::Check { bundle, strict } => check(global, &files::read(&bundle)?, strict).await,
         Command::Explain {
             execution,
             step,
@@ -208,7 +211,7 @@ fn render_finding(screen: Screen, found: &BundleFinding) -> String {
     format!("{path}  {code}  {}", sanitize_text(&found.message))
 }
 
-async fn check(global: &GlobalArgs, bundle: &Bundle) -> Result<(), Failure> {
+async fn check(global: &GlobalArgs, bundle: &Bundle, strict: bool) -> Result<(), Failure> {
     let screen = global.screen();
     let mut findings = ::policy::bounds::findings(bundle);
     if findings.is_empty() {
@@ -230,7 +233,14 @@ async fn check(global: &GlobalArgs, bundle: &Bundle) -> Result<(), Failure> {
         }
         if let (Some(hash), true) = (hash, findings.is_empty()) {
             let policies = count(bundle.policies.len() as u64, "file");
-            lines.push(format!("{}  {hash}, {policies}", screen.success("valid")));
+            let warned = match warnings.len() {
+                0 => String::new(),
+                number => format!(", {}", count(number as u64, "warning")),
+            };
+            lines.push(format!(
+                "{}  {hash}, {policies}{warned}",
+                screen.success("valid")
+            ));
             lines.extend(
                 limits
                     .iter()
@@ -239,12 +249,14 @@ async fn check(global: &GlobalArgs, bundle: &Bundle) -> Result<(), Failure> {
         }
         lines.join("\n")
     });
-    if findings.is_empty() {
+    let message = if !findings.is_empty() {
+        "the bundle is invalid and would be rejected"
+    } else if strict && !warnings.is_empty() {
+        "the bundle has warnings, which `--strict` treats as errors"
+    } else {
         return Ok(());
-    }
-    Err(Failure::Unsuccessful(
-        "the bundle is invalid and would be rejected".to_owned(),
-    ))
+    };
+    Err(Failure::Unsuccessful(message.to_owned()))
 }
 
 /// Prints or writes the default bundle, set to trust the keys of this control plane's publishers.

@@ -77,6 +77,8 @@ async fn the_compensation_of_a_corrected_call_requires_approval() {
     agent
         .wait_until_pending_with(&id, "check that this step still reverses it")
         .await;
+    let approval = office.approval(&id).to_string();
+    assert!(!approval.contains("run automatically"), "{approval}");
     correct("a-undo", r#"{"n": -10}"#);
     agent.wait_until_blocked(&id).await;
     office.approve_as("third", &id).await;

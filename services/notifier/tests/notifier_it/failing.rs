@@ -38,6 +38,12 @@ async fn a_failing_destination_is_retried_and_a_hanging_one_delays_no_others() {
         failing["error"],
         "the destination returned 500 Internal Server Error"
     );
+    let problem = "deliveries to `shaky` fail: the destination returned 500";
+    setup
+        .world
+        .type_in(&["doctor"])
+        .exits(1)
+        .stdout_has(problem);
     shaky.becomes(Behavior::Accepts);
     setup.until("shaky", "ready");
     let mut ids = BTreeMap::<String, Vec<String>>::new();

@@ -7,7 +7,7 @@ use testkit::process::Process;
 
 use crate::{
     cli::assert_contains,
-    deliveries::{file, webhook},
+    deliveries::{Setup, file, webhook},
     receivers::{Behavior, PostOffice, Receiver},
     world::{command, data_in, directory, type_in},
 };
@@ -102,4 +102,35 @@ async fn a_refund_is_approved_through_the_link_in_the_notification() {
     assert_eq!(mail_waits["data"]["action"], "send");
     demo.interrupt();
     assert!(demo.wait(crate::world::STOP_WITHIN).await.success());
+}
+
+#[tokio::test]
+async fn the_notification_for_a_compensation_names_the_step_that_it_rolls_back() {
+    let mut desk = Receiver::new(Behavior::Accepts);
+    let setup = Setup::up(&json!({ "desk": webhook(&desk) }), &[]).await;
+    let draft = json!({ "steps": [
+        { "id": "a", "uses": "core.echo/echo", "compensate": { "uses": "core.echo/echo" } },
+        { "id": "b", "uses": "core.echo/echo", "needs": ["a"] },
+    ] });
+    let world = &setup.world;
+    let id = world.submit(&[
+        "Echo twice",
+        "--draft",
+        &draft.to_string(),
+        "--mode",
+        "assist",
+    ]);
+    for command in [["approve", "--yes"], ["cancel", "--json"]] {
+        assert_eq!(
+            desk.next().await.verified()["data"]["title"],
+            "`core.echo/echo` needs 1 vote"
+        );
+        world
+            .type_in(&["execution", command[0], &id, command[1]])
+            .exits(0);
+    }
+    assert_eq!(
+        desk.next().await.verified()["data"]["title"],
+        "`core.echo/echo` (rollback of step `a`) needs 1 vote"
+    );
 }

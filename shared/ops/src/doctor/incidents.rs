@@ -1,6 +1,5 @@
 //! Checks for open incidents, which require an operator's attention.
 
-use client::api::{Api, ApiTransport};
 use contracts::{
     operations::incident::{IncidentStatus, ListInput, ListOutput},
     registry::OperationName,
@@ -12,13 +11,7 @@ use super::{finding::Finding, setup::Setup};
 /// Checks for open incidents. Returns `None` if they cannot be listed, because the address checks report that
 /// failure.
 pub async fn check(setup: &Setup) -> Option<Finding> {
-    let context = setup.context.as_ref()?;
-    let api = Api::for_identity(
-        context,
-        context.select_identity(None, "admin").ok()?,
-        ApiTransport::Http,
-    )
-    .ok()?;
+    let api = setup.api("admin")?;
     let input = ListInput {
         status: Some(IncidentStatus::Open),
         execution_id: None,

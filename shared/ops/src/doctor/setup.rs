@@ -5,7 +5,11 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use client::{context::Context, failure::Failure};
+use client::{
+    api::{Api, ApiTransport},
+    context::Context,
+    failure::Failure,
+};
 use serde::Deserialize;
 use terminal::session::GlobalArgs;
 
@@ -57,6 +61,13 @@ impl Setup {
             services,
             context,
         })
+    }
+
+    /// Returns an HTTP client for the context's only identity, or else for the one with this name.
+    pub fn api(&self, identity: &str) -> Option<Api> {
+        let context = self.context.as_ref()?;
+        let identity = context.select_identity(None, identity).ok()?;
+        Api::for_identity(context, identity, ApiTransport::Http).ok()
     }
 
     /// Returns the CA file for the API and the services: the context's, or the broker's if there is no context.

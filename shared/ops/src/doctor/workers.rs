@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use client::api::{Api, ApiTransport};
 use contracts::{
     operations::action::{ListInput, ListOutput},
     registry::OperationName,
@@ -14,13 +13,7 @@ use super::{finding::Finding, setup::Setup};
 pub type Skills = BTreeMap<String, Option<bool>>;
 
 pub async fn check(setup: &Setup) -> Vec<Finding> {
-    let Some(context) = &setup.context else {
-        return Vec::new();
-    };
-    let Ok(identity) = context.select_identity(None, "submitter") else {
-        return Vec::new();
-    };
-    let Ok(api) = Api::for_identity(context, identity, ApiTransport::Http) else {
+    let Some(api) = setup.api("submitter") else {
         return Vec::new();
     };
     let mut skills = Skills::new();

@@ -335,7 +335,7 @@ when { context has limits.refunds && context.limits.refunds.count > 3 };"#;
 fn approval_is_required_outside_office_hours() {
     let policies = r#"
 @id("person") permit (principal, action == Action::"runAssisted", resource);
-@id("office-hours") @reason("refunds run by themselves in office hours")
+@id("office-hours") @reason("refunds run automatically in office hours")
 permit (principal, action == Action::"runAutonomous", resource)
 when { context.time.weekday <= 5 && context.time.hour >= 8 && context.time.hour < 18 };"#;
 
@@ -355,7 +355,7 @@ when { context.time.weekday <= 5 && context.time.hour >= 8 && context.time.hour 
     expect![[r#"
         autonomous medium
           a: autonomous medium (dynamic) by office-hours, person
-            refunds run by themselves in office hours
+            refunds run automatically in office hours
             policy `person` permits it
         assist medium, requires approval
           a: assist medium [1 of grant:execution.approve in 24 h] (dynamic) by person

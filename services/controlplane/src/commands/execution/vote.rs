@@ -85,6 +85,8 @@ pub async fn approve(approve: Approve, global: &GlobalArgs) -> Result<(), Failur
     } else {
         String::new()
     };
+    let rollback = ballot.step.undoes.as_ref().filter(|_| missing == 0);
+    let pending = rollback.map_or(pending, |id| format!(": step `{id}` will be rolled back"));
     screen.print_result(&output, || {
         format!(
             "{}  execution {}{pending}",
@@ -236,7 +238,7 @@ fn render_ballot(screen: Screen, ballot: &Ballot, listed: Option<&ApprovalSummar
         ),
     );
     let pin = step.uses.digest.to_string();
-    add_line("pinned", truncate_text(&pin, PIN_CHARS));
+    add_line("manifest", truncate_text(&pin, PIN_CHARS));
     if let Some(facts) = seen.as_ref().and_then(|seen| seen.facts.as_ref()) {
         add_line("publisher", facts.publisher.clone());
         add_line("effect", effect_label(facts.effect).to_owned());

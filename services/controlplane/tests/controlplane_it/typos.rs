@@ -1,0 +1,86 @@
+//! A misspelled name is reported to the user, even where the input is valid.
+
+use std::fs;
+
+use serde_json::json;
+
+use crate::{
+    agent::Office,
+    world::{Answer, World},
+};
+
+fn set_rule(world: &World, trigger: &str, destination: &str) -> Answer {
+    let rules = json!({ "rules": [{ "on": [trigger], "to": [destination] }] });
+    world.type_in(&["notice", "set", &world.write("rules.json", &rules)])
+}
+
+#[tokio::test]
+async fn a_rule_for_an_unknown_destination_is_reported_by_set_list_and_doctor() {
+    let world = World::up_notifying().await;
+    let warning = "destination `aprovers` is not configured";
+    set_rule(&world, "approval.waits", "aprovers")
+        .exits(0)
+        .stdout_has(warning);
+    world.type_in(&["notice", "list"]).stdout_has(warning);
+    let problem = "a rule sends to `aprovers`, which is not configured";
+    world.type_in(&["doctor"]).exits(1).stdout_has(problem);
+}
+
+#[tokio::test]
+async fn an_error_shows_its_finding_once_and_refers_to_commands() {
+    let world = World::up().await;
+    let answer = set_rule(&world, "approval.wait", "desk");
+    answer
+        .stderr_has("/rules/0/on/0")
+        .stderr_has("(INVALID_INPUT)");
+    assert_eq!(
+        answer.err.matches("use one of").count(),
+        1,
+        "{}",
+        answer.err
+    );
+
+    world
+        .type_in(&["hold", "lift", "--all"])
+        .stderr_has("`controlplane hold list`");
+}
+
+#[tokio::test]
+async fn a_misspelled_action_fails_only_a_strict_policy_check() {
+    let world = World::up().await;
+    let directory = world.write_default_bundle();
+    let bundle = directory.to_str().unwrap();
+    let strict = || world.type_in(&["policy", "check", "--strict", bundle]);
+    strict().exits(0);
+
+    let rule =
+        r#"@id("no-echo") forbid (principal, action, resource == SkillAction::"core.echo/ecko");"#;
+    fs::write(directory.join("typo.cedar"), rule).unwrap();
+    world
+        .type_in(&["policy", "check", bundle])
+        .exits(0)
+        .stdout_has(", 1 warning");
+    strict()
+        .exits(1)
+        .stdout_has("did you mean `core.echo/echo`?");
+}
+
+#[tokio::test]
+async fn an_agent_that_misspells_a_tool_gets_the_similar_name() {
+    let office = Office::open().await;
+    let agent = office.agent(0).await;
+    for (name, advice) in [
+        (
+            "office__sendd",
+            "did you mean `office__send`? If not, list the tools again",
+        ),
+        ("office__archive", "list the tools again"),
+    ] {
+        let response = agent.request("tools/call", json!({ "name": name })).await;
+        assert_eq!(
+            response["error"]["message"],
+            format!("unknown tool `{name}`: {advice}")
+        );
+    }
+    assert!(office.calls().is_empty());
+}
