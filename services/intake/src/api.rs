@@ -22,7 +22,7 @@ use edge::http::{
     api_documents, input,
     instrumentation::{self, ExecutionTrace},
 };
-use serde::de::DeserializeOwned;
+use serde::{Serialize, de::DeserializeOwned};
 use serde_json::{Map, Value};
 use telemetry::logging;
 use tokio::time::Instant;
@@ -138,11 +138,11 @@ async fn handle_request(
     result
         .map(|mut response| {
             if let Some(execution) = execution_id {
-                let began = None;
-                response.extensions_mut().insert(ExecutionTrace {
+                let trace = ExecutionTrace {
                     execution,
-                    root_span: began,
-                });
+                    root_span: None,
+                };
+                response.extensions_mut().insert(trace);
             }
             response
         })
@@ -152,10 +152,6 @@ async fn handle_request(
         })
 }
 
-#[expect(
-    clippy::too_many_lines,
-    reason = "a dispatch table with one row per operation"
-)]
 async fn dispatch_command(
     call: &Call<'_>,
     operation: OperationName,
@@ -175,95 +171,41 @@ async fn dispatch_command(
     )]
     match operation {
         OperationName::IntentSubmit => {
-            let submitted = intent::submit(
-                call,
-                parse(operation, input)?,
-                intent::read_idempotency_key(call)?,
-            )
-            .await?;
-            Ok(created(&submitted))
+            let input = input::parse(operation.entry(), input)?;
+            let key = intent::read_idempotency_key(call)?;
+            Ok(created(&intent::submit(call, input, key).await?))
         }
-        OperationName::PlanCompile => {
-            respond_ok(plan::compile(call, parse(operation, input)?).await)
-        }
-        OperationName::PlanVerify => respond_ok(plan::verify(call, parse(operation, input)?).await),
-        OperationName::ExecutionStart => {
-            respond_ok(execution::start(call, parse(operation, input)?).await)
-        }
-        OperationName::ExecutionApprove => {
-            respond_ok(execution::approve(call, parse(operation, input)?).await)
-        }
-        OperationName::ExecutionReject => {
-            respond_ok(execution::reject(call, parse(operation, input)?).await)
-        }
-        OperationName::ExecutionCancel => {
-            respond_ok(execution::cancel(call, parse(operation, input)?).await)
-        }
-        OperationName::ExecutionPause => {
-            respond_ok(run::pause(call, parse(operation, input)?).await)
-        }
-        OperationName::ExecutionResume => {
-            respond_ok(run::resume(call, parse(operation, input)?).await)
-        }
-        OperationName::ExecutionRetry => {
-            respond_ok(run::retry(call, parse(operation, input)?).await)
-        }
-        OperationName::ExecutionCorrect => {
-            respond_ok(correct::correct(call, parse(operation, input)?).await)
-        }
-        OperationName::ExecutionSignal => {
-            respond_ok(message::signal(call, parse(operation, input)?).await)
-        }
-        OperationName::ExecutionComment => {
-            respond_ok(message::comment(call, parse(operation, input)?).await)
-        }
-        OperationName::ExecutionCallerReport => {
-            respond_ok(repeat::report(call, parse(operation, input)?).await)
-        }
-        OperationName::ExecutionResolve => {
-            respond_ok(resolve::resolve(call, parse(operation, input)?).await)
-        }
-        OperationName::ExecutionAbort => {
-            respond_ok(run::abort(call, parse(operation, input)?).await)
-        }
-        OperationName::ExecutionShutdown => {
-            respond_ok(run::shutdown(call, parse(operation, input)?).await)
-        }
-        OperationName::ExecutionCancelMany => {
-            respond_ok(many::cancel(call, parse(operation, input)?).await)
-        }
-        OperationName::ExecutionPauseMany => {
-            respond_ok(many::pause(call, parse(operation, input)?).await)
-        }
-        OperationName::ExecutionResumeMany => {
-            respond_ok(many::resume(call, parse(operation, input)?).await)
-        }
-        OperationName::ExecutionRetryMany => {
-            respond_ok(many::retry(call, parse(operation, input)?).await)
-        }
-        OperationName::StepReport => respond_ok(step::report(call, parse(operation, input)?).await),
-        OperationName::SkillInstall => {
-            respond_ok(skill::install(call, parse(operation, input)?).await)
-        }
-        OperationName::SkillDisable => {
-            respond_ok(skill::disable(call, parse(operation, input)?).await)
-        }
-        OperationName::PolicyActivate => {
-            respond_ok(policy::activate(call, parse(operation, input)?).await)
-        }
-        OperationName::IncidentResolve => {
-            respond_ok(incident::resolve(call, parse(operation, input)?).await)
-        }
-        OperationName::HoldPlace => respond_ok(hold::place(call, parse(operation, input)?).await),
-        OperationName::HoldLift => respond_ok(hold::lift(call, parse(operation, input)?).await),
-        OperationName::ScheduleCreate => {
-            respond_ok(schedule::create(call, parse(operation, input)?).await)
-        }
-        OperationName::ScheduleDisable => {
-            respond_ok(schedule::disable(call, parse(operation, input)?).await)
-        }
-        OperationName::NoticeSet => respond_ok(notice::set(call, parse(operation, input)?).await),
-        OperationName::NoticeTest => respond_ok(notice::test(call, parse(operation, input)?).await),
+        OperationName::PlanCompile => execute(call, input, plan::compile).await,
+        OperationName::PlanVerify => execute(call, input, plan::verify).await,
+        OperationName::ExecutionStart => execute(call, input, execution::start).await,
+        OperationName::ExecutionApprove => execute(call, input, execution::approve).await,
+        OperationName::ExecutionReject => execute(call, input, execution::reject).await,
+        OperationName::ExecutionCancel => execute(call, input, execution::cancel).await,
+        OperationName::ExecutionPause => execute(call, input, run::pause).await,
+        OperationName::ExecutionResume => execute(call, input, run::resume).await,
+        OperationName::ExecutionRetry => execute(call, input, run::retry).await,
+        OperationName::ExecutionCorrect => execute(call, input, correct::correct).await,
+        OperationName::ExecutionSignal => execute(call, input, message::signal).await,
+        OperationName::ExecutionComment => execute(call, input, message::comment).await,
+        OperationName::ExecutionCallerReport => execute(call, input, repeat::report).await,
+        OperationName::ExecutionResolve => execute(call, input, resolve::resolve).await,
+        OperationName::ExecutionAbort => execute(call, input, run::abort).await,
+        OperationName::ExecutionShutdown => execute(call, input, run::shutdown).await,
+        OperationName::ExecutionCancelMany => execute(call, input, many::cancel).await,
+        OperationName::ExecutionPauseMany => execute(call, input, many::pause).await,
+        OperationName::ExecutionResumeMany => execute(call, input, many::resume).await,
+        OperationName::ExecutionRetryMany => execute(call, input, many::retry).await,
+        OperationName::StepReport => execute(call, input, step::report).await,
+        OperationName::SkillInstall => execute(call, input, skill::install).await,
+        OperationName::SkillDisable => execute(call, input, skill::disable).await,
+        OperationName::PolicyActivate => execute(call, input, policy::activate).await,
+        OperationName::IncidentResolve => execute(call, input, incident::resolve).await,
+        OperationName::HoldPlace => execute(call, input, hold::place).await,
+        OperationName::HoldLift => execute(call, input, hold::lift).await,
+        OperationName::ScheduleCreate => execute(call, input, schedule::create).await,
+        OperationName::ScheduleDisable => execute(call, input, schedule::disable).await,
+        OperationName::NoticeSet => execute(call, input, notice::set).await,
+        OperationName::NoticeTest => execute(call, input, notice::test).await,
         _ => Err(Problem::of(Code::NotFound)),
     }
 }
@@ -272,11 +214,14 @@ fn is_query(operation: OperationName) -> bool {
     operation.entry().kind == contracts::registry::Kind::Query
 }
 
-fn parse<T: DeserializeOwned>(
-    operation: OperationName,
+/// Parses the input of a command, runs its handler, and responds with the output.
+async fn execute<'a, I: DeserializeOwned, O: Serialize, F: Future<Output = Result<O, Problem>>>(
+    call: &'a Call<'a>,
     input: Map<String, Value>,
-) -> Result<T, Problem> {
-    input::parse(operation.entry(), input)
+    handler: impl FnOnce(&'a Call<'a>, I) -> F,
+) -> Result<Response, Problem> {
+    let input = input::parse(call.operation.entry(), input)?;
+    respond_ok(handler(call, input).await)
 }
 
 /// Returns the execution that a command targets, if the input specifies one.

@@ -1,11 +1,20 @@
 //! The request context of a command.
 
+use std::sync::Arc;
+
 use auth::principals::Principal;
 use axum::http::HeaderMap;
-use contracts::{facts::Actor, ids::PrincipalId, problem::Problem, registry::OperationName};
+use contracts::{
+    facts::Actor,
+    ids::{ExecutionId, PrincipalId},
+    problem::Problem,
+    registry::OperationName,
+    subject::AggregateId,
+};
+use domain::catalogue::Catalogue;
 use tokio::time::Instant;
 
-use crate::Intake;
+use crate::{Intake, error_response::catalogue_error};
 
 /// The caller of a command and the request metadata that accompanies its input.
 pub(crate) struct Call<'a> {
@@ -28,6 +37,17 @@ impl Call<'_> {
         self.intake
             .authenticator
             .resolve_actor(self.principal, named)
+    }
+
+    /// Returns the catalog, confirmed no earlier than the arrival of the request.
+    pub async fn catalogue(&self) -> Result<Arc<Catalogue>, Problem> {
+        let confirmed = self.intake.host.catalogue.catalogue_since(self.received);
+        confirmed.await.map_err(|error| catalogue_error(&error))
+    }
+
+    /// Returns the aggregate of an execution in the caller's workspace.
+    pub fn execution(&self, id: ExecutionId) -> AggregateId {
+        AggregateId::execution(self.principal.workspace.clone(), id)
     }
 
     pub fn actor(&self) -> &Actor {

@@ -29,11 +29,11 @@ pub(crate) fn created(submitted: &intent::Submitted) -> Response {
     };
     let mut response = respond(status, &submitted.output);
     let execution = submitted.output.execution_id;
-    let began = submitted.started_trace.as_deref();
-    let began = began.and_then(|began| span::context(began, None));
+    let started = submitted.started_trace.as_deref();
+    let root_span = started.and_then(|traceparent| span::context(traceparent, None));
     response.extensions_mut().insert(ExecutionTrace {
         execution,
-        root_span: began,
+        root_span,
     });
     let path = execution_path(execution);
     if let Ok(location) = HeaderValue::try_from(path) {

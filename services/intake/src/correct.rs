@@ -12,7 +12,6 @@ use serde_json::Value;
 use crate::{
     call::Call,
     execution::{commit_on_existing, missing_event_error, status},
-    plan::catalogue_error,
 };
 
 pub(crate) async fn correct(
@@ -26,8 +25,7 @@ pub(crate) async fn correct(
             "a reason is required".to_owned(),
         ));
     }
-    let catalogue = call.intake.host.catalogue.catalogue_since(call.received);
-    let catalogue = catalogue.await.map_err(|error| catalogue_error(&error))?;
+    let catalogue = call.catalogue().await?;
     let (execution_id, step_id) = (input.execution_id, input.step_id);
     let (inputs, reason) = (Value::Object(input.inputs), input.reason);
     let ballot = Ballot {
@@ -37,11 +35,11 @@ pub(crate) async fn correct(
         plan_hash: None,
         inputs_digest: input.inputs_digest,
     };
-    let committed = commit_on_existing(call, execution_id, |state, now| {
+    let history = commit_on_existing(call, execution_id, |state, now| {
         intake::correct(state, &ballot, &inputs, &reason, &catalogue, now)
     })
     .await?;
-    let corrected_at = committed.history.last(|event| {
+    let corrected_at = history.last(|event| {
         let Event::StepCorrected(corrected) = event else {
             return None;
         };
@@ -49,9 +47,9 @@ pub(crate) async fn correct(
     });
     Ok(CorrectOutput {
         execution_id,
-        status: status(&committed.history),
+        status: status(&history),
         corrected_at: corrected_at.ok_or_else(missing_event_error)?,
-        position: Some(committed.history.position()),
+        position: Some(history.position()),
         step_id,
     })
 }

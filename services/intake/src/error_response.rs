@@ -1,12 +1,11 @@
 //! Converts rejections and failures to error responses.
 
 use contracts::{
-    plan::Finding,
     problem::{Code, Problem},
     subject::AggregateId,
 };
 use domain::{execution, hold, incident, schedule, skill};
-use host::write::WriteError;
+use host::{catalogue::FollowError, write::WriteError};
 use journal::{Unavailable, append::AppendError, format_error_chain, history::LoadError};
 
 /// A rejection by a decider.
@@ -132,11 +131,17 @@ pub(crate) fn unavailable(error: &Unavailable) -> Problem {
     Problem::of(Code::LogUnavailable)
 }
 
-/// Creates a finding that does not refer to a specific path in the request.
-pub(crate) fn finding(code: &str, message: &str) -> Finding {
-    Finding {
-        path: String::new(),
-        code: code.to_owned(),
-        message: message.to_owned(),
+pub(crate) fn catalogue_error(error: &FollowError) -> Problem {
+    match error {
+        FollowError::Unavailable(error) => unavailable(error),
+        FollowError::Newer(_)
+        | FollowError::Unreadable { .. }
+        | FollowError::LogTruncated { .. } => {
+            tracing::error!(
+                reason = format_error_chain(error),
+                "the catalog is unusable"
+            );
+            Problem::new(Code::LogUnavailable, error.to_string())
+        }
     }
 }

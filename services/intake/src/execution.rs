@@ -10,7 +10,6 @@ use contracts::{
     },
     plan::Status,
     problem::{Code, Problem},
-    subject::AggregateId,
     time::Timestamp,
 };
 use domain::execution::{
@@ -18,23 +17,14 @@ use domain::execution::{
     intake::{self, Ballot, Decision, Rejection},
 };
 
-use crate::{
-    call::Call, commit::Committed, error_response::IntoProblem, history::History, outcome::Outcome,
-};
+use crate::{call::Call, error_response::IntoProblem, history::History, outcome::Outcome};
 
 pub(crate) async fn start(call: &Call<'_>, input: StartInput) -> Result<StartOutput, Problem> {
-    let committed = commit_on_existing(call, input.execution_id, |execution_state, now| {
-        intake::start(
-            execution_state,
-            input.plan_id,
-            input.mode,
-            call.actor(),
-            now,
-        )
+    let mut history = commit_on_existing(call, input.execution_id, |state, now| {
+        intake::start(state, input.plan_id, input.mode, call.actor(), now)
     })
     .await?;
-    let mut history = committed.history;
-    let aggregate = aggregate(call, input.execution_id);
+    let aggregate = call.execution(input.execution_id);
     call.outcome(&mut history, &aggregate, start_outcome).await
 }
 
@@ -64,34 +54,32 @@ fn latest_run(history: &History<Execution>) -> Option<StartedRun> {
 }
 
 fn start_outcome(history: &History<Execution>) -> Outcome<StartOutput> {
-    let execution_state = match history.state() {
-        Execution::Valid(execution_state) => execution_state,
+    let state = match history.state() {
+        Execution::Valid(state) => state,
         Execution::Corrupt(_) => return Some(Err(Rejection::Corrupt.problem())),
         Execution::NeverReceived => return None,
     };
     let latest = latest_run(history);
     // A failed run may be followed by another run. In that case, wait for the new one.
-    let is_current_run = execution_state.run_id() == latest.as_ref().map(|run| run.run_id)
-        && !awaits_run(execution_state);
+    let is_current_run =
+        state.run_id() == latest.as_ref().map(|run| run.run_id) && !awaits_run(state);
     match latest {
         Some(StartedRun { run_id, at, .. }) if is_current_run => Some(Ok(StartOutput {
             run_id,
-            status: execution_state.status(),
+            status: state.status(),
             started_at: at,
-            plan_hash: execution_state
-                .compiled()
-                .map(|compiled| compiled.deterministic_hash),
+            plan_hash: state.compiled().map(|compiled| compiled.deterministic_hash),
             position: Some(history.position()),
         })),
-        Some(_) | None if execution_state.is_finished() || execution_state.stop.is_some() => {
-            Some(Err(Rejection::Finished(execution_state.status()).problem()))
+        Some(_) | None if state.is_finished() || state.stop.is_some() => {
+            Some(Err(Rejection::Finished(state.status()).problem()))
         }
         Some(_) | None => None,
     }
 }
 
-fn awaits_run(execution_state: &ExecutionState) -> bool {
-    execution_state.status() == Status::Verified
+fn awaits_run(state: &ExecutionState) -> bool {
+    state.status() == Status::Verified
 }
 
 pub(crate) async fn approve(
@@ -106,12 +94,12 @@ pub(crate) async fn approve(
         inputs_digest: input.inputs_digest,
     };
     let note = input.note.as_deref();
-    let committed = commit_on_existing(call, input.execution_id, |execution_state, now| {
-        intake::approve(execution_state, &ballot, note, now)
+    let history = commit_on_existing(call, input.execution_id, |state, now| {
+        intake::approve(state, &ballot, note, now)
     })
     .await?;
     // The vote is recorded, whether by this request or an earlier one.
-    let vote = committed.history.last(|event| {
+    let vote = history.last(|event| {
         let Event::ExecutionApproved(vote) = event else {
             return None;
         };
@@ -123,12 +111,12 @@ pub(crate) async fn approve(
     let (approved_at, block_id) = vote.ok_or_else(missing_event_error)?;
     Ok(ApproveOutput {
         execution_id: input.execution_id,
-        plan_hash: block(&committed.history, &input.step_id).map(|block| block.opened.plan_hash),
+        plan_hash: block(&history, &input.step_id).map(|block| block.opened.plan_hash),
         step_id: input.step_id,
-        status: status(&committed.history),
+        status: status(&history),
         approved_at,
         block_id: Some(block_id),
-        position: Some(committed.history.position()),
+        position: Some(history.position()),
     })
 }
 
@@ -140,11 +128,11 @@ pub(crate) async fn reject(call: &Call<'_>, input: RejectInput) -> Result<Reject
         plan_hash: input.plan_hash,
         inputs_digest: input.inputs_digest,
     };
-    let committed = commit_on_existing(call, input.execution_id, |execution_state, now| {
-        intake::reject(execution_state, &ballot, &input.reason, now)
+    let history = commit_on_existing(call, input.execution_id, |state, now| {
+        intake::reject(state, &ballot, &input.reason, now)
     })
     .await?;
-    let vote = committed.history.last(|event| {
+    let vote = history.last(|event| {
         let Event::ExecutionRejected(vote) = event else {
             return None;
         };
@@ -153,34 +141,27 @@ pub(crate) async fn reject(call: &Call<'_>, input: RejectInput) -> Result<Reject
     let (rejected_at, block_id) = vote.ok_or_else(missing_event_error)?;
     Ok(RejectOutput {
         execution_id: input.execution_id,
-        plan_hash: block(&committed.history, &input.step_id).map(|block| block.opened.plan_hash),
+        plan_hash: block(&history, &input.step_id).map(|block| block.opened.plan_hash),
         step_id: input.step_id,
-        status: status(&committed.history),
+        status: status(&history),
         rejected_at,
         block_id: Some(block_id),
-        position: Some(committed.history.position()),
+        position: Some(history.position()),
     })
 }
 
 pub(crate) async fn cancel(call: &Call<'_>, input: CancelInput) -> Result<CancelOutput, Problem> {
     let by = call.resolve_actor(Some(&input.cancelled_by))?;
     let reason = input.reason.as_deref();
-    let committed = commit_on_existing(call, input.execution_id, |execution_state, now| {
-        intake::cancel(execution_state, &by, reason, now)
+    let history = commit_on_existing(call, input.execution_id, |state, now| {
+        intake::cancel(state, &by, reason, now)
     })
     .await?;
-    let requested = committed.history.last(|event| {
-        if let Event::CancelRequested(request) = event {
-            Some(request.requested_at)
-        } else {
-            None
-        }
-    });
     Ok(CancelOutput {
         execution_id: input.execution_id,
-        status: status(&committed.history),
-        cancelled_at: requested.ok_or_else(missing_event_error)?,
-        position: Some(committed.history.position()),
+        status: status(&history),
+        cancelled_at: cancelled_at(&history)?,
+        position: Some(history.position()),
     })
 }
 
@@ -188,12 +169,12 @@ pub(crate) async fn commit_on_existing<D>(
     call: &Call<'_>,
     id: ExecutionId,
     decide: D,
-) -> Result<Committed<Execution>, Problem>
+) -> Result<History<Execution>, Problem>
 where
     D: Fn(&ExecutionState, Timestamp) -> Decision,
 {
     commit_on_state(call, id, |state, now| {
-        intake::require_existing(state, id).and_then(|execution_state| decide(execution_state, now))
+        intake::require_existing(state, id).and_then(|state| decide(state, now))
     })
     .await
 }
@@ -202,19 +183,14 @@ pub(crate) async fn commit_on_state<D>(
     call: &Call<'_>,
     id: ExecutionId,
     decide: D,
-) -> Result<Committed<Execution>, Problem>
+) -> Result<History<Execution>, Problem>
 where
     D: Fn(&Execution, Timestamp) -> Decision,
 {
-    let aggregate = aggregate(call, id);
     let decide = |history: &History<Execution>, now| {
         decide(history.state(), now).map_err(IntoProblem::problem)
     };
-    call.commit(&aggregate, decide).await
-}
-
-fn aggregate(call: &Call<'_>, id: ExecutionId) -> AggregateId {
-    AggregateId::execution(call.principal.workspace.clone(), id)
+    Ok(call.commit(&call.execution(id), decide).await?.history)
 }
 
 fn block<'a>(history: &'a History<Execution>, step: &StepId) -> Option<&'a Block> {
@@ -237,4 +213,15 @@ pub(crate) fn missing_event_error() -> Problem {
         Code::Internal,
         "the stored events are inconsistent with their folded state",
     )
+}
+
+/// Returns the time of the latest cancellation request.
+pub(crate) fn cancelled_at(history: &History<Execution>) -> Result<Timestamp, Problem> {
+    let requested_at = history.last(|event| {
+        let Event::CancelRequested(request) = event else {
+            return None;
+        };
+        Some(request.requested_at)
+    });
+    requested_at.ok_or_else(missing_event_error)
 }

@@ -9,13 +9,11 @@ use contracts::{
 };
 use domain::hold::{self, Holds};
 
-use crate::{
-    call::Call, error_response::IntoProblem, execution::missing_event_error, plan::catalogue_error,
-};
+use crate::{call::Call, error_response::IntoProblem, execution::missing_event_error};
 
 pub(crate) async fn place(call: &Call<'_>, input: PlaceInput) -> Result<PlaceOutput, Problem> {
     let scope = &input.scope;
-    check_reason_length(input.reason.as_deref())?;
+    check_reason_length(input.reason.as_deref(), REASON_CHARS_MAX)?;
     check_scope_matches(call, scope).await?;
     let aggregate = AggregateId::hold(call.principal.workspace.clone(), scope);
     let committed = call
@@ -39,7 +37,7 @@ pub(crate) async fn place(call: &Call<'_>, input: PlaceInput) -> Result<PlaceOut
 }
 
 pub(crate) async fn lift(call: &Call<'_>, input: LiftInput) -> Result<LiftOutput, Problem> {
-    check_reason_length(input.reason.as_deref())?;
+    check_reason_length(input.reason.as_deref(), REASON_CHARS_MAX)?;
     if let Some(per_second) = input.per_second
         && !(1..=RESUMES_PER_SECOND_MAX).contains(&per_second)
     {
@@ -66,14 +64,10 @@ pub(crate) async fn lift(call: &Call<'_>, input: LiftInput) -> Result<LiftOutput
 /// safety.
 async fn check_scope_matches(call: &Call<'_>, scope: &HoldScope) -> Result<(), Problem> {
     let workspace = &call.principal.workspace;
-    let catalogue = || async {
-        let confirmed = call.intake.host.catalogue.catalogue_since(call.received);
-        confirmed.await.map_err(|error| catalogue_error(&error))
-    };
     match scope {
         HoldScope::All | HoldScope::Actor(_) => Ok(()),
         HoldScope::Skill(key) => {
-            let catalogue = catalogue().await?;
+            let catalogue = call.catalogue().await?;
             let mut covered = catalogue.workspaces_covered_from(workspace).into_iter();
             let is_known = covered.any(|it| catalogue.versions(it, key).next().is_some());
             let detail = format!("skill `{key}` is not installed");
@@ -82,7 +76,7 @@ async fn check_scope_matches(call: &Call<'_>, scope: &HoldScope) -> Result<(), P
                 .ok_or_else(|| Problem::new(Code::SkillNotFound, detail))
         }
         HoldScope::Publisher(id) => {
-            let catalogue = catalogue().await?;
+            let catalogue = call.catalogue().await?;
             let covered = catalogue.workspaces_covered_from(workspace).into_iter();
             let is_known = covered
                 .flat_map(|it| catalogue.available_skills(it))
@@ -97,9 +91,9 @@ async fn check_scope_matches(call: &Call<'_>, scope: &HoldScope) -> Result<(), P
     }
 }
 
-fn check_reason_length(reason: Option<&str>) -> Result<(), Problem> {
-    if reason.is_some_and(|reason| reason.chars().count() > REASON_CHARS_MAX) {
-        let message = format!("must be at most {REASON_CHARS_MAX} characters");
+pub(crate) fn check_reason_length(reason: Option<&str>, chars_max: usize) -> Result<(), Problem> {
+    if reason.is_some_and(|reason| reason.chars().count() > chars_max) {
+        let message = format!("must be at most {chars_max} characters");
         return Err(one_finding("/reason", INVALID_VALUE, message));
     }
     Ok(())

@@ -218,11 +218,8 @@ impl Shared {
                 delivery = deliveries.next(), if has_room => {
                     let delivery = self.held.with_total_pending(workspace, delivery);
                     self.metrics.record_delivery(&delivery);
-                    let worker = Worker {
-                        shared: Arc::clone(self),
-                        inbox: Arc::clone(&inbox),
-                    };
-                    workers.spawn(async move { worker.process(&delivery).await });
+                    let (shared, inbox) = (Arc::clone(self), Arc::clone(&inbox));
+                    workers.spawn(async move { shared.process(&inbox, &delivery).await });
                 }
             }
         }
@@ -295,19 +292,14 @@ fn should_retry(problem: &Problem, delivered: u64) -> bool {
     event::is_transient(problem)
 }
 
-struct Worker {
-    shared: Arc<Shared>,
-    inbox: Arc<Inbox>,
-}
-
-impl Worker {
-    async fn process(&self, delivery: &Delivery) {
+impl Shared {
+    async fn process(&self, inbox: &Inbox, delivery: &Delivery) {
         let Message::Inbox { sequence, raw } = delivery.message.as_ref() else {
             return;
         };
         // The semaphore is never closed.
-        let _permit = self.shared.permits.acquire().await;
-        let intake = &self.shared.intake;
+        let _permit = self.permits.acquire().await;
+        let intake = &self.intake;
         let handle = &delivery.handle;
         let settled = match self.submit(raw).await {
             Ok(()) => handle.ack().await,
@@ -319,18 +311,16 @@ impl Worker {
                 tracing::debug!(code = %problem.code, times, "inbox message will be retried");
                 handle.retry_later(wait.min(RETRY_AFTER_MAX)).await
             }
-            Err(problem) => {
-                match store_rejection(intake, &self.inbox, *sequence, raw, problem).await {
-                    Ok(()) => handle.ack().await,
-                    Err(error) => {
-                        tracing::warn!(
-                            reason = format_error_chain(&error),
-                            "cannot store the rejection yet"
-                        );
-                        handle.retry_later(RETRY_AFTER).await
-                    }
+            Err(problem) => match store_rejection(intake, inbox, *sequence, raw, problem).await {
+                Ok(()) => handle.ack().await,
+                Err(error) => {
+                    tracing::warn!(
+                        reason = format_error_chain(&error),
+                        "cannot store the rejection yet"
+                    );
+                    handle.retry_later(RETRY_AFTER).await
                 }
-            }
+            },
         };
         if let Err(error) = settled {
             // The message will be redelivered, which is harmless.
@@ -345,7 +335,7 @@ impl Worker {
         let (workspace, principal) = sender(&raw.subject).ok_or_else(|| {
             Problem::new(Code::NotFound, "the subject does not identify a principal")
         })?;
-        let intake = &self.shared.intake;
+        let intake = &self.intake;
         let authenticator = &intake.authenticator;
         let identity = authenticator.find_by_identity(&workspace, &principal).ok_or_else(|| {
             let detail = format!(

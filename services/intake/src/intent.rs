@@ -8,7 +8,6 @@ use contracts::{
         intent::{SubmitInput, SubmitOutput},
     },
     problem::{Code, Problem},
-    subject::AggregateId,
 };
 use domain::execution::{
     Execution,
@@ -100,17 +99,13 @@ pub(crate) async fn store(
     trace_id: Option<&str>,
     is_derived: bool,
 ) -> Result<Submitted, Problem> {
-    let workspace = &call.principal.workspace;
     logging::record_execution(&id.to_string());
     let traceparent = traceparent(call, trace_id, id);
     if call.traceparent().is_none() {
         logging::record_trace(Some(&traceparent));
     }
-    call.intake
-        .backlog
-        .admit(call.intake.host.journal.as_ref())
-        .await?;
-    let aggregate = AggregateId::execution(workspace.clone(), id);
+    call.intake.backlog.admit(call.intake.journal()).await?;
+    let aggregate = call.execution(id);
     // Assume an empty history, because the event is almost always the first; if it is not, the append fails. Only
     // a derived ID can match an existing execution. The log's concurrency check may miss that execution, so look
     // it up first.

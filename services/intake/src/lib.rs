@@ -81,12 +81,11 @@ pub async fn start(host: Arc<Host>, config: Config) -> anyhow::Result<Work> {
     let principals = config.principals()?;
     let authenticator =
         Authenticator::new(principals, Limits::default(), Arc::clone(&host.ambient));
-    let backlog = Backlog::new(config.queued_max);
     let intake = Intake::new(
         Arc::clone(&host),
         Arc::clone(&authenticator),
         OUTCOME_TIMEOUT,
-        backlog,
+        config.queued_max,
     );
     let routes = instrumented_routes(&intake);
     let options = config.api_options(Service::Intake);
@@ -124,8 +123,7 @@ pub fn with_schedules(
     outcome_timeout: Duration,
     waiting_max: u64,
 ) -> (Router, impl Future<Output = anyhow::Result<()>> + Send) {
-    let backlog = Backlog::new(waiting_max);
-    let intake = Intake::new(host, authenticator, outcome_timeout, backlog);
+    let intake = Intake::new(host, authenticator, outcome_timeout, waiting_max);
     (
         instrumented_routes(&intake),
         schedule::runs::submit_all(intake),
@@ -150,17 +148,17 @@ struct Intake {
 impl Intake {
     fn new(
         host: Arc<Host>,
-        door: Arc<Authenticator>,
-        outcome_within: Duration,
-        backlog: Backlog,
+        authenticator: Arc<Authenticator>,
+        outcome_timeout: Duration,
+        waiting_max: u64,
     ) -> Arc<Self> {
         Arc::new(Self {
-            backlog,
+            backlog: Backlog::new(waiting_max),
             queue: Queue::default(),
             repetitions: repeat::Repetitions::default(),
             host,
-            authenticator: door,
-            outcome_timeout: outcome_within,
+            authenticator,
+            outcome_timeout,
             waits: Semaphore::new(WAITS_MAX),
         })
     }

@@ -11,7 +11,6 @@ use contracts::{
     },
     position::Positions,
     problem::{Code, Problem},
-    subject::AggregateId,
     time::Timestamp,
 };
 use domain::execution::{
@@ -130,7 +129,7 @@ where
     }
 
     async fn commit(&self, id: ExecutionId) -> Result<(Outcome, Positions), Problem> {
-        let aggregate = AggregateId::execution(self.call.principal.workspace.clone(), id);
+        let aggregate = self.call.execution(id);
         let decide = |history: &History<Execution>, now| {
             let mut causes = history.events.iter().map(|it| it.attributes.causation);
             // This request was already applied. Do not apply it again, even if the state has changed since.
@@ -145,15 +144,12 @@ where
             .call
             .commit_with_id(self.id, &aggregate, decide)
             .await?;
+        let state = committed.history.state().valid_state();
         let outcome = Outcome {
             execution_id: id,
             result: OutcomeResult::Done,
             status: Some(status(&committed.history)),
-            run_id: committed
-                .history
-                .state()
-                .valid_state()
-                .and_then(ExecutionState::run_id),
+            run_id: state.and_then(ExecutionState::run_id),
             code: None,
             detail: None,
         };

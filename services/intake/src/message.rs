@@ -33,11 +33,11 @@ pub(crate) async fn signal(call: &Call<'_>, input: SignalInput) -> Result<Signal
         }
     }
     let by = call.actor();
-    let committed = commit_on_existing(call, input.execution_id, |state, now| {
+    let history = commit_on_existing(call, input.execution_id, |state, now| {
         intake::signal(state, &input.name, input.data.as_ref(), by, now)
     })
     .await?;
-    let signalled_at = committed.history.last(|event| {
+    let signalled_at = history.last(|event| {
         let Event::ExecutionSignalled(signal) = event else {
             return None;
         };
@@ -45,9 +45,9 @@ pub(crate) async fn signal(call: &Call<'_>, input: SignalInput) -> Result<Signal
     });
     Ok(SignalOutput {
         execution_id: input.execution_id,
-        status: status(&committed.history),
+        status: status(&history),
         signalled_at: signalled_at.ok_or_else(missing_event_error)?,
-        position: Some(committed.history.position()),
+        position: Some(history.position()),
         name: input.name,
     })
 }
@@ -63,11 +63,11 @@ pub(crate) async fn comment(
         return Err(one_finding("/text", INVALID_VALUE, message));
     }
     let by = call.actor();
-    let committed = commit_on_existing(call, input.execution_id, |state, now| {
+    let history = commit_on_existing(call, input.execution_id, |state, now| {
         intake::comment(state, text, by, now)
     })
     .await?;
-    let commented_at = committed.history.last(|event| {
+    let commented_at = history.last(|event| {
         let Event::ExecutionCommented(comment) = event else {
             return None;
         };
@@ -76,6 +76,6 @@ pub(crate) async fn comment(
     Ok(CommentOutput {
         execution_id: input.execution_id,
         commented_at: commented_at.ok_or_else(missing_event_error)?,
-        position: Some(committed.history.position()),
+        position: Some(history.position()),
     })
 }

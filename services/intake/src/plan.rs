@@ -6,21 +6,17 @@ use contracts::{
     operations::plan::{CompileInput, CompileOutput, VerifyInput, VerifyOutput},
     position::Positions,
     problem::{Code, Problem},
-    subject::AggregateId,
 };
 use domain::execution::{
-    Execution, ExecutionState,
+    Execution,
     intake::{self, Rejection, RequestedPlan},
     verification,
 };
-use host::catalogue::FollowError;
 use journal::history::ReadConsistency;
 use serde_json::Value;
 
 use crate::{
-    call::Call,
-    error_response::{self, IntoProblem},
-    history::History,
+    call::Call, error_response::IntoProblem, execution::commit_on_existing, history::History,
     outcome::Outcome,
 };
 
@@ -29,7 +25,7 @@ pub(crate) async fn compile(
     input: CompileInput,
 ) -> Result<CompileOutput, Problem> {
     let id = input.execution_id;
-    let aggregate = AggregateId::execution(call.principal.workspace.clone(), id);
+    let aggregate = call.execution(id);
     let mut history: History<Execution> = call
         .intake
         .load(&aggregate, ReadConsistency::Confirmed)
@@ -102,21 +98,11 @@ fn output_of(compiled: &PlanCompiled, position: Positions) -> CompileOutput {
     }
 }
 
-fn already_finished_error(state: &ExecutionState) -> Problem {
-    Rejection::Finished(state.status()).problem()
-}
-
 pub(crate) async fn verify(call: &Call<'_>, input: VerifyInput) -> Result<VerifyOutput, Problem> {
     let workspace = &call.principal.workspace;
-    let aggregate = AggregateId::execution(workspace.clone(), input.execution_id);
+    let aggregate = call.execution(input.execution_id);
     if let Some(expected) = &input.policy_version {
-        let result = call
-            .intake
-            .host
-            .catalogue
-            .catalogue_since(call.received)
-            .await;
-        let catalogue = result.map_err(|error| catalogue_error(&error))?;
+        let catalogue = call.catalogue().await?;
         let active = catalogue
             .policy_version(workspace)
             .map(|hash| hash.to_string());
@@ -124,15 +110,10 @@ pub(crate) async fn verify(call: &Call<'_>, input: VerifyInput) -> Result<Verify
             return Err(not_active_error(active.as_deref()));
         }
     }
-    let committed = call
-        .commit::<Execution, _>(&aggregate, |history, now| {
-            let state = intake::require_existing(history.state(), input.execution_id);
-            state
-                .and_then(|state| intake::verify(state, input.plan_id, call.actor(), now))
-                .map_err(IntoProblem::problem)
-        })
-        .await?;
-    let mut history = committed.history;
+    let mut history = commit_on_existing(call, input.execution_id, |state, now| {
+        intake::verify(state, input.plan_id, call.actor(), now)
+    })
+    .await?;
     // Wait for a verdict after this version, whether this request or an earlier one triggered it.
     let request_version = history.state().version();
     let output = call
@@ -159,7 +140,7 @@ fn verify_outcome(history: &History<Execution>, request_version: u64) -> Outcome
     }
     match history.state() {
         Execution::Valid(state) if state.stop.is_some() || state.is_finished() => {
-            Some(Err(already_finished_error(state)))
+            Some(Err(Rejection::Finished(state.status()).problem()))
         }
         Execution::Corrupt(_) => Some(Err(Rejection::Corrupt.problem())),
         Execution::Valid(_) | Execution::NeverReceived => None,
@@ -190,19 +171,4 @@ fn not_active_error(active: Option<&str>) -> Problem {
         None => "no policy is active, so every plan is blocked".to_owned(),
     };
     Problem::new(Code::PolicyNotActive, detail)
-}
-
-pub(crate) fn catalogue_error(error: &FollowError) -> Problem {
-    match error {
-        FollowError::Unavailable(error) => error_response::unavailable(error),
-        FollowError::Newer(_)
-        | FollowError::Unreadable { .. }
-        | FollowError::LogTruncated { .. } => {
-            tracing::error!(
-                reason = journal::format_error_chain(error),
-                "the catalog is unusable"
-            );
-            Problem::new(Code::LogUnavailable, error.to_string())
-        }
-    }
 }

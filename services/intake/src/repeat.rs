@@ -147,13 +147,13 @@ pub(crate) async fn report(
     call: &Call<'_>,
     input: CallerReportInput,
 ) -> Result<CallerReportOutput, Problem> {
-    let committed = commit_on_existing(call, input.execution_id, |state, now| {
+    let history = commit_on_existing(call, input.execution_id, |state, now| {
         intake::report_caller(state, input.state, call.actor(), now)
     })
     .await?;
     Ok(CallerReportOutput {
         execution_id: input.execution_id,
-        status: status(&committed.history),
-        position: Some(committed.history.position()),
+        status: status(&history),
+        position: Some(history.position()),
     })
 }

@@ -11,7 +11,6 @@ use contracts::{
     events::intake::{Resolution, StepResolved},
     ids::{RunId, StepId},
     operations::execution::{ResolveInput, ResolveOutput},
-    plan::Finding,
     problem::Problem,
 };
 use domain::{
@@ -27,7 +26,6 @@ use crate::{
     call::Call,
     execution::{commit_on_existing, missing_event_error, status},
     history::History,
-    plan::catalogue_error,
 };
 
 pub(crate) async fn resolve(
@@ -51,27 +49,26 @@ pub(crate) async fn resolve(
         by,
         reason: input.reason,
     };
-    let committed = commit_on_existing(call, execution_id, |state, now| {
+    let history = commit_on_existing(call, execution_id, |state, now| {
         if !resumes {
             intake::check_stays_stopped(state)?;
         }
         intake::resolve(state, &request, &catalogue, now)
     })
     .await?;
-    let resolved = recorded_resolution(&committed.history, &step_id, input.run_id)
-        .ok_or_else(missing_event_error)?;
+    let resolved =
+        recorded_resolution(&history, &step_id, input.run_id).ok_or_else(missing_event_error)?;
     // The resolution is now stored. Resuming is a separate append; if the request is interrupted between the two,
     // the caller resends it.
-    let committed = commit_on_existing(call, execution_id, |state, now| {
+    let history = commit_on_existing(call, execution_id, |state, now| {
         if !resumes {
             return Ok(Vec::new());
         }
         intake::resume_after_resolution(state, resolved.run_id, &request.by, &request.reason, now)
     })
     .await?;
-    let unresolved = unresolved_steps(&committed.history, resolved.run_id);
-    let is_same_run = committed
-        .history
+    let unresolved = unresolved_steps(&history, resolved.run_id);
+    let is_same_run = history
         .state()
         .valid_state()
         .is_some_and(|state| state.run_id() == Some(resolved.run_id));
@@ -83,34 +80,28 @@ pub(crate) async fn resolve(
         execution_id,
         step_id,
         resolution: resolved.resolution,
-        status: status(&committed.history),
+        status: status(&history),
         resolved_at: resolved.resolved_at,
         resolved_by: Some(resolved.by.id.clone()),
         run_id: (unresolved.is_empty() && !is_same_run).then_some(next),
         unresolved: (!unresolved.is_empty()).then_some(unresolved),
-        position: Some(committed.history.position()),
+        position: Some(history.position()),
     })
 }
 
 /// Rejects an output that would not be used, and a resolution without a reason.
 fn check(input: &ResolveInput) -> Result<(), Problem> {
-    let mut findings: Vec<Finding> = Vec::new();
-    let mut add_finding = |path: &str, code, message: String| {
-        findings.push(finding(path.to_owned(), code, message));
+    let mut findings = Vec::new();
+    let mut add_finding = |path: &str, code, message: &str| {
+        findings.push(finding(path.to_owned(), code, message.to_owned()));
     };
-    match (&input.output, input.resolution) {
-        (Some(_), Resolution::NotDone | Resolution::Retry) => {
-            let message = "an output is allowed only for a step that is resolved as done";
-            add_finding("/output", UNKNOWN_MEMBER, message.to_owned());
-        }
-        (Some(_), Resolution::Done) | (None, _) => {}
+    if input.output.is_some() && input.resolution != Resolution::Done {
+        let message = "an output is allowed only for a step that is resolved as done";
+        add_finding("/output", UNKNOWN_MEMBER, message);
     }
     if input.reason.trim().is_empty() {
-        add_finding(
-            "/reason",
-            INVALID_VALUE,
-            "a reason is required: describe how you verified the outcome".to_owned(),
-        );
+        let message = "a reason is required: describe how you verified the outcome";
+        add_finding("/reason", INVALID_VALUE, message);
     }
     if findings.is_empty() {
         Ok(())
@@ -124,9 +115,7 @@ async fn catalogue(call: &Call<'_>, resolution: Resolution) -> Result<Arc<Catalo
     if resolution != Resolution::Done {
         return Ok(Arc::new(Catalogue::empty()));
     }
-    let catalogue = &call.intake.host.catalogue;
-    let result = catalogue.catalogue_since(call.received).await;
-    result.map_err(|error| catalogue_error(&error))
+    call.catalogue().await
 }
 
 /// Returns the recorded resolution of the step, from this request or an earlier one.

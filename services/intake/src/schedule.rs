@@ -5,7 +5,7 @@
 pub(crate) mod runs;
 
 use compiler::{
-    input::{invalid, one_finding},
+    input::invalid,
     schema::findings::{INVALID_VALUE, finding},
 };
 use contracts::{
@@ -33,7 +33,8 @@ use domain::schedule::{
 use serde_json::{Map, Value};
 
 use crate::{
-    call::Call, error_response::IntoProblem, execution::missing_event_error, plan::catalogue_error,
+    call::Call, error_response::IntoProblem, execution::missing_event_error,
+    hold::check_reason_length,
 };
 
 /// The maximum edit distance between two IDs that is treated as a typo.
@@ -75,10 +76,7 @@ pub(crate) async fn disable(
     input: DisableInput,
 ) -> Result<DisableOutput, Problem> {
     let (id, reason) = (&input.schedule_id, input.reason.as_deref());
-    if reason.is_some_and(|reason| reason.chars().count() > REASON_CHARS_MAX) {
-        let message = format!("must be at most {REASON_CHARS_MAX} characters");
-        return Err(one_finding("/reason", INVALID_VALUE, message));
-    }
+    check_reason_length(reason, REASON_CHARS_MAX)?;
     let aggregate = AggregateId::schedule(call.principal.workspace.clone(), id);
     let committed = call.commit::<Schedule, _>(&aggregate, |history, now| {
         schedule::disable(history.state(), id, call.actor(), reason, now)
@@ -201,8 +199,7 @@ fn check_owner(call: &Call<'_>) -> Result<(), Problem> {
 /// error would go unnoticed until the first run.
 async fn validate_schedule(call: &Call<'_>, definition: &ScheduleCreated) -> Result<(), Problem> {
     let workspace = &call.principal.workspace;
-    let catalogue = call.intake.host.catalogue.catalogue_since(call.received);
-    let catalogue = catalogue.await.map_err(|error| catalogue_error(&error))?;
+    let catalogue = call.catalogue().await?;
     let others = catalogue.schedules(workspace);
     if others.filter(|id| **id != definition.schedule_id).count() >= SCHEDULES_MAX {
         let detail = format!("a workspace can have at most {SCHEDULES_MAX} enabled schedules");

@@ -14,17 +14,10 @@ use contracts::{
     subject::AggregateId,
     time::Timestamp,
 };
-use domain::skill::{
-    self, CurrentInstallation, InstallOutcome, InstallRequest, Installation, Skill,
-};
+use domain::skill::{self, InstallOutcome, InstallRequest, Installation, Skill};
 use edge::http::input::review;
 
-use crate::{
-    call::Call,
-    error_response::{IntoProblem, finding},
-    history::History,
-    outcome::Outcome,
-};
+use crate::{call::Call, error_response::IntoProblem, history::History, outcome::Outcome};
 
 const REASON_CHARS_MAX: usize = 2000;
 
@@ -112,11 +105,11 @@ async fn add_manifest_paths(
 fn within_manifest(findings: Vec<Finding>) -> Vec<Finding> {
     let findings = findings
         .into_iter()
-        .map(|finding_item| match finding_item.path.as_str() {
-            "" => finding_item,
+        .map(|finding| match finding.path.as_str() {
+            "" => finding,
             path => Finding {
                 path: format!("/manifest{path}"),
-                ..finding_item
+                ..finding
             },
         });
     findings.collect()
@@ -142,11 +135,9 @@ fn find_installation(skill: &Skill, install: &InstallRequest) -> Option<Installa
 
 fn install_outcome(history: &History<Skill>, id: InstallationId) -> Outcome<InstallOutput> {
     let Installation {
-        request,
-        outcome: answer,
-        ..
+        request, outcome, ..
     } = history.state().installations.get(&id)?;
-    match answer.as_ref()? {
+    match outcome.as_ref()? {
         InstallOutcome::Installed(installed) => Some(Ok(InstallOutput {
             installation_id: id,
             skill_key: request.skill_key.clone(),
@@ -183,10 +174,11 @@ fn rejected_install_error(report: &VerificationReport, trust: &Digest) -> Proble
         ),
         None => code.advice().to_owned(),
     };
-    let findings = report
-        .issues
-        .iter()
-        .map(|issue| finding(&issue.code, &issue.message));
+    let findings = report.issues.iter().map(|issue| Finding {
+        path: String::new(),
+        code: issue.code.clone(),
+        message: issue.message.clone(),
+    });
     Problem::new(code, detail).with_findings(findings.collect())
 }
 
@@ -206,7 +198,7 @@ pub(crate) async fn disable(
     let installed = done.history.state().installed.iter();
     let disabled_at = installed
         .filter(|(installed, _)| version.is_none_or(|requested| requested.as_str() == *installed))
-        .filter_map(|(_, installation)| disabled_at(installation))
+        .filter_map(|(_, installation)| Some(installation.disabled.as_ref()?.disabled_at))
         .max();
     Ok(DisableOutput {
         skill_key: input.skill_key,
@@ -220,11 +212,4 @@ pub(crate) async fn disable(
         version: input.version,
         position: Some(done.history.position()),
     })
-}
-
-fn disabled_at(installation: &CurrentInstallation) -> Option<Timestamp> {
-    installation
-        .disabled
-        .as_ref()
-        .map(|disabled| disabled.disabled_at)
 }

@@ -31,11 +31,11 @@ pub(crate) async fn report(call: &Call<'_>, input: ReportInput) -> Result<Report
         by: call.actor().clone(),
         result: parse_result(input)?,
     };
-    let committed = commit_on_existing(call, execution_id, |known, now| {
-        intake::report(known, &report, now)
+    let history = commit_on_existing(call, execution_id, |state, now| {
+        intake::report(state, &report, now)
     })
     .await?;
-    let reported_at = committed.history.last(|event| {
+    let reported_at = history.last(|event| {
         let Event::StepReported(reported) = event else {
             return None;
         };
@@ -44,9 +44,9 @@ pub(crate) async fn report(call: &Call<'_>, input: ReportInput) -> Result<Report
     Ok(ReportOutput {
         execution_id,
         step_id,
-        status: status(&committed.history),
+        status: status(&history),
         reported_at: reported_at.ok_or_else(missing_event_error)?,
-        position: Some(committed.history.position()),
+        position: Some(history.position()),
     })
 }
 

@@ -145,7 +145,7 @@ async fn arm(
         .await?)
 }
 
-fn timer(wake: &Wake, due: Timestamp, last: Option<EventId>, stays: bool) -> Timer {
+fn timer(wake: &Wake, due: Timestamp, last: Option<EventId>, keep_existing: bool) -> Timer {
     Timer {
         service: Service::Intake,
         aggregate: wake.aggregate.clone(),
@@ -156,7 +156,7 @@ fn timer(wake: &Wake, due: Timestamp, last: Option<EventId>, stays: bool) -> Tim
         due,
         after_ms: 0,
         wake: last,
-        keep_existing: stays,
+        keep_existing,
     }
 }
 
@@ -374,7 +374,7 @@ impl Run<'_> {
         let intake = self.intake;
         let caller = Caller::preauthenticated(Preauthenticated(owner));
         let admitted = intake.authenticator.admit(&caller).await;
-        let admitted = admitted.map_err(|refused| refused.problem().clone())?;
+        let admitted = admitted.map_err(|rejection| rejection.problem().clone())?;
         if history.state().valid_state().is_none() {
             intake.backlog.admit(intake.journal()).await?;
         }
