@@ -109,7 +109,7 @@ pub fn routes(api: Arc<Api>) -> Router {
 
 type Ids = Result<RawPathParams, RawPathParamsRejection>;
 
-async fn method_not_allowed() -> HttpRejection {
+pub(crate) async fn method_not_allowed() -> HttpRejection {
     HttpRejection::method_not_allowed("GET")
 }
 
@@ -197,11 +197,11 @@ async fn run_query_in_span(
         .await
         .map_err(|rejection| attach_execution(rejection, execution_id))?;
     if let Some(execution) = execution_id {
-        let began = None;
-        response.extensions_mut().insert(ExecutionTrace {
+        let trace = ExecutionTrace {
             execution,
-            root_span: began,
-        });
+            root_span: None,
+        };
+        response.extensions_mut().insert(trace);
     }
     Ok(response)
 }
@@ -209,15 +209,9 @@ async fn run_query_in_span(
 /// Adds the execution to an error response, if the request specified one.
 fn attach_execution(rejection: HttpRejection, execution_id: Option<ExecutionId>) -> HttpRejection {
     match execution_id {
-        Some(execution_id) => {
-            rejection.map(|problem| problem.with_instance(execution_path(execution_id)))
-        }
+        Some(id) => rejection.map(|problem| problem.with_instance(format!("/v1/executions/{id}"))),
         None => rejection,
     }
-}
-
-fn execution_path(execution: ExecutionId) -> String {
-    format!("/v1/executions/{execution}")
 }
 
 fn invalid_path_error(error: &RawPathParamsRejection) -> Problem {
@@ -275,13 +269,7 @@ impl Api {
     ) -> Result<Positions, Problem> {
         let position = match position {
             Some(position) => position,
-            None => {
-                self.reader
-                    .end()
-                    .await
-                    .map_err(|error| read_model_error(&error))?
-                    .1
-            }
+            None => self.reader.end().await?.1,
         };
         Ok(position.back(events.into()))
     }
@@ -299,35 +287,35 @@ async fn dispatch_query(
     principal: &Principal,
     name: OperationName,
     input: Input,
-    asked: RequestHead<'_>,
+    request: RequestHead<'_>,
 ) -> Result<Response, HttpRejection> {
     let entry = name.entry();
-    macro_rules! answered {
+    macro_rules! respond {
         ($query:path) => {{
             let input = authorize_and_parse(principal, entry, input)?;
-            respond_with_etag(asked, &$query(api, principal, input).await?)?
+            respond_with_etag(request, &$query(api, principal, input).await?)?
         }};
     }
     #[expect(clippy::wildcard_enum_match_arm, reason = "intake serves the commands")]
     Ok(match name {
-        OperationName::ExecutionGet => answered!(query::execution::get),
-        OperationName::ExecutionList => answered!(query::execution::list),
-        OperationName::TraceGet => answered!(query::trace::get),
-        OperationName::PolicyExplain => answered!(query::policy::explain),
-        OperationName::PolicyGet => answered!(query::policy::bundles::get),
-        OperationName::PolicyList => answered!(query::policy::bundles::list),
-        OperationName::PolicySimulate => answered!(simulation::simulate),
-        OperationName::NoticeList => answered!(query::notice::list),
-        OperationName::HoldList => answered!(query::hold::list),
-        OperationName::ScheduleList => answered!(query::schedule::list),
-        OperationName::EvidenceCheckpoint => answered!(query::evidence::checkpoint),
-        OperationName::EvidenceGet => answered!(query::evidence::get),
-        OperationName::SkillList => answered!(query::skill::list),
-        OperationName::SkillVerify => answered!(query::skill::verify),
-        OperationName::ActionList => answered!(query::action::list),
-        OperationName::IncidentList => answered!(query::incident::list),
-        OperationName::HealthGet => answered!(query::health::get),
-        OperationName::ApprovalList => answered!(query::approval::list),
+        OperationName::ExecutionGet => respond!(query::execution::get),
+        OperationName::ExecutionList => respond!(query::execution::list),
+        OperationName::TraceGet => respond!(query::trace::get),
+        OperationName::PolicyExplain => respond!(query::policy::explain),
+        OperationName::PolicyGet => respond!(query::policy::bundles::get),
+        OperationName::PolicyList => respond!(query::policy::bundles::list),
+        OperationName::PolicySimulate => respond!(simulation::simulate),
+        OperationName::NoticeList => respond!(query::notice::list),
+        OperationName::HoldList => respond!(query::hold::list),
+        OperationName::ScheduleList => respond!(query::schedule::list),
+        OperationName::EvidenceCheckpoint => respond!(query::evidence::checkpoint),
+        OperationName::EvidenceGet => respond!(query::evidence::get),
+        OperationName::SkillList => respond!(query::skill::list),
+        OperationName::SkillVerify => respond!(query::skill::verify),
+        OperationName::ActionList => respond!(query::action::list),
+        OperationName::IncidentList => respond!(query::incident::list),
+        OperationName::HealthGet => respond!(query::health::get),
+        OperationName::ApprovalList => respond!(query::approval::list),
         _ => return Err(not_a_query_error(entry).into()),
     })
 }
@@ -349,13 +337,13 @@ fn authorize_and_parse<T: DeserializeOwned>(
 }
 
 /// Converts a read model error into an error response.
-pub fn read_model_error(error: &ReadError) -> Problem {
-    if error.is_busy() {
-        return Problem::new(
-            Code::RateLimited,
-            "the read model is overloaded: try again later",
-        );
+impl From<ReadError> for Problem {
+    fn from(error: ReadError) -> Self {
+        if error.is_busy() {
+            let detail = "the read model is overloaded: try again later";
+            return Self::new(Code::RateLimited, detail);
+        }
+        tracing::error!(reason = format_error_chain(&error), "query failed");
+        Self::of(Code::Internal)
     }
-    tracing::error!(reason = format_error_chain(error), "query failed");
-    Problem::of(Code::Internal)
 }

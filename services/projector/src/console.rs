@@ -25,7 +25,7 @@ use contracts::{
 use edge::http::{HttpRejection, fallback};
 use rust_embed::{Embed, EmbeddedFile};
 
-use crate::query_response::matches_etag;
+use crate::{api::method_not_allowed, query_response::matches_etag};
 
 const DOCUMENT: &str = "index.html";
 
@@ -72,10 +72,6 @@ pub fn routes<Files: Embed + 'static>() -> Router {
             router.route(page, get(document).fallback(method_not_allowed))
         })
         .route(ASSETS, get(asset).fallback(method_not_allowed))
-}
-
-async fn method_not_allowed() -> HttpRejection {
-    HttpRejection::method_not_allowed("GET")
 }
 
 /// Builds the response: the file, or a 304 if the browser's cached copy is current.

@@ -4,7 +4,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use contracts::{event::Event, ids::SkillKey, record::Head, subject::AggregateId};
-use domain::{execution::Execution, record::progress::Progress};
+use domain::{
+    execution::{Execution, ExecutionState},
+    record::progress::Progress,
+};
 use journal::history::{PAGE_BYTES, PAGE_EVENTS_MAX};
 
 use crate::{database::rows::Requester, effects::Effects};
@@ -22,6 +25,15 @@ pub enum FoldState {
     Intact(Execution),
     /// The history is corrupt, and no more events are folded.
     Corrupt,
+}
+
+impl FoldState {
+    pub fn valid_state(&self) -> Option<&ExecutionState> {
+        match self {
+            Self::Intact(execution) => execution.valid_state(),
+            Self::Corrupt => None,
+        }
+    }
 }
 
 /// A fold, with details about the events it was computed from.

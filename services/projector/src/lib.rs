@@ -38,7 +38,7 @@ pub mod read_position;
 mod store;
 pub mod workers;
 
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use anyhow::Context as _;
 use contracts::{event::Service, registry::Kind};
@@ -69,7 +69,7 @@ use crate::{
 pub async fn start(host: Arc<Host>, config: Config) -> anyhow::Result<Work> {
     let api_options = config.api_options(Service::Projector);
     let archiver_options = config.archiver_options();
-    let signatory = query::evidence::load_signer(&config.checkpoints)?;
+    let signer = query::evidence::load_signer(&config.checkpoints)?;
     let principals = config.principals()?;
     let encryption = Encryption::of(&config);
     let url = config.database_url.with_context(|| {
@@ -90,27 +90,34 @@ pub async fn start(host: Arc<Host>, config: Config) -> anyhow::Result<Work> {
     .await?;
     let archiving = archiver::run(Arc::clone(&host), archiver_options, positions.clone());
     let streams = host.journal.streams();
-    let door = Authenticator::new(principals, Limits::default(), Arc::clone(&host.ambient));
+    let authenticator =
+        Authenticator::new(principals, Limits::default(), Arc::clone(&host.ambient));
     let progress = {
         let (feeds, host) = (Arc::clone(&feeds), Arc::clone(&host));
         async move { feeds.progress.receive(&host).await }
     };
     let api = Api {
-        authenticator: Arc::clone(&door),
+        authenticator: Arc::clone(&authenticator),
         host: Arc::clone(&host),
         reader: Reader::new(readers, streams.clone()),
         read_position: ReadPosition::new(positions, streams, waiters),
         feeds,
         engines: Engines::default(),
         workers: Workers::default(),
-        signer: signatory,
+        signer,
         limiter: QueryLimiter::new(api::QUERY_LIMITS),
     };
     let routes = api::routes(Arc::new(api));
-    let browser_routes =
-        console::routes::<::console::Files>().merge(session::routes(Arc::clone(&door), encryption));
+    let browser_routes = console::routes::<::console::Files>()
+        .merge(session::routes(Arc::clone(&authenticator), encryption));
     let browser_routes = instrument_routes(browser_routes, &host);
-    let over_nats = micro::run(api_options, host, door, routes.clone(), Kind::Query);
+    let over_nats = micro::run(
+        api_options,
+        host,
+        authenticator,
+        routes.clone(),
+        Kind::Query,
+    );
     Ok(Work {
         routes: routes.merge(browser_routes),
         task: tokio::spawn(async move {
@@ -122,4 +129,9 @@ pub async fn start(host: Arc<Host>, config: Config) -> anyhow::Result<Work> {
             Ok(())
         }),
     })
+}
+
+/// Locks `mutex`, ignoring poisoning. Use it only for data that a panic cannot leave in an inconsistent state.
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

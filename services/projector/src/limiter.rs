@@ -4,7 +4,7 @@
 
 use std::{
     collections::BTreeMap,
-    sync::{Arc, Mutex, PoisonError, Weak},
+    sync::{Arc, Mutex, Weak},
     time::Duration,
 };
 
@@ -18,6 +18,8 @@ use tokio::{
     task::spawn_blocking,
     time::timeout,
 };
+
+use crate::lock;
 
 /// How long a query waits for a slot. Most queries take milliseconds.
 const ACQUIRE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -75,45 +77,43 @@ impl QueryLimiter {
     }
 
     pub async fn acquire(&self, principal: &Principal) -> Result<QueryPermit, Problem> {
-        let Limits {
-            total: total_limit,
-            per_principal: of_one,
-            description: what,
-        } = self.limits;
+        let (limits, what) = (self.limits, self.limits.description);
         let limit_error = |limit: usize, scope: &str| {
             let detail = format!(
                 "the concurrency limit of {limit} {what} {scope} has been reached: retry later"
             );
             Problem::new(Code::RateLimited, detail)
         };
-        let own = permit(&self.principal_semaphore(principal)).await;
-        let own = own.ok_or_else(|| limit_error(of_one, "per principal"))?;
-        let shared = permit(&self.total).await;
-        let shared = shared.ok_or_else(|| limit_error(total_limit, "across all callers"))?;
+        let key = (principal.workspace.clone(), principal.actor.id.clone());
+        let semaphore = shared_semaphore(&mut lock(&self.per_principal), key, limits.per_principal);
+        let own = permit(&semaphore, ACQUIRE_TIMEOUT).await;
+        let own = own.ok_or_else(|| limit_error(limits.per_principal, "per principal"))?;
+        let shared = permit(&self.total, ACQUIRE_TIMEOUT).await;
+        let shared = shared.ok_or_else(|| limit_error(limits.total, "across all callers"))?;
         Ok(QueryPermit {
             _principal: own,
             _total: shared,
         })
     }
-
-    fn principal_semaphore(&self, principal: &Principal) -> Arc<Semaphore> {
-        // A panic cannot leave the counters partially updated.
-        let mut per_principal = self
-            .per_principal
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner);
-        per_principal.retain(|_, semaphore| semaphore.strong_count() > 0);
-        let key = (principal.workspace.clone(), principal.actor.id.clone());
-        let existing = per_principal.get(&key).and_then(Weak::upgrade);
-        existing.unwrap_or_else(|| {
-            let semaphore = Arc::new(Semaphore::new(self.limits.per_principal));
-            per_principal.insert(key, Arc::downgrade(&semaphore));
-            semaphore
-        })
-    }
 }
 
-async fn permit(of: &Arc<Semaphore>) -> Option<OwnedSemaphorePermit> {
-    let permit = timeout(ACQUIRE_TIMEOUT, Arc::clone(of).acquire_owned()).await;
+/// Returns the semaphore for `key`, creating it if necessary. Semaphores that nobody uses are removed.
+pub(crate) fn shared_semaphore<K: Ord>(
+    semaphores: &mut BTreeMap<K, Weak<Semaphore>>,
+    key: K,
+    permits: usize,
+) -> Arc<Semaphore> {
+    semaphores.retain(|_, semaphore| semaphore.strong_count() > 0);
+    let existing = semaphores.get(&key).and_then(Weak::upgrade);
+    existing.unwrap_or_else(|| {
+        let semaphore = Arc::new(Semaphore::new(permits));
+        semaphores.insert(key, Arc::downgrade(&semaphore));
+        semaphore
+    })
+}
+
+/// Acquires a permit, or returns `None` if none becomes available in time.
+pub(crate) async fn permit(of: &Arc<Semaphore>, within: Duration) -> Option<OwnedSemaphorePermit> {
+    let permit = timeout(within, Arc::clone(of).acquire_owned()).await;
     permit.ok()?.ok()
 }

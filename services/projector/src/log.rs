@@ -1,5 +1,7 @@
 //! Loads the histories of individual executions directly from the log.
 
+use std::sync::Arc;
+
 use auth::principals::Principal;
 use contracts::{
     ids::ExecutionId,
@@ -8,12 +10,14 @@ use contracts::{
     record::RecordedEvent,
     subject::AggregateId,
 };
+use domain::catalogue::Catalogue;
 use futures::future::try_join_all;
-use host::{aggregate::check_rules_version, process::Host};
+use host::{aggregate::check_rules_version, catalogue::FollowError, process::Host};
 use journal::{
     Unavailable, format_error_chain,
     history::{LoadError, ReadConsistency},
 };
+use tokio::time::Instant;
 
 use crate::{api::Api, limiter::QueryPermit};
 
@@ -41,7 +45,7 @@ pub async fn execution(
         Some(_) => ReadConsistency::Confirmed,
     };
     let aggregate = AggregateId::execution(principal.workspace.clone(), id);
-    let turn = api.limiter.acquire(principal).await?;
+    let permit = api.limiter.acquire(principal).await?;
     let events = history(&api.host, &aggregate, read).await?;
     if let Some((last, _)) = events.last() {
         position.advance(*last);
@@ -49,7 +53,7 @@ pub async fn execution(
     Ok(History {
         events: events.into_iter().map(|(_, recorded)| recorded).collect(),
         position,
-        permit: turn,
+        permit,
     })
 }
 
@@ -101,26 +105,23 @@ pub async fn history(
     aggregate: &AggregateId,
     read: ReadConsistency,
 ) -> Result<Vec<(Position, RecordedEvent)>, Problem> {
-    let mut events = host
-        .journal
-        .load(aggregate, read)
-        .await
-        .map_err(load_error)?;
+    let load = |read| host.journal.load(aggregate, read);
+    let mut events = load(read).await.map_err(load_error)?;
     if events.is_empty() && read == ReadConsistency::Nearest {
-        events = host
-            .journal
-            .load(aggregate, ReadConsistency::Confirmed)
-            .await
-            .map_err(load_error)?;
+        events = load(ReadConsistency::Confirmed).await.map_err(load_error)?;
     }
     if events.is_empty() {
         return Err(Problem::of(Code::ExecutionNotFound));
     }
-    let supported = events
-        .iter()
-        .try_for_each(|(_, recorded)| check_rules_version(recorded));
-    supported.map_err(load_error)?;
+    check_supported(&events)?;
     Ok(events)
+}
+
+/// Fails if an event was decided under newer rules than this build supports.
+pub(crate) fn check_supported(events: &[(Position, RecordedEvent)]) -> Result<(), Problem> {
+    let mut events = events.iter();
+    let supported = events.try_for_each(|(_, recorded)| check_rules_version(recorded));
+    supported.map_err(load_error)
 }
 
 pub fn load_error(error: LoadError) -> Problem {
@@ -140,4 +141,31 @@ pub fn load_error(error: LoadError) -> Problem {
 pub fn unavailable(error: &Unavailable) -> Problem {
     tracing::warn!(reason = format_error_chain(error), "cannot read the log");
     Problem::of(Code::LogUnavailable)
+}
+
+/// Returns the catalog, confirmed no earlier than this call.
+pub(crate) async fn catalogue(host: &Host) -> Result<Arc<Catalogue>, Problem> {
+    let catalogue = host.catalogue.catalogue_since(Instant::now()).await;
+    catalogue.map_err(|error| catalogue_error(&error))
+}
+
+/// Returns the position of `sequence` in the catalog's stream.
+pub(crate) fn catalogue_position(sequence: u64) -> Positions {
+    let stream = StreamId::Catalogue;
+    Position { stream, sequence }.into()
+}
+
+fn catalogue_error(error: &FollowError) -> Problem {
+    match error {
+        FollowError::Unavailable(error) => unavailable(error),
+        FollowError::Newer(_)
+        | FollowError::Unreadable { .. }
+        | FollowError::LogTruncated { .. } => {
+            tracing::error!(
+                reason = format_error_chain(error),
+                "cannot read the catalog"
+            );
+            Problem::new(Code::LogUnavailable, error.to_string())
+        }
+    }
 }

@@ -140,11 +140,12 @@ impl Projection {
         host: Arc<Host>,
         mut writer: Writer,
         feeds: Arc<Feeds>,
-        waits: Arc<Waiters>,
+        waiters: Arc<Waiters>,
     ) -> Result<(Self, watch::Receiver<Positions>), StartError> {
         let (streams, epoch) = (host.journal.streams(), host.journal.epoch());
         let reached = write::positions(&mut writer.connection, &streams).await?;
-        let ordinal = write::last_ordinal(&mut writer.connection).await?;
+        let ordinal = write::last_ordinal(&mut writer.connection).await;
+        let ordinal = ordinal.map_err(WriteError::Sql)?;
         let tail = host.journal.tail(&reached, Scope::Everything).await;
         let tail = tail.map_err(|error| match error {
             TailError::BeyondEnd { .. } => StartError::Ahead(error),
@@ -162,7 +163,7 @@ impl Projection {
         }
         tracing::info!(position = %reached, "resuming the projection");
         host.metrics.read_model.set_positions(&reached);
-        let (told, positions) = watch::channel(reached.clone());
+        let (position_sender, positions) = watch::channel(reached.clone());
         let model = Model {
             host,
             writer,
@@ -171,7 +172,7 @@ impl Projection {
             ordinal,
             catching_up,
             epoch,
-            position_sender: told,
+            position_sender,
             feeds,
             count_is_stale: true,
             counted_at: Instant::now(),
@@ -179,7 +180,7 @@ impl Projection {
         let projection = Self {
             read_ahead: ReadAhead::new(tail),
             model,
-            waiters: waits,
+            waiters,
         };
         Ok((projection, positions))
     }
@@ -199,9 +200,9 @@ impl Projection {
 
     async fn follow(&mut self) -> anyhow::Result<()> {
         let Self {
-            read_ahead: ahead,
+            read_ahead,
             model,
-            waiters: waits,
+            waiters,
         } = self;
         let (shutdown, feeds) = (model.host.shutdown.clone(), Arc::clone(&model.feeds));
         let now = Instant::now();
@@ -212,7 +213,7 @@ impl Projection {
         loop {
             let is_watched = || feeds.watches.is_watched();
             tokio::select! {
-                () = ahead.until_due(schedule, waits, is_watched) => {}
+                () = read_ahead.until_due(schedule, waiters, is_watched) => {}
                 () = model.host.journal.reconnected(model.epoch) => {}
                 () = sleep_until(model.counted_at + COUNT_EVERY), if model.count_is_stale => {}
                 () = shutdown.cancelled() => return Ok(()),
@@ -226,14 +227,14 @@ impl Projection {
             } else {
                 usize::MAX
             };
-            let mut entries = ahead.take(max);
+            let mut entries = read_ahead.take(max);
             let newer = entries.iter().position(is_newer);
             let unsupported = newer.map(|index| entries.split_off(index));
             if !entries.is_empty() {
                 let (started, count) = (Instant::now(), entries.len());
                 let stored = tokio::select! {
                     stored = model.store(entries) => stored?,
-                    end = ahead.fill() => match end {},
+                    end = read_ahead.fill() => match end {},
                 };
                 if let StoreOutcome::Stopped = stored {
                     return Ok(());

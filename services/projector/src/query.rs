@@ -22,7 +22,11 @@ use compiler::{
     input::invalid,
     schema::findings::{INVALID_VALUE, finding},
 };
-use contracts::{operations::bounds::LIMIT_MAX, plan::Finding, problem::Problem};
+use contracts::{
+    operations::bounds::{LIMIT_MAX, SEARCH_CHARS_MAX},
+    plan::Finding,
+    problem::Problem,
+};
 
 /// The default page size.
 const DEFAULT_LIMIT: u32 = 50;
@@ -44,6 +48,14 @@ impl Findings {
             self.add("/limit", INVALID_VALUE, message);
         }
         limit
+    }
+
+    /// Checks the length of the search text.
+    fn search_text(&mut self, text: Option<&str>) {
+        if text.is_some_and(|text| !(1..=SEARCH_CHARS_MAX).contains(&text.chars().count())) {
+            let message = format!("use 1 to {SEARCH_CHARS_MAX} characters");
+            self.add("/text", INVALID_VALUE, message);
+        }
     }
 
     fn finish(self) -> Result<(), Problem> {

@@ -64,12 +64,12 @@ impl ReadPosition {
     pub fn new(
         positions: watch::Receiver<Positions>,
         streams: Vec<StreamId>,
-        shared_waiters: Arc<Waiters>,
+        waiters: Arc<Waiters>,
     ) -> Self {
         Self {
             positions,
             streams,
-            waiters: shared_waiters,
+            waiters,
         }
     }
 

@@ -1,10 +1,7 @@
 //! Checks whether any worker is connected for a skill. It queries the broker's subscriptions, so no worker is
 //! called.
 
-use std::{
-    sync::{Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use std::{sync::Mutex, time::Duration};
 
 use contracts::ids::WorkspaceId;
 use journal::{
@@ -13,6 +10,8 @@ use journal::{
     request::skill_subject,
 };
 use tokio::time::Instant;
+
+use crate::lock;
 
 /// The delay before querying an unresponsive broker again. Without it, every list request would wait for the
 /// broker.
@@ -33,7 +32,7 @@ impl Workers {
         name: &str,
     ) -> Option<bool> {
         let is_recent = |since: Instant| since.elapsed() < RETRY_AFTER;
-        if self.unresponsive_at().is_some_and(is_recent) {
+        if lock(&self.unresponsive_at).is_some_and(is_recent) {
             return None;
         }
         match query_subscribers(journal, &skill_subject(workspace, name)).await {
@@ -41,16 +40,9 @@ impl Workers {
             Some(SubscriptionStatus::No) => Some(false),
             Some(SubscriptionStatus::NotOnThisServer) => None,
             None => {
-                *self.unresponsive_at() = Some(Instant::now());
+                *lock(&self.unresponsive_at) = Some(Instant::now());
                 None
             }
         }
-    }
-
-    fn unresponsive_at(&self) -> MutexGuard<'_, Option<Instant>> {
-        // Ignore lock poisoning, because a panic cannot leave the timestamp partially written.
-        self.unresponsive_at
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -16,7 +16,7 @@ use contracts::{
     position::{Positions, StreamId},
 };
 use serde::de::{DeserializeOwned, Error as _};
-use sqlx::{Sqlite, SqlitePool, Transaction};
+use sqlx::{QueryBuilder, Sqlite, SqlitePool, Transaction};
 
 use super::write::{WriteError, positions, unsigned};
 
@@ -119,4 +119,18 @@ fn parse_json_string<T: DeserializeOwned>(text: String) -> Result<T, ReadError> 
     let original = text.clone();
     serde_json::from_value(serde_json::Value::String(text))
         .map_err(|error| serde_json::Error::custom(format!("`{original}`: {error}")).into())
+}
+
+/// Restricts `column` to `values`. An empty list matches no row.
+fn push_in(
+    query: &mut QueryBuilder<Sqlite>,
+    column: &str,
+    values: impl Iterator<Item = impl Into<String>>,
+) {
+    query.push(" AND ").push(column).push(" IN (");
+    let mut separated = query.separated(", ");
+    for value in values {
+        separated.push_bind(value.into());
+    }
+    query.push(")");
 }

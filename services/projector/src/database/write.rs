@@ -162,7 +162,7 @@ pub async fn positions(
 }
 
 /// Returns the ordinal of the last stored event, or 0 if there is none.
-pub async fn last_ordinal(connection: &mut SqliteConnection) -> Result<i64, WriteError> {
+pub async fn last_ordinal(connection: &mut SqliteConnection) -> Result<i64, sqlx::Error> {
     let last: Option<i64> = sqlx::query_scalar("SELECT MAX(ordinal) FROM events")
         .fetch_one(connection)
         .await?;

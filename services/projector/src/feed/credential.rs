@@ -1,7 +1,7 @@
 //! The credential that a feed was opened with. The feed ends when the credential is revoked.
 
 use std::{
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::{Arc, Mutex},
     time::Duration,
 };
 
@@ -13,7 +13,7 @@ use axum::http::{
 use edge::http::admission::Authenticator;
 use tokio::time::Instant;
 
-use crate::api::Api;
+use crate::{api::Api, lock};
 
 /// The interval between checks on an idle feed. Such a feed ends at most this long after its credential is revoked.
 pub const CHECK_EVERY: Duration = Duration::from_secs(5);
@@ -44,21 +44,14 @@ impl Credential {
 
     /// Returns whether the credential still identifies the same principal with the same grants.
     pub async fn is_valid(&self) -> bool {
-        if self.validated_at().elapsed() < CHECK_TTL {
+        if lock(&self.validated_at).elapsed() < CHECK_TTL {
             return true;
         }
         let authenticated = self.authenticator.authenticate(&self.headers).await;
         let is_unchanged = authenticated.as_ref() == Ok(&self.principal);
         if is_unchanged {
-            *self.validated_at() = Instant::now();
+            *lock(&self.validated_at) = Instant::now();
         }
         is_unchanged
-    }
-
-    fn validated_at(&self) -> MutexGuard<'_, Instant> {
-        // A panic cannot leave an `Instant` half-written.
-        self.validated_at
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
     }
 }

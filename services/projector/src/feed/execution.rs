@@ -26,7 +26,7 @@ use contracts::{
 use domain::trace::Payloads;
 use edge::http::HttpRejection;
 use futures::stream;
-use host::{aggregate::check_rules_version, process::Host};
+use host::process::Host;
 use tokio::time::{sleep, timeout};
 
 use super::{
@@ -39,10 +39,7 @@ use super::{
     watch::{FellBehind, NewEvent, Watch},
 };
 use crate::{
-    api::{Api, read_model_error},
-    database::read::Reader,
-    log,
-    payload_access::PayloadAccess,
+    api::Api, database::read::Reader, log, payload_access::PayloadAccess,
     read_position::ReadPosition,
 };
 
@@ -63,7 +60,7 @@ pub async fn watch(
     principal.require(FeedName::Execution.entry().grant)?;
     let after = after.unwrap_or_default();
     api.read_position.check(&after)?;
-    let place = api.feeds.slots.acquire(principal, &api.host.metrics)?;
+    let slot = api.feeds.slots.acquire(principal, &api.host.metrics)?;
     if !api.read_position.covers(&after) {
         log::ensure_reached(&api.host, &after).await?;
     }
@@ -83,7 +80,7 @@ pub async fn watch(
         payloads: access.payloads(None),
         payload_access: access,
         credential: Credential::of(api, principal, headers),
-        slot: place,
+        slot,
         progress: None,
     };
     let shutdown = feed.host.shutdown.clone();
@@ -154,8 +151,7 @@ impl Feed {
         if self.head.is_some() {
             // A resumed feed does not reread the first event, which identifies the requester, so look the
             // requester up in the read model.
-            let requester = self.reader.requester(&self.aggregate).await;
-            let requester = requester.map_err(|error| read_model_error(&error))?;
+            let requester = self.reader.requester(&self.aggregate).await?;
             self.payloads = self.payload_access.payloads(requester.as_ref());
         }
         loop {
@@ -173,8 +169,7 @@ impl Feed {
         let stream = self.host.journal.stream_count().stream_of(&self.aggregate);
         let sequence = self.after.get(stream);
         let last_sent = Position { stream, sequence };
-        let before = self.reader.head_before(&self.aggregate, last_sent).await;
-        before.map_err(|error| read_model_error(&error))
+        Ok(self.reader.head_before(&self.aggregate, last_sent).await?)
     }
 
     /// Returns the next message, or `None` if the feed is closed or the client's credential is no longer valid.
@@ -253,11 +248,7 @@ impl Feed {
         let live = self.feeds.watches.watch_execution(&self.aggregate);
         let page = self.host.journal.page(&self.aggregate, self.head.as_ref());
         let page = page.await.map_err(log::load_error)?;
-        let supported = page
-            .events
-            .iter()
-            .try_for_each(|(_, event)| check_rules_version(event));
-        supported.map_err(log::load_error)?;
+        log::check_supported(&page.events)?;
         if let Some((_, first)) = page.events.first()
             && let Event::IntentReceived(intent) = &first.event
         {
@@ -299,8 +290,7 @@ impl Feed {
 
     /// Returns whether the read model has found the history to be corrupt, in which case no more events follow.
     async fn is_corrupt(&self) -> Result<bool, Problem> {
-        let found = self.reader.status(&self.aggregate).await;
-        let status = found.map_err(|error| read_model_error(&error))?;
+        let status = self.reader.status(&self.aggregate).await?;
         Ok(status == Some(Status::Corrupt))
     }
 

@@ -2,13 +2,14 @@
 
 use std::{
     collections::VecDeque,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::{Arc, Mutex},
     time::Duration,
 };
 
 use tokio::{task::AbortHandle, time::sleep};
 
 use super::{slots::PagePermit, watch::FellBehind};
+use crate::lock;
 
 /// The time limit for a client to consume a whole page. A connection that reads nothing can stay open for this
 /// long, while an active client consumes a page in milliseconds. Without the limit, a stalled client would hold
@@ -41,19 +42,19 @@ impl<T: Send + 'static> Page<T> {
         }
     }
 
-    pub fn new(untold: VecDeque<T>, turn: PagePermit) -> Self {
-        if untold.is_empty() {
+    pub fn new(unsent: VecDeque<T>, permit: PagePermit) -> Self {
+        if unsent.is_empty() {
             return Self::empty();
         }
         let held = Arc::new(Mutex::new(PageBuffer {
-            unsent: untold,
-            permit: Some(turn),
+            unsent,
+            permit: Some(permit),
             fell_behind: false,
         }));
         // While the connection's send buffer is full, nothing polls for the next event, so only a timer can detect
         // the stall.
         let page = Arc::downgrade(&held);
-        let patience = tokio::spawn(async move {
+        let timeout_task = tokio::spawn(async move {
             sleep(PAGE_TIMEOUT).await;
             if let Some(held) = page.upgrade() {
                 lock(&held).release();
@@ -61,7 +62,7 @@ impl<T: Send + 'static> Page<T> {
         });
         Self {
             buffer: held,
-            timeout_task: Some(patience.abort_handle()),
+            timeout_task: Some(timeout_task.abort_handle()),
         }
     }
 
@@ -105,9 +106,4 @@ impl<T> Drop for Page<T> {
             timeout_task.abort();
         }
     }
-}
-
-fn lock<T>(buffer: &Mutex<PageBuffer<T>>) -> MutexGuard<'_, PageBuffer<T>> {
-    // A panic cannot leave a page in an inconsistent state.
-    buffer.lock().unwrap_or_else(PoisonError::into_inner)
 }

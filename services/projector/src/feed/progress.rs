@@ -4,7 +4,7 @@
 use std::{
     collections::VecDeque,
     future::pending,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::{Arc, Mutex},
 };
 
 use axum::response::sse::Event as Message;
@@ -18,6 +18,8 @@ use tokio::sync::broadcast::{
     self,
     error::{RecvError, TryRecvError},
 };
+
+use crate::lock;
 
 /// The number of recent reports to keep. A step can start before its caller has opened the feed, so a new client
 /// first receives its execution's recent reports.
@@ -71,7 +73,7 @@ impl ProgressReports {
     }
 
     pub fn watch(&self, execution: &AggregateId) -> ProgressWatch {
-        let recent = self.recent();
+        let recent = lock(&self.recent);
         let own = recent.iter().filter(|it| it.execution == *execution);
         ProgressWatch {
             execution: execution.clone(),
@@ -82,18 +84,13 @@ impl ProgressReports {
 
     fn add(&self, report: Arc<Report>) {
         // INVARIANT: the lock is held while sending, so that a new subscriber receives each report exactly once.
-        let mut recent = self.recent();
+        let mut recent = lock(&self.recent);
         if recent.len() >= RECENT_MAX {
             recent.pop_front();
         }
         recent.push_back(Arc::clone(&report));
         // Sending fails only if there are no subscribers.
         let _ = self.live.send(report);
-    }
-
-    fn recent(&self) -> MutexGuard<'_, VecDeque<Arc<Report>>> {
-        // A panic cannot leave an entry half-written.
-        self.recent.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -3,7 +3,7 @@
 
 use std::{
     collections::BTreeMap,
-    sync::{Arc, Mutex, MutexGuard, PoisonError, Weak},
+    sync::{Arc, Mutex, Weak},
     time::Duration,
 };
 
@@ -13,9 +13,11 @@ use contracts::{
     problem::{Code, Problem},
 };
 use telemetry::metrics::{Metrics, requests::InFlight};
-use tokio::{
-    sync::{OwnedSemaphorePermit, Semaphore},
-    time::timeout,
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+
+use crate::{
+    limiter::{permit, shared_semaphore},
+    lock,
 };
 
 /// The maximum number of open feeds across all callers.
@@ -106,7 +108,7 @@ impl FeedSlots {
         metrics: &Metrics,
     ) -> Result<FeedSlot, Problem> {
         let key = (principal.workspace.clone(), principal.actor.id.clone());
-        let mut usage = self.usage();
+        let mut usage = lock(&self.usage);
         let usage = &mut *usage;
         let open_feeds = usage.by_principal.values().map(|own| own.open_feeds);
         let open_feeds = open_feeds.sum::<usize>();
@@ -118,32 +120,13 @@ impl FeedSlots {
             return Err(too_many_feeds(FEEDS_PER_PRINCIPAL_MAX, "per principal"));
         }
         own.open_feeds += 1;
-        let of_one = Arc::clone(&own.catching_up);
+        let (by_workspace, workspace) = (&mut usage.by_workspace, principal.workspace.clone());
         Ok(FeedSlot {
             slots: Arc::clone(self),
-            per_principal: of_one,
-            per_workspace: usage.workspace_semaphore(&principal.workspace),
+            per_principal: Arc::clone(&own.catching_up),
+            per_workspace: shared_semaphore(by_workspace, workspace, CATCHING_UP_PER_WORKSPACE_MAX),
             key,
             _in_flight: metrics.read_model.track_feed(),
-        })
-    }
-
-    fn usage(&self) -> MutexGuard<'_, SlotUsage> {
-        // A panic cannot leave the counters in an inconsistent state.
-        self.usage.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-}
-
-impl SlotUsage {
-    fn workspace_semaphore(&mut self, workspace: &WorkspaceId) -> Arc<Semaphore> {
-        self.by_workspace
-            .retain(|_, semaphore| semaphore.strong_count() > 0);
-        let existing = self.by_workspace.get(workspace);
-        existing.and_then(Weak::upgrade).unwrap_or_else(|| {
-            let semaphore = Arc::new(Semaphore::new(CATCHING_UP_PER_WORKSPACE_MAX));
-            let weak = Arc::downgrade(&semaphore);
-            self.by_workspace.insert(workspace.clone(), weak);
-            semaphore
         })
     }
 }
@@ -151,13 +134,13 @@ impl SlotUsage {
 impl FeedSlot {
     /// Acquires the permit for the first page. Fails if none becomes available within [`ACQUIRE_TIMEOUT`].
     pub async fn acquire_first_permit(&self) -> Result<PagePermit, Problem> {
-        let per_principal = permit(&self.per_principal).await;
+        let per_principal = permit(&self.per_principal, ACQUIRE_TIMEOUT).await;
         let per_principal = per_principal
             .ok_or_else(|| too_many_catching_up(CATCHING_UP_PER_PRINCIPAL_MAX, "per principal"))?;
-        let per_workspace = permit(&self.per_workspace).await;
+        let per_workspace = permit(&self.per_workspace, ACQUIRE_TIMEOUT).await;
         let per_workspace = per_workspace
             .ok_or_else(|| too_many_catching_up(CATCHING_UP_PER_WORKSPACE_MAX, "per workspace"))?;
-        let total = permit(&self.slots.catching_up).await;
+        let total = permit(&self.slots.catching_up, ACQUIRE_TIMEOUT).await;
         let total =
             total.ok_or_else(|| too_many_catching_up(CATCHING_UP_MAX, "across all callers"))?;
         Ok(PagePermit {
@@ -178,14 +161,9 @@ impl FeedSlot {
     }
 }
 
-async fn permit(of: &Arc<Semaphore>) -> Option<OwnedSemaphorePermit> {
-    let permit = timeout(ACQUIRE_TIMEOUT, Arc::clone(of).acquire_owned()).await;
-    permit.ok()?.ok()
-}
-
 impl Drop for FeedSlot {
     fn drop(&mut self) {
-        let mut usage = self.slots.usage();
+        let mut usage = lock(&self.slots.usage);
         if let Some(own) = usage.by_principal.get_mut(&self.key) {
             own.open_feeds = own.open_feeds.saturating_sub(1);
             if own.open_feeds == 0 {

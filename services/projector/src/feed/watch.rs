@@ -7,7 +7,7 @@
 use std::{
     collections::{BTreeMap, VecDeque},
     sync::{
-        Arc, Mutex, MutexGuard, PoisonError, Weak,
+        Arc, Mutex, Weak,
         atomic::{AtomicUsize, Ordering},
     },
 };
@@ -20,7 +20,7 @@ use contracts::{
 };
 use tokio::sync::Notify;
 
-use crate::database::rows::StateAfterEvent;
+use crate::{database::rows::StateAfterEvent, lock};
 
 /// The maximum number of events queued for one client, which is more than one batch can contain.
 const QUEUED_EVENTS_MAX: usize = 1024;
@@ -92,22 +92,22 @@ struct Unread {
 
 impl Watches {
     pub fn watch_execution(&self, aggregate: &AggregateId) -> Watch {
-        watch(&mut self.open().executions, aggregate)
+        watch(&mut lock(&self.open).executions, aggregate)
     }
 
     pub fn watch_workspace(&self, workspace: &WorkspaceId) -> Watch {
-        watch(&mut self.open().workspaces, workspace)
+        watch(&mut lock(&self.open).workspaces, workspace)
     }
 
     /// Returns whether there are no queues. The queue of a client that just disconnected may still be counted.
     pub fn is_idle(&self) -> bool {
-        let open = self.open();
+        let open = lock(&self.open);
         open.executions.is_empty() && open.workspaces.is_empty()
     }
 
     /// Returns whether any client is currently connected.
     pub fn is_watched(&self) -> bool {
-        let open = self.open();
+        let open = lock(&self.open);
         let executions = open.executions.values().flatten();
         let mut all = executions.chain(open.workspaces.values().flatten());
         all.any(|queue| queue.strong_count() > 0)
@@ -121,7 +121,7 @@ impl Watches {
     }
 
     pub fn send(&self, item: &Arc<NewEvent>) {
-        let mut open = self.open();
+        let mut open = lock(&self.open);
         let aggregate = &item.recorded.subject.aggregate;
         fan_out(&mut open.executions, aggregate, item);
         fan_out(&mut open.workspaces, aggregate.workspace(), item);
@@ -137,11 +137,6 @@ impl Watches {
             }
         }
     }
-
-    fn open(&self) -> MutexGuard<'_, OpenQueues> {
-        // A panic cannot leave the queue maps in an inconsistent state.
-        self.open.lock().unwrap_or_else(PoisonError::into_inner)
-    }
 }
 
 impl OpenQueues {
@@ -150,8 +145,8 @@ impl OpenQueues {
         let executions = self.executions.values().flatten();
         let all = executions.chain(self.workspaces.values().flatten());
         let waiting = all.filter_map(Weak::upgrade);
-        let waiting = waiting.filter(|queue| queue.unread().bytes > 0);
-        let slowest = waiting.max_by_key(|queue| queue.unread().bytes);
+        let waiting = waiting.filter(|queue| lock(&queue.unread).bytes > 0);
+        let slowest = waiting.max_by_key(|queue| lock(&queue.unread).bytes);
         slowest.is_some_and(|queue| {
             queue.disconnect();
             true
@@ -190,7 +185,7 @@ fn watch<K: Ord + Clone>(open: &mut BTreeMap<K, Vec<Weak<Queue>>>, key: &K) -> W
 impl Queue {
     fn push(&self, item: &Arc<NewEvent>) {
         let bytes = item.reservation.bytes;
-        let mut unread = self.unread();
+        let mut unread = lock(&self.unread);
         if unread.fell_behind {
             return;
         }
@@ -207,16 +202,11 @@ impl Queue {
     }
 
     fn disconnect(&self) {
-        *self.unread() = Unread {
+        *lock(&self.unread) = Unread {
             fell_behind: true,
             ..Unread::default()
         };
         self.changed.notify_one();
-    }
-
-    fn unread(&self) -> MutexGuard<'_, Unread> {
-        // A panic cannot leave a queue in an inconsistent state.
-        self.unread.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -225,7 +215,7 @@ impl Watch {
     pub async fn next(&mut self) -> Result<Arc<NewEvent>, FellBehind> {
         loop {
             let next_item = {
-                let mut unread = self.0.unread();
+                let mut unread = lock(&self.0.unread);
                 if unread.fell_behind {
                     return Err(FellBehind);
                 }

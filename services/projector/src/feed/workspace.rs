@@ -20,6 +20,7 @@ use axum::{
 use contracts::{
     facts::Actor,
     position::{Position, Positions},
+    problem::Problem,
     record::RecordedEvent,
     registry::Feed as Described,
 };
@@ -38,7 +39,7 @@ use super::{
     watch::{FellBehind, Watch},
 };
 use crate::{
-    api::{Api, read_model_error},
+    api::Api,
     database::{
         read::{
             ReadError, Reader,
@@ -86,7 +87,7 @@ pub async fn watch(
     headers: &HeaderMap,
 ) -> Result<Response, HttpRejection> {
     principal.require(definition.grant)?;
-    let place = api.feeds.slots.acquire(principal, &api.host.metrics)?;
+    let slot = api.feeds.slots.acquire(principal, &api.host.metrics)?;
     if let Some(after) = after
         .as_ref()
         .filter(|after| !api.read_position.covers(after))
@@ -101,18 +102,14 @@ pub async fn watch(
         .feeds
         .watches
         .watch_workspace(&filter.event_filter.workspace);
-    let (_, end) = api
-        .reader
-        .end()
-        .await
-        .map_err(|error| read_model_error(&error))?;
-    let (phase, turn, reached) = match after {
+    let (_, end) = api.reader.end().await.map_err(Problem::from)?;
+    let (phase, permit, reached) = match after {
         Some(after) if !after.covers(&end) => {
             drop(live);
-            let turn = place.acquire_first_permit().await?;
+            let permit = slot.acquire_first_permit().await?;
             let cursor = api.reader.cursor_after(&after).await;
-            let cursor = cursor.map_err(|error| read_model_error(&error))?;
-            (Phase::Reading { cursor }, Some(turn), after)
+            let cursor = cursor.map_err(Problem::from)?;
+            (Phase::Reading { cursor }, Some(permit), after)
         }
         // No stored events are left to read.
         after => {
@@ -126,7 +123,7 @@ pub async fn watch(
         filter,
         reached,
         phase,
-        permit: turn,
+        permit,
         unread: Page::empty(),
         scanned_to: None,
         greeting_sent: false,
@@ -135,7 +132,7 @@ pub async fn watch(
         payload_access: PayloadAccess::of(principal),
         credential: Credential::of(api, principal, headers),
         shutdown: api.host.shutdown.clone(),
-        slot: place,
+        slot,
     };
     let events = stream::unfold(feed, async |mut feed| {
         let event = feed.next().await?;
@@ -216,8 +213,8 @@ impl Feed {
             match &mut self.phase {
                 Phase::Reading { cursor } => {
                     let cursor = *cursor;
-                    if let Some(said) = self.read(cursor).await {
-                        return Some(said);
+                    if let Some(event) = self.read(cursor).await {
+                        return Some(event);
                     }
                     // The credential may have been revoked while waiting for a `PagePermit`.
                     if !self.credential.is_valid().await {

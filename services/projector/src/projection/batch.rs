@@ -276,7 +276,8 @@ impl<'e> Batch<'_, 'e> {
         }
         write.commit().await?;
         for (aggregate, fold) in executions {
-            if is_in_flight(&fold.state) {
+            // Keep the fold only if more events are expected. Once an execution has finished, only a retry can follow.
+            if fold.state.valid_state().is_some_and(|it| !it.is_finished()) {
                 folds.insert(aggregate, fold);
             }
         }
@@ -305,11 +306,7 @@ fn apply_event(state: Execution, recorded: &RecordedEvent) -> (FoldState, Option
 
 /// Builds the row of an execution whose history is intact.
 fn row(fold_state: &FoldState) -> Option<ExecutionRow> {
-    match fold_state {
-        FoldState::Intact(Execution::Valid(valid)) => Some(ExecutionRow::of(valid)),
-        FoldState::Intact(Execution::NeverReceived | Execution::Corrupt(_))
-        | FoldState::Corrupt => None,
-    }
+    fold_state.valid_state().map(ExecutionRow::of)
 }
 
 fn state_after_event(fold: &mut Fold) -> Result<Option<StateAfterEvent>, WriteError> {
@@ -342,15 +339,6 @@ fn first_events<'e>(entries: &'e [Entry], folds: &Folds) -> BTreeSet<&'e Aggrega
     aggregates
         .filter(|it| it.kind() == AggregateKind::Execution && !folds.has(it))
         .collect()
-}
-
-/// Returns whether more events are expected. Once an execution has finished, only a retry can follow.
-fn is_in_flight(fold_state: &FoldState) -> bool {
-    match fold_state {
-        FoldState::Intact(Execution::Valid(valid)) => !valid.is_finished(),
-        FoldState::Intact(Execution::NeverReceived | Execution::Corrupt(_))
-        | FoldState::Corrupt => false,
-    }
 }
 
 /// Writes the rows of all executions with events in the batch.

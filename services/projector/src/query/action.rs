@@ -3,26 +3,18 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use auth::principals::Principal;
-use compiler::{
-    schema::findings::INVALID_VALUE,
-    skills::{EntryPoint, InstalledSkill},
-};
+use compiler::skills::{EntryPoint, InstalledSkill};
 use contracts::{
     ids::{ActionName, SkillKey, WorkspaceId},
     manifest::ActionDefinition,
-    operations::{
-        action::{ActionSummary, ListInput, ListOutput},
-        bounds::SEARCH_CHARS_MAX,
-    },
-    position::{Position, Positions, StreamId},
+    operations::action::{ActionSummary, ListInput, ListOutput},
     problem::Problem,
     registry::OperationName,
 };
 use domain::catalogue::Catalogue;
 use futures::future::join_all;
-use tokio::time::Instant;
 
-use super::{Findings, cursor::ListId, skill::catalogue_error};
+use super::{Findings, cursor::ListId};
 use crate::{api::Api, log};
 
 /// An action of an installed skill.
@@ -43,20 +35,14 @@ pub async fn list(
     let mut findings = Findings::default();
     let limit = findings.limit(input.limit);
     let after = list_id.read(input.cursor.as_deref(), parse_cursor, &mut findings);
-    if let Some(text) = &input.text
-        && !(1..=SEARCH_CHARS_MAX).contains(&text.chars().count())
-    {
-        let message = format!("use 1 to {SEARCH_CHARS_MAX} characters");
-        findings.add("/text", INVALID_VALUE, message);
-    }
+    findings.search_text(input.text.as_deref());
     findings.finish()?;
     if let Some(wanted) = &input.at_least {
         api.read_position.check(wanted)?;
         log::ensure_reached(&api.host, wanted).await?;
     }
-    let catalogue = api.host.catalogue.catalogue_since(Instant::now()).await;
-    let catalogue = catalogue.map_err(|error| catalogue_error(&error))?;
-    let _turn = api.limiter.acquire(principal).await?;
+    let catalogue = log::catalogue(&api.host).await?;
+    let _permit = api.limiter.acquire(principal).await?;
     let text = input.text.map(|text| text.to_lowercase());
     let matches_filter = |available: &AvailableAction<'_>| {
         let key = &available.skill.pin.key;
@@ -91,10 +77,7 @@ pub async fn list(
         items: found.iter().map(summary).collect(),
         total,
         next_cursor,
-        position: Some(Positions::from(Position {
-            stream: StreamId::Catalogue,
-            sequence: catalogue.sequence(),
-        })),
+        position: Some(log::catalogue_position(catalogue.sequence())),
     })
 }
 

@@ -10,7 +10,7 @@ use contracts::{
 
 use super::{Findings, cursor::ListId};
 use crate::{
-    api::{Api, read_model_error},
+    api::Api,
     database::read::approvals::{ApprovalCursor, ApprovalFilter, PendingApproval},
     payload_access::PayloadAccess,
 };
@@ -36,11 +36,10 @@ pub async fn list(
         all: input.all == Some(true),
         now: api.host.now(),
     };
-    let found = api
+    let page = api
         .reader
         .approvals(&approval_filter, after.as_ref(), limit)
-        .await;
-    let page = found.map_err(|error| read_model_error(&error))?;
+        .await?;
     let last = page.items.last().filter(|_| page.more);
     let access = PayloadAccess::of(principal);
     Ok(ListOutput {

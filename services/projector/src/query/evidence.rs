@@ -12,14 +12,14 @@ use contracts::{
     subject::AggregateId,
 };
 use domain::evidence::{
-    checkpoint::{Checkpoint, CheckpointSigner, Name},
+    checkpoint::{CheckpointSigner, Name},
     completeness::{CatalogueBound, CompletenessClaim},
     consistency::Proofs,
 };
 use edge::config::Checkpoints;
 
 use crate::{
-    api::{Api, read_model_error},
+    api::Api,
     database::read::evidence::{EvidenceEvent, LogSnapshot},
     log,
 };
@@ -47,14 +47,9 @@ pub async fn checkpoint(
 ) -> Result<CheckpointOutput, Problem> {
     let checkpoint_signer = require_signer(api)?;
     wait_until_current(api, input.at_least.as_ref()).await?;
-    let _turn = api.limiter.acquire(principal).await?;
-    let mut snapshot = api
-        .reader
-        .log_snapshot()
-        .await
-        .map_err(|it| read_model_error(&it))?;
-    let checkpoint = snapshot.checkpoint(api.host.now()).await;
-    let checkpoint = checkpoint.map_err(|error| read_model_error(&error))?;
+    let _permit = api.limiter.acquire(principal).await?;
+    let mut snapshot = api.reader.log_snapshot().await?;
+    let checkpoint = snapshot.checkpoint(api.host.now()).await?;
     Ok(CheckpointOutput {
         checkpoint: checkpoint_signer.sign(&checkpoint),
         verifier: checkpoint_signer.verifier().to_string(),
@@ -66,32 +61,19 @@ pub async fn checkpoint(
 pub async fn get(api: &Api, principal: &Principal, input: GetInput) -> Result<GetOutput, Problem> {
     let checkpoint_signer = require_signer(api)?;
     wait_until_current(api, input.at_least.as_ref()).await?;
-    let _turn = api.limiter.acquire(principal).await?;
-    let mut snapshot = api
-        .reader
-        .log_snapshot()
-        .await
-        .map_err(|it| read_model_error(&it))?;
+    let _permit = api.limiter.acquire(principal).await?;
+    let mut snapshot = api.reader.log_snapshot().await?;
     let (workspace, execution) = (principal.workspace.clone(), input.execution_id);
     let found = collect_events(&mut snapshot, &workspace, execution).await?;
     let (mut entries, mut hashes) = (Vec::new(), Vec::new());
     for found in found {
         hashes.push(found.hash);
-        let proof = snapshot.inclusion_proof(found.position).await;
-        entries.push(attach_proof(
-            found,
-            proof.map_err(|error| read_model_error(&error))?,
-        ));
+        let proof = snapshot.inclusion_proof(found.position).await?;
+        entries.push(attach_proof(found, proof));
     }
-    let checkpoint = snapshot.checkpoint(api.host.now()).await;
-    let checkpoint = Checkpoint {
-        claim: Some(CompletenessClaim::new(
-            workspace.clone(),
-            execution,
-            &hashes,
-        )),
-        ..checkpoint.map_err(|error| read_model_error(&error))?
-    };
+    let mut checkpoint = snapshot.checkpoint(api.host.now()).await?;
+    let claim = CompletenessClaim::new(workspace.clone(), execution, &hashes);
+    checkpoint.claim = Some(claim);
     Ok(GetOutput {
         workspace_id: workspace,
         execution_id: execution,
@@ -123,8 +105,7 @@ async fn consistency(
     let mut proofs = Proofs::new();
     for position in since.iter() {
         if snapshot.position().get(position.stream) >= position.sequence {
-            let proof = snapshot.consistency_proof(position).await;
-            let proof = proof.map_err(|error| read_model_error(&error))?;
+            let proof = snapshot.consistency_proof(position).await?;
             proofs.insert(position.stream.name(), proof);
         }
     }
@@ -139,8 +120,8 @@ async fn collect_events(
 ) -> Result<Vec<EvidenceEvent>, Problem> {
     let aggregate = AggregateId::execution(workspace.clone(), execution);
     let mut bytes_max = BYTES_MAX;
-    let execution = snapshot.execution(&aggregate, &mut bytes_max).await;
-    let execution = require_within_limit(execution.map_err(|error| read_model_error(&error))?)?;
+    let execution = snapshot.execution(&aggregate, &mut bytes_max).await?;
+    let execution = require_within_limit(execution)?;
     if execution.is_empty() {
         let position = snapshot.position().clone();
         return Err(Problem::of(Code::ExecutionNotFound).with_position(position));
@@ -149,21 +130,14 @@ async fn collect_events(
     for recorded in execution.iter().flat_map(|it| it.raw.decode()) {
         decided_on.add(&recorded);
     }
-    let catalogue = snapshot
-        .catalogue(workspace, decided_on, &mut bytes_max)
-        .await;
-    let mut found = require_within_limit(catalogue.map_err(|error| read_model_error(&error))?)?;
+    let catalogue = snapshot.catalogue(workspace, decided_on, &mut bytes_max);
+    let mut found = require_within_limit(catalogue.await?)?;
     found.extend(execution);
     Ok(found)
 }
 
 fn attach_proof(found: EvidenceEvent, proof: Vec<Digest>) -> Proved {
-    let EvidenceEvent {
-        position,
-        stored_at,
-        raw,
-        hash: _,
-    } = found;
+    let (position, raw) = (found.position, found.raw);
     Proved {
         stream: position.stream.name(),
         sequence: position.sequence,
@@ -171,7 +145,7 @@ fn attach_proof(found: EvidenceEvent, proof: Vec<Digest>) -> Proved {
         headers: raw.headers,
         payload: STANDARD.encode(&raw.payload),
         proof,
-        stored_at,
+        stored_at: found.stored_at,
     }
 }
 

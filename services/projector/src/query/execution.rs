@@ -5,7 +5,6 @@ use compiler::schema::findings::INVALID_VALUE;
 use contracts::{
     ids::ExecutionId,
     operations::{
-        bounds::SEARCH_CHARS_MAX,
         execution::{ExecutionSummary, GetInput, GetOutput, ListInput, ListOutput, Sort},
         several::Several,
     },
@@ -22,7 +21,7 @@ use domain::{
 
 use super::{Findings, cursor::ListId, trace, values};
 use crate::{
-    api::{Api, read_model_error},
+    api::Api,
     database::read::executions::{ExecutionCursor, ExecutionFilter, PageStart, TimeRange},
     log,
     payload_access::PayloadAccess,
@@ -67,10 +66,7 @@ async fn get_from_record(
     at_least: Option<&Positions>,
 ) -> Result<Option<GetOutput>, Problem> {
     let aggregate = AggregateId::execution(principal.workspace.clone(), id);
-    let record = async || {
-        let found = api.reader.record(&aggregate).await;
-        found.map_err(|error| read_model_error(&error))
-    };
+    let record = || api.reader.record(&aggregate);
     let Some(mut found) = record().await? else {
         return Ok(None);
     };
@@ -125,22 +121,17 @@ pub async fn list(
     let mut findings = Findings::default();
     let limit = findings.limit(input.limit);
     let from = parse_page_start(&list_id, &input, &mut findings);
-    if let Some(text) = &input.text
-        && !(1..=SEARCH_CHARS_MAX).contains(&text.chars().count())
-    {
-        let message = format!("use 1 to {SEARCH_CHARS_MAX} characters");
-        findings.add("/text", INVALID_VALUE, message);
-    }
+    findings.search_text(input.text.as_deref());
     findings.finish()?;
     let at_least = input.at_least.clone();
     let is_counted = input.count_by_status == Some(true);
     let execution_filter = build_filter(principal, input);
     api.read_position.wait_for(at_least.as_ref()).await?;
-    let _turn = api.limiter.acquire(principal).await?;
-    let found = api
+    let _permit = api.limiter.acquire(principal).await?;
+    let (page, counts) = api
         .reader
-        .executions(&execution_filter, from, limit, is_counted);
-    let (page, counts) = found.await.map_err(|error| read_model_error(&error))?;
+        .executions(&execution_filter, from, limit, is_counted)
+        .await?;
     let last = page.items.last().filter(|_| page.more);
     let last = last.and_then(|last| key(last, execution_filter.sort));
     Ok(ListOutput {
@@ -178,7 +169,7 @@ fn build_filter(principal: &Principal, input: ListInput) -> ExecutionFilter {
             from: input.updated_from,
             to: input.updated_to,
         },
-        ..ExecutionFilter::all(principal.workspace.clone())
+        workspace: principal.workspace.clone(),
     }
 }
 

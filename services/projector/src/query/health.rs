@@ -13,16 +13,12 @@ use host::health::UnreadyReason;
 use journal::{Unavailable, format_error_chain, health::HealthError, presence::Presence};
 use tokio::time::Instant;
 
-use crate::api::{Api, read_model_error};
+use crate::api::Api;
 
 pub async fn get(api: &Api, principal: &Principal, input: GetInput) -> Result<GetOutput, Problem> {
     api.read_position.wait_for(input.at_least.as_ref()).await?;
-    let _turn = api.limiter.acquire(principal).await?;
-    let (_, read) = api
-        .reader
-        .end()
-        .await
-        .map_err(|error| read_model_error(&error))?;
+    let _permit = api.limiter.acquire(principal).await?;
+    let (_, read) = api.reader.end().await?;
     let journal = &api.host.journal;
     let (presence, behind, log_error) = futures::join!(
         journal.service_status(),

@@ -14,7 +14,7 @@ use contracts::{
 
 use super::{Findings, cursor::ListId};
 use crate::{
-    api::{Api, read_model_error},
+    api::Api,
     database::read::incidents::{IncidentCursor, IncidentFilter},
 };
 
@@ -35,11 +35,10 @@ pub async fn list(
         execution: input.execution_id,
         codes: input.code.iter().flat_map(Several::iter).cloned().collect(),
     };
-    let found = api
+    let (page, open) = api
         .reader
         .incidents(&incident_filter, after.as_ref(), limit)
-        .await;
-    let (page, open) = found.map_err(|error| read_model_error(&error))?;
+        .await?;
     let last = page.items.last().filter(|_| page.more);
     Ok(ListOutput {
         next_cursor: last.map(|last| list_id.cursor_after(&key(last))),

@@ -22,7 +22,6 @@ use contracts::{
     facts::{ApprovalRule, Facts, StepFacts},
     ids::StepId,
     operations::policy::{DecidingPolicy, ExplainInput, ExplainOutput},
-    position::{Position, Positions, StreamId},
     problem::{Code, Problem},
     record::RecordedEvent,
     time::Timestamp,
@@ -36,7 +35,7 @@ use serde_json::{Map, Value};
 
 use self::{engines::Bundle, reevaluate::Basis};
 use crate::{
-    api::{Api, read_model_error},
+    api::Api,
     log::{self, History},
 };
 
@@ -57,7 +56,7 @@ pub async fn explain(
     let History {
         events,
         position,
-        permit: _turn,
+        permit: _permit,
     } = history;
     let explain_with = move |engine: Option<&Engine>| {
         let basis = Basis::of(hash, engine);
@@ -84,9 +83,9 @@ fn find_verdict_source(
     step: Option<&StepId>,
 ) -> Result<VerdictSource, Problem> {
     let verified = last_verdict(events).ok_or_else(|| Problem::of(Code::NotVerified))?;
-    let step_evaluation = step.and_then(|step| latest_reevaluations(events).remove(step));
-    let (hash, catalogue) = match step_evaluation {
-        Some(step_evaluation) => (step_evaluation.policy_version, step_evaluation.catalogue),
+    let evaluation = step.and_then(|step| latest_reevaluations(events).remove(step));
+    let (hash, catalogue) = match evaluation {
+        Some(evaluation) => (evaluation.policy_version, evaluation.catalogue),
         None => (verified.policy_version, verified.catalogue),
     };
     Ok(VerdictSource { hash, catalogue })
@@ -106,9 +105,9 @@ fn build_explanation(
             ..build_plan_explanation(engine, verified)
         });
     };
-    let step_evaluation = latest_reevaluations(events).remove(&step);
-    let reevaluation = reevaluate::step(basis, plan, verified, step_evaluation, &step);
-    let explained = build_step_explanation(engine, verified, step_evaluation, step);
+    let evaluation = latest_reevaluations(events).remove(&step);
+    let reevaluation = reevaluate::step(basis, plan, verified, evaluation, &step);
+    let explained = build_step_explanation(engine, verified, evaluation, step);
     Ok(ExplainOutput {
         reevaluation: Some(reevaluation),
         ..explained.ok_or_else(|| Problem::of(Code::StepNotFound))?
@@ -130,12 +129,12 @@ fn latest_reevaluations(events: &[RecordedEvent]) -> BTreeMap<&StepId, &StepJudg
     for recorded in events {
         if let Event::PlanVerified(_) = &recorded.event {
             last.clear();
-        } else if let Event::StepJudged(step_evaluation) = &recorded.event
+        } else if let Event::StepJudged(evaluation) = &recorded.event
             && last
-                .get(&step_evaluation.step_id)
-                .is_none_or(|before| before.answers < step_evaluation.answers)
+                .get(&evaluation.step_id)
+                .is_none_or(|before| before.answers < evaluation.answers)
         {
-            last.insert(&step_evaluation.step_id, step_evaluation);
+            last.insert(&evaluation.step_id, evaluation);
         }
     }
     last
@@ -217,14 +216,14 @@ fn build_plan_explanation(engine: Option<&Engine>, verified: &PlanVerified) -> E
 fn build_step_explanation(
     engine: Option<&Engine>,
     verified: &PlanVerified,
-    step_evaluation: Option<&StepJudged>,
+    evaluation: Option<&StepJudged>,
     id: StepId,
 ) -> Option<ExplainOutput> {
-    let verdict = step_evaluation
-        .map(|step_evaluation| &step_evaluation.verdict)
+    let verdict = evaluation
+        .map(|evaluation| &evaluation.verdict)
         .or_else(|| verified.steps.get(&id))?;
-    let facts = step_evaluation
-        .map(|step_evaluation| &step_evaluation.facts)
+    let facts = evaluation
+        .map(|evaluation| &evaluation.facts)
         .or_else(|| verified.facts.steps.get(&id));
     let explanation = facts.map(|facts| explain_step(engine, &verified.facts, facts, verdict));
     let step_facts = Facts {
@@ -234,7 +233,7 @@ fn build_step_explanation(
             .collect(),
         ..verified.facts.clone()
     };
-    let (policy, engine_version, catalogue) = match step_evaluation {
+    let (policy, engine_version, catalogue) = match evaluation {
         Some(it) => (it.policy_version, &it.engine_version, it.catalogue),
         None => (
             verified.policy_version,
@@ -331,12 +330,8 @@ async fn bundle(
         return Ok(Bundle::Loaded(engine));
     }
     // The read model stores every bundle, but may not have reached this one yet, so wait for it.
-    let activated = Positions::from(Position {
-        stream: StreamId::Catalogue,
-        sequence: catalogue,
-    });
+    let activated = log::catalogue_position(catalogue);
     api.read_position.wait_for(Some(&activated)).await?;
-    let found = api.reader.bundle(&principal.workspace, &hash).await;
-    let json = found.map_err(|error| read_model_error(&error))?;
+    let json = api.reader.bundle(&principal.workspace, &hash).await?;
     Ok(Bundle::Recorded { hash, json })
 }

@@ -12,7 +12,7 @@ use domain::schedule::view::summary;
 
 use super::{Findings, cursor::ListId};
 use crate::{
-    api::{Api, read_model_error},
+    api::Api,
     database::read::schedules::{ScheduleFilter, StoredSchedule},
     payload_access::PayloadAccess,
 };
@@ -34,11 +34,10 @@ pub async fn list(
         id: input.schedule_id,
         with_disabled: input.include_disabled == Some(true),
     };
-    let found = api
+    let page = api
         .reader
         .schedules(&schedule_filter, after.as_ref(), limit)
-        .await;
-    let page = found.map_err(|error| read_model_error(&error))?;
+        .await?;
     let last = page.items.last().filter(|_| page.more);
     let next_cursor = last.map(|last| list_id.cursor_after(last.created.schedule_id.as_str()));
     let access = (input.include_payloads == Some(true)).then(|| PayloadAccess::of(principal));

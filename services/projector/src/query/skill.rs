@@ -7,24 +7,21 @@ use compiler::schema::findings::INVALID_VALUE;
 use contracts::{
     events::RULES_VERSION,
     operations::skill::{ListInput, ListOutput, SkillStatus, VerifyInput, VerifyOutput},
-    position::{Position, Positions, StreamId},
-    problem::{Code, Problem},
+    problem::Problem,
     registry::OperationName,
     subject::AggregateId,
 };
 use domain::skill::Skill;
-use host::{aggregate::load_confirmed, catalogue::FollowError};
-use journal::format_error_chain;
+use host::aggregate::load_confirmed;
 use policy::verifier::check_skill;
 use semver::Version;
 use skills::verify::Request;
-use tokio::time::Instant;
 
 use super::{Findings, cursor::ListId};
 use crate::{
-    api::{Api, read_model_error},
+    api::Api,
     database::read::catalogue::ListedSkill,
-    log::{load_error, unavailable},
+    log::{self, load_error},
 };
 
 /// Lists the skills that the workspace may use: its own, shared and built-in skills. They are ordered by key, then
@@ -47,8 +44,7 @@ pub async fn list(
     let after = list_id.read(input.cursor.as_deref(), parse_cursor, &mut findings);
     findings.finish()?;
     api.read_position.wait_for(input.at_least.as_ref()).await?;
-    let found = api.reader.skills(&principal.workspace).await;
-    let (mut skills, position) = found.map_err(|error| read_model_error(&error))?;
+    let (mut skills, position) = api.reader.skills(&principal.workspace).await?;
     if input.include_disabled != Some(true) {
         skills.retain(|listed| listed.skill.status == SkillStatus::Installed);
     }
@@ -113,8 +109,7 @@ pub async fn verify(
     input: VerifyInput,
 ) -> Result<VerifyOutput, Problem> {
     let workspace = &principal.workspace;
-    let catalogue = api.host.catalogue.catalogue_since(Instant::now()).await;
-    let catalogue = catalogue.map_err(|error| catalogue_error(&error))?;
+    let catalogue = log::catalogue(&api.host).await?;
     let aggregate = AggregateId::skill(workspace.clone(), &input.skill_key);
     let loaded = load_confirmed::<Skill>(&*api.host.journal, &aggregate).await;
     let skill = loaded.map_err(load_error)?;
@@ -153,24 +148,6 @@ pub async fn verify(
         manifest_digest: checked.manifest_digest,
         reason: (!codes.is_empty()).then(|| codes.join(", ")),
         issues: (!report.issues.is_empty()).then_some(report.issues),
-        position: Some(Positions::from(Position {
-            stream: StreamId::Catalogue,
-            sequence: checked.catalogue,
-        })),
+        position: Some(log::catalogue_position(checked.catalogue)),
     })
-}
-
-pub(super) fn catalogue_error(error: &FollowError) -> Problem {
-    match error {
-        FollowError::Unavailable(error) => unavailable(error),
-        FollowError::Newer(_)
-        | FollowError::Unreadable { .. }
-        | FollowError::LogTruncated { .. } => {
-            tracing::error!(
-                reason = format_error_chain(error),
-                "cannot read the catalog"
-            );
-            Problem::new(Code::LogUnavailable, error.to_string())
-        }
-    }
 }

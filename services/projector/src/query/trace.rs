@@ -3,7 +3,7 @@
 use std::slice;
 
 use auth::principals::Principal;
-use compiler::schema::findings::INVALID_VALUE;
+use compiler::{input::one_finding, schema::findings::INVALID_VALUE};
 use contracts::{
     event::Event,
     facts::Actor,
@@ -18,13 +18,7 @@ use contracts::{
 };
 use domain::trace::{Payloads, entries};
 
-use super::Findings;
-use crate::{
-    api::{Api, read_model_error},
-    database::read::traces::TraceFilter,
-    log,
-    payload_access::PayloadAccess,
-};
+use crate::{api::Api, database::read::traces::TraceFilter, log, payload_access::PayloadAccess};
 
 pub async fn get(api: &Api, principal: &Principal, input: GetInput) -> Result<GetOutput, Problem> {
     let is_paged = input.step_id.is_some() || input.after.is_some() || input.limit.is_some();
@@ -62,10 +56,8 @@ async fn get_page(
         .limit
         .is_some_and(|limit| !(1..=LIMIT_MAX).contains(&limit))
     {
-        let mut findings = Findings::default();
         let message = format!("must be between 1 and {LIMIT_MAX}: use `after` to get more entries");
-        findings.add("/limit", INVALID_VALUE, message);
-        findings.finish()?;
+        return Err(one_finding("/limit", INVALID_VALUE, message));
     }
     let aggregate = AggregateId::execution(principal.workspace.clone(), input.execution_id);
     let mut position = log::required_position(api, input.at_least.as_ref()).await?;
@@ -73,22 +65,19 @@ async fn get_page(
         return Ok(None);
     };
     api.read_position.wait_for(Some(&last.into())).await?;
-    let requester_actor = api.reader.requester(&aggregate).await;
-    let requester_actor = requester_actor.map_err(|error| read_model_error(&error))?;
+    let requester_actor = api.reader.requester(&aggregate).await?;
     let payloads = payloads(principal, input, requester_actor.as_ref())?;
-    let _turn = api.limiter.acquire(principal).await?;
+    let _permit = api.limiter.acquire(principal).await?;
     let filter = TraceFilter {
         aggregate: &aggregate,
         step: input.step_id.as_ref(),
         after: input.after.map_or(0, u64::from),
         limit: input.limit,
     };
-    let status = api.reader.status(&aggregate).await;
-    if status.map_err(|error| read_model_error(&error))? == Some(Status::Corrupt) {
+    if api.reader.status(&aggregate).await? == Some(Status::Corrupt) {
         return Ok(None);
     }
-    let found = api.reader.trace(filter).await;
-    let found = found.map_err(|error| read_model_error(&error))?;
+    let found = api.reader.trace(filter).await?;
     let events = found.events.iter();
     let entries: Vec<TraceEntry> = events
         .filter_map(|(event, status)| entry(event, *status, payloads))

@@ -212,7 +212,8 @@ fn parse_pending_approval(row: &SqliteRow) -> Result<PendingApproval, ReadError>
 
 fn summary(row: &SqliteRow) -> Result<ApprovalSummary, ReadError> {
     let subject: Option<String> = row.try_get("asked")?;
-    let subject: Option<VoteSubject> = subject.as_deref().map(serde_json::from_str).transpose()?;
+    let parsed: Option<VoteSubject> = subject.as_deref().map(serde_json::from_str).transpose()?;
+    let subject = parsed.as_ref();
     let (votes, eligible): (String, String) = (row.try_get("votes")?, row.try_get("eligible")?);
     let deputies: Option<&str> = row.try_get("deputies")?;
     let quorum = unsigned(row.try_get("quorum")?);
@@ -228,7 +229,7 @@ fn summary(row: &SqliteRow) -> Result<ApprovalSummary, ReadError> {
             quorum: u32::try_from(quorum).unwrap_or(u32::MAX),
             eligible: serde_json::from_str(&eligible)?,
             deputies: deputies.map(serde_json::from_str).transpose()?,
-            excluded: subject.as_ref().and_then(|it| it.excluded.clone()),
+            excluded: subject.and_then(|it| it.excluded.clone()),
             plan_hash_required: row.try_get("plan_hash_required")?,
             votes: serde_json::from_str(&votes)?,
             expires_at: Timestamp::from_millis(row.try_get("expires_at")?),
@@ -237,28 +238,17 @@ fn summary(row: &SqliteRow) -> Result<ApprovalSummary, ReadError> {
         may_vote: row.try_get("may_vote")?,
         actor_id: parse_optional(row.try_get("actor")?)?,
         text: row.try_get("text")?,
-        uses: subject.as_ref().map(|subject| subject.uses.clone()),
-        action: subject.as_ref().map(|subject| subject.action.clone()),
-        amount: subject.as_ref().and_then(|subject| subject.amount.clone()),
-        amount_text: subject
-            .as_ref()
-            .and_then(|it| it.amount.as_ref())
-            .map(format_money),
-        changes: subject.as_ref().and_then(|it| unless_empty(&it.changes)),
-        earlier_effects: subject
-            .as_ref()
-            .and_then(|it| unless_empty(&it.earlier_effects)),
-        comments: subject.as_ref().and_then(|it| unless_empty(&it.comments)),
-        comment_count: subject
-            .as_ref()
-            .map(|it| it.comment_count)
-            .filter(|it| *it > 0),
-        inputs_are_cut: subject
-            .as_ref()
-            .filter(|subject| subject.is_cut)
-            .map(|_| true),
-        caller_disconnected_at: subject.as_ref().and_then(|it| it.caller_disconnected_at),
-        inputs: subject.and_then(|subject| subject.inputs),
+        uses: subject.map(|subject| subject.uses.clone()),
+        action: subject.map(|subject| subject.action.clone()),
+        amount: subject.and_then(|subject| subject.amount.clone()),
+        amount_text: subject.and_then(|it| it.amount.as_ref()).map(format_money),
+        changes: subject.and_then(|it| unless_empty(&it.changes)),
+        earlier_effects: subject.and_then(|it| unless_empty(&it.earlier_effects)),
+        comments: subject.and_then(|it| unless_empty(&it.comments)),
+        comment_count: subject.map(|it| it.comment_count).filter(|it| *it > 0),
+        inputs_are_cut: subject.filter(|subject| subject.is_cut).map(|_| true),
+        caller_disconnected_at: subject.and_then(|it| it.caller_disconnected_at),
+        inputs: parsed.and_then(|subject| subject.inputs),
         alike: None,
     })
 }

@@ -16,10 +16,10 @@ use futures::TryStreamExt as _;
 use journal::stored::Entry;
 use sqlx::{QueryBuilder, Row as _, Sqlite, sqlite::SqliteRow};
 
-use super::{ReadError, Reader, build_requester, parse_json_string};
+use super::{ReadError, Reader, build_requester, parse_json_string, push_in};
 use crate::database::{
     rows::StateAfterEvent,
-    write::{digest, raw, signed, unsigned},
+    write::{digest, last_ordinal, raw, signed, unsigned},
 };
 
 /// The maximum number of events and of payload bytes in a page. A stalled client retains this much memory.
@@ -114,21 +114,21 @@ impl Reader {
     pub async fn events(
         &self,
         filter: &EventFilter,
-        place: EventCursor,
+        cursor: EventCursor,
     ) -> Result<EventPage, ReadError> {
         let (mut snapshot, positions) = self.snapshot().await?;
         let end = last_ordinal(&mut snapshot).await?;
-        let until = match place.until.filter(|until| *until > place.ordinal) {
+        let until = match cursor.until.filter(|until| *until > cursor.ordinal) {
             Some(until) => until,
-            None => find_scan_end(&mut snapshot, filter, place)
+            None => find_scan_end(&mut snapshot, filter, cursor)
                 .await?
                 .unwrap_or(end),
         };
-        let mut query = filtered_query(filter, place, until);
+        let mut query = filtered_query(filter, cursor, until);
         let mut rows = query.build().fetch(&mut *snapshot);
         let mut page = EventPage {
             events: Vec::new(),
-            cursor: place,
+            cursor,
             scanned_to: None,
             end: None,
         };
@@ -247,13 +247,6 @@ impl Reader {
     }
 }
 
-async fn last_ordinal(snapshot: &mut sqlx::SqliteConnection) -> Result<i64, ReadError> {
-    let last: Option<i64> = sqlx::query_scalar("SELECT MAX(ordinal) FROM events")
-        .fetch_one(snapshot)
-        .await?;
-    Ok(last.unwrap_or(0))
-}
-
 /// Returns the ordinal that is [`SCAN_LIMIT`] events after the cursor, or `None` if fewer events remain.
 async fn find_scan_end(
     snapshot: &mut sqlx::SqliteConnection,
@@ -297,20 +290,11 @@ fn filtered_query(filter: &EventFilter, cursor: EventCursor, until: i64) -> Quer
     if filter.events.is_empty() {
         query.push(" AND 1 = 0");
     } else if filter.events.len() < EventName::ALL.len() {
-        query.push(" AND event IN (");
-        let mut names = query.separated(", ");
-        for event in &filter.events {
-            names.push_bind(event.as_str());
-        }
-        query.push(")");
+        let names = filter.events.iter().map(|it| it.as_str());
+        push_in(&mut query, "event", names);
     }
     if let Some(statuses) = &filter.statuses {
-        query.push(" AND status IN (");
-        let mut values = query.separated(", ");
-        for status in statuses {
-            values.push_bind(status.as_str());
-        }
-        query.push(")");
+        push_in(&mut query, "status", statuses.iter().map(|it| it.as_str()));
     }
     query.push(" ORDER BY ordinal");
     query

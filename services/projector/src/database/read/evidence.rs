@@ -84,11 +84,10 @@ impl LogSnapshot {
             let root = self.range_hash(stream, 0..size).await?;
             trees.insert(stream, Tree { size, root });
         }
-        let shown = None;
         Ok(Checkpoint {
             at,
             trees,
-            claim: shown,
+            claim: None,
         })
     }
 

@@ -13,7 +13,7 @@ use contracts::{
 };
 use sqlx::{QueryBuilder, Row as _, Sqlite, SqliteConnection, sqlite::SqliteRow};
 
-use super::{Page, ReadError, Reader, build_requester, parse_json_string, parse_optional};
+use super::{Page, ReadError, Reader, build_requester, parse_json_string, parse_optional, push_in};
 use crate::database::{
     rows::RecordRow,
     write::{OUTCOME_UNKNOWN_BIT, digest, normalize_for_search, signed, unsigned, wait_bits},
@@ -228,26 +228,14 @@ pub(super) fn filtered_query(select: &str, filter: &ExecutionFilter) -> QueryBui
         .push_bind(filter.workspace.as_str());
     let ids = filter.ids.iter().map(ToString::to_string);
     push_one_of(&mut query, "id", ids);
-    push_one_of(
-        &mut query,
-        "status",
-        filter.statuses.iter().map(|it| it.as_str()),
-    );
-    push_one_of(
-        &mut query,
-        "verdict",
-        filter.verdicts.iter().map(|it| it.as_str()),
-    );
-    push_one_of(
-        &mut query,
-        "risk_tier",
-        filter.tiers.iter().map(|it| it.as_str()),
-    );
-    push_one_of(
-        &mut query,
-        "mode",
-        filter.modes.iter().map(|it| it.as_str()),
-    );
+    let statuses = filter.statuses.iter().map(|it| it.as_str());
+    push_one_of(&mut query, "status", statuses);
+    let verdicts = filter.verdicts.iter().map(|it| it.as_str());
+    push_one_of(&mut query, "verdict", verdicts);
+    let tiers = filter.tiers.iter().map(|it| it.as_str());
+    push_one_of(&mut query, "risk_tier", tiers);
+    let modes = filter.modes.iter().map(|it| it.as_str());
+    push_one_of(&mut query, "mode", modes);
     push_one_of(&mut query, "error_code", filter.errors.iter().cloned());
     if !filter.waits.is_empty() {
         // The first condition lets SQLite use the index of waiting executions. The second one tests the bits.
@@ -293,15 +281,9 @@ fn push_one_of<T: Into<String>>(
     column: &str,
     values: impl ExactSizeIterator<Item = T>,
 ) {
-    if values.len() == 0 {
-        return;
+    if values.len() > 0 {
+        push_in(query, column, values);
     }
-    query.push(" AND ").push(column).push(" IN (");
-    let mut separated = query.separated(", ");
-    for value in values {
-        separated.push_bind(value.into());
-    }
-    query.push(")");
 }
 
 /// Adds the condition that the intent's text contains `text`.

@@ -8,7 +8,7 @@ use contracts::{
 use domain::incident::advice;
 use sqlx::{QueryBuilder, Row as _, Sqlite, sqlite::SqliteRow};
 
-use super::{Page, ReadError, Reader, parse_optional};
+use super::{Page, ReadError, Reader, parse_optional, push_in};
 use crate::database::write::{signed, unsigned};
 
 /// A filter for the incidents of a workspace.
@@ -84,12 +84,7 @@ fn filtered_query(select: &str, filter: &IncidentFilter) -> QueryBuilder<Sqlite>
             .push_bind(execution.to_string());
     }
     if !filter.codes.is_empty() {
-        query.push(" AND code IN (");
-        let mut codes = query.separated(", ");
-        for code in &filter.codes {
-            codes.push_bind(code.clone());
-        }
-        query.push(")");
+        push_in(&mut query, "code", filter.codes.iter());
     }
     query
 }

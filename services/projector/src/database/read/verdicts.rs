@@ -10,7 +10,7 @@ use super::{
     executions::{
         ExecutionCursor, ExecutionFilter, PageStart, filtered_query, push_order_and_limit,
     },
-    parse_json_string,
+    parse_json_string, push_in,
 };
 use crate::database::write::raw;
 
@@ -99,12 +99,8 @@ async fn load_verdict_events(
     );
     query.push_bind(filter.workspace.as_str());
     query.push(" AND aggregate = ").push_bind(id);
-    query.push(" AND event IN (");
-    let mut names = query.separated(", ");
-    for name in events {
-        names.push_bind(name.as_str());
-    }
-    query.push(") ORDER BY ordinal");
+    push_in(&mut query, "event", events.iter().map(|it| it.as_str()));
+    query.push(" ORDER BY ordinal");
     let mut rows = query.build().fetch(snapshot);
     let mut events = Vec::new();
     while let Some(row) = rows.try_next().await? {

@@ -173,6 +173,7 @@ impl Write<'_> {
         approval: &ApprovalRow,
     ) -> Result<(), WriteError> {
         let open_approval = &approval.open_approval;
+        let (deputies, subject) = (open_approval.deputies.as_ref(), approval.subject.as_ref());
         sqlx::query(
             "INSERT INTO approvals (workspace, execution, step, block, risk_tier, plan_hash, \
              inputs_digest, plan_hash_required, quorum, votes, eligible, reason, opened_at, \
@@ -192,20 +193,8 @@ impl Write<'_> {
         .bind(&open_approval.reason)
         .bind(approval.opened_at.as_millis())
         .bind(open_approval.expires_at.as_millis())
-        .bind(
-            open_approval
-                .deputies
-                .as_ref()
-                .map(serde_json::to_string)
-                .transpose()?,
-        )
-        .bind(
-            approval
-                .subject
-                .as_ref()
-                .map(serde_json::to_string)
-                .transpose()?,
-        )
+        .bind(deputies.map(serde_json::to_string).transpose()?)
+        .bind(subject.map(serde_json::to_string).transpose()?)
         .execute(&mut *self.transaction)
         .await?;
         Ok(())

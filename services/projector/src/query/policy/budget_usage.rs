@@ -5,7 +5,7 @@
 
 use std::{
     collections::BTreeSet,
-    sync::{Arc, Mutex, PoisonError},
+    sync::{Arc, Mutex},
 };
 
 use contracts::{
@@ -25,11 +25,12 @@ use tokio::task::spawn_blocking;
 
 use super::{evaluated_at, last_verdict, latest_reevaluations, step_start_times};
 use crate::{
-    api::{Api, read_model_error},
+    api::Api,
     database::read::{
         executions::{ExecutionCursor, ExecutionFilter, TimeRange},
         verdicts::{EVENTS_WITHOUT_PLAN, RecordedExecution},
     },
+    lock,
 };
 
 /// The maximum number of executions to process. The facts of each take a few kilobytes.
@@ -109,8 +110,7 @@ impl BudgetData {
                 let found = api
                     .reader
                     .verdicts(EVENTS_WITHOUT_PLAN, &of, after, PAGE)
-                    .await;
-                let found = found.map_err(|error| read_model_error(&error))?;
+                    .await?;
                 after = found.executions.last().map(|last| last.cursor);
                 // Skip duplicates, because an execution that uses several of the skills is returned once for each.
                 let new = found.executions.into_iter();
@@ -169,7 +169,7 @@ impl UsageCache {
         workspace: &WorkspaceId,
         (from, to): (Timestamp, Timestamp),
     ) -> Option<Arc<UsageByStep>> {
-        let cached = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let cached = lock(&self.0);
         let cached = cached.as_ref()?;
         let is_same = cached.bundle == hash && cached.workspace == *workspace;
         let is_within = cached.span.0 <= from && to <= cached.span.1;
@@ -177,7 +177,7 @@ impl UsageCache {
     }
 
     fn store(&self, entry: CachedUsage) {
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Some(entry);
+        *lock(&self.0) = Some(entry);
     }
 }
 

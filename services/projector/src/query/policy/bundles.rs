@@ -8,7 +8,7 @@ use contracts::{
 };
 
 use crate::{
-    api::{Api, read_model_error},
+    api::Api,
     database::read::catalogue::SubmittedBundle,
     query::{Findings, cursor::ListId},
 };
@@ -25,11 +25,10 @@ pub async fn list(
     let before = list_id.read(input.cursor.as_deref(), before, &mut findings);
     findings.finish()?;
     api.read_position.wait_for(input.at_least.as_ref()).await?;
-    let found = api
+    let page = api
         .reader
         .bundles(&principal.workspace, before, limit)
-        .await;
-    let page = found.map_err(|error| read_model_error(&error))?;
+        .await?;
     let last = page.items.last().filter(|_| page.more);
     Ok(ListOutput {
         next_cursor: last.map(|(version, _)| list_id.cursor_after(&version.to_string())),
@@ -41,10 +40,9 @@ pub async fn list(
 
 pub async fn get(api: &Api, principal: &Principal, input: GetInput) -> Result<GetOutput, Problem> {
     api.read_position.wait_for(input.at_least.as_ref()).await?;
-    let _turn = api.limiter.acquire(principal).await?;
+    let _permit = api.limiter.acquire(principal).await?;
     let (workspace, hash) = (&principal.workspace, input.hash.as_ref());
-    let found = api.reader.policy(workspace, hash).await;
-    let (found, position) = found.map_err(|error| read_model_error(&error))?;
+    let (found, position) = api.reader.policy(workspace, hash).await?;
     let SubmittedBundle {
         summary,
         bundle,

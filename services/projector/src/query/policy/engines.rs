@@ -6,7 +6,7 @@
 
 use std::{
     collections::BTreeMap,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::{Arc, Mutex},
 };
 
 use auth::principals::Principal;
@@ -18,7 +18,10 @@ use contracts::{
 use policy::{bounds, engine::Engine};
 
 use super::budget_usage;
-use crate::limiter::{Limits, QueryLimiter, QueryPermit};
+use crate::{
+    limiter::{Limits, QueryLimiter, QueryPermit},
+    lock,
+};
 
 /// The maximum number of concurrent evaluations. Each occupies a CPU, and other services on the machine need CPU
 /// too.
@@ -179,11 +182,6 @@ fn load(
     Ok(engine)
 }
 
-fn lock(loaded: &Mutex<EngineCache>) -> MutexGuard<'_, EngineCache> {
-    // Ignore lock poisoning: nothing panics while holding this lock, so the cache is always consistent.
-    loaded.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 impl EngineCache {
     fn touch(&mut self, hash: &Digest) -> Option<Arc<Engine>> {
         self.uses += 1;
@@ -195,10 +193,9 @@ impl EngineCache {
     /// Caches a bundle and evicts the least recently used ones.
     fn insert(&mut self, hash: Digest, engine: Arc<Engine>, bytes: usize) {
         self.uses += 1;
-        let used = self.uses;
         let entry = CachedEngine {
             engine,
-            last_used: used,
+            last_used: self.uses,
             bytes,
         };
         self.bytes += bytes;

@@ -78,25 +78,19 @@ pub fn step(
     basis: &Basis<'_>,
     compiled: Option<&Plan>,
     verified: &PlanVerified,
-    step_evaluation: Option<&StepJudged>,
+    evaluation: Option<&StepJudged>,
     id: &StepId,
 ) -> Reevaluation {
     let engine = match basis.engine() {
         Ok(engine) => engine,
         Err(unknown) => return unknown,
     };
-    let (recorded, current) = if let Some(step_evaluation) = step_evaluation {
+    let (recorded, current) = if let Some(evaluation) = evaluation {
         let Some(provisional) = verified.steps.get(id) else {
             return unknown("the step has no initial verdict");
         };
-        let current = evaluate_step(
-            engine,
-            &verified.facts,
-            id,
-            &step_evaluation.facts,
-            provisional,
-        );
-        (Some(&step_evaluation.verdict), Some(current))
+        let current = evaluate_step(engine, &verified.facts, id, &evaluation.facts, provisional);
+        (Some(&evaluation.verdict), Some(current))
     } else {
         let Some(plan) = plan_with_facts(compiled, verified) else {
             return unknown("the plan was rejected before policy evaluation");

@@ -31,7 +31,7 @@ use super::{
     step_start_times,
 };
 use crate::{
-    api::{Api, read_model_error},
+    api::Api,
     database::read::{
         executions::{ExecutionCursor, ExecutionFilter, TimeRange},
         verdicts::{REEVALUATION_EVENTS, RecordedExecution},
@@ -80,8 +80,7 @@ pub async fn simulate(
     let found = api
         .reader
         .verdicts(REEVALUATION_EVENTS, &execution_filter, after, limit)
-        .await;
-    let found = found.map_err(|error| read_model_error(&error))?;
+        .await?;
     let is_filtered =
         execution_filter.skill.is_some() || execution_filter.created != TimeRange::default();
     if found.executions.is_empty()
@@ -116,7 +115,7 @@ pub async fn simulate(
         not_judged: page.not_evaluated,
         next_cursor: page
             .next_after
-            .map(|execution_cursor| list_id.cursor_after(&execution::key_of(execution_cursor))),
+            .map(|cursor| list_id.cursor_after(&execution::key_of(cursor))),
         position: Some(found.position),
     })
 }
@@ -153,26 +152,19 @@ impl Page {
     ) -> Self {
         let (started, mut bytes) = (Instant::now(), 0);
         let mut page = Self::default();
-        for (
-            at,
-            RecordedExecution {
-                cursor: execution_cursor,
-                events,
-            },
-        ) in executions.iter().enumerate()
-        {
+        for (at, RecordedExecution { cursor, events }) in executions.iter().enumerate() {
             // Unreadable events are skipped.
             let events: Vec<_> = events.iter().flat_map(Raw::decode).collect();
-            match candidate.reevaluate(execution_cursor.id, &events) {
+            match candidate.reevaluate(cursor.id, &events) {
                 None => {}
                 Some(Err(reason)) => page.not_evaluated.push(NotJudged {
-                    execution_id: execution_cursor.id,
+                    execution_id: cursor.id,
                     reason: reason.to_owned(),
                 }),
                 Some(Ok(steps)) => {
                     page.evaluated += 1;
                     page.provisional += u32::from(steps.values().any(|step| step.now.dynamic));
-                    if let Some(changed) = find_changes(*execution_cursor, steps) {
+                    if let Some(changed) = find_changes(*cursor, steps) {
                         bytes += serde_json::to_vec(&changed).map_or(0, |json| json.len());
                         page.changed.push(changed);
                     }
@@ -180,7 +172,7 @@ impl Page {
             }
             let is_last = at + 1 == executions.len();
             if !is_last && (started.elapsed() > PAGE_TIME_LIMIT || bytes > BYTES_MAX) {
-                page.next_after = Some(*execution_cursor);
+                page.next_after = Some(*cursor);
                 return page;
             }
         }
@@ -276,7 +268,7 @@ impl CandidateBundle<'_> {
 }
 
 /// Returns the changes, or `None` if every verdict is unchanged.
-fn find_changes(execution_cursor: ExecutionCursor, mut steps: Steps) -> Option<ChangedVerdict> {
+fn find_changes(cursor: ExecutionCursor, mut steps: Steps) -> Option<ChangedVerdict> {
     let was = strictest(steps.values().map(|step| &step.was));
     let now = strictest(steps.values().map(|step| &step.now));
     steps.retain(|_, step| classify_change(step).is_some());
@@ -284,8 +276,8 @@ fn find_changes(execution_cursor: ExecutionCursor, mut steps: Steps) -> Option<C
     Some(ChangedVerdict {
         // Report `Looser` if any step's verdict is looser, even if another step's is stricter.
         change: changes.min()?,
-        execution_id: execution_cursor.id,
-        created_at: execution_cursor.at,
+        execution_id: cursor.id,
+        created_at: cursor.at,
         was,
         now,
         steps,
