@@ -176,15 +176,7 @@ fn broker_unavailable(error: &RequestError, outcome: EffectOutcome) -> Failure {
 /// Returns the failure for a malformed reply that caused the broker connection to close. The call used a dedicated
 /// connection, so no other call's reply can be the cause.
 fn unreadable_reply() -> Failure {
-    Failure {
-        code: "INVALID_REPLY".to_owned(),
-        message: Some("the worker's reply has invalid headers".to_owned()),
-        retryable: false,
-        outcome: EffectOutcome::Unknown,
-        unsent: false,
-        unavailable: None,
-        native: None,
-    }
+    reply::invalid("the worker's reply has invalid headers")
 }
 
 /// Returns the outcome of an attempt whose call was lost. Its effect may or may not have happened.

@@ -435,10 +435,7 @@ impl Driver<'_> {
             }
             return Ok(true);
         }
-        let ConfirmedCatalogue {
-            catalogue,
-            started: confirmed_at,
-        } = facts;
+        let (catalogue, confirmed_at) = (facts.catalogue, facts.started);
         for event in events {
             let started = if let Event::StepStarted(started) = &event {
                 Some(Arc::clone(started))
@@ -458,16 +455,13 @@ impl Driver<'_> {
                 break;
             };
             let appended = self.append(event, Some(wake), parent, now);
-            let Some(stored) = appended.await? else {
+            let Some(event_id) = appended.await? else {
                 break;
             };
             if let Some(started) = started {
                 failpoint::reach("after-started-stored");
                 let version = self.execution.state.version();
-                let start = Start {
-                    started,
-                    event_id: stored,
-                };
+                let start = Start { started, event_id };
                 self.send(start, wake, confirmed_at, &catalogue).await?;
                 if self.execution.state.version() > version {
                     // The remaining events were decided on a state that has since changed.
@@ -541,23 +535,11 @@ impl Driver<'_> {
         let Some(last) = stored.pop() else {
             return Ok(());
         };
-        let stored = last.id();
+        let event_id = last.id();
         if let Event::StepStarted(started) = last.event {
             failpoint::reach("after-started-stored");
-            let (
-                start,
-                ConfirmedCatalogue {
-                    catalogue,
-                    started: confirmed_at,
-                },
-            ) = (
-                Start {
-                    started,
-                    event_id: stored,
-                },
-                facts,
-            );
-            self.send(start, cause.wake, *confirmed_at, catalogue)
+            let start = Start { started, event_id };
+            self.send(start, cause.wake, facts.started, &facts.catalogue)
                 .await?;
         }
         Ok(())
@@ -567,12 +549,8 @@ impl Driver<'_> {
     /// execution until it is idle, and then acknowledges the delivery. A newly received delivery is kept, because
     /// it allows this process to take the attempt back.
     fn yield_to_others(&self) {
-        let Some(run) = self
-            .execution
-            .state
-            .valid_state()
-            .and_then(|state| state.run())
-        else {
+        let state = self.execution.state.valid_state();
+        let Some(run) = state.and_then(|state| state.run()) else {
             return;
         };
         let fresh = self.held.fresh();

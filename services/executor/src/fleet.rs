@@ -121,10 +121,7 @@ async fn keep_alive(fleet: Arc<Fleet>) -> Result<(), Unavailable> {
         }
         let all: Vec<Deliveries> = {
             let drivers = fleet.drivers();
-            drivers
-                .values()
-                .map(|driver_handle| driver_handle.held.clone())
-                .collect()
+            drivers.values().map(|driver| driver.held.clone()).collect()
         };
         for held in all {
             held.keep_alive(fleet.host.ack_wait).await;
@@ -153,8 +150,8 @@ async fn forward_turn_requests(
             () = fleet.host.shutdown.cancelled() => return Ok(()),
             turn = turns.next() => turn,
         };
-        if let Some(driver_handle) = fleet.drivers().get(&turn.aggregate) {
-            driver_handle.turns.update(turn.writer, turn.state);
+        if let Some(driver) = fleet.drivers().get(&turn.aggregate) {
+            driver.turns.update(turn.writer, turn.state);
         }
     }
 }
@@ -262,11 +259,8 @@ impl Fleet {
     fn route_to_driver(self: &Arc<Self>, wake_delivery: WakeDelivery) -> Result<(), AtCapacity> {
         let mut drivers = self.drivers();
         let aggregate = wake_delivery.wake.aggregate.clone();
-        if let Some(driver_handle) = drivers.get(&aggregate) {
-            return driver_handle
-                .wakes
-                .try_send(wake_delivery)
-                .map_err(|_| AtCapacity);
+        if let Some(driver) = drivers.get(&aggregate) {
+            return driver.wakes.try_send(wake_delivery).map_err(|_| AtCapacity);
         }
         if drivers.len() >= DRIVERS_HARD_MAX {
             return Err(AtCapacity);
@@ -275,12 +269,12 @@ impl Fleet {
         // The channel is new and empty, so this cannot fail.
         let _ = wakes.try_send(wake_delivery);
         let (held, turns) = (Deliveries::default(), WriterTurns::default());
-        let driver_handle = DriverHandle {
+        let handle = DriverHandle {
             wakes,
             held: held.clone(),
             turns: turns.clone(),
         };
-        drivers.insert(aggregate.clone(), driver_handle);
+        drivers.insert(aggregate.clone(), handle);
         let fleet = Arc::clone(self);
         let span = logging::aggregate_span(&aggregate, None);
         let driven = async move {

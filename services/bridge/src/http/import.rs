@@ -85,10 +85,10 @@ pub fn read(path: &Path, options: &Options) -> Result<ImportedApi, ImportError> 
     let document = document.map_err(ImportError::Unreadable)?;
     let root = document.root();
     check_version(root)?;
-    let (operations, mut left_out) = operation::list(root);
+    let (operations, mut skipped) = operation::list(root);
     let names = operation::assign_names(&operations);
     let routes = operations.iter().map(Operation::typed_route).collect();
-    let selected = select(&operations, names, &left_out, &options.only)?;
+    let selected = select(&operations, names, &skipped, &options.only)?;
     let operations: Vec<_> = selected.iter().map(|(operation, _)| *operation).collect();
     let url = base_url(root, &operations, options)?;
     let schemes = security::schemes(root, &operations, &url);
@@ -111,7 +111,7 @@ pub fn read(path: &Path, options: &Options) -> Result<ImportedApi, ImportError> 
                 definitions.insert(name.clone(), definition);
                 actions.insert(name, action);
             }
-            Err(reason) => left_out.push(SkippedTool {
+            Err(reason) => skipped.push(SkippedTool {
                 name: operation.id.clone(),
                 reason,
             }),
@@ -130,7 +130,7 @@ pub fn read(path: &Path, options: &Options) -> Result<ImportedApi, ImportError> 
                 actions,
                 routes,
             }),
-            skipped: left_out,
+            skipped,
         },
         notes,
     })

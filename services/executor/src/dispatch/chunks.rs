@@ -157,13 +157,11 @@ impl Transfer<'_> {
                 // A malformed reply to another call may have closed the shared connection, so retry on a dedicated
                 // one.
                 Err(RequestError::ConnectionClosed { .. }) => {
-                    let apart = true;
-                    self.journal
-                        .request(Request {
-                            dedicated_connection: apart,
-                            ..request
-                        })
-                        .await
+                    let request = Request {
+                        dedicated_connection: true,
+                        ..request
+                    };
+                    self.journal.request(request).await
                 }
                 chunk => chunk,
             };

@@ -72,13 +72,13 @@ impl Call {
                 PriorRequests::NotSent
             },
         };
-        let mut asked = FuturesUnordered::new();
-        asked.push(self.send_request(name, until, options, Duration::ZERO));
+        let mut requests = FuturesUnordered::new();
+        requests.push(self.send_request(name, until, options, Duration::ZERO));
         let mut lost = pin!(self.wait_for_lost_reply(name));
         loop {
             tokio::select! {
                 biased;
-                Some(result) = asked.next() => {
+                Some(result) = requests.next() => {
                     let after = match result.map_err(|failure| self.adjust_failure(failure, options.prior_requests))? {
                         ReplyStatus::Succeeded(done) => return Ok(done),
                         ReplyStatus::InProgress => POLL_INTERVAL,
@@ -92,7 +92,7 @@ impl Call {
                     if options.prior_requests != PriorRequests::ReplyLost {
                         options.prior_requests = PriorRequests::ByThisProcess;
                     }
-                    asked.push(self.send_request(name, until, options, after));
+                    requests.push(self.send_request(name, until, options, after));
                 }
                 () = &mut lost => {
                     tracing::info!(
@@ -100,7 +100,7 @@ impl Call {
                         "resending the request: the reply may have been lost when a connection closed"
                     );
                     options.prior_requests = PriorRequests::ReplyLost;
-                    asked.push(self.send_request(name, until, options, Duration::ZERO));
+                    requests.push(self.send_request(name, until, options, Duration::ZERO));
                     lost.set(self.wait_for_lost_reply(name));
                 }
             }
@@ -165,16 +165,13 @@ impl Call {
             // Even a zero-length sleep can take up to a millisecond.
             sleep_until((Instant::now() + after).min(until)).await;
         }
-        let SendOptions {
-            dedicated_connection: apart,
-            prior_requests: before,
-        } = options;
+        let before = options.prior_requests;
         let timeout = until.saturating_duration_since(Instant::now());
         if timeout.is_zero() {
             return Err(Failure::timed_out());
         }
-        let request = self.request(name, timeout, apart);
-        let asked = before != PriorRequests::NotSent;
+        let request = self.request(name, timeout, options.dedicated_connection);
+        let was_sent = before != PriorRequests::NotSent;
         match exchange(self.journal.as_ref(), request).await {
             Ok(reply) => parse_reply(&reply).map_err(|failure| {
                 if failure.unsent {
@@ -186,7 +183,7 @@ impl Call {
             Err(ExchangeError::Request(error)) => interpret_no_reply(error, options),
             Err(ExchangeError::Reply(failure)) => Err(failure),
             Err(ExchangeError::NotDelivered(failure)) => Err(Failure {
-                outcome: if asked {
+                outcome: if was_sent {
                     EffectOutcome::Unknown
                 } else {
                     EffectOutcome::NotDone
@@ -205,7 +202,7 @@ impl Call {
         pinned.is_some_and(|(_, action)| is_read(action)) && current.is_none_or(is_read)
     }
 
-    fn request(&self, name: &str, timeout: Duration, apart: bool) -> Request {
+    fn request(&self, name: &str, timeout: Duration, dedicated_connection: bool) -> Request {
         let body = json!({
             "workspace": self.workspace,
             "executionId": self.started.execution_id,
@@ -244,7 +241,7 @@ impl Call {
             headers,
             payload: decimal::untag_bytes(body.to_string().into_bytes()).into(),
             timeout,
-            dedicated_connection: apart,
+            dedicated_connection,
         }
     }
 }
@@ -266,14 +263,9 @@ fn unsent_failure(failure: Failure, prior_requests: PriorRequests) -> Failure {
 }
 
 /// Interprets a request that received no reply.
-fn interpret_no_reply(
-    error: RequestError,
-    SendOptions {
-        dedicated_connection: apart,
-        prior_requests: before,
-    }: SendOptions,
-) -> Result<ReplyStatus, Failure> {
-    let asked = before != PriorRequests::NotSent;
+fn interpret_no_reply(error: RequestError, options: SendOptions) -> Result<ReplyStatus, Failure> {
+    let before = options.prior_requests;
+    let was_sent = before != PriorRequests::NotSent;
     match error {
         // After a connection loss, the workers are also reconnecting and one of them may still be handling the
         // call, so keep polling.
@@ -293,12 +285,14 @@ fn interpret_no_reply(
             Err(unsent_failure(failure, before))
         }
         // Treat this like a worker that is still working.
-        RequestError::NotConnected { .. } if asked => Ok(ReplyStatus::InProgress),
+        RequestError::NotConnected { .. } if was_sent => Ok(ReplyStatus::InProgress),
         error @ RequestError::NotConnected { .. } => {
             Err(broker_unavailable(&error, EffectOutcome::NotDone))
         }
         RequestError::Timeout { .. } => Err(Failure::timed_out()),
-        RequestError::ConnectionClosed { .. } if apart => Err(unreadable_reply()),
+        RequestError::ConnectionClosed { .. } if options.dedicated_connection => {
+            Err(unreadable_reply())
+        }
         RequestError::ConnectionClosed { .. } => Ok(ReplyStatus::ConnectionClosed),
         error @ RequestError::Unavailable(_) => {
             Err(broker_unavailable(&error, EffectOutcome::Unknown))

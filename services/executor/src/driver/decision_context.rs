@@ -36,14 +36,14 @@ impl DecisionContext<'_> {
         let token_hash = |step: &StepId, attempt: u32| {
             Digest::of(token(self.token_secret, step, attempt).as_bytes())
         };
-        let under_way = |step: &StepId, attempt: u32| self.calls.is_in_flight(step, attempt);
+        let in_flight = |step: &StepId, attempt: u32| self.calls.is_in_flight(step, attempt);
         let overdue =
             |step: &StepId, attempt: u32| self.timers.contains(&RemoteAttempt::key(step, attempt));
         let context = Context {
             now,
             owner: self.owner,
             fresh_triggers: &self.held.fresh(),
-            in_flight: &under_way,
+            in_flight: &in_flight,
             overdue: &overdue,
             catalogue,
             token_hash: &token_hash,

@@ -162,10 +162,7 @@ impl Driver<'_> {
     }
 
     fn effect(&self, start: Start, catalogue: &Arc<Catalogue>) -> Effect {
-        let Start {
-            started,
-            event_id: stored,
-        } = start;
+        let Start { started, event_id } = start;
         let state = self.execution.state.valid_state();
         let run = state.and_then(|state| state.run());
         let step = run.and_then(|run| run.evaluated.compiled.plan.step(&started.step_id));
@@ -192,7 +189,7 @@ impl Driver<'_> {
             tracestate: state.tracestate.clone(),
             catalogue: Arc::clone(catalogue),
             started,
-            start_event: stored,
+            start_event: event_id,
             metrics: Arc::clone(&self.host.metrics),
             tracer: self.host.tracer.clone(),
         }))

@@ -85,20 +85,13 @@ impl Driver<'_> {
         failpoint::reach("before-timer-armed");
         self.host.journal.arm(&timer).await?;
         failpoint::reach("after-timer-armed");
-        let Timer {
-            key,
-            due,
-            keep_existing: stays,
-            ..
-        } = timer;
+        let (key, due) = (timer.key, timer.due);
         tracing::debug!(timer = key, %due, "armed");
-        self.armed.insert(
-            key,
-            ArmedTimer {
-                due,
-                keeps_due_time: stays,
-            },
-        );
+        let armed = ArmedTimer {
+            due,
+            keeps_due_time: timer.keep_existing,
+        };
+        self.armed.insert(key, armed);
         Ok(true)
     }
 }
