@@ -3,32 +3,32 @@
 # next minute's run is skipped.
 
     1.000  schedule minutely v1: bob creates the schedule minutely
-    1.000  bob asks for schedule.create: 200
-    2.000  hold all v1: root holds all
-    2.000  root asks for hold.place: 200
-   11.900  intake-1 is to be killed after its next append
-   11.900  intake-2 is to be killed after its next append
-   12.000  execution be0cc516-f149-529c-9a17-7d593c8e358f v1: bob asks: echo for minutely
-   12.000  intake-2 dies after its next append
+    1.000  bob calls schedule.create: 200
+    2.000  hold all v1: root places a hold on all
+    2.000  root calls hold.place: 200
+   11.900  intake-1 will crash after its next append
+   11.900  intake-2 will crash after its next append
+   12.000  execution be0cc516-f149-529c-9a17-7d593c8e358f v1: bob submits: echo for minutely
+   12.000  intake-2 crashes after its next append
    12.000  execution be0cc516-f149-529c-9a17-7d593c8e358f v2: a plan of 2 steps is compiled from the intent's draft
-   12.000  execution be0cc516-f149-529c-9a17-7d593c8e358f v3: the plan is judged: Autonomous, risk Low
-   12.000  execution be0cc516-f149-529c-9a17-7d593c8e358f v4: run 1 begins
-   12.000  execution be0cc516-f149-529c-9a17-7d593c8e358f v5: it waits until all is lifted
-   50.000  everything stands still for 20.000 s
-   72.000  execution df9c1fdd-7ef8-595b-9539-02a929a4bc81 v1: bob asks: echo for minutely
-   72.000  execution df9c1fdd-7ef8-595b-9539-02a929a4bc81 v2: bob cancels it
-   72.000  execution df9c1fdd-7ef8-595b-9539-02a929a4bc81 v3: it has failed: CANCELLED
+   12.000  execution be0cc516-f149-529c-9a17-7d593c8e358f v3: plan verdict: Autonomous, risk Low
+   12.000  execution be0cc516-f149-529c-9a17-7d593c8e358f v4: run 1 starts
+   12.000  execution be0cc516-f149-529c-9a17-7d593c8e358f v5: the run waits for the hold on all
+   50.000  the whole system is paused for 20.000 s
+   72.000  execution df9c1fdd-7ef8-595b-9539-02a929a4bc81 v1: bob submits: echo for minutely
+   72.000  execution df9c1fdd-7ef8-595b-9539-02a929a4bc81 v2: bob cancels the execution
+   72.000  execution df9c1fdd-7ef8-595b-9539-02a929a4bc81 v3: the execution fails: CANCELLED
    75.000  hold all v2: root lifts the hold on all
-   75.000  root asks for hold.lift: 200
+   75.000  root calls hold.lift: 200
    75.000  execution be0cc516-f149-529c-9a17-7d593c8e358f v6: `echo` starts, attempt 1
-   75.000  execution be0cc516-f149-529c-9a17-7d593c8e358f v7: `echo` is done, attempt 1
-   75.000  execution be0cc516-f149-529c-9a17-7d593c8e358f v8: `note` is to be judged again: InputsKnown
-   75.000  execution be0cc516-f149-529c-9a17-7d593c8e358f v9: `note` is judged: Autonomous
+   75.000  execution be0cc516-f149-529c-9a17-7d593c8e358f v7: `echo` completes, attempt 1
+   75.000  execution be0cc516-f149-529c-9a17-7d593c8e358f v8: `note` needs a new verdict: InputsKnown
+   75.000  execution be0cc516-f149-529c-9a17-7d593c8e358f v9: `note` is evaluated: Autonomous
    75.000  execution be0cc516-f149-529c-9a17-7d593c8e358f v10: `note` starts, attempt 1
-   75.000  the worker is asked for `note`, attempt 1
-   75.002  the worker does `note`
-   75.004  execution be0cc516-f149-529c-9a17-7d593c8e358f v11: `note` is done, attempt 1
-   75.004  execution be0cc516-f149-529c-9a17-7d593c8e358f v12: it is completed
+   75.000  the worker receives `note`, attempt 1
+   75.002  the worker performs `note`
+   75.004  execution be0cc516-f149-529c-9a17-7d593c8e358f v11: `note` completes, attempt 1
+   75.004  execution be0cc516-f149-529c-9a17-7d593c8e358f v12: the execution completes
    75.300  the faults stop
    75.700  schedule minutely v2: bob disables the schedule minutely
-   75.700  bob asks for schedule.disable: 200
+   75.700  bob calls schedule.disable: 200
