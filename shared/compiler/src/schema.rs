@@ -97,7 +97,9 @@ pub fn check_with_dialect(
     remaining_bytes: &mut usize,
 ) -> Result<(), InvalidSchema> {
     if !matches!(schema, Value::Object(_) | Value::Bool(_)) {
-        return Err(InvalidSchema("a JSON Schema must be an object or a boolean".to_owned()));
+        return Err(InvalidSchema(
+            "a JSON Schema must be an object or a boolean".to_owned(),
+        ));
     }
     let patterns = cost::count_patterns(schema, dialect).map_err(InvalidSchema)?;
     let uses_lookaround = dialect == SchemaDialect::Extended

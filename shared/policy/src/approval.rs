@@ -23,7 +23,7 @@ const DEPUTIES_MAX: usize = 256;
 /// The reason why the approval required by the deciding policies can never be given.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum UnsatisfiableApproval {
-    #[error("the deciding policies have no approvers in common; make their `@approvers` overlap")]
+    #[error("the deciding policies have no approvers in common")]
     NoCommonApprovers,
     #[error(
         "{quorum} approvals are required, but only {named} of the listed approvers can vote, excluding the \

@@ -73,6 +73,27 @@ pub fn facts_read_by(policy: &Policy, all: &BTreeSet<InputFact>) -> BTreeSet<Inp
     reads
 }
 
+/// Returns the string literals that a policy, in Cedar's JSON format, compares with an attribute of `resource`, using
+/// `==`, `!=` or `[…].contains(…)`.
+pub fn strings_compared_with(tree: &Value, attribute: &str) -> BTreeSet<String> {
+    let access = serde_json::json!({ ".": { "left": { "Var": "resource" }, "attr": attribute } });
+    let mut strings = BTreeSet::new();
+    let mut rest = vec![tree];
+    while let Some(node) = rest.pop() {
+        let operands = ["==", "!=", "contains"].iter().find_map(|it| node.get(it));
+        if let Some(operands) = operands.and_then(Value::as_object)
+            && operands.values().any(|it| *it == access)
+        {
+            let sets = operands.values().filter_map(|it| it.get("Set")?.as_array());
+            let literals = operands.values().chain(sets.flatten());
+            strings.extend(literals.filter_map(|it| Some(it.get("Value")?.as_str()?.to_owned())));
+        }
+        rest.extend(node.as_object().into_iter().flat_map(|it| it.values()));
+        rest.extend(node.as_array().into_iter().flatten());
+    }
+    strings
+}
+
 /// Returns the attribute path, if `operands` belongs to an attribute access rooted at `context`. For example,
 /// `context.limits.refunds` yields `["limits", "refunds"]`.
 fn accessed_path(operands: &Value) -> Option<Vec<&str>> {

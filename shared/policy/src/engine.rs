@@ -16,7 +16,7 @@ use skills::entry_point::is_reserved;
 use crate::{
     annotations::Annotations,
     approval::APPROVE_GRANT,
-    dependencies::InputFact,
+    dependencies::{self, InputFact},
     load,
     request::{CedarAction, InputContext, PreparedRequest, RequestBuildError, Vocabulary},
     slices::Slices,
@@ -65,6 +65,8 @@ pub(crate) struct Ruling {
     pub provisional: BTreeSet<String>,
     /// The policies that permit the step to run with approval. Empty if it is not permitted.
     pub assisted_by: BTreeSet<String>,
+    /// The policies that would let the step run automatically, unless something else prevents that.
+    pub automatic_by: BTreeSet<String>,
     /// Reasons that do not come from a policy's `@reason`.
     pub reasons: Vec<String>,
 }
@@ -134,6 +136,16 @@ impl Engine {
                 )
             });
             named.filter(|(_, kind, _)| ["Skill", "SkillAction"].contains(&kind.as_str()))
+        })
+    }
+
+    /// Returns the strings that policies compare with an attribute of `resource`, each with the policy's ID.
+    pub fn compared_with(&self, attribute: &str) -> impl Iterator<Item = (&str, String)> {
+        self.policies.iter().flat_map(move |(id, policy)| {
+            let parsed = cedar_policy::Policy::parse(None, &policy.text).ok();
+            let tree = parsed.and_then(|it| it.to_json().ok()).unwrap_or_default();
+            let strings = dependencies::strings_compared_with(&tree, attribute);
+            strings.into_iter().map(move |text| (id.as_str(), text))
         })
     }
 
@@ -226,6 +238,7 @@ impl Engine {
         } else {
             BTreeSet::new()
         };
+        let automatic_by = self.automatic_permits(&prepared, step, &context, &autonomous)?;
         let (mut unsettled, mut settled): (BTreeSet<String>, BTreeSet<String>) = autonomous
             .deciding
             .iter()
@@ -291,8 +304,35 @@ impl Engine {
             definite: settled,
             provisional: unsettled,
             assisted_by,
+            automatic_by,
             reasons,
         })
+    }
+
+    /// Returns the permits that match the request to run automatically. If a forbid policy decided that request, Cedar
+    /// did not report them, so they are evaluated again.
+    fn automatic_permits(
+        &self,
+        prepared: &PreparedRequest,
+        step: &StepFacts,
+        context: &Context,
+        autonomous: &AuthorizationResult,
+    ) -> Result<BTreeSet<String>, RequestBuildError> {
+        if autonomous.allowed || autonomous.deciding.is_empty() {
+            return Ok(autonomous.deciding.clone());
+        }
+        let permits = &self
+            .autonomous
+            .for_action(&step.uses.key, &step.action)
+            .permits;
+        Ok(self
+            .authorize(
+                prepared,
+                CedarAction::RunAutonomous,
+                context.clone(),
+                permits,
+            )?
+            .deciding)
     }
 
     /// Finds a policy that depends on one of `facts` to decide whether the step may run with approval. If those

@@ -221,8 +221,7 @@ fn verdict_from_ruling(
     let tier = tier::highest(&causes);
 
     let mut verdict = ruling.verdict;
-    let mut reasons = policy_reasons(engine, ruling);
-    reasons.extend(ruling.reasons.iter().cloned());
+    let mut reasons = ruling.reasons.clone();
     reasons.extend(describe::step_usage(engine, &facts.actor, step));
     reasons.extend(tier::text_signals(facts, step).map(reason_text::describe_signal));
     if tier == RiskTier::Blocked {
@@ -273,14 +272,14 @@ fn verdict_from_ruling(
             Ok(rule) => approval = Some(rule),
             Err(error) => {
                 verdict = Verdict::Blocked;
-                reasons.push(error.to_string());
+                reasons.push(describe_unsatisfiable(engine, ruling, &error));
             }
         }
     }
     StepVerdict {
         verdict,
         tier,
-        reasons,
+        reasons: [policy_reasons(engine, ruling, verdict), reasons].concat(),
         policy_ids: ruling
             .definite
             .union(&ruling.provisional)
@@ -312,9 +311,27 @@ fn approval_rule(
     })
 }
 
-fn policy_reasons(engine: &Engine, ruling: &Ruling) -> Vec<String> {
+fn describe_unsatisfiable(
+    engine: &Engine,
+    ruling: &Ruling,
+    error: &approval::UnsatisfiableApproval,
+) -> String {
+    let lists_approvers = |id: &&String| {
+        let policy = engine.policies.get(*id);
+        policy.is_some_and(|it| it.annotations.approvers.is_some())
+    };
+    let ids = ruling.definite.iter().filter(lists_approvers);
+    let ids: Vec<_> = ids.map(|id| format!("`{id}`")).collect();
+    format!("{error} (see `@approvers` in {})", ids.join(", "))
+}
+
+/// Returns the reasons of the deciding policies. If the step requires approval, the permits that would have let it
+/// run automatically are omitted, because their reasons contradict the verdict.
+fn policy_reasons(engine: &Engine, ruling: &Ruling, verdict: Verdict) -> Vec<String> {
     let mut reasons = Vec::new();
-    for id in ruling.definite.union(&ruling.provisional) {
+    let deciding = ruling.definite.union(&ruling.provisional);
+    for id in deciding.filter(|id| verdict != Verdict::Assist || !ruling.automatic_by.contains(*id))
+    {
         let Some(policy) = engine.policies.get(id) else {
             continue;
         };

@@ -44,7 +44,7 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
         let output: ListOutput = request.await?;
         session
             .screen
-            .print_result(&output, || render_approvals(&session, &output));
+            .print_result(&output, || render_approvals(&session, &output, args.all));
         let Some(next) = output.next_cursor else {
             return Ok(());
         };
@@ -53,10 +53,14 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
     }
 }
 
-fn render_approvals(session: &Session, output: &ListOutput) -> String {
+fn render_approvals(session: &Session, output: &ListOutput, all: bool) -> String {
     let screen = session.screen;
     if output.items.is_empty() {
-        return screen.faint("no pending approvals");
+        return screen.faint(if all {
+            "no pending approvals"
+        } else {
+            "no pending approvals for you: `--all` includes those of other approvers"
+        });
     }
     let now = System.now();
     let items = output
@@ -67,8 +71,8 @@ fn render_approvals(session: &Session, output: &ListOutput) -> String {
         "{} execution approve <execution> <step>",
         session.command_prefix
     );
-    let all: Vec<String> = items.chain([screen.faint(&vote)]).collect();
-    all.join("\n\n")
+    let parts: Vec<String> = items.chain([screen.faint(&vote)]).collect();
+    parts.join("\n\n")
 }
 
 /// Formats a pending approval with all of its details.

@@ -10,7 +10,7 @@ use contracts::{
     problem::Code,
     registry::OperationName,
 };
-use ops::doctor::notices::CONFIGURE;
+use ops::doctor::notices::{CONFIGURE, is_notifier_missing};
 use serde_json::Value;
 use terminal::{
     screen::{Screen, sanitize_text},
@@ -56,11 +56,16 @@ pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
         }
         Command::List => {
             let output: ListOutput = api.call(OperationName::NoticeList, &ListInput {}).await?;
+            let is_missing = is_notifier_missing(api).await;
             screen.print_result(&output, || {
                 if output.rules.is_empty() {
                     return NO_RULES.to_owned();
                 }
-                let status_table = render_destinations(screen, &output.destinations);
+                let status_table = if is_missing || output.destinations.is_empty() {
+                    screen.waiting(NO_NOTIFIER)
+                } else {
+                    render_destinations(screen, &output.destinations)
+                };
                 format!("{}\n\n{status_table}", render_rules(screen, &output.rules))
             });
             Ok(())
@@ -123,9 +128,6 @@ fn render_rules(screen: Screen, rules: &[NoticeRule]) -> String {
 }
 
 fn render_destinations(screen: Screen, destinations: &[Destination]) -> String {
-    if destinations.is_empty() {
-        return screen.waiting(NO_NOTIFIER);
-    }
     let rows: Vec<_> = destinations
         .iter()
         .map(|it| {

@@ -100,7 +100,8 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
         let restored = restore_to_directory(&backup, &args, screen).await?;
         let data = shell_quote(&args.data.to_string_lossy());
         let next = format!(
-            "run `controlplane up --data {data}` to start the control plane with new tokens"
+            "run `controlplane up --data {data}` to start the control plane with new tokens and a new signing key; \
+             repeat any `--bridge` and `--notices` options, which a backup does not contain"
         );
         (restored, next)
     };

@@ -19,8 +19,14 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Returns the [`warnings`] if a control plane is reachable. Otherwise, warns that the names were not checked.
 pub async fn warnings_if_reachable(global: &GlobalArgs, bundle: &Bundle) -> Vec<String> {
-    let Ok(session) = global.session("admin") else {
-        return unchecked_warnings(bundle);
+    let session = match global.session("admin") {
+        Ok(session) => session,
+        Err(failure) => {
+            let cause = failure.to_string();
+            let cause = cause.lines().next().unwrap_or_default();
+            let warnings = unchecked_warnings(bundle).into_iter();
+            return warnings.map(|it| format!("{it}: {cause}")).collect();
+        }
     };
     let warnings = tokio::time::timeout(CONNECT_TIMEOUT, warnings(&session.api, bundle));
     warnings
@@ -29,10 +35,22 @@ pub async fn warnings_if_reachable(global: &GlobalArgs, bundle: &Bundle) -> Vec<
 }
 
 fn unchecked_warnings(bundle: &Bundle) -> Vec<String> {
-    let names_any = Engine::load(bundle).is_ok_and(|it| it.referenced_resources().next().is_some());
+    let names_any = Engine::load(bundle).is_ok_and(|it| {
+        referenced_names(&it)
+            .chain(it.compared_with("name"))
+            .next()
+            .is_some()
+    });
     let has_names = names_any || !bundle.limits.is_empty() || !bundle.inputs.is_empty();
     let warning = "skill, action and input names were not checked, because the installed skills could not be listed";
     has_names.then(|| warning.to_owned()).into_iter().collect()
+}
+
+/// Returns the skills and qualified actions that policies refer to, each with the policy's ID.
+fn referenced_names(engine: &Engine) -> impl Iterator<Item = (&str, String)> {
+    engine
+        .referenced_resources()
+        .chain(engine.compared_with("skill"))
 }
 
 async fn fetch_installed_actions(api: &Api) -> Option<Vec<ActionSummary>> {
@@ -65,9 +83,7 @@ async fn unmatched_rule_warnings(api: &Api, bundle: &Bundle) -> Vec<String> {
     let Ok(engine) = Engine::load(bundle) else {
         return Vec::new();
     };
-    let by_policies = engine
-        .referenced_resources()
-        .map(|(id, name)| (format!("policy `{id}`"), name));
+    let by_policies = referenced_names(&engine).map(|(id, name)| (format!("policy `{id}`"), name));
     let by_limits = bundle.limits.iter().flat_map(|(id, limit)| {
         limit
             .of
@@ -75,7 +91,8 @@ async fn unmatched_rule_warnings(api: &Api, bundle: &Bundle) -> Vec<String> {
             .map(move |name| (format!("limit `{id}`"), name.clone()))
     });
     let named: BTreeSet<_> = by_policies.chain(by_limits).collect();
-    if named.is_empty() && bundle.inputs.is_empty() {
+    if named.is_empty() && bundle.inputs.is_empty() && engine.compared_with("name").next().is_none()
+    {
         return Vec::new();
     }
     let Some(installed) = fetch_installed_actions(api).await else {
@@ -99,10 +116,27 @@ async fn unmatched_rule_warnings(api: &Api, bundle: &Bundle) -> Vec<String> {
     let skills: BTreeSet<&str> = installed.iter().map(|it| it.skill_key.as_str()).collect();
     unknown
         .map(warning)
+        .chain(unknown_action_names(&engine, &installed))
         .chain(engine.misused_resources())
         .chain(omitted_parts(&named, &skills))
         .chain(hidden_inputs(&engine, bundle, &installed))
         .collect()
+}
+
+/// Returns a warning for each comparison of `resource.name` with a name that no installed action has.
+fn unknown_action_names(engine: &Engine, installed: &[ActionSummary]) -> Vec<String> {
+    let warning = |(id, name): (&str, String)| {
+        let actions = installed.iter().map(|it| it.action.as_str());
+        let hint = match actions.map(|it| (edit_distance(it, &name), it)).min() {
+            Some((0, _)) => return None,
+            Some((1 | 2, similar)) => format!(": did you mean `{similar}`?"),
+            Some(_) | None => String::new(),
+        };
+        Some(format!(
+            "policy `{id}` refers to the action `{name}`, which no installed skill has{hint}"
+        ))
+    };
+    engine.compared_with("name").filter_map(warning).collect()
 }
 
 /// Returns warnings about inputs that are missing from an action's `visible` list: inputs that a policy reads but

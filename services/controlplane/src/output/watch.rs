@@ -169,7 +169,7 @@ pub fn render_event(screen: Screen, event: &CloudEvent) -> String {
 /// Summarizes the details that distinguish an event from others of its type. Fields are looked up by name, so that
 /// events newer than this build also get a summary.
 fn summary(event: &CloudEvent) -> String {
-    const MEMBERS: [&str; 14] = [
+    const FIELDS: [&str; 14] = [
         "stepId",
         "verdict",
         "riskTier",
@@ -197,7 +197,7 @@ fn summary(event: &CloudEvent) -> String {
     {
         parts.push(format!("by {by}"));
     }
-    for field in MEMBERS {
+    for field in FIELDS {
         match event.data.get(field) {
             Some(Value::String(text)) if field == "stepId" => parts.push(text.clone()),
             Some(Value::String(text)) if field == "deterministicHash" => {
@@ -207,6 +207,9 @@ fn summary(event: &CloudEvent) -> String {
             Some(Value::Number(number)) => parts.push(format!("{field} {number}")),
             Some(Value::Null | Value::Bool(_) | Value::Array(_) | Value::Object(_)) | None => {}
         }
+    }
+    if event.string_field("nextAttemptAt").is_some() {
+        parts.push("will retry".to_owned());
     }
     if let Some(output) = event.data.get("output") {
         parts.push(output.to_string());

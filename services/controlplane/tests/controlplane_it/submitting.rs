@@ -180,7 +180,7 @@ async fn a_vote_covers_the_displayed_inputs_and_requires_an_eligible_approver() 
     approved.stdout_has_all(&[
         "Say hello",
         "hello: core.echo@1.0.0/echo",
-        "pinned      ",
+        "manifest    ",
         "publisher   core",
         "effect      read",
         hash,

@@ -63,6 +63,20 @@ async fn a_misspelled_action_fails_only_a_strict_policy_check() {
     strict()
         .exits(1)
         .stdout_has("did you mean `core.echo/echo`?");
+
+    let rule = r#"@id("no-echo") forbid (principal, action, resource)
+        when { "core.ecko" == resource.skill || ["wait", "ecko"].contains(resource.name) };"#;
+    fs::write(directory.join("typo.cedar"), rule).unwrap();
+    strict().exits(1).stdout_has_all(&[
+        "`core.ecko`, which is not installed",
+        "did you mean `echo`?",
+        ", 2 warnings",
+    ]);
+
+    fs::rename(directory.join("typo.cedar"), directory.join("typo.cedar~")).unwrap();
+    strict().exits(0);
+    fs::write(directory.join("typo.ceder"), rule).unwrap();
+    strict().exits(2).stderr_has("typo.ceder` would be ignored");
 }
 
 #[tokio::test]

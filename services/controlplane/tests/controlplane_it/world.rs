@@ -75,8 +75,12 @@ impl World {
 
     /// Restarts the control plane with the same directory.
     pub async fn again(&mut self) {
+        self.again_with(&[]).await;
+    }
+
+    pub async fn again_with(&mut self, options: &[&str]) {
         let directory = self.directory.path();
-        self.up = start(directory, up_command(directory, &[])).await;
+        self.up = start(directory, up_command(directory, options)).await;
     }
 
     /// Kills `up` with SIGKILL and waits until its services have also exited.

@@ -108,3 +108,22 @@ async fn a_notifier_killed_between_two_deliveries_resumes_with_the_second() {
         assert!(receiver.rest().iter().all(|rest| seen.contains(rest.id())));
     }
 }
+
+#[tokio::test]
+async fn a_destination_is_not_reported_as_ready_after_the_notifier_is_turned_off() {
+    let desk = Receiver::new(Behavior::Accepts);
+    let mut setup = Setup::up(&json!({ "desk": webhook(&desk) }), &[]).await;
+    let ready = "destination `desk` has no known problems";
+    setup.world.type_in(&["doctor"]).stdout_has(ready);
+
+    setup.world.stop().await;
+    setup.world.again_with(&["--notices", "off"]).await;
+    let world = &setup.world;
+    world
+        .type_in(&["doctor"])
+        .exits(1)
+        .stdout_has("no notifier is running");
+    world
+        .type_in(&["notice", "list"])
+        .stdout_has("no notifier responded");
+}

@@ -1,8 +1,13 @@
 //! Checks that the destinations of the notification rules receive their messages.
 
+use client::api::Api;
 use contracts::{
+    event::Service,
     notice::{Destination, DestinationState},
-    operations::notice::{ListInput, ListOutput},
+    operations::{
+        health::{self, ServiceState},
+        notice::{ListInput, ListOutput},
+    },
     registry::OperationName,
 };
 
@@ -18,20 +23,29 @@ pub async fn check(setup: &Setup) -> Vec<Finding> {
     let Some(api) = setup.api("admin") else {
         return Vec::new();
     };
-    match api.call(OperationName::NoticeList, &ListInput {}).await {
-        Ok(ListOutput {
-            rules,
-            destinations,
-            ..
-        }) if destinations.is_empty() && !rules.is_empty() => {
-            vec![Finding::problem(
-                "there are notification rules, but no notifier has reported on their destinations",
-                "start a notifier, for example with `up --notices FILE`, and run `notice test`",
-            )]
-        }
-        Ok(output) => output.destinations.iter().map(evaluate).collect(),
-        Err(_) => Vec::new(),
+    if is_notifier_missing(&api).await {
+        return vec![Finding::problem(
+            "there are notification rules, but no notifier is running",
+            "start one, for example with `up --notices FILE`",
+        )];
     }
+    let listed = api.call(OperationName::NoticeList, &ListInput {}).await;
+    let destinations = listed
+        .map(|it: ListOutput| it.destinations)
+        .unwrap_or_default();
+    destinations.iter().map(evaluate).collect()
+}
+
+/// Returns true if the workspace has notification rules and the broker reports that no notifier is connected. The
+/// stored status of the destinations is then outdated.
+pub async fn is_notifier_missing(api: &Api) -> bool {
+    let input = health::GetInput { at_least: None };
+    let health = api.call(OperationName::HealthGet, &input).await;
+    health.is_ok_and(|it: health::GetOutput| {
+        let mut services = it.services.iter();
+        services
+            .any(|it| it.service == Service::Notifier.as_str() && it.state == ServiceState::Away)
+    })
 }
 
 fn evaluate(

@@ -80,6 +80,8 @@ fn render_explanation(
             OperationName::ExecutionRetry if is_compensation => {
                 format!("execution retry {execution} --from {step}")
             }
+            // A plain retry would be rejected. The command for resolving the step offers `--retry`.
+            OperationName::ExecutionRetry if record.may_have_been_done.is_some() => return None,
             OperationName::ExecutionRetry => format!("execution retry {execution}"),
             OperationName::ExecutionResolve => {
                 let choice = match (is_compensation, record.status) {

@@ -12,6 +12,7 @@ use client::failure::Failure;
 use contracts::{
     bundle::{Bundle, Trust},
     limit::{InputType, Limit},
+    wording::edit_distance,
 };
 use serde::Serialize;
 use serde_json::json;
@@ -92,6 +93,17 @@ fn is_policy_file(path: &Path) -> bool {
 fn is_cedar(path: &Path) -> bool {
     path.extension()
         .is_some_and(|it| it.eq_ignore_ascii_case(POLICY_EXTENSION))
+}
+
+/// Returns true for an extension such as `.ceder` or `.cedra`, but not for a backup such as `.cedar~`.
+fn has_misspelled_extension(path: &Path) -> bool {
+    let extension = path
+        .extension()
+        .unwrap_or_default()
+        .to_string_lossy()
+        .to_lowercase();
+    let is_word = extension.len() >= 4 && extension.bytes().all(|it| it.is_ascii_lowercase());
+    is_word && matches!(edit_distance(&extension, POLICY_EXTENSION), 1 | 2)
 }
 
 /// Returns true for dot-prefixed names. Such directories are skipped, because version control, editors and
@@ -214,6 +226,11 @@ fn read_policies(
             }
         } else if is_cedar(&file) {
             policies.insert(parts.join("/"), input::read_normalized(&file)?);
+        } else if has_misspelled_extension(&file) {
+            return Err(Failure::Usage(format!(
+                "`{}` would be ignored: change its extension to `.{POLICY_EXTENSION}`, or remove it",
+                file.display()
+            )));
         } else if is_settings && !is_read {
             return Err(Failure::Usage(format!(
                 "`{}` would be ignored: a bundle has a single `{SETTINGS_FILE}`, in its top-level directory",

@@ -116,7 +116,7 @@ pub enum Rejection {
     AlreadyCompleted(Vec<StepId>),
     #[error(
         "the inputs of step `{0}` cannot be changed because it has completed or has an unknown outcome: use \
-         `from` to rerun a completed step, or resolve the unknown outcome first"
+         `from` to rerun a completed step, or first resolve the unknown outcome without resuming (`--no-resume`)"
     )]
     NotCorrectable(StepId),
     #[error(
