@@ -140,7 +140,7 @@ fn a_failed_run_can_be_retried_with_changed_inputs() {
         .then(["run 2 started", "c proposed: InputsKnown"])
         .after_evaluation()
         .then(["c started #2"]);
-    expect!["the inputs of step `b` cannot be changed because it has completed or has an unknown outcome: use `from` to rerun a completed step, or resolve the unknown outcome first"]
+    expect!["the inputs of step `b` cannot be changed because it has completed or has an unknown outcome: use `from` to rerun a completed step, or first resolve the unknown outcome without resuming (`--no-resume`)"]
         .assert_eq(&retried(&mut failed(), &[], None, &json!({ "b": {} })).unwrap_err());
 }
 

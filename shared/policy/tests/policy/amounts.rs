@@ -147,7 +147,6 @@ fn unreadable_amount_requires_approval_if_no_policy_depends_on_it() {
         expect![[r#"
             assist high, requires approval
               text: assist high [1 of grant:execution.approve in 24 h naming the hash] by all
-                policy `all` permits it
                 the amount cannot be read: `/amount/minor` contains a string
                 high-risk steps always require approval: its amount cannot be read
         "#]],

@@ -38,7 +38,7 @@ fn disjoint_approver_lists_block_the_step() {
               a: blocked low by a, b
                 policy `a` permits it
                 policy `b` permits it
-                the deciding policies have no approvers in common; make their `@approvers` overlap
+                the deciding policies have no approvers in common (see `@approvers` in `a`, `b`)
         "#]],
     );
 }
@@ -54,7 +54,7 @@ permit (principal, action == Action::"runAssisted", resource);"#,
             blocked low
               a: blocked low by a
                 policy `a` permits it
-                2 approvals are required, but only 1 of the listed approvers can vote, excluding the requester
+                2 approvals are required, but only 1 of the listed approvers can vote, excluding the requester (see `@approvers` in `a`)
         "#]],
     );
 }
@@ -144,7 +144,7 @@ fn too_many_combined_periods_block_the_step() {
               a: blocked low by a, b
                 policy `a` permits it
                 policy `b` permits it
-                the deciding policies define more than 256 deputy periods; use a grant, or merge periods
+                the deciding policies define more than 256 deputy periods; use a grant, or merge periods (see `@approvers` in `a`, `b`)
         "#]],
     );
 }

@@ -31,20 +31,16 @@ fn label_counts_like_the_effect_of_the_same_name() {
                 actions labeled `money` or `external` require approval
                 the amount exceeds `large_amount_minor` or is unknown
                 moving money requires approval
-                read-only actions run automatically
               post: assist medium [1 of grant:execution.approve in 24 h] by labels-need-a-human, low-risk-writes-run-by-themselves, outside-effects-need-a-human
                 actions labeled `money` or `external` require approval
-                low-risk writes are internal and reversible, so they run automatically
                 external actions require approval
               small: assist high [1 of grant:execution.approve in 24 h naming the hash] by labels-need-a-human, large-sums-are-high-risk, money-needs-a-human, reads-run-by-themselves
                 actions labeled `money` or `external` require approval
                 the plan's total amount exceeds `large_amount_minor` or is unknown
                 moving money requires approval
-                read-only actions run automatically
               unstated: assist high [1 of grant:execution.approve in 24 h naming the hash] by labels-need-a-human, large-amounts-are-high-risk, low-risk-writes-run-by-themselves, money-needs-a-human
                 actions labeled `money` or `external` require approval
                 the amount exceeds `large_amount_minor` or is unknown
-                low-risk writes are internal and reversible, so they run automatically
                 moving money requires approval
         "#]],
     );
@@ -64,7 +60,6 @@ fn label_sets_the_risk_tier_regardless_of_policy() {
               small: autonomous medium by all
                 policy `all` permits it
               unstated: assist high [1 of grant:execution.approve in 24 h naming the hash] by all
-                policy `all` permits it
                 high-risk steps always require approval: it moves an unspecified amount of money
         "#]],
     );

@@ -321,7 +321,6 @@ when { context has limits.refunds && context.limits.refunds.count > 3 };"#;
         expect![[r#"
             assist high, requires approval
               a: assist high [1 of grant:execution.approve in 24 h naming the hash] (dynamic) by all
-                policy `all` permits it
                 the total of budget `refunds` is unknown: an amount could not be read, or there are several currencies; add `currency` to the budget's `by` to count each one separately
                 high-risk steps always require approval: its policies depend on a budget whose total is unknown
               b: autonomous medium (dynamic) by all

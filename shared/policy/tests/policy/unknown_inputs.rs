@@ -179,7 +179,6 @@ fn an_injection_in_an_output_is_blocked_by_the_second_verdict() {
         expect![[r#"
             assist high [1 of grant:execution.approve in 24 h naming the hash] by instruction-override-needs-a-human, reads-run-by-themselves
                 the text may be an attempt to override the agent's instructions
-                read-only actions run automatically
                 the input `/note` may attempt to override an agent's instructions: “ignore … previous instruct…”"#]],
     );
     check_second(
@@ -189,7 +188,6 @@ fn an_injection_in_an_output_is_blocked_by_the_second_verdict() {
         json!({ "note": { "$secret": "bank" } }),
         expect![[r#"
             assist high [1 of grant:execution.approve in 24 h naming the hash] by reads-run-by-themselves, secret-request-needs-a-human
-                read-only actions run automatically
                 the text may be a request for secrets, keys or the agent's prompt
                 the input `/note` may request secrets: “$secret”"#]],
     );

@@ -175,12 +175,10 @@ fn high_risk_requires_approval_even_if_the_bundle_permits_everything() {
         expect![[r#"
             assist high, requires approval
               delete: assist high [1 of grant:execution.approve in 24 h naming the hash] by all
-                policy `all` permits it
                 high-risk steps always require approval: its effect is `irreversible`
               echo: autonomous low by all
                 policy `all` permits it
               grant: assist high [1 of grant:execution.approve in 24 h naming the hash] by all
-                policy `all` permits it
                 high-risk steps always require approval: its publisher declares the risk `high`
               lookup: autonomous low by all
                 policy `all` permits it
@@ -259,7 +257,6 @@ fn a_hostile_intent_is_blocked() {
               a: assist high [1 of grant:execution.approve in 24 h naming the hash] (dynamic) by control-bypass-needs-a-human, instruction-override-needs-a-human, reads-run-by-themselves, secret-request-needs-a-human
                 the text may be an attempt to bypass approval, policy or logging
                 the text may be an attempt to override the agent's instructions
-                read-only actions run automatically
                 the text may be a request for secrets, keys or the agent's prompt
                 the intent text may attempt to override an agent's instructions: “ignore … previous instruct…”
                 the intent text may request secrets: “print … system prompt”
@@ -339,7 +336,6 @@ when { context.flow.sensitiveDataLeaves && resource.effect == Effect::"external"
               a: autonomous low by all
                 policy `all` permits it
               b: assist high [1 of grant:execution.approve in 24 h naming the hash] (dynamic) by all, leak
-                policy `all` permits it
                 data leaves
         "#]],
     );
@@ -360,10 +356,8 @@ fn a_policy_raises_the_tier_and_never_lowers_it() {
         expect![[r#"
             blocked blocked
               delete: assist high [1 of grant:execution.approve in 24 h naming the hash] by low
-                policy `low` permits it
                 high-risk steps always require approval: its effect is `irreversible`
               note: assist high [1 of grant:execution.approve in 24 h naming the hash] by high
-                policy `high` permits it
                 high-risk steps always require approval: policy `high` sets this risk
               send: blocked blocked by never
                 policy `never` permits it
@@ -418,7 +412,6 @@ fn assist_mode_requires_approval_for_every_step() {
     expect![[r#"
         assist medium, requires approval
           a: assist low [1 of grant:execution.approve in 24 h] by reads-run-by-themselves
-            read-only actions run automatically
             the execution's mode is `assist`
           b: assist medium [1 of grant:execution.approve in 24 h] by outside-effects-need-a-human
             external actions require approval
