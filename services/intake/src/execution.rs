@@ -211,7 +211,7 @@ pub(crate) fn status(history: &History<Execution>) -> Status {
 pub(crate) fn missing_event_error() -> Problem {
     Problem::new(
         Code::Internal,
-        "the stored events are inconsistent with their folded state",
+        "an expected event is missing from the stored history",
     )
 }
 

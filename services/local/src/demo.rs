@@ -59,7 +59,7 @@ pub struct Args {
     /// Directory of the scenario to run instead of the built-in one
     #[arg(long, value_name = "DIR")]
     demo_dir: Option<PathBuf>,
-    /// Path to nats-server; defaults to the one on PATH if it is 2.12 or newer, or downloads one
+    /// Path to nats-server [default: version 2.12 or newer from PATH, otherwise a downloaded copy]
     #[arg(
         long,
         value_name = "FILE",

@@ -487,6 +487,27 @@ pub fn take_call_id(arguments: &mut Map<String, Value>) -> Option<Value> {
     (!id.is_null() && id != "").then_some(id)
 }
 
+/// Rejects a variant of [`CALL_ID`], such as `_callID` or `_call_id`, unless the tool's input `schema` declares it. The
+/// caller relies on deduplication, and would not get it.
+pub fn check_call_id_spelling(
+    arguments: &Map<String, Value>,
+    schema: &Value,
+) -> Result<(), ErrorData> {
+    let is_variant = |name: &&String| {
+        let is_declared = schema
+            .get("properties")
+            .is_some_and(|it| it.get(name).is_some());
+        let is_similar =
+            name.starts_with('_') && name.replace(['_', '-'], "").eq_ignore_ascii_case("callid");
+        is_similar && *name != CALL_ID && !is_declared
+    };
+    arguments.keys().find(is_variant).map_or(Ok(()), |name| {
+        let message =
+            format!("unknown argument `{name}`: did you mean `{CALL_ID}`? Nothing was executed");
+        Err(ErrorData::invalid_params(message, None))
+    })
+}
+
 /// Returns true if any field would be interpreted as plan syntax.
 fn has_plan_syntax(value: &Value) -> bool {
     match value {

@@ -20,7 +20,7 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use crate::{
-    call::Request,
+    call::{Request, check_call_id_spelling},
     catalogue::{self, protocol_error},
     plans,
     requests::{self, Requests, SessionKey},
@@ -232,6 +232,7 @@ impl ServerHandler for AgentServer {
         let request = self.request(context)?;
         let (name, arguments) = (params.name, params.arguments.unwrap_or_default());
         if plans::is_built_in(&name) {
+            check_call_id_spelling(&arguments, &Value::Null)?;
             return plans::call(request, &name, arguments).await;
         }
         let action = catalogue::find(&request.api, &name).await?;
@@ -240,6 +241,7 @@ impl ServerHandler for AgentServer {
             let message = format!("unknown tool `{name}`: {advice}");
             return Err(ErrorData::invalid_params(message, None));
         };
+        check_call_id_spelling(&arguments, &action.input)?;
         let outcome = request.call_action(&action, arguments).await?;
         plans::respond(&request, outcome, tool.output_schema.is_some())
     }

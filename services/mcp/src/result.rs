@@ -469,9 +469,20 @@ fn call_values(output: &GetOutput) -> Option<&StepValues> {
     values.find(|it| steps.len() == 1 && it.step_id.as_str() == STEP)
 }
 
-/// Returns the imported MCP server's original response, unless an earlier attempt has an unknown outcome.
+/// Returns the imported MCP server's original response, unless an earlier attempt has an unknown outcome, or the
+/// response is an earlier error that does not explain why the execution ended.
 fn native_result(output: &GetOutput) -> Option<NativeResult> {
     let values = call_values(output).filter(|_| !is_outcome_unknown(output))?;
+    let failure = output.execution.failure.as_ref();
+    let has_other_cause = failure.is_some_and(|it| it.code != FailureCode::StepFailed.as_str());
+    let mut steps = output.execution.steps.iter().flatten();
+    let may_have_effect = steps.any(|it| it.may_have_been_done.is_some());
+    if values.output.is_none()
+        && has_other_cause
+        && (!may_have_effect || status(output) == "denied")
+    {
+        return None;
+    }
     NativeResult::decode(values.native.as_ref()?, values.output.as_ref())
 }
 

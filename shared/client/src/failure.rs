@@ -10,8 +10,8 @@ use serde_json::json;
 pub const EXIT_CODES: &str = "\
 Exit codes:
   0  done
-  1  refused or failed, or differences were found
-  2  wrong usage, or the result could not be determined
+  1  refused: the request was rejected, the operation failed, or differences were found
+  2  wrong arguments or input file, or the result could not be determined
   3  the control plane is unreachable";
 
 #[derive(Debug, thiserror::Error)]

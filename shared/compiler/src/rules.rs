@@ -175,6 +175,11 @@ impl Rules {
         self.0 >= 3
     }
 
+    /// Rules 3 and later require approval to compensate a run that a restore cancelled.
+    pub const fn approve_compensation_after_restore(self) -> bool {
+        self.0 >= 3
+    }
+
     /// Rules 3 and later require approval for any compensation while another write has an unknown outcome.
     pub const fn approve_compensation_while_unknown(self) -> bool {
         self.0 >= 3

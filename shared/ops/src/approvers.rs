@@ -1,5 +1,5 @@
-//! Finds approvers that a bundle requires but that do not exist, which would leave a step with nobody to approve
-//! it.
+//! Finds principals that a bundle refers to but that do not exist. A missing approver leaves a step with nobody to
+//! approve it, and a rule for a misspelled requester never matches.
 //!
 //! The check needs the principals file, and its result is not conclusive: users may be added later, and users from
 //! an identity provider are not in any file. It therefore only warns and never rejects a bundle.
@@ -11,7 +11,9 @@ use auth::principals::{
     assignable::AssignableGrant,
     voters::{ApproverShortage, find_shortages},
 };
-use contracts::{bundle::Bundle, facts::Eligible, ids::WorkspaceId, registry::Grant};
+use contracts::{
+    bundle::Bundle, facts::Eligible, ids::WorkspaceId, registry::Grant, wording::edit_distance,
+};
 use host::clock::{Ambient as _, System};
 use policy::{bounds, engine::Engine};
 use terminal::{
@@ -56,6 +58,37 @@ pub fn warnings_for_file(
     shortages
         .iter()
         .map(|shortage| describe_shortage(shortage, file, command_prefix))
+        .chain(misspelled_principals(&engine, &document, workspace))
+        .collect()
+}
+
+/// Returns a warning for each principal in a policy that does not exist, but resembles one that does: it has another
+/// type, or nearly the same ID.
+fn misspelled_principals(
+    engine: &Engine,
+    document: &Document,
+    workspace: &WorkspaceId,
+) -> Vec<String> {
+    let principals = document.principals.iter();
+    let known: Vec<_> = principals.filter(|it| it.workspace == *workspace).collect();
+    let warning = |(policy, kind, id): (&str, String, String)| {
+        let candidates = known.iter().map(|it| {
+            let known_kind = format!("{:?}", it.kind);
+            (
+                edit_distance(it.id.as_str(), &id),
+                known_kind != kind,
+                known_kind,
+                it.id.as_str(),
+            )
+        });
+        let (distance, is_other_kind, known_kind, known_id) = candidates.min()?;
+        (distance <= 1 && (distance > 0 || is_other_kind)).then(|| {
+            format!("policy `{policy}` refers to `{kind}::{id:?}`, which is not a known principal: did you mean `{known_kind}::{known_id:?}`?")
+        })
+    };
+    engine
+        .literals(&["User", "Service", "Agent"])
+        .filter_map(warning)
         .collect()
 }
 

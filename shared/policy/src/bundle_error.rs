@@ -101,7 +101,7 @@ pub enum BundleError {
     LimitName { name: String },
     /// A limit must cover at least one skill or action.
     #[error(
-        "the limit covers nothing; specify a skill such as `acme.payments`, or one of its actions"
+        "the budget applies to no action; specify a skill such as `acme.payments`, or one of its actions"
     )]
     LimitScopeEmpty,
     #[error(

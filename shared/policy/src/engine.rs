@@ -125,7 +125,12 @@ impl Engine {
 
     /// Returns the policy ID, entity type and entity ID of each skill or action literal.
     fn resources(&self) -> impl Iterator<Item = (&str, String, String)> {
-        self.policies.iter().flat_map(|(id, policy)| {
+        self.literals(&["Skill", "SkillAction"])
+    }
+
+    /// Returns the policy ID, entity type and entity ID of each entity literal that has one of these types.
+    pub fn literals(&self, types: &[&str]) -> impl Iterator<Item = (&str, String, String)> {
+        self.policies.iter().flat_map(move |(id, policy)| {
             let parsed = cedar_policy::Policy::parse(None, &policy.text).ok();
             let entities = parsed.map(|it| it.entity_literals()).unwrap_or_default();
             let named = entities.into_iter().map(|it| {
@@ -135,7 +140,7 @@ impl Engine {
                     it.id().unescaped().to_owned(),
                 )
             });
-            named.filter(|(_, kind, _)| ["Skill", "SkillAction"].contains(&kind.as_str()))
+            named.filter(|(_, kind, _)| types.contains(&kind.as_str()))
         })
     }
 

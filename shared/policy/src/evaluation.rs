@@ -325,12 +325,19 @@ fn describe_unsatisfiable(
     format!("{error} (see `@approvers` in {})", ids.join(", "))
 }
 
-/// Returns the reasons of the deciding policies. If the step requires approval, the permits that would have let it
-/// run automatically are omitted, because their reasons contradict the verdict.
+/// Returns the reasons of the deciding policies, except those that contradict the verdict: a permit to run
+/// automatically if the step requires approval, and a permit to run with approval if it does not.
 fn policy_reasons(engine: &Engine, ruling: &Ruling, verdict: Verdict) -> Vec<String> {
+    let explains_verdict = |id: &&String| match verdict {
+        Verdict::Autonomous => ruling.automatic_by.contains(*id),
+        Verdict::Assist => !ruling.automatic_by.contains(*id),
+        Verdict::Blocked => true,
+    };
     let mut reasons = Vec::new();
-    let deciding = ruling.definite.union(&ruling.provisional);
-    for id in deciding.filter(|id| verdict != Verdict::Assist || !ruling.automatic_by.contains(*id))
+    for id in ruling
+        .definite
+        .union(&ruling.provisional)
+        .filter(explains_verdict)
     {
         let Some(policy) = engine.policies.get(id) else {
             continue;

@@ -43,7 +43,7 @@ pub struct Conditions {
     /// temporary directory]
     #[arg(long, value_name = "DIR")]
     pub data: Option<PathBuf>,
-    /// Path to nats-server; defaults to the one on PATH if it is 2.12 or newer, or downloads one
+    /// Path to nats-server [default: version 2.12 or newer from PATH, otherwise a downloaded copy]
     #[arg(
         long,
         value_name = "FILE",

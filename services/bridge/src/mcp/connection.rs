@@ -91,7 +91,7 @@ struct ToolListCache {
 }
 
 /// The client side of the protocol. It declares no capabilities, so a server cannot request input from a model or a
-/// user, which policy has not evaluated.
+/// user. Such a request would bypass policy.
 struct Client {
     has_changed: AtomicBool,
     progress: broadcast::Sender<ProgressNotificationParam>,

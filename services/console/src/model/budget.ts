@@ -18,7 +18,7 @@ export function budgetChange(data: JsonObject): string {
   const what = change?.reserved
     ? `Budget reserved for ${change.reserved.stepId}`
     : change?.released
-      ? `Budget released by ${change.released.stepId}`
+      ? `Budget share released for step ${change.released.stepId}`
       : change?.imported
         ? 'Budget total imported'
         : 'Budget updated';

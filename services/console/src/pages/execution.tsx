@@ -314,7 +314,7 @@ function Evidence({ id }: { id: string }) {
   };
   return (
     <button type="button" onClick={save} disabled={state === 'busy'}>
-      {{ idle: 'Download evidence', busy: 'Downloading…', failed: 'Retry failed download' }[state]}
+      {{ idle: 'Download evidence', busy: 'Downloading…', failed: 'Download failed. Try again' }[state]}
     </button>
   );
 }

@@ -250,7 +250,7 @@ function Rule({
   const verdict = {
     autonomous: 'This step can run automatically',
     assist: 'This step requires approval',
-    blocked: 'This step is blocked',
+    blocked: 'Policy denies this step',
   };
   return (
     <>

@@ -36,7 +36,7 @@ pub enum Command {
         /// Maximum number of incidents to list
         #[arg(long, default_value_t = 20, conflicts_with = "all")]
         limit: u32,
-        /// List all matching incidents; with `--json`, prints one page per line
+        /// List all matching incidents; with `--json`, prints one API response per line
         #[arg(long)]
         all: bool,
         /// Return data at least as recent as this log position, taken from an earlier response

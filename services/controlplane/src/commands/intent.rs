@@ -38,7 +38,7 @@ pub struct Submit {
     /// Idempotency key: repeating a request with the same key returns the same execution; generated if omitted
     #[arg(long, value_name = "KEY")]
     key: Option<String>,
-    /// Whether the execution advances automatically or waits for a command after each stage
+    /// Start the execution automatically, or wait for `execution start`
     #[arg(long, value_name = "WHEN", value_parser = ["auto", "manual"])]
     start: Option<String>,
     /// Execution mode: follow the policy verdicts, require approval for every step, or evaluate without running

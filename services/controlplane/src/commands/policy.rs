@@ -233,6 +233,9 @@ async fn check(global: &GlobalArgs, bundle: &Bundle, strict: bool) -> Result<(),
         }
         if let (Some(hash), true) = (hash, findings.is_empty()) {
             let policies = count(bundle.policies.len() as u64, "file");
+            if global.is_logged_in() {
+                lines.push(screen.faint("approvers and principals were not checked: the principals file is on the control plane's machine"));
+            }
             let warned = match warnings.len() {
                 0 => String::new(),
                 number => format!(", {}", count(number as u64, "warning")),

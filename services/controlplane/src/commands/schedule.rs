@@ -74,7 +74,7 @@ pub struct Create {
     time_zone: String,
     #[command(flatten)]
     planned: PlanArgs,
-    /// Whether each run advances automatically or waits for a command after each stage
+    /// Start each execution automatically, or wait for `execution start`
     #[arg(long, value_name = "WHEN", value_parser = ["auto", "manual"])]
     start: Option<String>,
     /// Execution mode: follow the policy verdicts, require approval for every step, or evaluate without running
@@ -133,7 +133,9 @@ impl Create {
             let description = describe_schedule(screen, "would run", &timing, &next);
             format!(
                 "{description}\n{}",
-                screen.faint("dry run: omit `--dry-run` to create the schedule")
+                screen.faint(
+                    "dry run: omit `--dry-run` to create the schedule; only the timing was checked"
+                )
             )
         });
         Ok(())

@@ -34,7 +34,7 @@ use terminal::{
 
 #[derive(Debug, clap::Subcommand)]
 pub enum Command {
-    /// Generate a publisher key and print its public key for the trust document
+    /// Generate a publisher key and print the public key to add to `trust` in `bundle.json`
     Keygen {
         /// File to write the private key to; only you can read it
         #[arg(long, value_name = "FILE")]
@@ -51,7 +51,7 @@ pub enum Command {
         #[arg(long, value_name = "FILE")]
         out: Option<PathBuf>,
         /// Time after which the signature is rejected. This is advisory, because anyone with the manifest can
-        /// remove it; to retire a key, use `notAfter` in the trust document
+        /// remove it; to retire a key, set its `notAfter` in `bundle.json`
         #[arg(long, value_name = "TIMESTAMP")]
         expires: Option<Timestamp>,
     },

@@ -402,3 +402,44 @@ async fn an_effect_is_still_reported_after_its_repetition_was_cancelled() {
         [id.as_str(), "a", "completed"]
     );
 }
+
+#[tokio::test]
+async fn a_retried_call_that_is_rejected_reports_the_rejection_and_not_the_earlier_error() {
+    let office = Office::open().await;
+    let (agent, patient) = (office.agent(0).await, office.patient_agent().await);
+    let reply = json!({ "content": [{ "type": "text", "text": "disk full" }], "isError": true });
+    let id = pending(&agent.call("office__send", json!({ "reply": reply })).await);
+    agent.wait_until_blocked(&id).await;
+    office.approve(&id);
+    let world = &office.world;
+    world.wait_until(&id, "execution.failed").await;
+    world.ask(&[
+        "execution",
+        "resolve",
+        &id,
+        "call",
+        "--not-done",
+        "--no-resume",
+        "--reason",
+        "checked",
+    ]);
+    world.ask(&[
+        "execution",
+        "retry",
+        &id,
+        "--inputs",
+        r#"{"call": {"n": 1}}"#,
+    ]);
+    agent.wait_until_blocked(&id).await;
+    world.ask(&[
+        "execution",
+        "reject",
+        &id,
+        "--reason",
+        "no longer needed",
+        "--yes",
+    ]);
+    let result = patient.wait_for(&id).await;
+    assert_status(&result, "denied");
+    contains(&result["content"][0], "no longer needed");
+}

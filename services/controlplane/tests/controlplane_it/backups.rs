@@ -137,3 +137,39 @@ async fn restore_rejects_a_corrupt_backup_and_can_cancel_unfinished_executions()
     assert_ne!(before["createdAt"], after["createdAt"]);
     world.replays_without_differences();
 }
+
+#[tokio::test]
+async fn a_restore_that_cancels_an_execution_rolls_it_back_only_with_approval() {
+    let world = World::up().await;
+    let draft = json!({ "steps": [
+        { "id": "order", "uses": "core.echo/echo", "compensate": { "uses": "core.echo/echo" } },
+        { "id": "ship", "uses": "core.signal/wait", "needs": ["order"], "with": { "name": "go" } },
+    ] });
+    let id = world.submit(&["Order and ship", "--draft", &draft.to_string()]);
+    world.wait_until(&id, "execution.step.completed").await;
+    let place = directory();
+    let kept = place.path().join("backup");
+    backup(&world, &kept).exits(0);
+    world.stop().await;
+
+    restore(&kept, &data_in(place.path()), &["--unfinished", "cancel"]).exits(0);
+    let world = World::up_in(place).await;
+    world.wait_until(&id, "execution.step.blocked").await;
+    world
+        .type_in(&[
+            "execution",
+            "reject",
+            &id,
+            "--reason",
+            "it was shipped",
+            "--yes",
+        ])
+        .exits(0)
+        .stdout_has("restored from a backup");
+    world.wait_until(&id, "execution.failed").await;
+    let record = world.ask(&["execution", "get", &id]);
+    let mut steps = record["execution"]["steps"].as_array().unwrap().iter();
+    let compensation = steps.find(|it| it["id"] == "order-undo").unwrap();
+    assert_eq!(compensation["attempts"], 0, "{record}");
+    world.replays_without_differences();
+}

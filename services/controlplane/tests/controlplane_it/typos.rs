@@ -6,6 +6,7 @@ use serde_json::json;
 
 use crate::{
     agent::Office,
+    cli::assert_contains,
     world::{Answer, World},
 };
 
@@ -80,7 +81,7 @@ async fn a_misspelled_action_fails_only_a_strict_policy_check() {
 }
 
 #[tokio::test]
-async fn an_agent_that_misspells_a_tool_gets_the_similar_name() {
+async fn an_agent_that_misspells_a_name_gets_the_similar_one() {
     let office = Office::open().await;
     let agent = office.agent(0).await;
     for (name, advice) in [
@@ -96,5 +97,42 @@ async fn an_agent_that_misspells_a_tool_gets_the_similar_name() {
             format!("unknown tool `{name}`: {advice}")
         );
     }
+    let call = json!({ "name": "office__set", "arguments": { "_callID": "k9" } });
+    let message = &agent.request("tools/call", call).await["error"]["message"];
+    assert_contains(message.as_str().unwrap(), "did you mean `_callId`?");
     assert!(office.calls().is_empty());
+}
+
+#[tokio::test]
+async fn a_policy_check_warns_about_a_principal_with_the_wrong_type_or_a_misspelled_id() {
+    let world = World::up().await;
+    world.ask(&[
+        "user",
+        "add",
+        "robot",
+        "--role",
+        "submitter",
+        "--type",
+        "agent",
+    ]);
+    let directory = world.write_default_bundle();
+    for (principal, warning) in [
+        (
+            r#"User::"robot""#,
+            Some(r#"did you mean `Agent::"robot"`?"#),
+        ),
+        (
+            r#"Agent::"robott""#,
+            Some(r#"did you mean `Agent::"robot"`?"#),
+        ),
+        (r#"Agent::"robot""#, None),
+        (r#"User::"from-an-identity-provider""#, None),
+    ] {
+        let rule = format!(r#"@id("ban") forbid (principal == {principal}, action, resource);"#);
+        fs::write(directory.join("ban.cedar"), rule).unwrap();
+        let answer = world.type_in(&["policy", "check", "--strict", directory.to_str().unwrap()]);
+        answer
+            .exits(warning.is_some().into())
+            .stdout_has(warning.unwrap_or("valid"));
+    }
 }

@@ -31,7 +31,7 @@ pub struct Args {
     pub nats_passwords: Option<PathBuf>,
     #[command(flatten)]
     pub nats_tls: NatsTls,
-    /// Path to nats-server; defaults to the one on PATH if it is 2.12 or newer, or downloads one
+    /// Path to nats-server [default: version 2.12 or newer from PATH, otherwise a downloaded copy]
     #[arg(
         long,
         value_name = "FILE",

@@ -142,7 +142,7 @@ fn parse_reference(source: &str) -> Result<Reference, MalformedBinding> {
     }
 }
 
-/// Escapes literal text. Only pairs of braces are doubled, so a single brace may precede a placeholder.
+/// Escapes literal text. `{{` becomes `{{{{`, and a single `{` is unchanged, even before a placeholder.
 fn escape(literal: &str, source: &mut String) {
     source.push_str(&literal.replace("{{", "{{{{"));
 }

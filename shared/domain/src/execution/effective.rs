@@ -209,7 +209,7 @@ impl<'a> EffectiveStep<'a> {
         own.map(AsRef::as_ref).filter(|it| it.is_correction())
     }
 
-    /// Returns everyone besides the requester who authored the inputs and therefore cannot approve the step. If the
+    /// Returns the authors of the inputs, other than the requester. They cannot approve the step. If the
     /// step's risk is below high, the policy's `edit_and_approve` setting exempts the users who corrected this step
     /// itself.
     pub fn authors(self) -> Vec<&'a Actor> {

@@ -26,6 +26,7 @@ use contracts::{
         },
         intake::{CallerReported, CallerState, CancelRequested, ExecutionSignalled},
     },
+    facts::ActorType,
     ids::RunId,
     plan::{Mode, Verdict},
     record::RecordedEvent,
@@ -240,6 +241,12 @@ fn cancel_requested(known: &mut ExecutionState, event: &CancelRequested) -> Fold
         step: None,
         message: format!("cancelled by `{}`: {reason}{earlier}", event.by.id),
     });
+    if let Stage::Running(run) = &mut known.stage {
+        let is_restore = event.by.kind == ActorType::Service
+            && event.by.id.as_str() == super::intake::RESTORE_ACTOR;
+        run.cancelled_by_restore =
+            is_restore && Rules::recorded(event.rules).approve_compensation_after_restore();
+    }
     Ok(())
 }
 

@@ -39,8 +39,8 @@ pub(crate) use self::submission::derive_uuid;
 pub use self::{
     caller::{JOIN_WINDOW_MS, is_joinable, repetition_id, report_caller},
     control::{
-        Retry, cancel, cancel_run, last_run, pause, resume, retried_compensations, retry,
-        retry_from, retry_in_bulk, unresolved_steps,
+        RESTORE_ACTOR, Retry, cancel, cancel_run, last_run, pause, resume, retried_compensations,
+        retry, retry_from, retry_in_bulk, unresolved_steps,
     },
     corrections::{RetryChanges, correct, reopen, retry_with_changes},
     drafts::{RequestedPlan, draft_id, plan, planner_will_continue, submit_draft},

@@ -94,8 +94,8 @@ impl Run {
     }
 
     /// Returns the reason why the compensation `step` requires approval regardless of policy, if there is one.
-    /// Either its planned inputs may not match what happened, or another write may depend on the effect that it
-    /// would reverse.
+    /// Its planned inputs may not match what happened, another write may depend on the effect that it would reverse,
+    /// or the log may be incomplete after a restore.
     pub(super) fn compensation_approval_cause(&self, step: &PlanStep) -> Option<String> {
         let id = step.undoes.as_ref()?;
         let compensated_step = self.steps.get(id)?;
@@ -135,7 +135,12 @@ impl Run {
             (is_done && !state.compensated)
                 .then(|| format!("step `{other}` was resolved as done and remains in effect if `{id}` is compensated"))
         });
-        own.into_iter()
+        let restored = self.cancelled_by_restore.then(|| {
+            format!("the execution was restored from a backup, and may have finished or reversed step `{id}` since then")
+        });
+        restored
+            .into_iter()
+            .chain(own)
             .chain(other)
             .reduce(|own, other| format!("{own}; {other}"))
     }

@@ -91,7 +91,7 @@ fn aggregate(execution: &Unfinished) -> Result<(AggregateId, ExecutionId), Failu
 pub async fn cancel(broker: &BrokerSettings, unfinished: &[Unfinished]) -> Result<(), Failure> {
     let by = Actor {
         kind: ActorType::Service,
-        id: "restore".parse().map_err(anyhow::Error::new)?,
+        id: intake::RESTORE_ACTOR.parse().map_err(anyhow::Error::new)?,
         grants: BTreeSet::new(),
         via: None,
     };

@@ -74,7 +74,6 @@ fn documented_examples_behave_as_described() {
             low-risk writes are internal and reversible, so they run automatically
             budget `coupons` in 2026-03 would reach 3 steps and 0.00 EUR
           refund: autonomous medium (dynamic) by money-needs-a-human, refunds-of-500-a-day-run-by-themselves
-            moving money requires approval
             policy `refunds-of-500-a-day-run-by-themselves` permits it
             budget `refunds` of `sam` on 2026-03 would reach 2 steps and 500.00 EUR if this step runs automatically
         blocked medium

@@ -68,7 +68,7 @@ fn invalid_budget_settings_are_rejected_with_the_cause() {
         expect![[r#"
             /inputs/actor INPUT_NAME: invalid input name `actor`: use 1 to 64 letters, digits and `_`; it must not start with a digit or be a Cedar keyword, `actor`, `skill` or `currency`
             /limits/no-name LIMIT_NAME: invalid limit name `no-name`: use 1 to 64 letters, digits and `_`; it must not start with a digit or be a Cedar keyword
-            /limits/no-name/of LIMIT_OF: the limit covers nothing; specify a skill such as `acme.payments`, or one of its actions
+            /limits/no-name/of LIMIT_OF: the budget applies to no action; specify a skill such as `acme.payments`, or one of its actions
             /limits/refunds/by/1 LIMIT_BY: cannot count by `customer`; use `actor`, `skill`, `currency`, or an input declared in the bundle's `inputs`
             /limits/refunds/of/0 LIMIT_OF: `a b` is not a valid skill or action; use the form `acme.payments` or `acme.payments/refund`
             /timeZone TIME_ZONE_UNKNOWN: unknown time zone `Europe/Bonn`; use a name such as `Europe/Berlin`
@@ -259,7 +259,6 @@ fn steps_within_the_daily_budget_run_automatically() {
             assist medium, requires approval
               a: autonomous medium (dynamic) by little-a-day, person
                 policy `little-a-day` permits it
-                policy `person` permits it
                 budget `refunds` of `sam` on 2026-03-02 would reach 3 steps and 500.00 EUR
               b: assist medium [1 of grant:execution.approve in 24 h] (dynamic) by person
                 policy `person` permits it
@@ -355,7 +354,6 @@ when { context.time.weekday <= 5 && context.time.hour >= 8 && context.time.hour 
         autonomous medium
           a: autonomous medium (dynamic) by office-hours, person
             refunds run automatically in office hours
-            policy `person` permits it
         assist medium, requires approval
           a: assist medium [1 of grant:execution.approve in 24 h] (dynamic) by person
             policy `person` permits it

@@ -29,13 +29,10 @@ fn plan_is_evaluated_by_its_total_amount() {
             autonomous medium
               a: autonomous medium by little, person
                 policy `little` permits it
-                policy `person` permits it
               b: autonomous medium by little, person
                 policy `little` permits it
-                policy `person` permits it
               note: autonomous low by little, person
                 policy `little` permits it
-                policy `person` permits it
         "#]],
     );
     check_policies(
@@ -114,9 +111,8 @@ fn an_amount_that_comes_from_an_output_counts_once_it_is_known() {
         "pay",
         euros(6_000),
         expect![[r#"
-        autonomous medium by little, person
-            policy `little` permits it
-            policy `person` permits it"#]],
+            autonomous medium by little, person
+                policy `little` permits it"#]],
     );
     check_second(
         &little,

@@ -131,22 +131,22 @@ async fn unapproved_steps_do_not_count() {
     world.pass(10 * HOUR);
     all.push(submit(&mut world, 6, refund(50_000)).await.1);
     expect![[r"
-            completed
-              autonomous, and counts: policy `a-person-decides` permits it; policy `little-a-day` permits it; budget `refunds` of `ada` on 2030-06-01 would reach 1 step and 200.00 EUR
-            completed
-              autonomous, and counts: policy `a-person-decides` permits it; policy `little-a-day` permits it; budget `refunds` of `ada` on 2030-06-01 would reach 2 steps and 450.00 EUR
-            blocked
-              assist: policy `a-person-decides` permits it; budget `refunds` of `ada` on 2030-06-01 would reach 3 steps and 10450.00 EUR
-            completed
-              autonomous, and counts: policy `a-person-decides` permits it; policy `little-a-day` permits it; budget `refunds` of `ada` on 2030-06-01 would reach 3 steps and 500.00 EUR
-            blocked
-              assist: policy `a-person-decides` permits it; budget `refunds` of `ada` on 2030-06-01 would reach 4 steps and 501.00 EUR
-            completed
-              assist: policy `a-person-decides` permits it; budget `refunds` of `ada` on 2030-06-01 would reach 4 steps and 501.00 EUR
-              assist, and counts: policy `a-person-decides` permits it; budget `refunds` of `ada` on 2030-06-01 would reach 4 steps and 501.00 EUR
-            completed
-              autonomous, and counts: policy `a-person-decides` permits it; policy `little-a-day` permits it; budget `refunds` of `ada` on 2030-06-02 would reach 1 step and 500.00 EUR
-        "]]
+        completed
+          autonomous, and counts: policy `little-a-day` permits it; budget `refunds` of `ada` on 2030-06-01 would reach 1 step and 200.00 EUR
+        completed
+          autonomous, and counts: policy `little-a-day` permits it; budget `refunds` of `ada` on 2030-06-01 would reach 2 steps and 450.00 EUR
+        blocked
+          assist: policy `a-person-decides` permits it; budget `refunds` of `ada` on 2030-06-01 would reach 3 steps and 10450.00 EUR
+        completed
+          autonomous, and counts: policy `little-a-day` permits it; budget `refunds` of `ada` on 2030-06-01 would reach 3 steps and 500.00 EUR
+        blocked
+          assist: policy `a-person-decides` permits it; budget `refunds` of `ada` on 2030-06-01 would reach 4 steps and 501.00 EUR
+        completed
+          assist: policy `a-person-decides` permits it; budget `refunds` of `ada` on 2030-06-01 would reach 4 steps and 501.00 EUR
+          assist, and counts: policy `a-person-decides` permits it; budget `refunds` of `ada` on 2030-06-01 would reach 4 steps and 501.00 EUR
+        completed
+          autonomous, and counts: policy `little-a-day` permits it; budget `refunds` of `ada` on 2030-06-02 would reach 1 step and 500.00 EUR
+    "]]
     .assert_eq(&all.concat());
     assert_replays(&world).await;
 }
@@ -158,12 +158,12 @@ async fn approved_steps_do_not_consume_an_autonomous_budget() {
     let large = approve(&mut world, large).await;
     let small = submit(&mut world, 2, refund(50_000)).await.1;
     expect![[r"
-            completed
-              assist: policy `a-person-decides` permits it; budget `refunds` of `ada` on 2030-06-01 would reach 1 step and 10000.00 EUR if this step runs automatically
-              assist: policy `a-person-decides` permits it; budget `refunds` of `ada` on 2030-06-01 would reach 1 step and 10000.00 EUR if this step runs automatically
-            completed
-              autonomous, and counts: policy `a-person-decides` permits it; policy `little-a-day` permits it; budget `refunds` of `ada` on 2030-06-01 would reach 1 step and 500.00 EUR if this step runs automatically
-        "]]
+        completed
+          assist: policy `a-person-decides` permits it; budget `refunds` of `ada` on 2030-06-01 would reach 1 step and 10000.00 EUR if this step runs automatically
+          assist: policy `a-person-decides` permits it; budget `refunds` of `ada` on 2030-06-01 would reach 1 step and 10000.00 EUR if this step runs automatically
+        completed
+          autonomous, and counts: policy `little-a-day` permits it; budget `refunds` of `ada` on 2030-06-01 would reach 1 step and 500.00 EUR if this step runs automatically
+    "]]
     .assert_eq(&[large, small].concat());
     assert_replays(&world).await;
 }
@@ -225,12 +225,12 @@ when { context.time.hour >= 8 && context.time.hour < 18 };"#;
     all.push(approve(&mut world, id).await);
     expect![[r"
         completed
-          autonomous: policy `a-person-decides` permits it; policy `by-day` permits it
+          autonomous: policy `by-day` permits it
         blocked
-          autonomous: policy `a-person-decides` permits it; policy `by-day` permits it
+          autonomous: policy `by-day` permits it
           assist: policy `a-person-decides` permits it
         completed
-          autonomous: policy `a-person-decides` permits it; policy `by-day` permits it
+          autonomous: policy `by-day` permits it
           assist: policy `a-person-decides` permits it
           assist: policy `a-person-decides` permits it
     "]]
@@ -250,11 +250,11 @@ async fn an_assisted_run_does_not_consume_an_autonomous_budget() {
     };
     let id = world.submit_keyed("assisted", submission).await;
     world.run(id, worker()).await;
-    expect![[r#"
+    expect![[r"
         completed
           assist: policy `a-person-decides` permits it; budget `refunds` of `ada` on 2030-06-01 would reach 1 step and 1.00 EUR if this step runs automatically; the execution's mode is `assist`
           assist: policy `a-person-decides` permits it; budget `refunds` of `ada` on 2030-06-01 would reach 1 step and 1.00 EUR if this step runs automatically; the execution's mode is `assist`
-    "#]]
+    "]]
     .assert_eq(&approve(&mut world, id).await);
     assert_replays(&world).await;
 }

@@ -75,7 +75,7 @@ pub struct Args {
     /// Number of executions to skip
     #[arg(long, conflicts_with = "all")]
     offset: Option<u32>,
-    /// List all matching executions; with `--json`, prints one page per line
+    /// List all matching executions; with `--json`, prints one API response per line
     #[arg(long)]
     all: bool,
     /// Return data at least as recent as this log position, taken from an earlier response

@@ -44,7 +44,7 @@ pub struct Args {
     /// Only executions created before this time: a timestamp or a relative time
     #[arg(long, value_name = "WHEN", value_parser = parse_timestamp)]
     until: Option<Timestamp>,
-    /// Number of changes to show, with more permissive ones first; `--json` prints all of them, one page per line
+    /// Number of changes to show, with more permissive ones first; `--json` prints all of them, one API response per line
     #[arg(long, value_name = "N", default_value_t = 10)]
     show: usize,
 }

@@ -106,7 +106,7 @@ pub struct OpenApi {
     /// Never send this parameter, such as a token that a credential replaces; may be repeated
     #[arg(long, value_name = "NAME")]
     omit_parameter: Vec<String>,
-    /// Directory that referenced files must be in [default: the document's directory]
+    /// Allow `$ref` only to files in this directory [default: the document's directory]
     #[arg(long, value_name = "DIR")]
     ref_root: Option<PathBuf>,
 }

@@ -14,7 +14,7 @@ use super::{
 };
 use crate::database::write::raw;
 
-/// The maximum number of event bytes read at once. The last execution may exceed the limit.
+/// The maximum number of event bytes read at once. The events of the last execution are always read in full.
 const BYTES_MAX: usize = 4 * 1024 * 1024;
 
 /// The events needed to re-evaluate a verdict.

@@ -319,6 +319,7 @@ fn resumed_rollback(last: &Run, event: &RetryRequested) -> FoldResult<Run> {
     let mut run = Run {
         number: last.number + 1,
         compensating: None,
+        cancelled_by_restore: false,
         ..last.clone()
     };
     for id in &event.compensations {

@@ -14,6 +14,9 @@ use contracts::{
 use super::rejection::{Decision, Rejection, check_open};
 use crate::execution::state::{ExecutionState, Run, Stage};
 
+/// The ID of the service that cancels unfinished executions when a backup is restored.
+pub const RESTORE_ACTOR: &str = "restore";
+
 /// The position of a run within its execution.
 enum RunPosition<'a> {
     /// The active run.
