@@ -34,8 +34,8 @@ pub struct Seal(Vec<LessSafeKey>);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "each session key must have at least {CHARS_MIN} characters, one key per line: generate one with \
-     `openssl rand -hex 32`"
+    "a session key is missing or shorter than {CHARS_MIN} characters: put one key on each line, and generate \
+     each key with `openssl rand -hex 32`"
 )]
 pub struct KeyTooShort;
 

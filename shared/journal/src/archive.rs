@@ -96,7 +96,7 @@ pub const EARLY_PURGE_EVENTS: u64 = 1_000_000;
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidLiveWindow {
-    #[error("at least one event must stay live")]
+    #[error("archiving must leave at least one event in the live stream")]
     Events,
     #[error("the minimum age for archiving must be at least {} s", LIVE_AGE_MIN.as_secs())]
     Age,
@@ -163,7 +163,7 @@ pub enum ArchiveError {
     /// Another archiver archived the window concurrently. Read the stream state again.
     #[error("window {index} of `{}` was archived concurrently by another archiver", stream.name())]
     ConcurrentlyArchived { stream: StreamId, index: u64 },
-    #[error("window {index} of `{}` is not the next to be {doing}", stream.name())]
+    #[error("window {index} of `{}` cannot be {doing} out of order", stream.name())]
     OutOfOrder {
         stream: StreamId,
         index: u64,

@@ -43,9 +43,9 @@ pub struct Timer {
 pub enum InvalidTimer {
     #[error("malformed timer document")]
     Document(#[from] serde_json::Error),
-    #[error("the timer has an invalid aggregate")]
+    #[error("cannot parse the timer's `aggregate` field")]
     Aggregate(#[from] contracts::subject::InvalidSubject),
-    #[error("the timer has an unknown service")]
+    #[error("the timer's `service` field is not a recognized service name")]
     Service,
 }
 

@@ -179,7 +179,9 @@ impl Cache {
                 Ok(token)
             }
             (Err(error), Some(cached)) => {
-                tracing::warn!("using the current token until it expires: {error}");
+                tracing::warn!(
+                    "token renewal failed, so the cached token is used until it expires: {error}"
+                );
                 cached.renew_at = cached
                     .expires_at
                     .min(Some(Instant::now() + RENEWAL_RETRY_DELAY));

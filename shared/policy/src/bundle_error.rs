@@ -65,7 +65,7 @@ pub enum BundleError {
     },
     /// `@deputies` and `@escalate` require `@approvers`. Without it, deputies could vote at any time.
     #[error(
-        "{at}policy `{policy}`: `@deputies` and `@escalate` extend a policy's approvers; list those with \
+        "{at}policy `{policy}`: `@deputies` and `@escalate` require a list of approvers; add one with \
          `@approvers`"
     )]
     ApproversMissing { at: String, policy: String },

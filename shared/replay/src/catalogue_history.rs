@@ -59,7 +59,9 @@ struct CatalogueEvent {
 pub enum CatalogueLookupError {
     #[error("the decision used catalog {sequence}, but the catalog ends at {end}")]
     BeyondEnd { sequence: u64, end: u64 },
-    #[error("the decision used a catalog with an event at {0} that this binary cannot decode")]
+    #[error(
+        "the decision depends on the catalog event at sequence {0}, but this binary cannot decode that event"
+    )]
     Unknown(u64),
     #[error(
         "the decision used catalog {sequence}, but the event at {next} was stored long before the decision"

@@ -171,7 +171,7 @@ pub fn rules_of(event: &Event) -> Result<Rules, String> {
     }
     match engine_version(event).filter(|version| !can_reproduce(version)) {
         Some(engine) => Err(format!(
-            "the event was evaluated by engine `{engine}`, but this binary has `{ENGINE_VERSION}`"
+            "the event was evaluated by engine `{engine}`, but this binary uses `{ENGINE_VERSION}`"
         )),
         None => Ok(rules),
     }

@@ -37,7 +37,7 @@ pub(crate) enum TransferError {
     Length,
     #[error("a chunk has an invalid `{OFFSET}` or length")]
     Offset,
-    #[error("the caller sent nothing for {} seconds", IDLE_MAX.as_secs())]
+    #[error("no data received from the caller for {} seconds", IDLE_MAX.as_secs())]
     Abandoned,
     #[error(transparent)]
     Subscribe(#[from] async_nats::SubscribeError),

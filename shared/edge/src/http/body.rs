@@ -153,7 +153,7 @@ fn media_type(headers: &HeaderMap, kinds: &[&'static str]) -> Result<&'static st
     if encoded {
         return Err(Problem::new(
             Code::UnsupportedMediaType,
-            "send the body without `Content-Encoding`",
+            "compressed bodies are not supported: send the body without `Content-Encoding`",
         ));
     }
     let text = headers

@@ -86,7 +86,9 @@ impl From<EncodedEvent<'_>> for StoredMessage {
 pub(crate) enum InvalidPart {
     #[error("malformed archive part")]
     Malformed(#[from] rmp_serde::decode::Error),
-    #[error("the part has format {0}, but this version supports only up to {FORMAT}: upgrade")]
+    #[error(
+        "the archive part uses format {0}, but the latest supported format is {FORMAT}: upgrade `controlplane`"
+    )]
     Newer(u32),
     #[error("cannot decompress the part's events")]
     Decompression(#[from] lz4_flex::block::DecompressError),

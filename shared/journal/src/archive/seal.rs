@@ -45,7 +45,9 @@ struct EncodedSeal {
 pub(crate) enum InvalidSeal {
     #[error("malformed seal")]
     Malformed(#[from] rmp_serde::decode::Error),
-    #[error("the seal has format {0}, but this version supports only up to {FORMAT}: upgrade")]
+    #[error(
+        "the archive seal uses format {0}, but the latest supported format is {FORMAT}: upgrade `controlplane`"
+    )]
     Newer(u32),
     #[error("the seal's sequence range does not match its subject")]
     RangeMismatch,

@@ -395,7 +395,7 @@ fn direct_message(message: Message) -> Result<StoredMessage, CallError> {
             })
         }
         (Some(_) | None, _) => Err(CallError::UnexpectedResponse(
-            "a message has no sequence or subject".to_owned(),
+            "a message is missing its sequence number or subject".to_owned(),
         )),
     }
 }

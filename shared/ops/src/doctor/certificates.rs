@@ -97,7 +97,9 @@ pub async fn check(setup: &Setup) -> Vec<Finding> {
 /// Performs a TLS handshake and returns the result of verifying the server's certificate.
 async fn fetch_certificate(url: &str, authorities: Option<&Path>) -> anyhow::Result<Certificate> {
     let parsed = Url::parse(url)?;
-    let host = parsed.host_str().context("the URL has no host")?;
+    let host = parsed
+        .host_str()
+        .context("the URL does not specify a host")?;
     let host = host
         .trim_start_matches('[')
         .trim_end_matches(']')

@@ -32,7 +32,7 @@ pub enum FileError {
         reason: LineError,
     },
     #[error(
-        "`{}` is truncated: `{stream}` stops at {reached}, but was exported up to {end}",
+        "`{}` is truncated: stream `{stream}` ends at sequence {reached}, but the header specifies {end}",
         path.display()
     )]
     Truncated {
@@ -62,8 +62,8 @@ pub enum LineError {
     #[error("catalog events must come first: the line was moved")]
     CatalogueFirst,
     #[error(
-        "the sequence number exceeds {end}, the end of the stream according to the header: the header or \
-         this line was modified or inserted"
+        "the sequence number exceeds {end}, the last one that the header specifies for this stream: the header \
+         was modified, or this line was modified or inserted"
     )]
     BeyondEnd { end: u64 },
 }
