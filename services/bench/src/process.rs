@@ -121,7 +121,7 @@ impl Generator {
             .spawn()
             .context("cannot start the baseline load generator")?;
         let pipes = process.stdin.take().zip(process.stdout.take());
-        let (commands, responses) = pipes.context("the load generator has no pipes")?;
+        let (commands, responses) = pipes.context("cannot open pipes to the load generator")?;
         let mut generator = Self {
             _process: process,
             commands,

@@ -392,7 +392,7 @@ impl Traffic {
 
     fn event(&self, index: usize) -> anyhow::Result<&PatternEvent> {
         let event = self.pattern.events.get(index);
-        event.context("the pattern has too few events")
+        event.context("the traffic pattern has too few events")
     }
 
     fn log_streams(&self) -> impl Iterator<Item = StreamId> {

@@ -65,7 +65,7 @@ pub enum BridgeFileError {
         "`{0}` is a private address: allow it with `--private`, or `\"private\": true` in the bridge file"
     )]
     Private(String),
-    #[error("the MCP server has no command")]
+    #[error("the command that starts the MCP server is empty")]
     NoCommand,
     #[error("`{0}@{1}` is defined more than once in the bridge files")]
     DuplicateSkill(SkillKey, SkillVersion),

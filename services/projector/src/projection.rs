@@ -85,7 +85,7 @@ pub enum StartError {
     Ahead(#[source] TailError),
     #[error(
         "the read model was built from a different log (it has `{stored}` at sequence {sequence} of \
-         `{stream}`): use this log's own database, or delete this one to rebuild it"
+         `{stream}`): use the database built from the current log, or delete this database to rebuild it"
     )]
     OtherLog {
         stream: String,

@@ -64,7 +64,7 @@ pub enum OpenError {
     Handshake(String),
     #[error("failed to list its {0}: {1}")]
     List(&'static str, String),
-    #[error("it did not start within {} s: increase the start timeout if it needs longer", .0.as_secs_f64())]
+    #[error("startup timed out after {} s: increase the start timeout if the server needs more time", .0.as_secs_f64())]
     Timeout(Duration),
 }
 

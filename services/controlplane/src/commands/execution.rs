@@ -188,7 +188,7 @@ pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
                 bulk::run(BulkOperation::Retry, *selection, reason, global).await
             }
             None => Err(Failure::Usage(
-                "`--confirm`, `--from` and `--inputs` apply to a single execution: specify exactly one"
+                "`--confirm`, `--from` and `--inputs` apply to a single execution: specify one execution ID"
                     .to_owned(),
             )),
         },

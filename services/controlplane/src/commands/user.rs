@@ -92,8 +92,8 @@ impl PrincipalsFileArgs {
         }
         if global.is_logged_in() {
             return Err(Failure::Usage(
-                "users of a remote control plane are managed on its host: specify the file that its intake \
-                 and projector read with `--principals`"
+                "users of a remote control plane are managed on its host: use `--principals` to specify \
+                 the principals file that its intake and projector services read"
                     .to_owned(),
             ));
         }

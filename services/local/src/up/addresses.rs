@@ -104,7 +104,8 @@ pub fn save(
 ) -> anyhow::Result<()> {
     let mut saved = read(directory);
     if saved.insert(component.as_str().to_owned(), address) != Some(address) {
-        write_private_json(&directory.addresses(), &saved).context("cannot save the addresses")?;
+        write_private_json(&directory.addresses(), &saved)
+            .context("cannot save the listen addresses in the data directory")?;
     }
     Ok(())
 }

@@ -112,7 +112,7 @@ impl Directory {
         }
         // Stale addresses from an earlier run would be mistaken for this run's.
         remove_addresses(&directory.run()).context("cannot clear `run`")?;
-        fs::write(directory.example(), EXAMPLE).context("cannot write the example")?;
+        fs::write(directory.example(), EXAMPLE).context("cannot write the example file")?;
         // Add a `.gitignore`, because the directory contains secrets and may be inside a Git checkout.
         let written = match File::create_new(directory.root.join(".gitignore")) {
             Err(error) if error.kind() == ErrorKind::AlreadyExists => Ok(()),

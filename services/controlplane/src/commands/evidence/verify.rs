@@ -134,7 +134,7 @@ fn check_consistency(
         .any(|trusted| trusted.to_string() == evidence.verifier);
     if names_another_key {
         return Err(Failure::Unsuccessful(
-            "the evidence's `verifier` was modified: the evidence is signed with a different key, which you trust"
+            "the evidence's `verifier` was modified: it does not match the trusted key that signed the evidence"
                 .to_owned(),
         ));
     }

@@ -103,7 +103,7 @@ pub struct OpenApi {
     /// A file with the secret for one of the document's security schemes; may be repeated
     #[arg(long, value_name = "SCHEME=FILE", value_parser = parse_assignment)]
     credential: Vec<(String, String)>,
-    /// Never send this parameter, such as a token that a credential replaces; may be repeated
+    /// Omit this parameter, such as a token that a credential already supplies; may be repeated
     #[arg(long, value_name = "NAME")]
     omit_parameter: Vec<String>,
     /// Allow `$ref` only to files in this directory [default: the document's directory]
@@ -253,7 +253,7 @@ fn seconds_parser() -> clap::builder::RangedU64ValueParser {
 
 fn parse_variable_name(text: &str) -> Result<String, String> {
     if text.is_empty() || text.contains('=') {
-        return Err("pass only the name, and set the variable in the environment".to_owned());
+        return Err("pass only the variable name, and set its value in the environment".to_owned());
     }
     Ok(text.to_owned())
 }

@@ -82,7 +82,7 @@ impl Args {
 pub fn parse_assignment(text: &str) -> Result<(String, String), String> {
     match text.split_once('=') {
         Some((name, value)) if !name.is_empty() => Ok((name.to_owned(), value.to_owned())),
-        Some(_) | None => Err("expected a name, `=` and a value".to_owned()),
+        Some(_) | None => Err("expected the format `NAME=VALUE`".to_owned()),
     }
 }
 
