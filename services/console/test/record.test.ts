@@ -52,5 +52,5 @@ test('a budget event names the budget and its change', () => {
     reserved: { count: 2 },
   };
   expect(budgetName(data)).toBe('payouts (2026-12-26)');
-  expect(budgetChange(data)).toBe('Budget share released for step pay; 2 steps reserved in total');
+  expect(budgetChange(data)).toBe('Budget reservation released for step pay; 2 steps reserved in total');
 });

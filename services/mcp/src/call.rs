@@ -487,19 +487,30 @@ pub fn take_call_id(arguments: &mut Map<String, Value>) -> Option<Value> {
     (!id.is_null() && id != "").then_some(id)
 }
 
-/// Rejects a variant of [`CALL_ID`], such as `_callID` or `_call_id`, unless the tool's input `schema` declares it. The
-/// caller relies on deduplication, and would not get it.
+/// Rejects a variant of [`CALL_ID`], such as `_callID` or `callId`, unless the tool may expect that argument. The caller
+/// relies on deduplication, and would not get it.
 pub fn check_call_id_spelling(
     arguments: &Map<String, Value>,
     schema: &Value,
 ) -> Result<(), ErrorData> {
+    let declared = schema.get("properties").and_then(Value::as_object);
+    let extensions = [
+        "additionalProperties",
+        "patternProperties",
+        "allOf",
+        "anyOf",
+        "oneOf",
+        "$ref",
+    ];
+    let has_other_fields = declared.is_none_or(Map::is_empty)
+        || extensions
+            .iter()
+            .any(|it| schema.get(it).is_some_and(|it| *it != false));
     let is_variant = |name: &&String| {
-        let is_declared = schema
-            .get("properties")
-            .is_some_and(|it| it.get(name).is_some());
-        let is_similar =
-            name.starts_with('_') && name.replace(['_', '-'], "").eq_ignore_ascii_case("callid");
-        is_similar && *name != CALL_ID && !is_declared
+        let is_similar = name.replace(['_', '-'], "").eq_ignore_ascii_case("callid");
+        let may_be_expected = declared.is_some_and(|it| it.contains_key(*name))
+            || (has_other_fields && !name.starts_with('_'));
+        is_similar && *name != CALL_ID && !may_be_expected
     };
     arguments.keys().find(is_variant).map_or(Ok(()), |name| {
         let message =
@@ -568,5 +579,28 @@ fn activity(output: &GetOutput) -> Activity {
         Activity::ToolRunning
     } else {
         Activity::Processing
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_variant_of_the_call_id_is_rejected_unless_the_tool_may_expect_it() {
+        let fixed = json!({ "properties": { "query": {} } });
+        let open = json!({ "properties": { "query": {} }, "additionalProperties": true });
+        let declared = json!({ "properties": { "call_id": {} } });
+        for (name, schema, is_accepted) in [
+            ("_callId", &fixed, true),
+            ("callId", &fixed, false),
+            ("callId", &open, true),
+            ("_call_id", &open, false),
+            ("call_id", &declared, true),
+        ] {
+            let arguments = Map::from_iter([(name.to_owned(), json!("a"))]);
+            let result = check_call_id_spelling(&arguments, schema);
+            assert_eq!(result.is_ok(), is_accepted, "`{name}` with {schema}");
+        }
     }
 }

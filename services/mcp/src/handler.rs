@@ -232,7 +232,6 @@ impl ServerHandler for AgentServer {
         let request = self.request(context)?;
         let (name, arguments) = (params.name, params.arguments.unwrap_or_default());
         if plans::is_built_in(&name) {
-            check_call_id_spelling(&arguments, &Value::Null)?;
             return plans::call(request, &name, arguments).await;
         }
         let action = catalogue::find(&request.api, &name).await?;

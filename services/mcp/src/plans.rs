@@ -159,6 +159,16 @@ async fn submit(
     mut arguments: Arguments,
     mode: Option<Mode>,
 ) -> Result<CallToolResponse, ErrorData> {
+    // An ignored argument such as `dryRun` would turn an intended preview into real effects.
+    let is_unknown = |(name, value): &(&String, &Value)| {
+        !value.is_null() && !["text", "plan", CALL_ID].contains(&name.as_str())
+    };
+    if let Some((name, _)) = arguments.iter().find(is_unknown).filter(|_| mode.is_none()) {
+        return Err(invalid_params(format!(
+            "unknown argument `{name}`: use only `text`, `plan` and `{CALL_ID}`. To evaluate a plan without running \
+             it, call `preview_plan`. Nothing was executed"
+        )));
+    }
     let dedup = match take_call_id(&mut arguments) {
         _ if mode.is_some() => Deduplication::Disabled,
         Some(id) => {

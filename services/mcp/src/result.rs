@@ -35,6 +35,9 @@ const CORRECTION_CHARS_MAX: usize = 4000;
 const PARTIAL: &str = "Do NOT submit this plan again, which would repeat its completed steps. Submit only the missing steps, \
  including any that were rolled back.";
 
+const INCOMPLETE_ROLLBACK: &str = "The rollback is INCOMPLETE. Do NOT submit this plan again: tell the user that an \
+ operator must finish the rollback first.";
+
 /// Whether the response reuses the execution of an earlier, identical request.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Replay {
@@ -323,6 +326,14 @@ pub fn is_partial(output: &GetOutput) -> bool {
         && steps.any(StepSummary::has_lasting_effect)
 }
 
+/// Returns what an agent should do about a plan that failed after completing some steps.
+fn partial_advice(output: &GetOutput) -> &'static str {
+    match output.execution.unfinished_compensations {
+        Some(_) => INCOMPLETE_ROLLBACK,
+        None => PARTIAL,
+    }
+}
+
 /// Returns the explanations of an execution's state.
 pub fn reasons(output: &GetOutput) -> impl Iterator<Item = &Explained> {
     output.explanation.iter().flatten()
@@ -364,7 +375,7 @@ fn summary(output: &GetOutput) -> Value {
         .flatten()
         .filter(|it| it.kind == Standing::Failed && is_partial(output))
     {
-        failed.next = Some(PARTIAL.to_owned());
+        failed.next = Some(partial_advice(output).to_owned());
     }
     json!({
         "executionId": record.execution_id,
@@ -411,7 +422,7 @@ fn describe_failure(output: &GetOutput) -> String {
         lines.push(format!(
             "OUTCOME UNKNOWN: the call may or may not have taken effect. Unless the tool has responded, it MAY STILL BE RUNNING, and its \
              effect can also appear after you have checked. Do not try another way: tell the user. For 24 hours, \
-             an identical call returns this message until an operator resolves the execution. Only if you know \
+             an identical call returns this message unless the execution has been resolved or cancelled. Only if you know \
              that the tool has stopped and that nothing happened, {}",
             if is_partial(output) {
                 "submit only the missing steps, including any that were rolled back: this plan has completed steps."
@@ -422,7 +433,7 @@ fn describe_failure(output: &GetOutput) -> String {
         lines.push(describe_state(output));
     } else if findings.is_empty() {
         lines.push(describe_state(output));
-        lines.extend(is_partial(output).then(|| PARTIAL.to_owned()));
+        lines.extend(is_partial(output).then(|| partial_advice(output).to_owned()));
     } else {
         lines.push("Nothing was executed because of these errors:".to_owned());
         // Strip the step prefix from paths, because the caller of a single tool is not aware of steps.

@@ -12,7 +12,7 @@ use journal::history::{PAGE_BYTES, PAGE_EVENTS_MAX};
 
 use crate::{database::rows::Requester, effects::Effects};
 
-/// The maximum number of cached folds.
+/// The maximum number of cached execution states.
 const FOLDS_MAX: usize = 10_000;
 
 /// The maximum total size of the payloads that cached folds reference. The most recently used fold is exempt.

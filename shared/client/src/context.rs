@@ -16,6 +16,12 @@ use crate::{failure::Failure, secrets::write_private_json};
 /// The context file used when none is specified.
 pub const DEFAULT_FILE: &str = ".control-plane/context.json";
 
+/// Returns whether the current directory has a local control plane. A stopped one has no context file, but still
+/// counts, so that commands meant for it never reach another control plane.
+pub fn has_local_control_plane() -> bool {
+    Path::new(DEFAULT_FILE).parent().is_some_and(Path::is_dir)
+}
+
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", expecting = "an object")]
 pub struct Context {

@@ -11,7 +11,7 @@ pub const EXIT_CODES: &str = "\
 Exit codes:
   0  done
   1  refused: the request was rejected, the operation failed, or differences were found
-  2  wrong arguments or input file, or the result could not be determined
+  2  wrong usage (invalid arguments or input file), or the result is unknown
   3  the control plane is unreachable";
 
 #[derive(Debug, thiserror::Error)]

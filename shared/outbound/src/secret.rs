@@ -45,7 +45,7 @@ pub enum SecretError {
     File { file: PathBuf, error: io::Error },
     #[error("the secret file `{0}` is empty")]
     Empty(PathBuf),
-    #[error("the environment variable `{0}` is not set: set it to the secret")]
+    #[error("the environment variable `{0}` is not set: set it for this process")]
     Variable(String),
 }
 

@@ -96,7 +96,7 @@ pub const fn describe_mismatch(found: Misfit) -> &'static str {
         Misfit::Negative => "a negative number",
         Misfit::TooLarge => "a number greater than 2^53",
         Misfit::Number => "a number",
-        Misfit::Text => "a string",
+        Misfit::Text => "a string that is not a valid amount",
         Misfit::NoCurrency => "a string that is not a currency code",
         Misfit::List => "a list",
         Misfit::Object => "an object",

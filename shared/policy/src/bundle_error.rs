@@ -11,8 +11,8 @@ pub enum BundleError {
     Schema { error: String },
     /// A custom schema may extend the default schema, but it must accept every request that this build makes.
     #[error(
-        "the schema does not accept the requests that this release makes: {error}; start from the default \
-         schema and only add to it"
+        "the Cedar schema is incompatible with this version's authorization requests: {error}; start from the \
+         default schema and only add to it"
     )]
     SchemaIncompatible { error: String },
     /// Policies must be valid Cedar policy syntax.

@@ -73,13 +73,37 @@ pub fn facts_read_by(policy: &Policy, all: &BTreeSet<InputFact>) -> BTreeSet<Inp
     reads
 }
 
+/// Returns the (container, name) pairs that a policy, in Cedar's JSON format, accesses under `context.inputs` and
+/// `context.limits`.
+pub fn accessed_names(tree: &Value) -> BTreeSet<(String, String)> {
+    let operands = nodes(tree).filter_map(|node| node.get("has").or_else(|| node.get(".")));
+    let name = |path: Vec<&str>| match path.as_slice() {
+        [group, name, ..] if is_group(group) => Some(((*group).to_owned(), (*name).to_owned())),
+        _ => None,
+    };
+    operands
+        .filter_map(accessed_path)
+        .filter_map(name)
+        .collect()
+}
+
+/// Iterates over a JSON value and all values nested in it.
+fn nodes(tree: &Value) -> impl Iterator<Item = &Value> {
+    let mut rest = vec![tree];
+    std::iter::from_fn(move || {
+        let node = rest.pop()?;
+        rest.extend(node.as_object().into_iter().flat_map(|it| it.values()));
+        rest.extend(node.as_array().into_iter().flatten());
+        Some(node)
+    })
+}
+
 /// Returns the string literals that a policy, in Cedar's JSON format, compares with an attribute of `resource`, using
 /// `==`, `!=` or `[…].contains(…)`.
 pub fn strings_compared_with(tree: &Value, attribute: &str) -> BTreeSet<String> {
     let access = serde_json::json!({ ".": { "left": { "Var": "resource" }, "attr": attribute } });
     let mut strings = BTreeSet::new();
-    let mut rest = vec![tree];
-    while let Some(node) = rest.pop() {
+    for node in nodes(tree) {
         let operands = ["==", "!=", "contains"].iter().find_map(|it| node.get(it));
         if let Some(operands) = operands.and_then(Value::as_object)
             && operands.values().any(|it| *it == access)
@@ -88,8 +112,6 @@ pub fn strings_compared_with(tree: &Value, attribute: &str) -> BTreeSet<String> 
             let literals = operands.values().chain(sets.flatten());
             strings.extend(literals.filter_map(|it| Some(it.get("Value")?.as_str()?.to_owned())));
         }
-        rest.extend(node.as_object().into_iter().flat_map(|it| it.values()));
-        rest.extend(node.as_array().into_iter().flatten());
     }
     strings
 }

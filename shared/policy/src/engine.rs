@@ -65,6 +65,8 @@ pub(crate) struct Ruling {
     pub provisional: BTreeSet<String>,
     /// The policies that permit the step to run with approval. Empty if it is not permitted.
     pub assisted_by: BTreeSet<String>,
+    /// The policies that forbid the step even with approval.
+    pub denied_by: BTreeSet<String>,
     /// The policies that would let the step run automatically, unless something else prevents that.
     pub automatic_by: BTreeSet<String>,
     /// Reasons that do not come from a policy's `@reason`.
@@ -113,13 +115,18 @@ impl Engine {
     }
 
     /// Describes each entity literal whose type does not match its name, such as `Skill::"shop/refund"`.
-    pub fn misused_resources(&self) -> impl Iterator<Item = String> {
+    /// `action_of_tool` resolves an MCP tool name, which users often write instead of the action.
+    pub fn misused_resources(
+        &self,
+        action_of_tool: impl Fn(&str) -> Option<String>,
+    ) -> impl Iterator<Item = String> {
         let misused = self
             .resources()
             .filter(|(_, kind, name)| *kind != entity_type_of(name));
-        misused.map(|(id, kind, name)| {
-            let expected = entity_type_of(&name);
-            format!("policy `{id}` references `{kind}::{name:?}`, which matches nothing: use `{expected}::{name:?}`")
+        misused.map(move |(id, kind, name)| {
+            let meant = action_of_tool(&name).unwrap_or_else(|| name.clone());
+            let expected = entity_type_of(&meant);
+            format!("policy `{id}` references `{kind}::{name:?}`, which matches nothing: use `{expected}::{meant:?}`")
         })
     }
 
@@ -146,11 +153,32 @@ impl Engine {
 
     /// Returns the strings that policies compare with an attribute of `resource`, each with the policy's ID.
     pub fn compared_with(&self, attribute: &str) -> impl Iterator<Item = (&str, String)> {
-        self.policies.iter().flat_map(move |(id, policy)| {
-            let parsed = cedar_policy::Policy::parse(None, &policy.text).ok();
-            let tree = parsed.and_then(|it| it.to_json().ok()).unwrap_or_default();
+        self.syntax_trees().flat_map(move |(id, tree)| {
             let strings = dependencies::strings_compared_with(&tree, attribute);
-            strings.into_iter().map(move |text| (id.as_str(), text))
+            strings.into_iter().map(move |text| (id, text))
+        })
+    }
+
+    /// Describes each input or budget that a policy tests for but the bundle does not declare. Such a test is valid
+    /// Cedar, and always false.
+    pub fn undeclared_names(&self) -> impl Iterator<Item = String> {
+        self.syntax_trees().flat_map(move |(id, tree)| {
+            let names = dependencies::accessed_names(&tree).into_iter();
+            let undeclared = names.filter(move |(group, name)| match group.as_str() {
+                "inputs" => !self.inputs.contains_key(name),
+                _ => !self.limits.contains_key(name),
+            });
+            undeclared.map(move |(group, name)| {
+                format!("policy `{id}` tests `context.{group}.{name}`, which is not declared: check `{group}` in `bundle.json`")
+            })
+        })
+    }
+
+    /// Returns each policy in Cedar's JSON format, with its ID.
+    fn syntax_trees(&self) -> impl Iterator<Item = (&str, serde_json::Value)> {
+        self.policies.iter().filter_map(|(id, policy)| {
+            let parsed = cedar_policy::Policy::parse(None, &policy.text).ok()?;
+            Some((id.as_str(), parsed.to_json().ok()?))
         })
     }
 
@@ -238,10 +266,10 @@ impl Engine {
                 .get(id)
                 .is_some_and(|policy| !policy.reads.is_disjoint(&unknown))
         };
-        let assisted_by = if assisted.allowed {
-            assisted.deciding.clone()
+        let (assisted_by, denied_by) = if assisted.allowed {
+            (assisted.deciding.clone(), BTreeSet::new())
         } else {
-            BTreeSet::new()
+            (BTreeSet::new(), assisted.deciding.clone())
         };
         let automatic_by = self.automatic_permits(&prepared, step, &context, &autonomous)?;
         let (mut unsettled, mut settled): (BTreeSet<String>, BTreeSet<String>) = autonomous
@@ -309,6 +337,7 @@ impl Engine {
             definite: settled,
             provisional: unsettled,
             assisted_by,
+            denied_by,
             automatic_by,
             reasons,
         })

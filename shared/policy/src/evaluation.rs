@@ -326,12 +326,13 @@ fn describe_unsatisfiable(
 }
 
 /// Returns the reasons of the deciding policies, except those that contradict the verdict: a permit to run
-/// automatically if the step requires approval, and a permit to run with approval if it does not.
+/// automatically if the step requires approval, a permit to run with approval if it does not, and a policy that only
+/// requires approval if another policy denies the step.
 fn policy_reasons(engine: &Engine, ruling: &Ruling, verdict: Verdict) -> Vec<String> {
     let explains_verdict = |id: &&String| match verdict {
         Verdict::Autonomous => ruling.automatic_by.contains(*id),
         Verdict::Assist => !ruling.automatic_by.contains(*id),
-        Verdict::Blocked => true,
+        Verdict::Blocked => ruling.denied_by.is_empty() || ruling.denied_by.contains(*id),
     };
     let mut reasons = Vec::new();
     for id in ruling

@@ -40,8 +40,8 @@ pub struct Summary {
     pub events: u64,
     /// Decisions of the planner, verifier and executor that match the log, ignoring their wording.
     pub decisions: u64,
-    /// The number of external inputs, such as submissions, votes and worker results. An input that a decider
-    /// validates counts only if it is accepted again on replay.
+    /// The number of external inputs, such as submissions, votes and worker results. Inputs that require
+    /// validation are included only if they pass it again during replay.
     pub inputs: u64,
     pub not_rederived: u64,
     pub differences: u64,

@@ -182,7 +182,8 @@ impl Network {
     }
 
     /// Records whether an intake process's append succeeded or conflicted with another writer. Nothing is recorded
-    /// if messages have latency, because the executor may then receive the `Turn` too late to yield.
+    /// when network latency is simulated, because the `Turn` may arrive too late for the executor to let intake write
+    /// first.
     pub fn record_race(&self, process: Instance, aggregate: &AggregateId, has_won: bool) {
         if self.latency_ms_max() > 0 || process.service != Service::Intake {
             return;

@@ -162,12 +162,16 @@ pub enum ManifestError {
     },
 
     #[error(
-        "the skill requires a specific contracts version, but this control plane does not report one"
+        "the skill requires a specific `contractsSpec` version, but this control plane does not report one"
     )]
     ContractsSpecUnknown,
-    #[error("the skill requires contracts {needed} or newer, but this control plane has {found}")]
+    #[error(
+        "the skill requires `contractsSpec` {needed} or newer, but this control plane uses {found}"
+    )]
     ContractsSpecTooOld { needed: String, found: String },
-    #[error("the skill requires contracts {needed} or older, but this control plane has {found}")]
+    #[error(
+        "the skill requires `contractsSpec` {needed} or older, but this control plane uses {found}"
+    )]
     ContractsSpecTooNew { needed: String, found: String },
     #[error(
         "the skill requires a specific control plane version, but this control plane does not report one"

@@ -7,7 +7,7 @@ use clap::{Args, builder::FalseyValueParser};
 use client::{
     api::{Api, ApiTransport},
     context::{
-        Context, DEFAULT_FILE,
+        Context, DEFAULT_FILE, has_local_control_plane,
         store::{ContextStore, is_valid_name},
     },
     failure::Failure,
@@ -26,7 +26,7 @@ pub struct GlobalArgs {
     #[arg(long, global = true, help_heading = COMMON_HEADING)]
     json: bool,
     /// Context to use: a file written by `up`, or a name saved by `login` [default: `.control-plane/context.json`
-    /// if it exists, otherwise the most recently selected context]
+    /// if that directory exists, otherwise the most recently selected context]
     #[arg(
         long,
         global = true,
@@ -128,7 +128,7 @@ impl GlobalArgs {
                 let file = name.zip(store).map(|(name, store)| store.file(name));
                 file.unwrap_or_else(|| named.clone())
             }
-            None if default_file.exists() => default_file,
+            None if has_local_control_plane() => default_file,
             None => self.selected_file().unwrap_or(default_file),
         }
     }
@@ -178,7 +178,7 @@ impl GlobalArgs {
         let default_file = Path::new(DEFAULT_FILE);
         let is_default = context == default_file
             || default_file.canonicalize().is_ok_and(|it| it == context)
-            || (!default_file.exists() && self.selected_file().is_some_and(|it| it == context));
+            || (!has_local_control_plane() && self.selected_file().is_some_and(|it| it == context));
         if is_default {
             return program;
         }

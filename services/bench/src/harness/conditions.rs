@@ -33,7 +33,7 @@ pub struct Conditions {
     /// Which kind of failure an acknowledged event must survive
     #[arg(long, value_enum, default_value_t = DurabilityLevel::Process)]
     pub durability: DurabilityLevel,
-    /// Number of NATS servers in each broker (the services' and the baseline's)
+    /// NATS cluster size, for both the services and the baseline
     #[arg(long, value_enum, value_name = "NUMBER", default_value = "1")]
     pub servers: ServerCount,
     /// Number of streams to partition executions across

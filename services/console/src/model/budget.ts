@@ -18,9 +18,9 @@ export function budgetChange(data: JsonObject): string {
   const what = change?.reserved
     ? `Budget reserved for ${change.reserved.stepId}`
     : change?.released
-      ? `Budget share released for step ${change.released.stepId}`
+      ? `Budget reservation released for step ${change.released.stepId}`
       : change?.imported
-        ? 'Budget total imported'
+        ? 'Budget usage imported from an earlier release'
         : 'Budget updated';
   const count = reserved?.count;
   return count === undefined ? what : `${what}; ${count} ${count === 1 ? 'step' : 'steps'} reserved in total`;

@@ -153,8 +153,8 @@ function Resolve({
     <Dialog title="Resolve this incident?" close={close}>
       <form onSubmit={send}>
         <p>
-          The services check again and raise a new incident if the problem persists. Other incidents with the
-          same cause are also resolved.
+          If the problem persists, a new incident is raised automatically. Other incidents with the same cause
+          are also resolved.
         </p>
         <label class="field">
           Action taken (optional)

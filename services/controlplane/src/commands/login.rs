@@ -112,7 +112,7 @@ pub async fn login(args: Login, global: &GlobalArgs) -> Result<(), Failure> {
     store.select(&args.name)?;
     global.screen().print_result(&me, || {
         format!(
-            "logged in as {} in workspace {}, with grants: {}\ncontext {} is now the default",
+            "logged in as {} in workspace {}, with grants: {}\n{}",
             me.id,
             me.workspace,
             if me.grants.is_empty() {
@@ -120,7 +120,7 @@ pub async fn login(args: Login, global: &GlobalArgs) -> Result<(), Failure> {
             } else {
                 me.grants.join(", ")
             },
-            args.name,
+            describe_selection(&args.name),
         )
     });
     Ok(())
@@ -150,6 +150,18 @@ fn read_token(file: Option<&Path>) -> Result<String, Failure> {
     Ok(token)
 }
 
+/// Reports the new default context, and warns if a local control plane's context takes precedence in this directory.
+fn describe_selection(name: &str) -> String {
+    let selected = format!("context {name} is now the default");
+    if !client::context::has_local_control_plane() {
+        return selected;
+    }
+    format!(
+        "{selected}\nwarning: in this directory, `{}` takes precedence: pass `--context {name}`, or commands use its identities",
+        client::context::DEFAULT_FILE
+    )
+}
+
 pub fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
     let store = global.context_store()?;
     match command {
@@ -158,9 +170,7 @@ pub fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
             store.existing_file(&name)?;
             store.select(&name)?;
             let screen = global.screen();
-            screen.print_result(&json!({ "chosen": name }), || {
-                format!("context {name} is now the default")
-            });
+            screen.print_result(&json!({ "chosen": name }), || describe_selection(&name));
         }
         Command::Remove { name } => {
             let file = store.existing_file(&name)?;

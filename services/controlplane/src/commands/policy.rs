@@ -287,7 +287,16 @@ fn warnings(bundle: &Bundle, global: &GlobalArgs) -> Vec<String> {
     let trust =
         trust.then_some("this bundle trusts no publishers, so no skills can be installed and installed skills are denied");
     let omissions = policies.into_iter().chain(trust).map(str::to_owned);
+    let is_bounded = ::policy::bounds::findings(bundle).is_empty();
+    let engine = is_bounded
+        .then(|| ::policy::engine::Engine::load(bundle).ok())
+        .flatten();
     omissions
+        .chain(
+            engine
+                .iter()
+                .flat_map(::policy::engine::Engine::undeclared_names),
+        )
         .chain(approvers::approver_warnings(bundle, global))
         .collect()
 }

@@ -99,13 +99,22 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
     } else {
         let restored = restore_to_directory(&backup, &args, screen).await?;
         let data = shell_quote(&args.data.to_string_lossy());
+        let principals = shell_quote(&args.data.join("principals.json").to_string_lossy());
+        let workspace = args.workspace.as_ref().or(backup.workspace.as_ref());
+        let workspace = workspace.map_or("WORKSPACE", WorkspaceId::as_str);
         let next = format!(
-            "run `controlplane up --data {data}` to start the control plane with new tokens and a new signing key; \
+            "users are not restored, and a schedule skips its runs while its owner is missing: add users first, with \
+             `controlplane user add ID --role ROLE --principals {principals} --workspace {workspace}`\n\
+             run `controlplane up --data {data}` to start the control plane with new tokens and a new checkpoint key; \
              repeat any `--bridge` and `--notices` options, which a backup does not contain"
         );
         (restored, next)
     };
-    print_summary(&restored, &next, screen)
+    let schedules = match args.unfinished {
+        UnfinishedAction::Cancel => "scheduled runs that were due since the backup are skipped\n",
+        UnfinishedAction::GoOn => "",
+    };
+    print_summary(&restored, &format!("{schedules}{next}"), screen)
 }
 
 fn print_summary(restored: &RestoreSummary, next: &str, screen: Screen) -> Result<(), Failure> {

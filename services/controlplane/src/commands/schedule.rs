@@ -86,7 +86,7 @@ pub struct Create {
     /// What to do if the previous run has not finished: skip the new run, or allow both
     #[arg(long, value_name = "WHAT", value_parser = ["skip", "allow"])]
     overlap: Option<String>,
-    /// How late a run that was missed during an outage may still start, such as 10m or 7d [default: 1d]
+    /// Maximum delay for starting a run that was missed during an outage, such as 10m or 7d [default: 1d]
     #[arg(long, value_name = "TIME", value_parser = parse_duration_ms)]
     catch_up: Option<u64>,
     /// Replace an existing schedule with the same name

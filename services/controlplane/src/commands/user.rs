@@ -199,26 +199,34 @@ pub fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
         Command::Revoke {
             id,
             place: location,
-        } => {
-            let mut principals_file = PrincipalsFile::open(&location, global)?;
-            if principals_file.credentials_for(&id).next().is_none() {
-                return Err(principals_file.unknown_principal_error(&id));
-            }
-            let workspace = principals_file.workspace.clone();
-            principals_file
-                .document
-                .principals
-                .retain(|it| it.id != id || it.workspace != workspace);
-            principals_file.write()?;
-            screen.print_result(&json!({ "id": id, "revoked": true }), || {
-                format!(
-                    "revoked the tokens of `{id}` and its API access over NATS; its broker user and the \
-                     password file `{}` remain until you remove the user from the broker configuration",
-                    password_file(&principals_file.workspace, &id)
-                )
-            });
-        }
+        } => revoke(PrincipalsFile::open(&location, global)?, &id, screen)?,
     }
+    Ok(())
+}
+
+fn revoke(
+    mut principals_file: PrincipalsFile,
+    id: &PrincipalId,
+    screen: Screen,
+) -> Result<(), Failure> {
+    if principals_file.credentials_for(id).next().is_none() {
+        return Err(principals_file.unknown_principal_error(id));
+    }
+    let workspace = principals_file.workspace.clone();
+    principals_file
+        .document
+        .principals
+        .retain(|it| it.id != *id || it.workspace != workspace);
+    principals_file.write()?;
+    screen.print_result(&json!({ "id": id, "revoked": true }), || {
+        format!(
+            "revoked the tokens of `{id}` and its API access over NATS; its broker user and the \
+             password file `{}` remain until you remove the user from the broker configuration\n\
+             warning: its unfinished executions continue, and its votes still count: stop its executions \
+             with `hold place --actor {id}`",
+            password_file(&principals_file.workspace, id)
+        )
+    });
     Ok(())
 }
 

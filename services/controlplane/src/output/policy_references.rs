@@ -91,7 +91,10 @@ async fn unmatched_rule_warnings(api: &Api, bundle: &Bundle) -> Vec<String> {
             .map(move |name| (format!("limit `{id}`"), name.clone()))
     });
     let named: BTreeSet<_> = by_policies.chain(by_limits).collect();
-    if named.is_empty() && bundle.inputs.is_empty() && engine.compared_with("name").next().is_none()
+    if named.is_empty()
+        && bundle.inputs.is_empty()
+        && engine.compared_with("name").next().is_none()
+        && engine.misused_resources(|_| None).next().is_none()
     {
         return Vec::new();
     }
@@ -113,11 +116,17 @@ async fn unmatched_rule_warnings(api: &Api, bundle: &Bundle) -> Vec<String> {
         let hint = similar.map_or_else(String::new, |it| format!(": did you mean `{}`?", it.uses));
         format!("{rule} refers to `{name}`, which is not installed{hint}")
     };
+    let action_of_tool = |name: &str| {
+        let action = installed
+            .iter()
+            .find(|it| catalogue::action_tool_name(it) == name);
+        action.map(|it| it.uses.clone())
+    };
     let skills: BTreeSet<&str> = installed.iter().map(|it| it.skill_key.as_str()).collect();
     unknown
         .map(warning)
         .chain(unknown_action_names(&engine, &installed))
-        .chain(engine.misused_resources())
+        .chain(engine.misused_resources(action_of_tool))
         .chain(omitted_parts(&named, &skills))
         .chain(hidden_inputs(&engine, bundle, &installed))
         .collect()

@@ -443,3 +443,21 @@ async fn a_retried_call_that_is_rejected_reports_the_rejection_and_not_the_earli
     assert_status(&result, "denied");
     contains(&result["content"][0], "no longer needed");
 }
+
+#[tokio::test]
+async fn an_agent_is_warned_of_an_incomplete_rollback() {
+    let office = Office::open().await;
+    let (agent, patient) = (office.agent(0).await, office.patient_agent().await);
+    let failing =
+        json!({ "uses": "office/set", "with": { "reply": { "content": [], "isError": true } } });
+    let plan = json!({ "steps": [
+        { "id": "a", "uses": "office__set", "with": {}, "compensate": failing },
+        { "id": "b", "uses": "office__send", "needs": ["a"], "with": {} },
+    ] });
+    let id = pending(&agent.submit_plan("Set and send", &plan).await);
+    agent.wait_until_blocked(&id).await;
+    patient.cancel_execution(&id).await;
+    let result = patient.wait_for(&id).await;
+    contains(&result["content"][0], "The rollback is INCOMPLETE.");
+    assert!(!result.to_string().contains("Submit only the missing"));
+}

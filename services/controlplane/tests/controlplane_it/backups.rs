@@ -125,8 +125,16 @@ async fn restore_rejects_a_corrupt_backup_and_can_cancel_unfinished_executions()
 
     restore(&kept, &data, &["--unfinished", "cancel"])
         .exits(0)
-        .stdout_has("restored, 1 cancelled");
+        .stdout_has("restored, 1 cancelled")
+        .stdout_has("scheduled runs that were due since the backup are skipped")
+        .stdout_has("principals.json --workspace demo`");
+    let principals = data.join("principals.json");
+    let mut add = command(&["user", "add", "owner", "--role", "submitter"]);
+    let add = add.args(["--workspace", "demo", "--principals"]);
+    run(add.arg(principals)).exits(0);
     let world = World::up_in(place).await;
+    let users = world.type_in(&["user", "list"]);
+    users.exits(0).stdout_has("owner");
     world.wait_until(&blocked, "execution.failed").await;
     let record = world.ask(&["execution", "get", &blocked]);
     assert_eq!(record["execution"]["failure"]["code"], "CANCELLED");

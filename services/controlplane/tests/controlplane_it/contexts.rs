@@ -90,3 +90,41 @@ async fn an_unknown_token_is_not_stored() {
     }
     assert!(!home.join("controlplane").exists());
 }
+
+#[tokio::test]
+async fn login_warns_if_a_local_context_takes_precedence() {
+    let world = World::up().await;
+    let (url, token) = (
+        world.context_field("/url"),
+        world.context_field("/identities/approver/token"),
+    );
+    let home = crate::world::directory();
+    let login = || type_in(home.path(), &["login", "desk", "--url", &url], &token);
+    assert!(!login().exits(0).out.contains("takes precedence"));
+
+    let local = home.path().join(".control-plane");
+    std::fs::create_dir(&local).unwrap();
+    std::fs::copy(world.path("context.json"), local.join("context.json")).unwrap();
+    login()
+        .exits(0)
+        .stdout_has("takes precedence: pass `--context desk`");
+}
+
+#[tokio::test]
+async fn commands_for_a_stopped_local_control_plane_do_not_reach_the_default_context() {
+    let world = World::up().await;
+    let (url, token) = (
+        world.context_field("/url"),
+        world.context_field("/identities/admin/token"),
+    );
+    let home = crate::world::directory();
+    let cli = |words: &[&str]| type_in(home.path(), words, "");
+    type_in(home.path(), &["login", "team", "--url", &url], &token).exits(0);
+    cli(&["policy", "list"]).exits(0);
+
+    fs::create_dir(home.path().join(".control-plane")).unwrap();
+    cli(&["policy", "list"])
+        .exits(3)
+        .stderr_has("cannot read the context `.control-plane/context.json`");
+    cli(&["--context", "team", "policy", "list"]).exits(0);
+}

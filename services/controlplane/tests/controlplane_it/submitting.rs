@@ -183,6 +183,7 @@ async fn a_vote_covers_the_displayed_inputs_and_requires_an_eligible_approver() 
         "manifest    ",
         "publisher   core",
         "effect      read",
+        "voter       approver",
         hash,
         "\"message\": \"hello\"",
     ]);

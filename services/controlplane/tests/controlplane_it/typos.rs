@@ -74,6 +74,14 @@ async fn a_misspelled_action_fails_only_a_strict_policy_check() {
         ", 2 warnings",
     ]);
 
+    let other = r#"@id("a") forbid (principal, action, resource == SkillAction::"core_echo__echo")
+        unless { context has inputs.qeury };"#;
+    fs::write(directory.join("typo.cedar"), other).unwrap();
+    strict().exits(1).stdout_has_all(&[
+        "use `SkillAction::\"core.echo/echo\"`",
+        "`context.inputs.qeury`, which is not declared",
+    ]);
+
     fs::rename(directory.join("typo.cedar"), directory.join("typo.cedar~")).unwrap();
     strict().exits(0);
     fs::write(directory.join("typo.ceder"), rule).unwrap();
@@ -100,6 +108,17 @@ async fn an_agent_that_misspells_a_name_gets_the_similar_one() {
     let call = json!({ "name": "office__set", "arguments": { "_callID": "k9" } });
     let message = &agent.request("tools/call", call).await["error"]["message"];
     assert_contains(message.as_str().unwrap(), "did you mean `_callId`?");
+    let plan = json!({ "steps": [{ "id": "a", "uses": "office__set" }] });
+    for name in ["dryRun", "callId"] {
+        let arguments = json!({ "text": "Set it", "plan": plan, name: "yes" });
+        let call = json!({ "name": "submit_plan", "arguments": arguments });
+        let result = &agent.request("tools/call", call).await["result"];
+        assert_eq!(result["isError"], true);
+        assert_contains(
+            result["content"][0]["text"].as_str().unwrap(),
+            &format!("unknown argument `{name}`"),
+        );
+    }
     assert!(office.calls().is_empty());
 }
 
@@ -135,4 +154,39 @@ async fn a_policy_check_warns_about_a_principal_with_the_wrong_type_or_a_misspel
             .exits(warning.is_some().into())
             .stdout_has(warning.unwrap_or("valid"));
     }
+}
+
+/// An MCP server that requires the variables `MODE` and `TOKEN`.
+const SERVER_WITH_VARIABLES: &str = r#"
+import json, os, sys
+assert (os.environ["MODE"], os.environ["TOKEN"]) == ("production", "s3cret-token")
+results = {
+    "initialize": {"protocolVersion": "2025-11-25", "capabilities": {"tools": {}}, "serverInfo": {"name": "n", "version": "1"}},
+    "tools/list": {"tools": [{"name": "echo", "inputSchema": {"type": "object"}}]},
+}
+for request in map(json.loads, sys.stdin):
+    if "id" in request:
+        result = results.get(request["method"])
+        body = {"result": result} if result else {"error": {"code": -32601, "message": "unknown"}}
+        print(json.dumps({"jsonrpc": "2.0", "id": request["id"], **body}), flush=True)
+"#;
+
+#[test]
+fn an_import_distinguishes_secret_variables_from_settings() {
+    let directory = crate::world::directory();
+    let mut import = crate::world::command(&["skill", "import", "mcp", "--key", "app"]);
+    import.args(["--env", "TOKEN", "--set-env", "MODE=production"]);
+    import.args(["--", "python3", "-c", SERVER_WITH_VARIABLES]);
+    import.env("TOKEN", "s3cret-token").current_dir(&directory);
+    let imported = crate::cli::run(&mut import);
+    imported
+        .exits(0)
+        .stdout_has("`TOKEN` is treated as a secret");
+    assert!(!imported.out.contains("`MODE`"));
+    let file = fs::read(directory.path().join("app.bridge.json")).unwrap();
+    let file: serde_json::Value = serde_json::from_slice(&file).unwrap();
+    assert_eq!(
+        file["skills"][0]["tools"]["mcp"]["server"]["process"]["environment"],
+        json!({ "MODE": "production", "TOKEN": { "variable": "TOKEN" } })
+    );
 }

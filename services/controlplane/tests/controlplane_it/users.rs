@@ -74,7 +74,8 @@ async fn a_user_can_be_added_rotated_and_revoked_without_a_restart() {
     );
     assert!(!world.file("principals.json").contains(&third));
 
-    world.ask(&["user", "revoke", "maria"]);
+    let revoked = world.type_in(&["user", "revoke", "maria"]);
+    revoked.exits(0).stdout_has("hold place --actor maria");
     until_rejected(&world, &third).await;
     world
         .type_in(&["user", "revoke", "maria"])

@@ -127,8 +127,8 @@ impl Run {
         let other = others.find_map(|(other, state)| {
             if state.unknown_outcomes.values().any(|unknown| unknown.delays_compensation) {
                 return Some(format!(
-                    "step `{other}` has an unknown outcome and may still be running: check and resolve it \
-                     before `{id}` is compensated"
+                    "step `{other}` has an unknown outcome, so it may have taken effect or may still do so: check and \
+                     resolve it before `{id}` is compensated"
                 ));
             }
             let is_done = state.resolved_during == Some(Rollback::Current) && state.compensates.is_none() && state.output().is_some();

@@ -12,6 +12,7 @@ use journal::{
     delivery::{ConsumerSpec, Deliveries, Delivery, Message, Purpose},
     stored::Raw,
 };
+use testkit::time::poll;
 
 use crate::{
     appending::store_raw,
@@ -93,12 +94,14 @@ async fn check_backlog(world: World) {
     store(EventName::PlanVerified).await;
     store(EventName::CancelRequested).await;
     // The backlog is one plan and four intents, one of which predates the consumers.
-    assert_eq!(journal.backlog().await.unwrap(), 5);
+    // The broker updates a consumer's count after it acknowledges an append.
+    let backlog_is = async |count| journal.backlog().await.unwrap() == count;
+    poll("a backlog of 5", async || backlog_is(5).await).await;
     let mut deliveries = journal.consume(spec(Service::Planner)).await.unwrap();
     for _ in 0..4 {
         soon(deliveries.next()).await.handle.ack().await.unwrap();
     }
-    assert_eq!(journal.backlog().await.unwrap(), 1);
+    poll("a backlog of 1", async || backlog_is(1).await).await;
 }
 
 #[tokio::test]

@@ -110,7 +110,7 @@ async fn cancel_one(
     by: &Actor,
     execution: &Unfinished,
 ) -> Result<(), Failure> {
-    const REASON: &str = "restored from a backup: activity after the backup is unknown";
+    const REASON: &str = "restored from a backup: its steps may have run since, so check the target system before you resubmit";
     let (aggregate, id) = aggregate(execution)?;
     let state = load(journal.as_ref(), &aggregate, execution.version).await;
     let state: Execution = state.map_err(anyhow::Error::new)?;

@@ -25,7 +25,7 @@ pub enum UnfinishedAction {
     /// Resume unfinished executions from their state in the backup
     #[default]
     GoOn,
-    /// Cancel unfinished executions before any service starts, and discard intents that were queued for intake
+    /// Cancel unfinished executions, discard intents that were queued for intake, and skip missed scheduled runs
     Cancel,
 }
 

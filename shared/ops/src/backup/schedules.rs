@@ -18,6 +18,7 @@ use contracts::{
 };
 use domain::{
     catalogue::Catalogue,
+    execution::intake::RESTORE_ACTOR,
     schedule::{self, Definition, Schedule},
 };
 use host::{
@@ -98,7 +99,7 @@ async fn recreate(
     const REASON: &str = "restored from a backup: runs due after the backup are skipped";
     let by = Actor {
         kind: ActorType::Service,
-        id: "restore".parse().map_err(anyhow::Error::new)?,
+        id: RESTORE_ACTOR.parse().map_err(anyhow::Error::new)?,
         grants: BTreeSet::new(),
         via: None,
     };

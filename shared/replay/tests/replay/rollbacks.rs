@@ -116,6 +116,11 @@ async fn a_failed_compensation_is_retried_or_resolved() {
         assert_eq!(shop.statuses(&["book"]).await, "failed compensated");
         assert_eq!(shop.step("book-undo").await.attempts, attempts);
         assert_eq!(shop.record().await.unfinished_compensations, None);
+        let mut explained = explain_execution(&shop.record().await).into_iter();
+        assert_eq!(
+            explained.any(|it| it.text.ends_with("ran again later and completed.")),
+            way == Some(Resolution::NotDone)
+        );
         let result = shop.retry(None).await;
         assert!(matches!(result, Err(Rejection::Compensated(_))));
         shop.assert_replays().await;

@@ -21,7 +21,8 @@ pub struct Args {
     #[command(flatten)]
     what: ResolutionArgs,
     /// With `--done`, the step's output: a file, `-` for standard input, or JSON. The output must match the
-    /// action's output schema. Optional if no other step reads the output or has a condition
+    /// action's output schema. Required if another step reads this output, or if any other step has a `when`
+    /// condition
     #[arg(long, value_name = "FILE|JSON", requires = "done")]
     output: Option<String>,
     /// Only record the outcome, and leave the failed execution stopped
@@ -87,7 +88,7 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
         let step = &output.step_id;
         let status = screen.state(output.status.as_str());
         match (&output.run_id, output.unresolved.as_deref()) {
-            (Some(run), _) => format!("recorded  the execution continues as run {run}  {status}"),
+            (Some(run), _) => format!("recorded  the execution continues as run {run}, with status {status}"),
             (None, _) if is_compensation && output.resolution != Resolution::Done => format!(
                 "recorded  `{step}` has not run again: use `execution retry --from {step}` once the \
                  execution has finished"

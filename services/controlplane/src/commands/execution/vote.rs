@@ -134,7 +134,7 @@ async fn approve_all(approve: Approve, session: &Session) -> Result<(), Failure>
         1 => "this step".to_owned(),
         count => format!("these {count} steps"),
     };
-    confirm(screen, "approve", &subject, approve.yes)?;
+    confirm(session, "approve", &subject, approve.yes)?;
     let mut rejected = 0;
     for ballot in &ballots {
         let step = &ballot.step.id;
@@ -297,11 +297,13 @@ async fn show_and_confirm(
             screen.line(&screen.waiting(&format!("warning: {warning}")));
         }
     }
-    confirm(screen, verb, "this", yes)
+    confirm(session, verb, "this", yes)
 }
 
-/// Prompts for confirmation of the vote, unless `yes` is set.
-fn confirm(screen: Screen, verb: &str, subject: &str, yes: bool) -> Result<(), Failure> {
+/// Shows whose vote will be cast, and prompts for confirmation unless `yes` is set.
+fn confirm(session: &Session, verb: &str, subject: &str, yes: bool) -> Result<(), Failure> {
+    let screen = session.screen;
+    screen.line(&screen.labeled("voter", session.api.principal.as_str()));
     if yes {
         return Ok(());
     }

@@ -68,9 +68,13 @@ pub struct CommonArgs {
 
 #[derive(Debug, clap::Args)]
 pub struct Mcp {
-    /// Pass this environment variable of the bridge to the server's process; may be repeated
+    /// Pass a secret from the bridge's environment to the server's process, and redact its value in results; may be
+    /// repeated
     #[arg(long, value_name = "NAME", value_parser = parse_variable_name)]
     env: Vec<String>,
+    /// Set a nonsecret environment variable for the server's process, stored in the bridge file; may be repeated
+    #[arg(long, value_name = "NAME=VALUE", value_parser = parse_assignment)]
+    set_env: Vec<(String, String)>,
     /// How long the server may take to start and list its tools [default: 30]
     #[arg(long, value_name = "SECONDS", value_parser = seconds_parser())]
     start_timeout: Option<u64>,
@@ -177,6 +181,13 @@ pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
 
 async fn describe_mcp(common: &CommonArgs, source: Mcp) -> Result<ImportedApi, Failure> {
     let words = source.server;
+    let mut notes: Vec<Note> = source
+        .env
+        .iter()
+        .map(|name| describe_secret(name))
+        .collect();
+    let settings = source.set_env.into_iter();
+    let settings = settings.map(|(name, value)| (name, Setting::Text(value)));
     let variable = |name: String| {
         let secret = SecretVariable {
             variable: name.clone(),
@@ -193,13 +204,16 @@ async fn describe_mcp(common: &CommonArgs, source: Mcp) -> Result<ImportedApi, F
     }
     let server = match words.as_slice() {
         [url] if url.starts_with("https://") || url.starts_with("http://") => {
+            notes.clear();
             let configured = common.credentials.access(&[]).configure(url.clone(), &[]);
             McpServer::Http(configured.map_err(Failure::Usage)?.server)
         }
         _ => McpServer::Process(Process {
             command: words,
             directory: None,
-            environment: source.env.into_iter().map(variable).collect(),
+            environment: settings
+                .chain(source.env.into_iter().map(variable))
+                .collect(),
         }),
     };
     let timeouts = mcp::import::Timeouts {
@@ -208,15 +222,21 @@ async fn describe_mcp(common: &CommonArgs, source: Mcp) -> Result<ImportedApi, F
     };
     let offered = mcp::import::discover(server, timeouts).await;
     let mut offered = offered.map_err(|error| Failure::Unsuccessful(error.to_string()))?;
-    let notes = set_working_directory(&mut offered.discovered.tools)
-        .into_iter()
-        .collect();
+    notes.extend(set_working_directory(&mut offered.discovered.tools));
     Ok(ImportedApi {
         title: offered.name,
         version: offered.version,
         discovered: offered.discovered,
         notes,
     })
+}
+
+/// Warns that a variable's value will be redacted, which corrupts results if the value is an ordinary word.
+fn describe_secret(name: &str) -> Note {
+    Note::general(format!(
+        "`{name}` is treated as a secret, so its value is replaced with `[REDACTED]` wherever it appears in a result: \
+         if it is not a secret, import again with `--set-env {name}=VALUE`"
+    ))
 }
 
 /// Makes the bridge start the server in the current directory if its command contains a relative path. Only paths
@@ -253,7 +273,10 @@ fn seconds_parser() -> clap::builder::RangedU64ValueParser {
 
 fn parse_variable_name(text: &str) -> Result<String, String> {
     if text.is_empty() || text.contains('=') {
-        return Err("pass only the variable name, and set its value in the environment".to_owned());
+        return Err(
+            "pass only the name of a secret variable, or use `--set-env` for a nonsecret value"
+                .to_owned(),
+        );
     }
     Ok(text.to_owned())
 }

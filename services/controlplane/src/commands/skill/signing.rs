@@ -80,7 +80,10 @@ pub fn sign(
 
 pub fn publisher_key(global: &GlobalArgs, publisher: &str) -> Result<PathBuf, Failure> {
     let keys = global.context()?.keys.ok_or_else(|| {
-        Failure::Usage("the context has no key directory: specify a key with `--key`".to_owned())
+        Failure::Usage(
+            "the context has no key directory: sign the manifest with `skill sign --key FILE`"
+                .to_owned(),
+        )
     })?;
     // The publisher name comes from an untrusted file, so use only its last path component.
     let key = Path::new(publisher)
@@ -89,7 +92,8 @@ pub fn publisher_key(global: &GlobalArgs, publisher: &str) -> Result<PathBuf, Fa
     match key.filter(|key| key.is_file()) {
         Some(key) => Ok(key),
         None => Err(Failure::Usage(format!(
-            "no key for publisher `{publisher}` in `{}`: specify one with `--key`",
+            "no key for publisher `{publisher}` in `{}`: copy `{publisher}.pem` there, or sign the manifest with \
+             `skill sign --key FILE`",
             keys.display()
         ))),
     }

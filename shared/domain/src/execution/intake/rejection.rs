@@ -76,8 +76,8 @@ pub enum Rejection {
     #[error("run `{0}` is not paused")]
     NotPaused(RunId),
     #[error(
-        "the execution is {0}: only a failed run can be retried or resolved, except for unknown outcomes and \
-         compensations during a rollback"
+        "the execution is {0}: only a failed run can be retried or resolved; during a rollback, you can resolve \
+         only unknown outcomes and failed compensations"
     )]
     NotFailed(Status),
     #[error("the run ended with `{}`: a retry would bypass that decision", .0.as_str())]

@@ -193,7 +193,7 @@ fn explain_failed(record: &ExecutionRecord, failed: Explained) -> Explained {
         ),
         Some(true) => with_next_action(
             failed,
-            "Retry the execution. Completed steps are not repeated.",
+            "Fix the cause, then retry the execution. Completed steps are not repeated.",
             [OperationName::ExecutionRetry],
         ),
         Some(false) | None if record.may_have_been_done.is_some() => with_next_action(
@@ -355,7 +355,13 @@ pub(super) fn explain_resolution(step: &StepSummary) -> Option<Explained> {
         resolved.at,
         trim_period(&resolved.reason),
     );
-    let text = format!("`{by}` reported at {at} that step `{id}` {description}: {reason}.");
+    let has_completed = matches!(step.status, StepStatus::Completed | StepStatus::Compensated);
+    let later = if has_completed && resolved.resolution != Resolution::Done {
+        " The step ran again later and completed."
+    } else {
+        ""
+    };
+    let text = format!("`{by}` reported at {at} that step `{id}` {description}: {reason}.{later}");
     Some(Explained {
         step_id: Some(id.clone()),
         since: Some(at),
