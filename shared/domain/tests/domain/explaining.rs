@@ -85,7 +85,7 @@ fn every_state_is_explained() {
         completed
         - Completed: Completed at 2023-11-14T22:13:20.000Z.
         failed
-        - Failed: Failed with `STEP_FAILED` at 2023-11-14T22:13:20.000Z: step `a` failed with `BROKEN`: no message. Retry the execution. Completed steps are not repeated.
+        - Failed: Failed with `STEP_FAILED` at 2023-11-14T22:13:20.000Z: step `a` failed with `BROKEN`: no message. Fix the cause, then retry the execution. Completed steps are not repeated.
         failed, a has an unknown outcome
         - Failed: Failed with `STEP_FAILED` at 2023-11-14T22:13:20.000Z: step `a` may already have taken effect: attempt 1 failed with `TIMEOUT`, and the outcome is unknown; step `a` failed with `TIMEOUT`: the step timed out waiting for a response. Check whether the step took effect, and resolve it. Unless you disable resuming, the plan then continues without repeating completed steps.
         - InDoubt: Step `a` may already have taken effect: attempt 1 failed with `TIMEOUT`, and the outcome is unknown. Check whether the step took effect, and resolve it.
