@@ -243,8 +243,8 @@ async fn cancel(request: &Request, arguments: &Arguments) -> Result<CallToolResp
             return Err(invalid_params(message.to_owned()));
         }
         requests::report(&request.api, id, CallerState::Collected).await;
-        let text = "The unknown outcome is acknowledged. An identical call is now a new call.";
-        return Ok(CallToolResult::success(vec![ContentBlock::text(text)]).into());
+        let response = Response::by_id(&output, &request.console_url);
+        return Ok(response.acknowledgment().into());
     }
     if !output.execution.status.is_terminal() {
         let reason = "the agent cancelled its call".to_owned();

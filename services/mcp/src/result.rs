@@ -140,16 +140,12 @@ impl<'a> Response<'a> {
     /// finished without any effect.
     pub fn cancel_result(&self) -> Result<CallToolResult, ErrorData> {
         let record = &self.output.execution;
-        let is_cancelled = record
-            .failure
-            .as_ref()
-            .is_some_and(|it| it.code == FailureCode::Cancelled.as_str());
         let has_run = |step: &StepSummary| {
             step.may_have_been_done.is_some()
                 || step.earlier_effects.is_some()
                 || matches!(step.status, StepStatus::Completed | StepStatus::Compensated)
         };
-        if is_cancelled && !record.steps.iter().flatten().any(has_run) {
+        if is_cancelled(self.output) && !record.steps.iter().flatten().any(has_run) {
             let text = format!(
                 "Execution {} was cancelled. Nothing was executed.",
                 record.execution_id
@@ -159,7 +155,13 @@ impl<'a> Response<'a> {
         self.tool_result()
     }
 
-    /// Returns notes on what approvers and operators changed in a finished execution.
+    /// Returns the result of cancelling an execution that has already ended with an unknown outcome.
+    pub fn acknowledgment(&self) -> CallToolResult {
+        let text = "The unknown outcome is acknowledged. An identical call is now a new call.";
+        self.with_meta(CallToolResult::success(vec![ContentBlock::text(text)]))
+    }
+
+    /// Returns notes on what a finished execution's output does not show.
     fn notes(&self) -> impl Iterator<Item = ContentBlock> {
         let record = &self.output.execution;
         let steps = record
@@ -167,7 +169,14 @@ impl<'a> Response<'a> {
             .iter()
             .flatten()
             .filter(|_| record.status.is_terminal());
-        let notes = steps.flat_map(|step| [self.correction(step), resolution_note(step)]);
+        let notes = steps.flat_map(|step| {
+            [
+                self.correction(step),
+                resolution_note(step),
+                repetition_note(step),
+            ]
+        });
+        let notes = notes.chain([late_cancellation_note(self.output)]);
         notes.flatten().map(ContentBlock::text)
     }
 
@@ -295,6 +304,33 @@ fn resolution_note(step: &StepSummary) -> Option<String> {
          not from the tool. Reason: {reason}",
         step.id
     ))
+}
+
+/// Returns a note about a repeated write. An idempotent tool may report "nothing to do" for its own earlier effect.
+fn repetition_note(step: &StepSummary) -> Option<String> {
+    let is_write = step.completed_read.is_none();
+    (is_write && step.repeated_after_unknown.is_some()).then(|| {
+        format!(
+            "Note from the control plane: step `{}` was repeated after an attempt with an unknown outcome. The \
+             earlier attempt may have made the change, even if this result reports none.",
+            step.id
+        )
+    })
+}
+
+/// Returns a note about a call that completed although it was cancelled.
+fn late_cancellation_note(output: &GetOutput) -> Option<String> {
+    let has_output = call_values(output).is_some_and(|values| values.output.is_some());
+    (has_output && is_cancelled(output)).then(|| {
+        "Note from the control plane: this call was cancelled too late to stop it. The tool completed, and the \
+         execution is recorded as cancelled."
+            .to_owned()
+    })
+}
+
+fn is_cancelled(output: &GetOutput) -> bool {
+    let failure = output.execution.failure.as_ref();
+    failure.is_some_and(|it| it.code == FailureCode::Cancelled.as_str())
 }
 
 /// Returns whether an operator confirmed the effect of a call without supplying its output.

@@ -68,6 +68,10 @@ impl MessageHandler for Outbox {
         self.handle_event(host, event_at_version(&history, wake.version)?, received)
             .await
     }
+
+    fn handles_incidents(&self) -> bool {
+        true
+    }
 }
 
 impl Outbox {

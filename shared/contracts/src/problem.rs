@@ -202,7 +202,8 @@ codes! {
     NotPaused = "NOT_PAUSED", 409, "run is not paused",
         "check its status with `execution.get`; only a paused run can be resumed";
     NotFailed = "NOT_FAILED", 409, "run has not failed",
-        "check its status with `execution.get`; only a failed run can be retried";
+        "check its status with `execution.get`; only a failed run can be retried; to change the inputs of a step that \
+         awaits approval, use `execution correct`";
     RetryNotPermitted = "RETRY_NOT_PERMITTED", 409, "execution cannot be retried",
         "use `execution explain` to see which steps are still in effect, then submit a new intent for the \
          remaining work";

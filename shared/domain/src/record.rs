@@ -391,6 +391,7 @@ fn summarize_planned_step(
         output_deviations: None,
         awaits_tool: None,
         completed_read: None,
+        repeated_after_unknown: None,
         awaited_signal: None,
         earlier_effects: None,
     }
@@ -457,7 +458,12 @@ fn summarize_step(known: &ExecutionState, plan_step: &PlanStep) -> StepSummary {
                 summary.awaits_tool = failure.unavailable.and(failure.unsent.then_some(true));
             }
         }
-        StepState::Completed { deviations, .. } => {
+        StepState::Completed {
+            deviations,
+            was_repeated,
+            ..
+        } => {
+            summary.repeated_after_unknown = was_repeated.then_some(true);
             summary.status = StepStatus::Completed;
             let facts = known
                 .evaluated_plan()

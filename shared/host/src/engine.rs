@@ -42,6 +42,12 @@ pub trait MessageHandler: Send + Sync + 'static {
         wake: Wake,
         received: Instant,
     ) -> Result<(), ProcessingError>;
+
+    /// Returns whether the handler receives the events and timers of incidents. Other handlers only see a resolved
+    /// incident as a message for the affected execution.
+    fn handles_incidents(&self) -> bool {
+        false
+    }
 }
 
 /// Handles the messages of all `specs` until shutdown, then returns unfinished ones to the broker.
@@ -140,8 +146,11 @@ async fn handle(
     received: Instant,
 ) -> Result<(), ProcessingError> {
     match Wake::of(&delivery.message, delivery.epoch) {
-        // Resolving an incident requires no processing unless the incident concerns an execution.
-        Some(wake) if wake.aggregate.kind() == AggregateKind::Incident => Ok(()),
+        Some(wake)
+            if wake.aggregate.kind() == AggregateKind::Incident && !handler.handles_incidents() =>
+        {
+            Ok(())
+        }
         Some(wake) => handler.handle(host, wake, received).await,
         None => Err(classify_unreadable(&delivery.message)),
     }

@@ -721,6 +721,11 @@ export interface StepSummary {
   outputDeviations?: number;
   /** The reasons for the verdict. */
   reasons?: string[];
+  /**
+   * Present if the step completed after another attempt had an unknown outcome. That attempt may have taken effect,
+   * which the output does not necessarily show.
+   */
+  repeatedAfterUnknown?: boolean;
   /** The most recent resolution that an operator recorded for the step. */
   resolved?: Resolved;
   /** The reason the step was skipped. Present if its condition was false or a step that it needs was skipped. */

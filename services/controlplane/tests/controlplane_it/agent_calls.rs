@@ -321,6 +321,7 @@ async fn a_call_that_completed_after_its_cancellation_becomes_stale_too() {
     let again = patient.call("office__send", json!({ "slow": true })).await;
     assert_eq!(id(&again), first);
     assert_status(&again, "stale");
+    contains(&again["content"][2], "cancelled too late to stop it");
 }
 
 #[tokio::test]

@@ -75,6 +75,7 @@ async fn executions_can_be_filtered() {
     world
         .type_in(&["execution", "list", "--all"])
         .stdout_has("2 of 2")
+        .stdout_has("VERDICT")
         .stdout_has("WAITING FOR")
         .stdout_has("MODE");
     for words in [

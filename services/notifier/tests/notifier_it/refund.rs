@@ -134,3 +134,22 @@ async fn the_notification_for_a_compensation_names_the_step_that_it_rolls_back()
         "`core.echo/echo` (rollback of step `a`) needs 1 vote"
     );
 }
+
+#[tokio::test]
+async fn a_failed_rollback_is_reported_as_an_incident() {
+    let mut desk = Receiver::new(Behavior::Accepts);
+    let setup = Setup::up(&json!({ "desk": webhook(&desk) }), &[]).await;
+    setup.set(&json!([{ "on": ["incident.raised"], "to": ["desk"] }]));
+    let missing = json!({ "id": { "$from": "/steps/a/output/missing" } });
+    let draft = json!({ "steps": [
+        { "id": "a", "uses": "core.echo/echo", "compensate": { "uses": "core.echo/echo", "with": missing } },
+        { "id": "b", "uses": "core.echo/echo", "with": missing },
+    ] });
+    let id = setup
+        .world
+        .submit(&["Echo twice", "--draft", &draft.to_string()]);
+    let hook = desk.next().await.verified();
+    assert_eq!(hook["type"], "incident.raised");
+    assert_eq!(hook["data"]["code"], "COMPENSATION_FAILED");
+    assert_contains(hook["data"]["title"].as_str().unwrap(), &id);
+}

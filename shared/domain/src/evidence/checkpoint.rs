@@ -94,7 +94,10 @@ pub struct InvalidVerifier;
 pub enum InvalidCheckpoint {
     #[error("not a valid control plane checkpoint")]
     Malformed,
-    #[error("the checkpoint is not signed by `{name}` with this key")]
+    #[error(
+        "the checkpoint is not signed by `{name}` with this key: it was modified, or signed with another key, such \
+         as the one in use before a restore"
+    )]
     Unsigned { name: String },
 }
 

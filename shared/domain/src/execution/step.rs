@@ -150,6 +150,8 @@ pub enum StepState {
         weight: usize,
         /// The number of output schema violations.
         deviations: usize,
+        /// True if another attempt had an unknown outcome, and so may have taken effect too.
+        was_repeated: bool,
     },
     Failed {
         code: String,

@@ -367,3 +367,19 @@ fn a_full_history_still_allows_the_execution_to_finish() {
         .then(["failed: HISTORY_FULL"]);
     assert_eq!(ended.retry(&[]).unwrap_err().code(), "RETRY_NOT_PERMITTED");
 }
+
+#[test]
+fn the_record_shows_that_a_step_completed_after_an_unknown_outcome() {
+    let started = given_bank(&[bank_step("pay", "pay-by-key")]).started();
+    let repeated = |world: World, attempt| {
+        let completed = world.when(super::kit::succeeded("pay", attempt));
+        let completed = completed.then([&format!("pay completed #{attempt}")]);
+        completed.summary("pay").repeated_after_unknown
+    };
+    assert_eq!(repeated(started.clone(), 1), None);
+    let taken_over = started.at(SECOND).when_delivered(2, "pay");
+    assert_eq!(
+        repeated(taken_over.then(["pay taken over #2"]), 2),
+        Some(true)
+    );
+}

@@ -96,7 +96,7 @@ fn step_is_blocked_if_a_policy_depends_on_an_unreadable_amount() {
             ("small", "refunds/refund", euros(20)),
             ("text", "refunds/refund", euros("20000")),
         ],
-        expect![[r#"
+        expect![[r"
             blocked blocked
               absent: blocked high by all
                 policy `all` permits it
@@ -110,20 +110,20 @@ fn step_is_blocked_if_a_policy_depends_on_an_unreadable_amount() {
                 policy `all` permits it
               text: blocked high by all
                 policy `all` permits it
-                the amount cannot be read, but policy `cap` depends on it: `/amount/minor` contains a string; specify a whole number of minor units and a currency such as `EUR`
-        "#]],
+                the amount cannot be read, but policy `cap` depends on it: `/amount/minor` contains a string that is not a valid amount; specify a whole number of minor units and a currency such as `EUR`
+        "]],
     );
     // The same applies to a `permit` policy that depends on the amount.
     check_policies(
         r#"@id("few") permit (principal, action, resource)
 unless { context has amount && context.amount.minor > 10000 };"#,
         &[("text", "refunds/refund", euros("20000"))],
-        expect![[r#"
+        expect![[r"
             blocked high
               text: blocked high by few
                 policy `few` permits it
-                the amount cannot be read, but policy `few` depends on it: `/amount/minor` contains a string; specify a whole number of minor units and a currency such as `EUR`
-        "#]],
+                the amount cannot be read, but policy `few` depends on it: `/amount/minor` contains a string that is not a valid amount; specify a whole number of minor units and a currency such as `EUR`
+        "]],
     );
 }
 
@@ -133,23 +133,23 @@ fn unreadable_amount_requires_approval_if_no_policy_depends_on_it() {
     check(
         &shipped(),
         &steps,
-        expect![[r#"
+        expect![[r"
             assist high, requires approval
               text: assist high [1 of grant:execution.approve in 24 h naming the hash] by large-amounts-are-high-risk, money-needs-a-human
                 the amount exceeds `large_amount_minor` or is unknown
                 moving money requires approval
-                the amount cannot be read: `/amount/minor` contains a string
-        "#]],
+                the amount cannot be read: `/amount/minor` contains a string that is not a valid amount
+        "]],
     );
     check(
         &everything_is_permitted(),
         &steps,
-        expect![[r#"
+        expect![[r"
             assist high, requires approval
               text: assist high [1 of grant:execution.approve in 24 h naming the hash] by all
-                the amount cannot be read: `/amount/minor` contains a string
+                the amount cannot be read: `/amount/minor` contains a string that is not a valid amount
                 high-risk steps always require approval: its amount cannot be read
-        "#]],
+        "]],
     );
 }
 
@@ -165,10 +165,10 @@ fn unreadable_amount_from_an_output_is_caught_by_the_second_verdict() {
         &plan,
         "pay",
         euros("20000"),
-        expect![[r#"
-        blocked high by all
-            policy `all` permits it
-            the amount cannot be read, but policy `cap` depends on it: `/amount/minor` contains a string; specify a whole number of minor units and a currency such as `EUR`"#]],
+        expect![[r"
+            blocked high by all
+                policy `all` permits it
+                the amount cannot be read, but policy `cap` depends on it: `/amount/minor` contains a string that is not a valid amount; specify a whole number of minor units and a currency such as `EUR`"]],
     );
 }
 

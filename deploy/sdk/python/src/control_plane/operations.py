@@ -737,6 +737,9 @@ class StepSummary(TypedDict):
     outputDeviations: NotRequired[int]
     # The reasons for the verdict.
     reasons: NotRequired[list[str]]
+    # Present if the step completed after another attempt had an unknown outcome. That attempt may have taken effect,
+    # which the output does not necessarily show.
+    repeatedAfterUnknown: NotRequired[bool]
     # The most recent resolution that an operator recorded for the step.
     resolved: NotRequired[Resolved]
     # The reason the step was skipped. Present if its condition was false or a step that it needs was skipped.

@@ -1,5 +1,7 @@
 //! `execution explain`: reports what an execution is waiting for and how to unblock it.
 
+use std::collections::BTreeSet;
+
 use client::{calls, failure::Failure};
 use contracts::{
     ids::ExecutionId,
@@ -40,15 +42,16 @@ pub async fn run(execution_id: ExecutionId, global: &GlobalArgs) -> Result<(), F
         explanation,
     };
     session.screen.print_result(&result, || {
+        let mut shown = BTreeSet::new();
         let lines = result.explanation.iter();
-        let lines =
-            lines.map(|explained| render_explanation(&session, &output.execution, explained));
+        let lines = lines.map(|it| render_explanation(&session, &output.execution, it, &mut shown));
         lines.collect::<Vec<_>>().join("\n")
     });
     Ok(())
 }
 
-/// Formats one explanation, the suggested next action, and the commands that perform that action.
+/// Formats one explanation, the suggested next action, and the commands that perform that action, except
+/// those already `shown`.
 #[expect(
     clippy::wildcard_enum_match_arm,
     reason = "only operations that a user can run from here have a command"
@@ -57,6 +60,7 @@ fn render_explanation(
     session: &Session,
     record: &ExecutionRecord,
     explained: &Explained,
+    shown: &mut BTreeSet<String>,
 ) -> String {
     let (screen, execution) = (session.screen, record.execution_id);
     let mut steps = record.steps.iter().flatten();
@@ -95,7 +99,8 @@ fn render_explanation(
             OperationName::IncidentList => format!("incident list --execution {execution}"),
             _ => return None,
         };
-        Some(screen.faint(&format!("  {} {words}", session.command_prefix)))
+        let command = screen.faint(&format!("  {} {words}", session.command_prefix));
+        shown.insert(words).then_some(command)
     });
     lines.extend(commands);
     lines.join("\n")

@@ -164,6 +164,7 @@ pub fn table(screen: Screen, items: &[ExecutionSummary]) -> String {
             item.mode.map_or("", Mode::as_str).to_owned(),
             item.risk_tier.map_or("", |tier| tier.as_str()).to_owned(),
             item.updated_at.to_string(),
+            item.verdict.map_or("", Verdict::as_str).to_owned(),
             waits.join(", "),
             if is_outcome_unknown {
                 format!("outcome unknown; {error}")
@@ -180,6 +181,7 @@ pub fn table(screen: Screen, items: &[ExecutionSummary]) -> String {
         "MODE",
         "RISK",
         "UPDATED",
+        "VERDICT",
         "WAITING FOR",
         "ERROR",
         "TEXT",

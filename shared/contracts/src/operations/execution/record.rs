@@ -179,6 +179,9 @@ message! {
         awaits_tool: bool,
         /// Present if the step is a completed read, which has no side effects.
         completed_read: bool,
+        /// Present if the step completed after another attempt had an unknown outcome. That attempt may have taken
+        /// effect, which the output does not necessarily show.
+        repeated_after_unknown: bool,
         /// The name of the signal that the step is waiting for, if any.
         awaited_signal: SignalName,
         /// The effects of this step's earlier completions, before `execution.retry` ran it again, oldest first.

@@ -42,6 +42,7 @@ pub(super) fn resolved(known: &mut ExecutionState, event: &Arc<StepResolved>) ->
             step.state = StepState::Completed {
                 weight: memory_size(&output),
                 deviations: 0,
+                was_repeated: false,
                 output,
             };
             step.finished_version = version;

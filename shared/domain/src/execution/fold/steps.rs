@@ -398,6 +398,7 @@ pub(super) fn completed(known: &mut ExecutionState, event: &StepCompleted) -> Fo
                 output: Arc::new(event.output.clone()),
                 weight: memory_size(&event.output) + event.native.as_ref().map_or(0, memory_size),
                 deviations: event.deviations.len(),
+                was_repeated: step.unknown_outcomes.keys().any(|it| *it != event.attempt),
             };
             step.unknown_outcomes.clear();
             step.failure = None;
