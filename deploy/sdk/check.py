@@ -175,6 +175,15 @@ class Check:
         self.is_done_once(language, asking, "killed")
         self.stop(worker)
 
+    def returns_invalid_output(self, language: Language) -> None:
+        worker = self.work(language)
+        self.processes.wait(self.ask(language, "circular"), WITHIN_S)
+        output = (self.root / f"{language.name}-circular.log").read_text()
+        expect("OUTPUT_NOT_JSON" in output, "the caller did not receive the cause", output)
+        times = self.effects.read_text().splitlines().count("circular")
+        expect(times == 1, f"the effect occurred {times} times, expected 1")
+        self.stop(worker)
+
     def loses_the_broker(self, language: Language) -> None:
         """Kills the broker while a call is in flight. `up` then restarts it."""
         worker = self.work(language)
@@ -225,6 +234,7 @@ def main() -> int:
             ("committed generated and built files are up to date", check.is_current),
             ("plans run or are denied, approvers vote, accepted calls are reported", check.each(check.asks_and_votes)),
             ("a side effect occurs once if the worker is killed before responding", check.each(check.is_killed)),
+            ("a side effect occurs once if its output is not JSON", check.each(check.returns_invalid_output)),
             ("a call survives a broker restart", check.each(check.loses_the_broker)),
             ("the README examples run", check.each(check.reads)),
         ]

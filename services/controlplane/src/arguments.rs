@@ -68,6 +68,11 @@ pub struct PlanArgs {
 }
 
 impl PlanArgs {
+    /// Returns whether the plan depends on the intent's text, because neither a draft nor a playbook is specified.
+    pub const fn is_unspecified(&self) -> bool {
+        self.draft.is_none() && self.playbook.is_none()
+    }
+
     /// Adds the draft, the playbook and its parameters to a request.
     pub fn add_to_body(&self, body: &mut Map<String, Value>) -> Result<(), Failure> {
         if let Some(draft) = &self.draft {

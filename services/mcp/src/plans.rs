@@ -10,10 +10,7 @@ use contracts::{
 };
 use rmcp::{
     ErrorData,
-    model::{
-        CallToolResponse, CallToolResult, ContentBlock, CreateTaskResult, ErrorCode, Tool,
-        ToolAnnotations,
-    },
+    model::{CallToolResponse, CreateTaskResult, ErrorCode, Tool, ToolAnnotations},
 };
 use serde_json::{Map, Value, json};
 

@@ -308,8 +308,7 @@ fn resolution_note(step: &StepSummary) -> Option<String> {
 
 /// Returns a note about a repeated write. An idempotent tool may report "nothing to do" for its own earlier effect.
 fn repetition_note(step: &StepSummary) -> Option<String> {
-    let is_write = step.completed_read.is_none();
-    (is_write && step.repeated_after_unknown.is_some()).then(|| {
+    step.is_repeated_write().then(|| {
         format!(
             "Note from the control plane: step `{}` was repeated after an attempt with an unknown outcome. The \
              earlier attempt may have made the change, even if this result reports none.",

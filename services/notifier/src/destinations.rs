@@ -203,6 +203,11 @@ fn read(path: &Path) -> Result<DestinationMap, InvalidFile> {
             at: error.path().to_string(),
             source: error.into_inner(),
         })?;
+    json.end().map_err(|source| InvalidFile::Malformed {
+        path: display_path(),
+        at: ".".to_owned(),
+        source,
+    })?;
     let directory = path.parent().unwrap_or(Path::new("."));
     let destinations = document.destinations.into_iter();
     destinations

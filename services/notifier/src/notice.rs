@@ -23,7 +23,10 @@ use contracts::{
 };
 use domain::{
     execution::{Execution, ExecutionState},
-    record::{open_approvals, record, review::Review},
+    record::{
+        open_approvals, record,
+        review::{Review, approval_ends_at},
+    },
 };
 use reqwest::Url;
 use serde::Serialize;
@@ -266,7 +269,7 @@ fn pending_approval(
     };
     Some(Notice {
         requested_by: Some(state.intent.actor.id.clone()),
-        expires_at: Some(blocked.expires_at),
+        expires_at: Some(approval_ends_at(state, blocked)),
         execution_id: Some(blocked.execution_id),
         step_id: Some(blocked.step_id.clone()),
         block_id: Some(blocked.block_id),

@@ -16,7 +16,7 @@ use contracts::{
     subject::AggregateId,
     time::Timestamp,
 };
-use domain::notices::Notices;
+use domain::{execution::Execution, notices::Notices, record::record};
 use host::{
     aggregate::check_rules_version, engine::MessageHandler, failpoint, process::Host,
     processing_error::ProcessingError, wake::Wake,
@@ -137,20 +137,10 @@ impl Outbox {
                     }
                 }
             }
-            Event::ExecutionFailed(failed) if failed.error_code != FailureCode::Cancelled => {
-                queue_notifications(host, event, Trigger::ExecutionFailed, notices).await?;
-            }
-            Event::PlanRejected(rejected)
-                if rejected.is_final && rejected.rules >= REJECTION_NOTICES_SINCE_RULES =>
+            Event::ExecutionFailed(_) | Event::PlanRejected(_)
+                if should_report_failure(host, event, notices).await? =>
             {
-                let has_subscribers = notices
-                    .subscribers(Trigger::ExecutionFailed, event.time())
-                    .next()
-                    .is_some();
-                if has_subscribers && is_scheduled(&history(host, &event.subject.aggregate).await?)
-                {
-                    queue_notifications(host, event, Trigger::ExecutionFailed, notices).await?;
-                }
+                queue_notifications(host, event, Trigger::ExecutionFailed, notices).await?;
             }
             Event::IncidentRaised(_) => {
                 queue_notifications(host, event, Trigger::IncidentRaised, notices).await?;
@@ -226,6 +216,38 @@ impl Outbox {
         let (version, cause) = (Some(event.version()), Some(event.id()));
         report::store(host, workspace, version, cause, &[status]).await
     }
+}
+
+/// Returns whether a failure has subscribers and needs their attention. A cancellation does only if it leaves an unknown
+/// outcome, and a rejected plan only if a schedule submitted it.
+async fn should_report_failure(
+    host: &Host,
+    event: &RecordedEvent,
+    notices: &Notices,
+) -> Result<bool, ProcessingError> {
+    if notices
+        .subscribers(Trigger::ExecutionFailed, event.time())
+        .next()
+        .is_none()
+    {
+        return Ok(false);
+    }
+    let history = history(host, &event.subject.aggregate);
+    if let Event::PlanRejected(rejected) = &event.event {
+        let is_reportable = rejected.is_final && rejected.rules >= REJECTION_NOTICES_SINCE_RULES;
+        return Ok(is_reportable && is_scheduled(&history.await?));
+    }
+    let is_cancelled = matches!(&event.event, Event::ExecutionFailed(it) if it.error_code == FailureCode::Cancelled);
+    Ok(!is_cancelled || has_unknown_outcome(&history.await?))
+}
+
+fn has_unknown_outcome(history: &[RecordedEvent]) -> bool {
+    let execution = history
+        .iter()
+        .fold(Execution::NeverReceived, Execution::evolve);
+    execution
+        .valid_state()
+        .is_some_and(|it| record(it).may_have_been_done.is_some())
 }
 
 fn is_scheduled(history: &[RecordedEvent]) -> bool {

@@ -151,9 +151,16 @@ impl Principals {
             return self.resume(&session, now);
         }
         let token = &*header::request_token(headers)?;
-        let credentials = self.current();
+        let mut credentials = self.current();
         // Hash the token only if it is short enough to be in the principals file.
         let hash = (token.len() <= identity::TOKEN_BYTES_MAX).then(|| token_hash(token));
+        let is_unknown = hash
+            .as_ref()
+            .is_some_and(|hash| find(&credentials, hash).is_none());
+        if is_unknown && !identity::looks_like_jwt(token) {
+            // The token may have been issued since the last check of the file.
+            credentials = self.watched.latest(|_| self.read());
+        }
         let Some(found) = hash.and_then(|hash| find(&credentials, &hash)) else {
             return self.authenticate_signed(token, now).await;
         };
@@ -267,16 +274,18 @@ impl Principals {
     }
 
     fn current(&self) -> Arc<Vec<Credential>> {
-        self.watched.current(|_| {
-            let Some(path) = &self.path else {
-                return Ok(Vec::new());
-            };
-            let credentials = Document::read(path)?.principals;
-            if self.providers.is_none() {
-                warn_if_empty(Some(path), &credentials);
-            }
-            Ok::<_, PrincipalsError>(credentials)
-        })
+        self.watched.current(|_| self.read())
+    }
+
+    fn read(&self) -> Result<Vec<Credential>, PrincipalsError> {
+        let Some(path) = &self.path else {
+            return Ok(Vec::new());
+        };
+        let credentials = Document::read(path)?.principals;
+        if self.providers.is_none() {
+            warn_if_empty(Some(path), &credentials);
+        }
+        Ok::<_, PrincipalsError>(credentials)
     }
 }
 

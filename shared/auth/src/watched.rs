@@ -68,9 +68,20 @@ impl<T> Watched<T> {
     /// Returns the current value, reloading it if the files changed. If they are invalid, the previous value is
     /// kept, because a partially written file must not lock everyone out.
     pub fn current<E: Error>(&self, read: impl FnOnce(&T) -> Result<T, E>) -> Arc<T> {
+        self.reload(false, read)
+    }
+
+    /// Like [`Self::current`], but checks the files now, unless their last version was invalid.
+    pub fn latest<E: Error>(&self, read: impl FnOnce(&T) -> Result<T, E>) -> Arc<T> {
+        self.reload(true, read)
+    }
+
+    fn reload<E: Error>(&self, is_urgent: bool, read: impl FnOnce(&T) -> Result<T, E>) -> Arc<T> {
         // A panic cannot leave this state partially updated, so a poisoned lock is safe to use.
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
-        if !self.paths.is_empty() && state.checked_at.elapsed() >= CHECK_INTERVAL {
+        let is_due =
+            (is_urgent && state.rejected.is_none()) || state.checked_at.elapsed() >= CHECK_INTERVAL;
+        if !self.paths.is_empty() && is_due {
             state.checked_at = Instant::now();
             let found = stamps(&self.paths);
             if found != state.stamps {

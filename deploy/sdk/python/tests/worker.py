@@ -43,6 +43,8 @@ async def handle(call: Call) -> Output:
         reports.add(asyncio.create_task(later(call)))
         return call.accept(within_s=60)
     done = effect(about)
+    if about == "circular":
+        done["self"] = done
     if about == "slow":
         await asyncio.sleep(1.5)
     return done

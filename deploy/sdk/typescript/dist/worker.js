@@ -275,7 +275,7 @@ export class Worker {
                 answer = this.#memory.accepted(key, accepted, output.withinMs);
             }
             else {
-                answer = stringifyExact({ output: output ?? {} });
+                answer = reply(output ?? {});
                 this.#memory.end(key, 'done', answer);
             }
         }
@@ -288,11 +288,22 @@ export class Worker {
             // Send no response, because the outcome is unknown.
             this.#memory.end(key, 'unknown');
             const trace = error instanceof Error ? error.stack : error;
-            this.#log(`${label} was interrupted; throw \`Failure\` if the effect did not occur\n${trace}`);
+            this.#log(`${label} threw an error; throw \`Failure\` if the effect did not occur\n${trace}`);
             return undefined;
         }
         this.#log(`${label} attempt=${call.attempt}: done`);
         return answer;
+    }
+}
+/** Returns the reply for a handler's output. The handler has had its effect, so it must not run again. */
+function reply(output) {
+    try {
+        return stringifyExact({ output });
+    }
+    catch (cause) {
+        const message = `the handler finished, but its output cannot be converted to JSON: ${cause}`;
+        const error = { code: 'OUTPUT_NOT_JSON', message, retryable: false, mayHaveBeenDone: true };
+        return JSON.stringify({ error });
     }
 }
 function read(message, workspace) {

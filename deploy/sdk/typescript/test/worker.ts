@@ -34,6 +34,7 @@ worker.action<{ about: string }>('support.desk/handle', async ({ inputs: { about
     return accept(60_000);
   }
   const done = effect(about);
+  if (about === 'circular') Object.assign(done, { self: done });
   if (about === 'slow') await sleep(1_500);
   return done;
 });

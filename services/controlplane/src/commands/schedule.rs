@@ -164,6 +164,12 @@ impl Create {
                 None => named,
             }
         });
+        if self.planned.is_unspecified() {
+            screen.line(&screen.waiting(
+                "warning: no `--draft` or `--playbook`: unless the text matches a playbook, each run waits for an \
+                 external planner",
+            ));
+        }
         let id = shell_quote(self.schedule.as_str());
         screen.line(&screen.faint(&format!(
             "list its runs with: {} execution list --schedule {id}",

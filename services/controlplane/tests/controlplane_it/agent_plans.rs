@@ -90,6 +90,8 @@ async fn the_compensation_of_a_corrected_call_requires_approval() {
         office.calls(),
         [json!({ "n": 10 }), failure, json!({ "n": -10 })]
     );
+    let account = office.world.type_in(&["events", "account", &id]);
+    account.exits(0).stdout_has("changed the inputs at");
     office.world.replays_without_differences();
 }
 

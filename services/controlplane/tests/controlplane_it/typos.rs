@@ -190,3 +190,15 @@ fn an_import_distinguishes_secret_variables_from_settings() {
         json!({ "MODE": "production", "TOKEN": { "variable": "TOKEN" } })
     );
 }
+
+#[tokio::test]
+async fn a_schedule_without_a_plan_prints_a_warning() {
+    let world = World::up().await;
+    let create = [
+        "schedule", "create", "yearly", "Say helo", "--cron", "@yearly",
+    ];
+    let created = world.type_in(&create);
+    created
+        .exits(0)
+        .stdout_has("each run waits for an external planner");
+}

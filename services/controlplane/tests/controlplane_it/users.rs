@@ -56,7 +56,7 @@ async fn a_user_can_be_added_rotated_and_revoked_without_a_restart() {
 
     // Both tokens are valid during the overlap. `--overlap 0` invalidates earlier tokens immediately.
     let second = token_of(&world.ask(&["user", "rotate", "maria"]));
-    until_accepted(&world, &second).await;
+    with_token(&world, &second, &["execution", "list"]).exits(0);
     with_token(&world, &first, &["execution", "list"]).exits(0);
     let third = token_of(&world.ask(&["user", "rotate", "maria", "--overlap", "0"]));
     until_rejected(&world, &first).await;

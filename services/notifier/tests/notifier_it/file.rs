@@ -76,6 +76,17 @@ fn an_invalid_destinations_file_is_rejected_before_startup() {
 }
 
 #[test]
+fn content_after_the_destinations_is_rejected() {
+    let directory = directory();
+    let file = file(directory.path(), &json!({}));
+    std::fs::write(&file, r#"{"destinations":{}} {"destinations":{}}"#).unwrap();
+    let data = directory.path().join("data");
+    type_in(&["up", "--data", data.to_str().unwrap(), "--notices", &file])
+        .exits(2)
+        .stderr_has("trailing characters");
+}
+
+#[test]
 fn the_destinations_schema_matches_the_committed_file() {
     let schema = schemars::schema_for!(notifier::destinations::Document).to_value();
     expect_test::expect_file!["../../../../schemas/configuration/notices.json"]

@@ -153,3 +153,49 @@ async fn a_failed_rollback_is_reported_as_an_incident() {
     assert_eq!(hook["data"]["code"], "COMPENSATION_FAILED");
     assert_contains(hook["data"]["title"].as_str().unwrap(), &id);
 }
+
+#[tokio::test]
+async fn a_cancellation_is_reported_only_if_it_leaves_an_unknown_outcome() {
+    let mut desk = Receiver::new(Behavior::Accepts);
+    let mut shop = Receiver::new(Behavior::Hangs);
+    let setup = Setup::up(&json!({ "desk": webhook(&desk) }), &[]).await;
+    setup.set(&json!([{ "on": ["execution.failed"], "to": ["desk"] }]));
+    let world = &setup.world;
+    let api = world.write("api.json", &json!({
+        "openapi": "3.1.0",
+        "info": { "title": "shop", "version": "1.0.0" },
+        "servers": [{ "url": shop.url.trim_end_matches("/hook") }],
+        "paths": { "/hook": { "post": { "operationId": "order", "responses": { "200": { "description": "OK" } } } } },
+    }));
+    let out = world.directory.path().to_str().unwrap();
+    world.ask(&[
+        "skill",
+        "import",
+        "openapi",
+        &api,
+        "--private",
+        "--install",
+        "--out",
+        out,
+    ]);
+    let _bridge = world.spawn(
+        "bridge",
+        &["bridge", "http", &world.scratch("shop.bridge.json")],
+    );
+
+    let draft = r#"{ "steps": [{ "id": "a", "uses": "shop/order", "timeoutMs": 15000 }] }"#;
+    let unsent = world.submit_blocked("Order", draft).await;
+    world.ask(&["execution", "cancel", &unsent]);
+    let sent = world.submit_blocked("Order", draft).await;
+    world.ask(&["execution", "approve", &sent, "--yes"]);
+    shop.next().await;
+    world.ask(&["execution", "cancel", &sent]);
+
+    let notice = &desk.next().await.verified()["data"];
+    assert_eq!(notice["executionId"], sent.as_str());
+    assert_eq!(notice["code"], "CANCELLED");
+    assert_contains(
+        notice["why"].as_str().unwrap(),
+        "may already have taken effect",
+    );
+}

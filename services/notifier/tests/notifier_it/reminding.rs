@@ -129,3 +129,18 @@ forbid (principal, action, resource == SkillAction::"core.echo/echo");"#;
     assert_eq!(data["code"], "PLAN_REJECTED");
     assert_contains(data["why"].as_str().unwrap(), "no greetings");
 }
+
+#[tokio::test]
+async fn an_approval_expires_no_later_than_the_deadline_of_its_intent() {
+    let mut desk = Receiver::new(Behavior::Accepts);
+    let setup = Setup::up(&json!({ "desk": webhook(&desk) }), &[]).await;
+    let deadline = testkit::time::now().plus_ms(3_600_000).to_string();
+    let words = ["Say hello", "--draft", HELLO, "--mode", "assist"];
+    let id = setup
+        .world
+        .submit(&[&words[..], &["--deadline", &deadline]].concat());
+    assert_eq!(desk.next().await.verified()["data"]["expiresAt"], deadline);
+    setup.world.wait_until(&id, "execution.step.blocked").await;
+    let listed = setup.world.ask(&["approvals"]);
+    assert_eq!(listed["items"][0]["approval"]["expiresAt"], deadline);
+}

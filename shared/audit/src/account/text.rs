@@ -69,6 +69,8 @@ impl Step {
             reasons,
             error_message,
             resolved,
+            corrected,
+            attempts,
             when,
             skipped_because,
             undoes,
@@ -102,6 +104,19 @@ impl Step {
         }
         if let Some(inputs) = &self.inputs {
             add_line("  inputs", format_value(inputs));
+        }
+        if let Some(correction) = corrected {
+            let (by, at, reason) = (&correction.by, correction.at, &correction.reason);
+            add_line(
+                "  corrected",
+                format!("{by} changed the inputs at {at}: “{reason}”"),
+            );
+        }
+        if *attempts > 1 {
+            add_line(
+                "  attempts",
+                format!("{attempts}: the trace lists each one"),
+            );
         }
         if let Some(output) = &self.output {
             add_line("  output", format_value(output));

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use contracts::{
+    events::executor::StepBlocked,
     facts::{Amount, is_digest_of},
     ids::StepId,
     operations::{
@@ -10,6 +11,7 @@ use contracts::{
         execution::{Comment, OpenApproval, Vote},
     },
     plan::PlanStep,
+    time::Timestamp,
 };
 use serde_json::Value;
 
@@ -107,7 +109,14 @@ pub fn approval(known: &ExecutionState, block: &Block) -> OpenApproval {
         eligible: opened.approval.eligible.clone(),
         plan_hash_required: opened.approval.plan_hash_required,
         votes: votes.collect(),
-        expires_at: opened.expires_at,
+        expires_at: approval_ends_at(known, opened),
         reason: opened.reason.clone(),
     }
+}
+
+/// Returns when votes are no longer accepted: at the approval's expiry, or at the intent's deadline if that is earlier.
+/// The deadline does not apply to a rollback.
+pub fn approval_ends_at(known: &ExecutionState, blocked: &StepBlocked) -> Timestamp {
+    let deadline = known.deadline_at.filter(|_| known.stop.is_none());
+    deadline.map_or(blocked.expires_at, |it| it.min(blocked.expires_at))
 }

@@ -379,7 +379,7 @@ class Worker:
         except BaseException:
             # Send no response, because the outcome is unknown.
             self._memory.end(key, "unknown")
-            log.exception("%s key=%.12s was interrupted; raise `Failure` if the effect did not occur", name, key)
+            log.exception("%s key=%.12s raised an exception; raise `Failure` if the effect did not occur", name, key)
             return None
         log.info("%s key=%.12s attempt=%s: done", name, key, call.attempt)
         return answer
@@ -394,9 +394,19 @@ class Worker:
         if isinstance(output, Accepted):
             accepted = json.dumps({"accepted": {"expiresAfterMs": round(output.within_s * 1000)}})
             return self._memory.accepted(call.key, accepted, output.within_s)
-        answer = json.dumps({"output": output or {}})
+        answer = _reply(output or {})
         self._memory.end(call.key, "done", chunks.to_remember(answer))
         return answer
+
+
+def _reply(output: Mapping[str, Any]) -> str:
+    """Returns the reply for a handler's output. The handler has had its effect, so it must not run again."""
+    try:
+        return json.dumps({"output": output})
+    except (TypeError, ValueError) as cause:
+        message = f"the handler finished, but its output cannot be converted to JSON: {cause}"
+        error = {"code": "OUTPUT_NOT_JSON", "message": message, "retryable": False, "mayHaveBeenDone": True}
+        return json.dumps({"error": error})
 
 
 def _manifest(given: str | Path | Mapping[str, Any]) -> Mapping[str, Any]:

@@ -70,7 +70,12 @@ fn render_explanation(
     if let Some(next) = &explained.next {
         lines.push(format!("  {}", sanitize_text(next)));
     }
-    let step = explained.step_id.as_ref().map(ToString::to_string);
+    let unknown = record.may_have_been_done.iter().flatten().next();
+    let step = explained
+        .step_id
+        .as_ref()
+        .or(unknown)
+        .map(ToString::to_string);
     let step = step.unwrap_or_else(|| "<step>".to_owned());
     let commands = explained.operations.iter().filter_map(|operation| {
         let words = match OperationName::parse(operation)? {
@@ -92,6 +97,7 @@ fn render_explanation(
                     (true, _) if explained.kind == Standing::Failed => "--done",
                     (true, _) => "--done|--not-done",
                     (false, Status::Stopping) => "--done --output …|--not-done",
+                    (false, _) if record.may_retry != Some(true) => "--done --output …|--not-done",
                     (false, _) => "--done --output …|--not-done|--retry [--no-resume]",
                 };
                 format!("execution resolve {execution} {step} {choice} --reason …")

@@ -364,6 +364,11 @@ impl StepStatus {
 }
 
 impl StepSummary {
+    /// Returns whether a step with side effects completed after an attempt with an unknown outcome.
+    pub fn is_repeated_write(&self) -> bool {
+        self.repeated_after_unknown.is_some() && self.completed_read.is_none()
+    }
+
     /// Returns whether the step had an effect that was not compensated, and that a new run would repeat.
     pub fn has_lasting_effect(&self) -> bool {
         let is_write = self.undoes.is_none() && self.completed_read.is_none();

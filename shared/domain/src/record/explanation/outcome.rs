@@ -70,8 +70,9 @@ pub(super) fn explain_finished(record: &ExecutionRecord) -> Explained {
         | Status::Completed => ended(
             Standing::Completed,
             format!(
-                "Completed at {at}{}.{}",
+                "Completed at {at}{}.{}{}",
                 describe_skipped(record),
+                describe_repeated(record),
                 describe_earlier_effects(record)
             ),
         ),
@@ -121,6 +122,20 @@ fn describe_earlier_effects(record: &ExecutionRecord) -> String {
     format!(
         " Effects of earlier runs were not compensated, so check them manually: {}.",
         left.join(", ")
+    )
+}
+
+/// Lists the writes of a completed execution that were repeated after an unknown outcome.
+fn describe_repeated(record: &ExecutionRecord) -> String {
+    let steps = record.steps.iter().flatten();
+    let repeated = steps.filter(|step| step.is_repeated_write());
+    let repeated: Vec<String> = repeated.map(|step| format!("`{}`", step.id)).collect();
+    if repeated.is_empty() {
+        return String::new();
+    }
+    format!(
+        " Repeated after an unknown outcome: {}.",
+        repeated.join(", ")
     )
 }
 
@@ -247,11 +262,16 @@ pub(super) fn explain_unfinished_compensation(
         .iter()
         .flatten()
         .find(|it| it.id == *compensated_id)?;
-    let retry = if target.may_have_been_done.is_some() {
-        format!(
-            "First resolve `{compensated_id}` without resuming. If it took effect, retry from this step"
-        )
-    } else if target.status == StepStatus::Completed && target.resolved.is_some() {
+    let explained = explain_step(Standing::Failed, step, &description, None, None);
+    if target.may_have_been_done.is_some() {
+        // Suggest no operation, because a retry cannot succeed until the other step is resolved.
+        let next = format!(
+            "First resolve `{compensated_id}` without resuming. If it took effect, retry from this step. If you \
+             reversed the effect manually, resolve it as done instead."
+        );
+        return Some(with_next_action(explained, &next, []));
+    }
+    let retry = if target.status == StepStatus::Completed && target.resolved.is_some() {
         format!(
             "Retry from this step to run it with the output supplied when `{compensated_id}` was resolved"
         )
@@ -259,7 +279,7 @@ pub(super) fn explain_unfinished_compensation(
         "Retry from this step to run it again".to_owned()
     };
     Some(with_next_action(
-        explain_step(Standing::Failed, step, &description, None, None),
+        explained,
         &format!("{retry}. If you reversed the effect manually, resolve it as done instead."),
         [
             OperationName::ExecutionRetry,
