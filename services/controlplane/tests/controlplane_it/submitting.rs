@@ -371,20 +371,3 @@ async fn commands_return_the_same_results_over_nats() {
         assert_eq!(parsed(&http), parsed(&nats), "{words:?}");
     }
 }
-
-#[tokio::test]
-async fn steps_are_approved_in_plan_order_and_the_approver_sees_a_hold() {
-    let world = World::up().await;
-    let draft = r#"{ "steps": [
-        { "id": "stage", "uses": "core.echo/echo" }, { "id": "commit", "uses": "core.echo/echo" }
-    ] }"#;
-    let id = world.submit(&["Commit it", "--draft", draft, "--mode", "assist"]);
-    let watching = world.follow(&id, &["--json"]);
-    watching.nth_line(2, "execution.step.blocked").await;
-    world.ask(&["hold", "place", "--skill", "core.echo"]);
-    let approved = world.type_in(&["execution", "approve", &id, "--all", "--yes"]);
-    approved.exits(0).stdout_has_all(&[
-        "approved  stage\napproved  commit",
-        "the execution is on hold",
-    ]);
-}

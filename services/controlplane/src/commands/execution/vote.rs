@@ -107,7 +107,8 @@ async fn approve_all(approve: Approve, session: &Session) -> Result<(), Failure>
     let (api, screen) = (&session.api, session.screen);
     let mut waiting = fetch_approvals(api, approve.execution, None, false).await?;
     waiting.retain(|item| item.may_vote);
-    let mut steps: Vec<StepId> = waiting.iter().map(|item| item.step_id.clone()).collect();
+    waiting.sort_by(|a, b| a.step_id.cmp(&b.step_id));
+    let steps: Vec<StepId> = waiting.iter().map(|item| item.step_id.clone()).collect();
     if steps.is_empty() {
         return Err(Failure::Unsuccessful(format!(
             "no step is waiting for your vote: run `approvals --execution {} --all` to see steps waiting \
@@ -116,8 +117,6 @@ async fn approve_all(approve: Approve, session: &Session) -> Result<(), Failure>
         )));
     }
     let found = calls::execution(api, approve.execution, None).await?;
-    let planned = found.execution.steps.as_deref().unwrap_or_default();
-    steps.sort_by_key(|id| planned.iter().find(|it| it.id == *id).map(|it| it.order));
     let entries = readable_entries(api, approve.execution, None).await?;
     let ballots = steps
         .iter()
@@ -153,7 +152,7 @@ async fn approve_all(approve: Approve, session: &Session) -> Result<(), Failure>
             Err(failure) => return Err(failure),
         }
     }
-    let open = open_approvals(planned);
+    let open = open_approvals(found.execution.steps.as_deref().unwrap_or_default());
     let others = open.filter(|(id, _)| !steps.contains(id)).count();
     if others > 0 && !screen.is_json() {
         screen.line(&format!(
@@ -240,12 +239,6 @@ fn render_ballot(screen: Screen, ballot: &Ballot, listed: Option<&ApprovalSummar
     );
     if let Some(reversed) = &step.undoes {
         add_line("rollback", format!("reverses step `{reversed}`"));
-    }
-    if record.held.is_some() {
-        add_line(
-            "hold",
-            "the execution is on hold, so the step starts only after the hold is lifted".to_owned(),
-        );
     }
     let pin = step.uses.digest.to_string();
     add_line("manifest", truncate_text(&pin, PIN_CHARS));
