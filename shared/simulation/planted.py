@@ -39,7 +39,12 @@ def sources() -> list[str]:
 
 
 def copy() -> None:
-    for name in sources():
+    names = set(sources())
+    # A file that was moved or deleted since the last copy could break the build.
+    for path in list(COPY.rglob("*")):
+        if path.is_file() and path.relative_to(COPY).as_posix() not in names:
+            path.unlink()
+    for name in names:
         source, target = ROOT / name, COPY / name
         # Unchanged files keep their modification time, so that they are not rebuilt.
         if target.exists() and target.read_bytes() == source.read_bytes():
