@@ -73,6 +73,10 @@ mod reference;
 mod reference_pages;
 #[path = "controlplane_it/released.rs"]
 mod released;
+#[path = "controlplane_it/remote_audit.rs"]
+mod remote_audit;
+#[path = "controlplane_it/self_recovery.rs"]
+mod self_recovery;
 #[path = "controlplane_it/service_commands.rs"]
 mod service_commands;
 #[path = "controlplane_it/sides.rs"]

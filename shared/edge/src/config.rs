@@ -67,6 +67,8 @@ pub struct Config {
     /// The keys that encrypt browser sessions, one per line.
     pub session_key: Option<Secret>,
     pub database_url: Option<String>,
+    /// The URL of the optional PostgreSQL projection, which can contain a password.
+    pub postgres_url: Option<Secret>,
     /// The maximum number of executions queued to start before intake rejects new ones.
     pub queued_max: u64,
     /// How many recent events stay unarchived, and the projector's credential for archiving older ones.
@@ -155,6 +157,8 @@ pub mod names {
     /// A comma-separated list of origins allowed to call the API from a browser. Empty by default.
     pub const ALLOWED_ORIGINS: &str = "CONTROL_PLANE_ALLOWED_ORIGINS";
     pub const DATABASE_URL: &str = "CONTROL_PLANE_DATABASE_URL";
+    /// A file that contains the URL of the database for the PostgreSQL projection.
+    pub const POSTGRES_URL_FILE: &str = "CONTROL_PLANE_POSTGRES_URL_FILE";
     /// The maximum number of executions queued to start (default 10,000). Above this limit, callers must retry
     /// later.
     pub const WAITING_MAX: &str = "CONTROL_PLANE_WAITING_MAX";
@@ -263,6 +267,7 @@ impl Config {
             identity_providers_file: var(names::IDENTITY_PROVIDERS_FILE).map(PathBuf::from),
             session_key: secret_file(names::SESSION_KEY_FILE)?,
             database_url: var(names::DATABASE_URL),
+            postgres_url: secret_file(names::POSTGRES_URL_FILE)?,
             queued_max: parse_var(
                 names::WAITING_MAX,
                 "use a number of executions, at least 1",

@@ -268,6 +268,7 @@ fn config() -> Config {
         identity_providers_file: None,
         session_key: None,
         database_url: None,
+        postgres_url: None,
         queued_max: QUEUED_MAX_DEFAULT,
         archive: edge::config::archive::Archive::default(),
         checkpoints: edge::config::Checkpoints::default(),

@@ -166,6 +166,7 @@ pub async fn start(
             .ok()
             .map(|key| Secret::new(&key)),
         database_url: Some(format!("sqlite://{}", database.display())),
+        postgres_url: None,
         queued_max: edge::config::QUEUED_MAX_DEFAULT,
         archive: edge::config::archive::Archive::default(),
         checkpoints: edge::config::Checkpoints {

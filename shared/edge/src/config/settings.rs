@@ -140,6 +140,11 @@ pub const ALL: &[Setting] = &[
     ),
     for_services(
         PROJECTOR,
+        names::POSTGRES_URL_FILE,
+        "File containing a `postgres://` URL; enables the PostgreSQL projection for dashboards",
+    ),
+    for_services(
+        PROJECTOR,
         names::ARCHIVER_PASSWORD_FILE,
         "File containing the password of the broker user `archiver`; enables log archiving",
     ),

@@ -1,0 +1,1 @@
+//! Auditing through the API, with only a login.

@@ -1,0 +1,1 @@
+//! Recovery from exhausted resources without an operator.
