@@ -199,7 +199,7 @@ async fn dispatch(command: Command, global: &GlobalArgs) -> Result<ExitCode, Fai
         Command::Ask(args) => ask::run(args, global).await?,
         Command::Login(args) => login::login(args, global).await?,
         Command::Context(command) => login::run(command, global)?,
-        Command::User(command) => user::run(command, global)?,
+        Command::User(command) => user::run(command, global).await?,
         Command::Install(args) => install::run(args, global).await?,
         Command::BrokerConfig(args) => install::broker_config(&args)?,
         Command::Doctor(args) => return doctor::run(*args, global).await,

@@ -100,7 +100,7 @@ pub async fn run(
         timers: BTreeSet::new(),
         calls: Calls::default(),
         armed: BTreeMap::new(),
-        awaits_lift_since: None,
+        awaits_change_since: None,
         has_stored_outcome: false,
         token_secret: fleet.host().ambient.random_bytes(),
         wake_kind: "timer",
@@ -147,9 +147,9 @@ struct Driver<'a> {
     /// The timers that this driver has set since the last delivery, plus all timers that keep their original due
     /// time.
     armed: BTreeMap<String, ArmedTimer>,
-    /// When this driver set the `HOLD_LIFTED` timer. Lifting a hold before that time may not have notified this
+    /// When this driver set the `HOLD_LIFTED` or `VOTER_CHANGED` timer. An earlier change may not have notified this
     /// execution, so the catalog must be confirmed after it.
-    awaits_lift_since: Option<Instant>,
+    awaits_change_since: Option<Instant>,
     /// True if this process has stored an outcome since its last decision on the execution.
     has_stored_outcome: bool,
     /// The secret that completion tokens are derived from.
@@ -283,7 +283,7 @@ impl Driver<'_> {
                 }
                 return Ok(None);
             }
-            if !self.advance().await? && !self.await_lift().await? {
+            if !self.advance().await? && !self.await_catalogue_changes().await? {
                 break;
             }
         }
@@ -482,7 +482,7 @@ impl Driver<'_> {
         let now = Instant::now();
         let earliest = now.checked_sub(FACTS_SHARED_FOR).unwrap_or(now);
         let earliest = self
-            .awaits_lift_since
+            .awaits_change_since
             .map_or(earliest, |armed| earliest.max(armed));
         let at_least = self.execution.state.catalogue();
         Ok(self

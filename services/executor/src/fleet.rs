@@ -38,6 +38,7 @@ use crate::{
     held::{Deliveries, is_stale},
     lifting,
     turns::WriterTurns,
+    voters,
 };
 
 /// The number of executions that one process drives concurrently. Each keeps its folded state and step inputs in
@@ -208,7 +209,7 @@ impl Fleet {
             return;
         };
         if wake.aggregate.kind() != AggregateKind::Execution {
-            self.lift(delivery);
+            self.wake_affected(delivery, wake.aggregate);
             return;
         }
         let may_wait = match purpose {
@@ -234,15 +235,19 @@ impl Fleet {
         }
     }
 
-    /// Wakes the executions that were waiting on a hold, if the message reports that it was lifted.
-    fn lift(&self, delivery: Delivery) {
+    /// Wakes the executions that a lifted hold or a change to a principal may affect.
+    fn wake_affected(&self, delivery: Delivery, changed: AggregateId) {
         let host = Arc::clone(&self.host);
         let span = logging::message_span(&delivery.message);
-        let lifted = async move {
-            let outcome = lifting::wake_all(&host, &delivery).await;
+        let waking = async move {
+            let outcome = if changed.kind() == AggregateKind::Principal {
+                voters::wake_all(&host, &delivery, changed.workspace()).await
+            } else {
+                lifting::wake_all(&host, &delivery).await
+            };
             processing_error::settle_delivery(&host, &delivery, outcome).await;
         };
-        tokio::spawn(lifted.instrument(span));
+        tokio::spawn(waking.instrument(span));
     }
 
     /// Acknowledges, retries or postpones a delivery according to `outcome`. Runs in a separate task, so that the

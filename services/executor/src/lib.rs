@@ -19,6 +19,7 @@ mod fleet;
 mod held;
 mod lifting;
 mod turns;
+mod voters;
 
 use std::sync::Arc;
 

@@ -66,13 +66,26 @@ pub async fn wake_all(host: &Host, delivery: &Delivery) -> Result<(), Processing
             ordered.into_iter().map(|(id, _)| id).collect()
         };
     }
-    let per_second = u64::from(lifted.per_second.unwrap_or(RESUMES_PER_SECOND_MAX).max(1));
+    fire_timers(host, delivery, HOLD_LIFTED, waiting, lifted.per_second).await
+}
+
+/// Fires the timer `key` of each execution, in order and at the given rate.
+pub(crate) async fn fire_timers(
+    host: &Host,
+    delivery: &Delivery,
+    key: &str,
+    waiting: Vec<AggregateId>,
+    per_second: Option<u32>,
+) -> Result<(), ProcessingError> {
+    let per_second = u64::from(per_second.unwrap_or(RESUMES_PER_SECOND_MAX).max(1));
     let mut last_progress = Instant::now();
     for (index, execution) in (0_u64..).zip(waiting) {
         let after_ms = index * 1000 / per_second;
-        host.journal
-            .arm(&resume_timer(host, execution, after_ms))
-            .await?;
+        let timer = Timer {
+            key: key.to_owned(),
+            ..resume_timer(host, execution, after_ms)
+        };
+        host.journal.arm(&timer).await?;
         failpoint::reach("after-lifted");
         if last_progress.elapsed() > host.ack_wait / 4 {
             last_progress = Instant::now();

@@ -32,8 +32,8 @@ use crate::{
     Intake,
     call::Call,
     command_response::{created, execution_path, respond_ok},
-    correct, event, execution, hold, incident, intent, many, message, notice, plan, policy, repeat,
-    resolve, run, schedule, size, skill, step,
+    correct, event, execution, hold, incident, intent, many, message, notice, plan, policy,
+    principal, repeat, resolve, run, schedule, size, skill, step,
 };
 
 pub(crate) fn routes(intake: Arc<Intake>) -> Router {
@@ -158,6 +158,7 @@ async fn dispatch_command(
     mut input: Map<String, Value>,
 ) -> Result<Response, Problem> {
     call.principal.authorize(operation.entry(), &input)?;
+    principal::file::record(call.intake, false).await?;
     if let Some(field) = operation.entry().actor_field {
         // The reference contract requires this field. Default it to the caller, who rarely acts for someone else.
         let caller = call.actor().id.as_str();
@@ -202,6 +203,11 @@ async fn dispatch_command(
         OperationName::IncidentResolve => execute(call, input, incident::resolve).await,
         OperationName::HoldPlace => execute(call, input, hold::place).await,
         OperationName::HoldLift => execute(call, input, hold::lift).await,
+        OperationName::PrincipalAdd => execute(call, input, principal::add).await,
+        OperationName::PrincipalChange => execute(call, input, principal::change).await,
+        OperationName::PrincipalRotate => execute(call, input, principal::rotate).await,
+        OperationName::PrincipalRevoke => execute(call, input, principal::revoke).await,
+        OperationName::PrincipalReinstate => execute(call, input, principal::reinstate).await,
         OperationName::ScheduleCreate => execute(call, input, schedule::create).await,
         OperationName::ScheduleDisable => execute(call, input, schedule::disable).await,
         OperationName::NoticeSet => execute(call, input, notice::set).await,

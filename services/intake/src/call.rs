@@ -11,7 +11,7 @@ use contracts::{
     registry::OperationName,
     subject::AggregateId,
 };
-use domain::catalogue::Catalogue;
+use domain::{catalogue::Catalogue, execution::Execution};
 use tokio::time::Instant;
 
 use crate::{Intake, error_response::catalogue_error};
@@ -48,6 +48,20 @@ impl Call<'_> {
     /// Returns the aggregate of an execution in the caller's workspace.
     pub fn execution(&self, id: ExecutionId) -> AggregateId {
         AggregateId::execution(self.principal.workspace.clone(), id)
+    }
+
+    /// Returns whether the operation's grant extends to work that `requester` requested.
+    pub fn reaches(&self, requester: &Actor) -> bool {
+        let limit = self.operation.entry().owner_limit(self.actor());
+        limit.is_none_or(|caller| caller.owns(requester))
+    }
+
+    /// Returns the execution as the caller may see it: one that is out of its reach does not exist.
+    pub fn visible<'e>(&self, execution: &'e Execution) -> &'e Execution {
+        match execution.valid_state() {
+            Some(state) if !self.reaches(state.requester()) => &Execution::NeverReceived,
+            Some(_) | None => execution,
+        }
     }
 
     pub fn actor(&self) -> &Actor {

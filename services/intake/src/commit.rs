@@ -162,6 +162,27 @@ impl Call<'_> {
 }
 
 impl Intake {
+    /// Like [`Call::commit`], for events that no request caused.
+    pub async fn commit<A, D>(
+        &self,
+        aggregate: &AggregateId,
+        decide: D,
+    ) -> Result<Committed<A>, Problem>
+    where
+        A: Aggregate + Clone + 'static,
+        D: Fn(&History<A>, Timestamp) -> Decision,
+    {
+        let slot = self.queue.enter(aggregate).await;
+        let guess = self.load(aggregate, ReadConsistency::Nearest).await?;
+        let lineage = Lineage {
+            traceparent: None,
+            tracestate: None,
+            parent: Parent::Root,
+            cause: None,
+        };
+        self.decide(slot, guess, aggregate, lineage, decide).await
+    }
+
     /// Loads the events of an aggregate. Fails if this binary does not support all of them.
     pub async fn load<A: Aggregate>(
         &self,

@@ -37,6 +37,21 @@ impl IntoProblem for hold::NotPlaced {
     }
 }
 
+impl IntoProblem for domain::principal::Rejection {
+    fn problem(self) -> Problem {
+        let code = match &self {
+            Self::NotFound(_) => Code::PrincipalNotFound,
+            Self::Exists(_) => Code::PrincipalExists,
+            Self::OwnPermissions(_) => Code::Forbidden,
+            Self::DeclaredInFile(_)
+            | Self::DeclaredByProvider(_)
+            | Self::Expired(_)
+            | Self::TooManyTokens(_) => Code::PrincipalUnchangeable,
+        };
+        Problem::new(code, self.to_string())
+    }
+}
+
 impl IntoProblem for schedule::Rejection {
     fn problem(self) -> Problem {
         let code = match &self {

@@ -101,6 +101,7 @@ pub(crate) async fn submit(
         return Err(Problem::of(Code::InvalidJson));
     };
     principal.authorize(OPERATION.entry(), &data)?;
+    crate::principal::file::record(intake, false).await?;
     // The event's own trace context takes precedence.
     let own = |name| event.extension(name).map(ToString::to_string);
     let (traceparent, tracestate) = match own(TRACEPARENT) {

@@ -188,7 +188,7 @@ where
     D: Fn(&Execution, Timestamp) -> Decision,
 {
     let decide = |history: &History<Execution>, now| {
-        decide(history.state(), now).map_err(IntoProblem::problem)
+        decide(call.visible(history.state()), now).map_err(IntoProblem::problem)
     };
     Ok(call.commit(&call.execution(id), decide).await?.history)
 }

@@ -44,6 +44,13 @@ pub(crate) async fn lift(call: &Call<'_>, input: LiftInput) -> Result<LiftOutput
         let message = format!("must be between 1 and {RESUMES_PER_SECOND_MAX}");
         return Err(one_finding("/perSecond", INVALID_VALUE, message));
     }
+    if let HoldScope::Revoked(id) = &input.scope {
+        let catalogue = call.catalogue().await?;
+        let entry = catalogue.principals().get(&call.principal.workspace, id);
+        if entry.is_none_or(|entry| entry.hold.is_none()) {
+            return Err(hold::NotPlaced(input.scope).problem());
+        }
+    }
     let aggregate = AggregateId::hold(call.principal.workspace.clone(), &input.scope);
     let committed = call
         .commit::<Holds, _>(&aggregate, |history, now| {
@@ -66,6 +73,10 @@ async fn check_scope_matches(call: &Call<'_>, scope: &HoldScope) -> Result<(), P
     let workspace = &call.principal.workspace;
     match scope {
         HoldScope::All | HoldScope::Actor(_) => Ok(()),
+        HoldScope::Revoked(id) => {
+            let message = format!("only a revocation places this hold: use `actor:{id}`");
+            Err(one_finding("/scope", INVALID_VALUE, message))
+        }
         HoldScope::Skill(key) => {
             let catalogue = call.catalogue().await?;
             let mut covered = catalogue.workspaces_covered_from(workspace).into_iter();

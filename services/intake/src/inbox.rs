@@ -337,12 +337,9 @@ impl Shared {
         })?;
         let intake = &self.intake;
         let authenticator = &intake.authenticator;
-        let identity = authenticator.find_by_identity(&workspace, &principal).ok_or_else(|| {
-            let detail = format!(
-                "`{principal}` in workspace `{workspace}` has no valid credential: contact your administrator"
-            );
-            Problem::new(Code::Unauthenticated, detail)
-        })?;
+        let identity = authenticator
+            .authenticate_broker_user(&workspace, &principal)
+            .await?;
         let admitted = authenticator
             .admit(&Caller::preauthenticated(Preauthenticated(identity)))
             .await

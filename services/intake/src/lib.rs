@@ -17,7 +17,7 @@
 //! * [`outcome`]: waits for events that another service will append
 //! * [`event`], [`cloud_event`]: intents sent as `CloudEvents`; [`inbox`]: those queued on the broker
 //! * [`intent`], [`plan`], [`execution`], [`run`], [`resolve`], [`correct`], [`message`], [`many`], [`step`],
-//!   [`skill`], [`policy`], [`incident`], [`notice`], [`hold`], [`schedule`]: the commands
+//!   [`skill`], [`policy`], [`incident`], [`notice`], [`hold`], [`schedule`], [`principal`]: the commands
 //! * [`error_response`]: converts rejections and failures to responses
 
 mod api;
@@ -41,6 +41,7 @@ mod notice;
 mod outcome;
 mod plan;
 mod policy;
+mod principal;
 mod queue;
 mod repeat;
 mod resolve;
@@ -76,9 +77,8 @@ pub const OUTCOME_TIMEOUT: Duration = Duration::from_secs(10);
 const WAITS_MAX: usize = 256;
 
 /// Starts intake.
-#[expect(clippy::unused_async, reason = "all services share this signature")]
 pub async fn start(host: Arc<Host>, config: Config) -> anyhow::Result<Work> {
-    let principals = config.principals()?;
+    let principals = config.principals()?.with_log(Arc::clone(&host)).await;
     let authenticator =
         Authenticator::new(principals, Limits::default(), Arc::clone(&host.ambient));
     let intake = Intake::new(
@@ -100,7 +100,8 @@ pub async fn start(host: Arc<Host>, config: Config) -> anyhow::Result<Work> {
         routes,
         task: tokio::spawn(async move {
             let schedules = schedule::runs::submit_all(Arc::clone(&intake));
-            tokio::try_join!(requests, inbox::run(options, intake), schedules)?;
+            let principals = principal::file::record_changes(Arc::clone(&intake));
+            tokio::try_join!(requests, inbox::run(options, intake), schedules, principals)?;
             Ok(())
         }),
     })
@@ -143,6 +144,7 @@ struct Intake {
     backlog: Backlog,
     queue: Queue,
     repetitions: repeat::Repetitions,
+    principals_file: principal::file::Recorder,
 }
 
 impl Intake {
@@ -156,6 +158,7 @@ impl Intake {
             backlog: Backlog::new(waiting_max),
             queue: Queue::default(),
             repetitions: repeat::Repetitions::default(),
+            principals_file: principal::file::Recorder::default(),
             host,
             authenticator,
             outcome_timeout,

@@ -136,7 +136,7 @@ where
             if self.id.is_some() && causes.any(|cause| cause == self.id) {
                 return Ok(Vec::new());
             }
-            let state = intake::require_existing(history.state(), id);
+            let state = intake::require_existing(self.call.visible(history.state()), id);
             let decision = state.and_then(|state| (self.decide)(state, now));
             decision.map_err(IntoProblem::problem)
         };

@@ -30,7 +30,8 @@ pub(crate) async fn compile(
         .intake
         .load(&aggregate, ReadConsistency::Confirmed)
         .await?;
-    intake::state_for_intent(history.state(), id, input.intent_id).map_err(IntoProblem::problem)?;
+    intake::state_for_intent(call.visible(history.state()), id, input.intent_id)
+        .map_err(IntoProblem::problem)?;
     let Some(draft) = input.draft.map(Value::Object) else {
         return call
             .outcome(&mut history, &aggregate, |history| {

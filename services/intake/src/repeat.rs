@@ -20,7 +20,7 @@ use contracts::{
     subject::AggregateId,
 };
 use domain::execution::{
-    Execution,
+    Execution, ExecutionState,
     intake::{self, Submission},
 };
 
@@ -87,7 +87,11 @@ pub(crate) async fn submit(
             // again.
             let state = intake::require_existing(history.state(), id(latest));
             let now = call.intake.host.now();
-            if state.is_err() || state.is_ok_and(|state| intake::is_joinable(state, join, now)) {
+            // The execution may belong to a revoked principal with the same name.
+            let is_joinable = |state: &ExecutionState| {
+                call.actor().owns(state.requester()) && intake::is_joinable(state, join, now)
+            };
+            if state.is_err() || state.is_ok_and(is_joinable) {
                 let mut output = intent::output(&history, id(latest))?;
                 output.joined = Some(true);
                 return Ok(Submitted {

@@ -17,7 +17,7 @@ use contracts::{
     },
     plan::Finding,
     problem::{Code, Problem},
-    registry::Grant,
+    registry::{Grant, OperationName},
     schedule::{
         CATCH_UP_MS_DEFAULT, CATCH_UP_MS_MAX, CATCH_UP_MS_MIN, DEADLINE_AFTER_MS_MAX,
         DEFINITION_BYTES_MAX, REASON_CHARS_MAX, SCHEDULES_MAX,
@@ -43,15 +43,22 @@ const TYPO_DISTANCE_MAX: usize = 2;
 pub(crate) async fn create(call: &Call<'_>, input: CreateInput) -> Result<CreateOutput, Problem> {
     let replaces = input.replace == Some(true);
     let definition = parse_definition(call, input)?;
-    check_owner(call)?;
+    check_owner(call).await?;
+    let disabling = OperationName::ScheduleDisable.entry();
     if replaces {
-        call.principal.require(Grant::ScheduleDisable)?;
+        call.principal.authorize(disabling, &Map::new())?;
     }
     validate_schedule(call, &definition).await?;
     let workspace = call.principal.workspace.clone();
     let aggregate = AggregateId::schedule(workspace, &definition.schedule_id);
     let committed = call
         .commit::<Schedule, _>(&aggregate, |history, now| {
+            let limit = disabling.owner_limit(call.actor()).filter(|_| replaces);
+            if let (Some(caller), Some(active)) = (limit, history.state().active())
+                && !caller.owns(&active.created.by)
+            {
+                return Err(Problem::missing_grant(Grant::ScheduleDisable));
+            }
             let definition = ScheduleCreated {
                 created_at: now,
                 ..definition.clone()
@@ -79,6 +86,10 @@ pub(crate) async fn disable(
     check_reason_length(reason, REASON_CHARS_MAX)?;
     let aggregate = AggregateId::schedule(call.principal.workspace.clone(), id);
     let committed = call.commit::<Schedule, _>(&aggregate, |history, now| {
+        let last = history.state().last.as_ref();
+        if last.is_some_and(|last| !call.reaches(&last.created.by)) {
+            return Err(schedule::Rejection::NotFound(id.clone()).problem());
+        }
         schedule::disable(history.state(), id, call.actor(), reason, now)
             .map_err(IntoProblem::problem)
     });
@@ -99,6 +110,8 @@ pub(crate) async fn disable(
 
 /// Returns an error with a suggestion if the ID looks like a typo of an existing schedule's ID.
 async fn suggest_similar_id(call: &Call<'_>, id: &ScheduleId) -> Option<Problem> {
+    // A suggestion would reveal someone else's schedule.
+    call.principal.require(Grant::ScheduleDisable).ok()?;
     let catalogue = call.intake.host.catalogue.catalogue_since(call.received);
     let catalogue = catalogue.await.ok()?;
     let schedules = catalogue.schedules(&call.principal.workspace);
@@ -177,20 +190,23 @@ fn bytes(document: Option<&Map<String, Value>>) -> usize {
 }
 
 /// Rejects the caller as a schedule's owner if intake could not later submit intents on their behalf.
-fn check_owner(call: &Call<'_>) -> Result<(), Problem> {
+async fn check_owner(call: &Call<'_>) -> Result<(), Problem> {
     call.principal.require(Grant::IntentSubmit)?;
     let (workspace, owner) = (&call.principal.workspace, &call.actor().id);
-    if call
-        .intake
-        .authenticator
-        .find_by_identity(workspace, owner)
+    let (principals, now) = (
+        call.intake.authenticator.principals(),
+        call.intake.host.now(),
+    );
+    if principals
+        .find_local(workspace, owner, now)
+        .await?
         .is_some()
     {
         return Ok(());
     }
     let detail = format!(
         "the grants of `{owner}` come from a token that will have expired when the schedule runs: create \
-         the schedule as a principal from the principals file"
+         the schedule as a local principal"
     );
     Err(Problem::new(Code::OwnerUnknown, detail))
 }

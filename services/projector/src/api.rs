@@ -47,6 +47,7 @@ use crate::{
     database::read::{ReadError, Reader},
     feed::{self, Feeds},
     limiter::{Limits, QueryLimiter},
+    ownership,
     query::{
         self,
         policy::{engines::Engines, simulation},
@@ -229,7 +230,7 @@ async fn handle_feed(
     let (principal, headers) = (&admitted.principal, &caller.headers);
     let feed = name.entry();
     // Check the grant first, so that an unauthorized caller learns nothing about the input.
-    principal.require(feed.grant)?;
+    let owner = ownership::authorize_feed(principal, feed.grant)?;
     let mut request = feed::parameters::FeedParameters::of(feed, uri)?;
     let after = request.resume_position(headers);
     match name {
@@ -238,23 +239,26 @@ async fn handle_feed(
             request.finish()?;
             let ids = ids.map_err(|error| invalid_path_error(&error))?;
             let id = execution_id(&ids)?;
-            let response =
-                feed::execution::watch(api, principal, id, after, progress, headers).await;
+            let response = async {
+                ownership::require(api, principal, owner, id).await?;
+                feed::execution::watch(api, principal, id, after, progress, headers).await
+            };
+            let response = response.await;
             response.map_err(|rejection| attach_execution(rejection, Some(id)))
         }
         FeedName::Workspace => {
-            let (filter, rewind_count) = (request.filter(principal), request.rewind_count());
+            let (filter, rewind_count) = (request.filter(principal, owner), request.rewind_count());
             request.finish()?;
             let after = match rewind_count {
                 Some(events) => Some(api.rewind_position(after, events).await?),
                 None => after,
             };
-            feed::workspace::watch(api, principal, feed, filter, after, headers).await
+            feed::workspace::watch(api, principal, filter, after, headers).await
         }
         FeedName::Approvals => {
             request.finish()?;
             let filter = feed::parameters::approval_filter(principal);
-            feed::workspace::watch(api, principal, feed, filter, after, headers).await
+            feed::workspace::watch(api, principal, filter, after, headers).await
         }
     }
 }
@@ -307,6 +311,8 @@ async fn dispatch_query(
         OperationName::PolicySimulate => respond!(simulation::simulate),
         OperationName::NoticeList => respond!(query::notice::list),
         OperationName::HoldList => respond!(query::hold::list),
+        OperationName::PrincipalGet => respond!(query::principal::get),
+        OperationName::PrincipalList => respond!(query::principal::list),
         OperationName::ScheduleList => respond!(query::schedule::list),
         OperationName::EvidenceCheckpoint => respond!(query::evidence::checkpoint),
         OperationName::EvidenceGet => respond!(query::evidence::get),

@@ -12,7 +12,7 @@
 //! * [`read_position`]: waiting for a log position
 //! * [`archiver`]: sealing and purging events that have left the log's live window
 //! * [`store`]: broker storage usage
-//! * [`payload_access`]: payload visibility
+//! * [`ownership`], [`payload_access`]: which executions and payloads a caller can see
 //! * [`limiter`]: concurrency limits
 //! * [`workers`]: whether a worker is connected for a skill
 //! * [`api`], [`query`], [`log`], [`query_response`]: HTTP queries
@@ -30,6 +30,7 @@ pub mod folds;
 pub mod history;
 pub mod limiter;
 pub mod log;
+mod ownership;
 pub mod payload_access;
 pub mod projection;
 pub mod query;
@@ -70,7 +71,7 @@ pub async fn start(host: Arc<Host>, config: Config) -> anyhow::Result<Work> {
     let api_options = config.api_options(Service::Projector);
     let archiver_options = config.archiver_options();
     let signer = query::evidence::load_signer(&config.checkpoints)?;
-    let principals = config.principals()?;
+    let principals = config.principals()?.with_log(Arc::clone(&host)).await;
     let encryption = Encryption::of(&config);
     let url = config.database_url.with_context(|| {
         format!(

@@ -25,9 +25,7 @@ impl PayloadAccess {
     /// Returns true if the caller may see the payloads of a request by `requester`. If one principal acted on
     /// behalf of another, both count as requesters, as they do when requesters are excluded from voting.
     pub fn allows(&self, requester: Option<&Actor>) -> bool {
-        self.sees_all
-            || requester
-                .is_some_and(|requester_actor| requester_actor.shares_principal_with(&self.reader))
+        self.sees_all || requester.is_some_and(|requester| self.reader.owns(requester))
     }
 
     /// Returns the level of payload detail for a caller who did not explicitly request payloads.

@@ -13,6 +13,7 @@ pub mod hold;
 pub mod incident;
 pub mod notice;
 pub mod policy;
+pub mod principal;
 pub mod schedule;
 pub mod skill;
 pub mod trace;

@@ -124,7 +124,8 @@ impl MessageHandler for Verifier {
             AggregateKind::Incident
             | AggregateKind::Budget
             | AggregateKind::Hold
-            | AggregateKind::Schedule => Err(ProcessingError::Poison {
+            | AggregateKind::Schedule
+            | AggregateKind::Principal => Err(ProcessingError::Poison {
                 code: "POISON_MESSAGE",
                 cause: format!(
                     "the verifier does not handle messages for `{}`",

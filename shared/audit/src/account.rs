@@ -9,7 +9,10 @@ use compiler::binding::{self, StepResult};
 use contracts::{
     canonical::Digest,
     event::Event,
-    events::{executor::StepBlocked, planner::PlanCompiled},
+    events::{
+        executor::{LapseCause, StepBlocked},
+        planner::PlanCompiled,
+    },
     facts::{Actor, StepVerdict, is_digest_of},
     ids::{BlockId, StepId},
     operations::execution::{ExecutionRecord, StepSummary},
@@ -127,6 +130,9 @@ struct Vote {
     /// The voter's note or rejection reason.
     #[serde(skip_serializing_if = "Option::is_none")]
     note: Option<String>,
+    /// Present if the vote stopped counting before it was used.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    lapsed: Option<LapseCause>,
 }
 
 /// The state folded from the events read so far.
@@ -225,6 +231,15 @@ impl<'a> ReportBuilder<'a> {
                 };
                 self.votes.push(vote);
             }
+            Event::VoteLapsed(event) => {
+                let mut votes = self.votes.iter_mut();
+                let vote = votes.rfind(|it| {
+                    it.step_id == event.step_id && *it.by.acting_principal() == event.voter
+                });
+                if let Some(vote) = vote {
+                    vote.lapsed = Some(event.cause);
+                }
+            }
             Event::ExecutionRejected(event) => {
                 let vote = Vote {
                     approves: false,
@@ -270,6 +285,7 @@ impl<'a> ReportBuilder<'a> {
             names_inputs: false,
             names_plan: false,
             note: None,
+            lapsed: None,
         }
     }
 

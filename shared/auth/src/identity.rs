@@ -105,6 +105,14 @@ struct LogQuota {
 }
 
 impl Providers {
+    /// Returns whether an ID has the prefix of a configured provider.
+    pub fn issues(&self, id: &contracts::ids::PrincipalId) -> bool {
+        let prefix = id.as_str().split_once(':').map(|(prefix, _)| prefix);
+        let all = self.current();
+        all.iter()
+            .any(|trusted| prefix == Some(trusted.provider.name.as_str()))
+    }
+
     /// Loads the file, which must exist.
     pub fn load(path: &Path) -> Result<Self, ProvidersError> {
         let paths = vec![path.to_owned()];

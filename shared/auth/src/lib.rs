@@ -1,6 +1,6 @@
 //! Authenticates callers.
 //!
-//! * [`principals`]: callers with a token from the principals file
+//! * [`principals`]: callers with a token from the principals file or from the API
 //! * [`identity`]: callers with a token from an OpenID Connect provider, and browser sign-in
 //! * [`cookie`], [`seal`]: session cookies and their encryption
 //! * [`secret`]: a string that is never logged; [`watched`]: files that are reloaded when they change

@@ -1,12 +1,14 @@
-//! Authenticates callers with bearer tokens. Each token in the principals file is the credential of one principal
-//! in one workspace. Tokens signed by identity providers are also accepted. See [`crate::identity`].
+//! Authenticates callers with bearer tokens. A local token is the credential of one principal in one workspace. It is
+//! declared in the principals file, or issued through the API and recorded in the log. Tokens signed by identity
+//! providers are also accepted. See [`crate::identity`].
 //!
-//! The file stores only SHA-256 hashes, so read access to it does not grant API access. A slow hash would add
+//! The file and the log store only SHA-256 hashes, so read access does not grant API access. A slow hash would add
 //! latency without adding security, because a token has at least 32 random bytes and cannot be guessed.
 //!
-//! If the file is missing, empty or deleted, every caller is rejected and an error is logged.
+//! If the file is missing, empty or deleted, its principals are rejected and an error is logged.
 //!
 //! * [`document`]: the file format
+//! * [`recorded`]: the principals in the log; [`roster`]: both sources combined
 //! * [`header`]: the token of a request, and the reasons for rejecting it
 //! * [`assignable`]: the grants that can be assigned to a principal
 //! * [`sessions`]: signed-in browser sessions
@@ -15,6 +17,8 @@
 pub mod assignable;
 mod document;
 mod header;
+mod recorded;
+pub mod roster;
 mod sessions;
 pub mod voters;
 
@@ -22,23 +26,24 @@ use std::{
     collections::BTreeSet,
     path::{Path, PathBuf},
     sync::Arc,
+    time::Duration,
 };
 
 use anyhow::Context as _;
 use axum::http::HeaderMap;
 use contracts::{
-    canonical::Digest,
     facts::{Actor, ActorType},
     ids::{PrincipalId, WorkspaceId},
     problem::{Code, Problem},
     registry::{Grant, Operation},
     time::Timestamp,
 };
+use host::process::Host;
 use serde_json::{Map, Value};
-use subtle::{Choice, ConditionallySelectable as _, ConstantTimeEq as _};
 
+use self::{document::File, recorded::Recorded, roster::Roster};
 pub use self::{
-    document::{Credential, Document, PrincipalsError, token, token_hash},
+    document::{Credential, Declarations, Document, PrincipalsError, token, token_hash},
     header::{Unauthenticated, bearer},
 };
 use crate::{
@@ -81,10 +86,11 @@ impl Principal {
     }
 }
 
-/// The principals from the file, which is reloaded when it changes, and from identity providers.
+/// The principals from the file, which is reloaded when it changes, from the log, and from identity providers.
 pub struct Principals {
     path: Option<PathBuf>,
-    watched: Watched<Vec<Credential>>,
+    watched: Watched<File>,
+    recorded: Option<Recorded>,
     providers: Option<Providers>,
     /// The keys that encrypt the session cookies of users authenticated by a provider.
     seal: Option<Seal>,
@@ -95,12 +101,13 @@ impl Principals {
     pub fn load(path: Option<&Path>) -> Result<Self, PrincipalsError> {
         let paths = path.map(Path::to_owned).into_iter().collect();
         let watched = Watched::load("the principals", paths, || match path {
-            Some(path) => Document::read(path).map(|document| document.principals),
-            None => Ok(Vec::new()),
+            Some(path) => File::read(path),
+            None => Ok(File::default()),
         })?;
         Ok(Self {
             path: path.map(Path::to_owned),
             watched,
+            recorded: None,
             providers: None,
             seal: None,
         })
@@ -126,7 +133,7 @@ impl Principals {
              same key for intake and the projector, generated for example with `openssl rand -hex 32`"
         );
         if principals.providers.is_none() {
-            warn_if_empty(file, &principals.current());
+            warn_if_empty(file, &principals.file().credentials);
         }
         Ok(principals)
     }
@@ -135,10 +142,23 @@ impl Principals {
     pub fn of(document: Document) -> Self {
         Self {
             path: None,
-            watched: Watched::fixed(document.with_effective_grants().principals),
+            watched: Watched::fixed(File {
+                credentials: document.with_effective_grants().principals,
+                declarations: None,
+            }),
+            recorded: None,
             providers: None,
             seal: None,
         }
+    }
+
+    /// Also accepts the principals that the log records, and rejects those that it has revoked.
+    #[must_use]
+    pub async fn with_log(mut self, host: Arc<Host>) -> Self {
+        let recorded = Recorded::new(host);
+        recorded.directory(Duration::ZERO).await;
+        self.recorded = Some(recorded);
+        self
     }
 
     /// Authenticates the request's token and returns its principal. May fetch a provider's keys.
@@ -148,39 +168,31 @@ impl Principals {
         now: Timestamp,
     ) -> Result<Principal, Unauthenticated> {
         if let Some(session) = self.decrypt_session(headers) {
-            return self.resume(&session, now);
+            return self.resume(&session, now).await;
         }
         let token = &*header::request_token(headers)?;
-        let mut credentials = self.current();
-        // Hash the token only if it is short enough to be in the principals file.
+        let is_signed = identity::looks_like_jwt(token);
+        let mut roster = self.roster().await?;
+        // Hash the token only if it is short enough to be a local one.
         let hash = (token.len() <= identity::TOKEN_BYTES_MAX).then(|| token_hash(token));
-        let is_unknown = hash
-            .as_ref()
-            .is_some_and(|hash| find(&credentials, hash).is_none());
-        if is_unknown && !identity::looks_like_jwt(token) {
-            // The token may have been issued since the last check of the file.
-            credentials = self.watched.latest(|_| self.read());
+        let find = |roster: &Roster| roster.by_token(&hash.ok_or(Unauthenticated::Unknown)?);
+        let mut found = find(&roster);
+        if found.is_err() && !is_signed {
+            // The token may have been issued since the last check.
+            roster = self.latest_roster().await?;
+            found = find(&roster);
         }
-        let Some(found) = hash.and_then(|hash| find(&credentials, &hash)) else {
-            return self.authenticate_signed(token, now).await;
-        };
-        if !found.is_valid_at(now) {
-            return Err(Unauthenticated::Expired);
+        match (found, &self.providers) {
+            (Ok(found), _) if found.is_valid_at(now) => {
+                roster.admit(found.principal(found.grants.clone()))
+            }
+            (Ok(_), _) => Err(Unauthenticated::Expired),
+            (Err(Unauthenticated::Unknown), Some(providers)) if is_signed => {
+                let authenticated = providers.authenticate(token, now).await;
+                self.admit_signed(providers, authenticated).await
+            }
+            (Err(error), _) => Err(error),
         }
-        Ok(found.principal(found.grants.clone()))
-    }
-
-    async fn authenticate_signed(
-        &self,
-        token: &str,
-        now: Timestamp,
-    ) -> Result<Principal, Unauthenticated> {
-        let providers = self.providers.as_ref();
-        let Some(providers) = providers.filter(|_| identity::looks_like_jwt(token)) else {
-            return Err(Unauthenticated::Unknown);
-        };
-        let authenticated = providers.authenticate(token, now).await;
-        self.reject_local_conflict(providers, authenticated)
     }
 
     pub fn providers(&self) -> Option<&Providers> {
@@ -191,48 +203,90 @@ impl Principals {
         self.seal.as_ref()
     }
 
-    /// Rejects a provider's principal if the principals file defines the same ID in that workspace.
-    fn reject_local_conflict(
+    /// Rejects a provider's principal if it is revoked, or if a local principal has the same ID in that workspace.
+    async fn admit_signed(
         &self,
         providers: &Providers,
         authenticated: Result<Principal, InvalidToken>,
     ) -> Result<Principal, Unauthenticated> {
         let principal = authenticated.map_err(Unauthenticated::Invalid)?;
-        let is_same = |it: &Credential| it.belongs_to(&principal.workspace, &principal.actor.id);
-        if self.current().iter().any(is_same) {
+        let roster = self.roster().await?;
+        let local = roster.credentials_of(&principal.workspace, &principal.actor.id);
+        if !local.is_empty() {
             providers.log_rejection(InvalidToken::LocalPrincipal, None);
             return Err(Unauthenticated::Invalid(InvalidToken::LocalPrincipal));
         }
-        Ok(principal)
+        roster.admit(principal)
     }
 
-    /// Returns the principal for an identity that the broker has authenticated, with the grants of its unexpired
-    /// credentials. Returns `None` if it has no such credential.
-    pub fn find_by_identity(
+    /// Returns a local principal, with the grants of its unexpired credentials. Returns `None` if it has no such
+    /// credential.
+    pub async fn find_local(
         &self,
         workspace: &WorkspaceId,
         id: &PrincipalId,
         now: Timestamp,
-    ) -> Option<Principal> {
-        let credentials = self.current();
-        let own = credentials.iter().filter(|it| it.belongs_to(workspace, id));
-        let mut valid = own.filter(|it| it.is_valid_at(now));
-        let grants = valid.clone().flat_map(|it| &it.grants).cloned().collect();
-        Some(valid.next()?.principal(grants))
+    ) -> Result<Option<Principal>, Problem> {
+        Ok(self.roster().await?.principal(workspace, id, now))
+    }
+
+    /// Returns the principal for an identity that the broker has authenticated.
+    ///
+    /// The broker's users are generated from the principals file, and a revoked principal still knows its password.
+    /// A name is therefore rejected if it now belongs to a principal from the API, or was reused since this process
+    /// started.
+    pub async fn authenticate_broker_user(
+        &self,
+        workspace: &WorkspaceId,
+        id: &PrincipalId,
+        now: Timestamp,
+    ) -> Result<Principal, Problem> {
+        let roster = self.roster().await?;
+        let rejected = |problem: &str| {
+            let detail = format!("`{id}` in workspace `{workspace}` {problem}");
+            Err(Problem::new(Code::Unauthenticated, detail))
+        };
+        let Some(principal) = roster.principal(workspace, id, now) else {
+            return rejected("has no valid credential: contact your administrator");
+        };
+        let entry = roster.directory.get(workspace, id);
+        if entry.is_some_and(|entry| entry.api_account().is_some()) {
+            return rejected(
+                "is not in the principals file, so it has no access over NATS: use HTTP",
+            );
+        }
+        if principal.actor.name_since > self.recorded.as_ref().map(Recorded::first_sequence) {
+            return rejected(
+                "has the name of a revoked principal: replace its broker password, and restart the services",
+            );
+        }
+        Ok(principal)
     }
 
     /// Returns the workspaces of the principals in the file. Only these principals can have a broker identity.
     pub fn workspaces(&self) -> BTreeSet<WorkspaceId> {
-        let credentials = self.current();
-        let workspaces = credentials.iter().map(|credential| &credential.workspace);
+        let file = self.file();
+        let workspaces = file.credentials.iter().map(|it| &it.workspace);
         workspaces.cloned().collect()
+    }
+
+    /// Returns what the file declares, for recording in the log. Returns `None` if there is nothing to record.
+    /// Unless `is_urgent` is set, the result is the version of the file that requests were last checked against.
+    pub fn declarations(&self, is_urgent: bool) -> Option<Arc<Declarations>> {
+        self.recorded.as_ref()?;
+        let file = if is_urgent {
+            self.latest_file()
+        } else {
+            self.file()
+        };
+        file.declarations.clone()
     }
 
     /// Returns the actor for a request that `principal` makes on behalf of the principal `named`.
     ///
     /// Acting as another principal requires the `act-as` grant. The actor has only the grants that both principals
-    /// hold, so impersonation never adds permissions. If `named` is not in the principals file, it is treated as a
-    /// user without grants.
+    /// hold, so impersonation never adds permissions. If `named` is not a local principal, it is treated as a user
+    /// without grants.
     pub fn resolve_actor(
         &self,
         principal: &Principal,
@@ -251,57 +305,70 @@ impl Principals {
                 ),
             ));
         }
-        let credentials = self.current();
-        let is_named = |it: &&Credential| it.belongs_to(&principal.workspace, named);
-        let mut named_credentials = credentials.iter().filter(is_named);
-        let shared = named_credentials
-            .clone()
-            .filter(|credential| credential.is_valid_at(now))
-            .flat_map(|credential| credential.grants.intersection(&principal.actor.grants));
+        // Authenticating `principal` has just confirmed the directory.
+        let directory = self.recorded.as_ref().and_then(Recorded::cached);
+        let roster = Roster {
+            file: self.file(),
+            directory: directory.unwrap_or_default(),
+        };
+        let entry = roster.directory.get(&principal.workspace, named);
+        if entry.is_some_and(|entry| entry.history.revoked.is_some()) {
+            let detail = format!("`{named}` has been revoked, so nobody can act on its behalf");
+            return Err(Problem::new(Code::ActorMismatch, detail));
+        }
+        let credentials = roster.credentials_of(&principal.workspace, named);
+        let valid = credentials.iter().filter(|it| it.is_valid_at(now));
+        let shared = valid.flat_map(|it| it.grants.intersection(&principal.actor.grants));
+        let name_since = entry.and_then(|entry| entry.name_since);
         Ok(Actor {
             via: Some(principal.actor.id.clone()),
+            name_since: name_since.max(principal.actor.name_since),
             kind: if principal.actor.kind == ActorType::Agent {
                 // An agent remains an agent when it acts as a user.
                 ActorType::Agent
             } else {
                 // Use the impersonated principal's type, even if its credential has expired.
-                let first = named_credentials.next();
-                first.map_or(ActorType::User, |credential| credential.kind)
+                credentials.first().map_or(ActorType::User, |it| it.kind)
             },
             id: named.clone(),
             grants: shared.cloned().collect(),
         })
     }
 
-    fn current(&self) -> Arc<Vec<Credential>> {
+    async fn roster(&self) -> Result<Roster, Unauthenticated> {
+        self.combine(self.file(), recorded::AGE_MAX).await
+    }
+
+    async fn latest_roster(&self) -> Result<Roster, Unauthenticated> {
+        self.combine(self.latest_file(), Duration::ZERO).await
+    }
+
+    async fn combine(&self, file: Arc<File>, age_max: Duration) -> Result<Roster, Unauthenticated> {
+        let directory = match &self.recorded {
+            Some(recorded) => recorded.directory(age_max).await,
+            None => Some(Arc::default()),
+        };
+        let directory = directory.ok_or(Unauthenticated::LogUnavailable)?;
+        Ok(Roster { file, directory })
+    }
+
+    fn file(&self) -> Arc<File> {
         self.watched.current(|_| self.read())
     }
 
-    fn read(&self) -> Result<Vec<Credential>, PrincipalsError> {
-        let Some(path) = &self.path else {
-            return Ok(Vec::new());
-        };
-        let credentials = Document::read(path)?.principals;
-        if self.providers.is_none() {
-            warn_if_empty(Some(path), &credentials);
-        }
-        Ok::<_, PrincipalsError>(credentials)
+    fn latest_file(&self) -> Arc<File> {
+        self.watched.latest(|_| self.read())
     }
-}
 
-/// Finds the credential with this hash in constant time, by comparing against every credential even after a match.
-fn find<'a>(credentials: &'a [Credential], hash: &Digest) -> Option<&'a Credential> {
-    let mut index = 0_u64;
-    let mut found = Choice::from(0);
-    for (at, credential) in (0_u64..).zip(credentials) {
-        let same = credential.token_hash.bytes().ct_eq(hash.bytes());
-        index.conditional_assign(&at, same);
-        found |= same;
-    }
-    if bool::from(found) {
-        credentials.get(usize::try_from(index).ok()?)
-    } else {
-        None
+    fn read(&self) -> Result<File, PrincipalsError> {
+        let Some(path) = &self.path else {
+            return Ok(File::default());
+        };
+        let file = File::read(path)?;
+        if self.providers.is_none() {
+            warn_if_empty(Some(path), &file.credentials);
+        }
+        Ok(file)
     }
 }
 
@@ -310,7 +377,8 @@ fn warn_if_empty(path: Option<&Path>, credentials: &[Credential]) {
         let from = path.map_or_else(|| "(no file)".to_owned(), |path| path.display().to_string());
         tracing::error!(
             file = from,
-            "no principals are configured, so every request is rejected; add them to a file and set `{}`",
+            "no principals are configured in a file, so only tokens issued through the API are accepted; add \
+             principals to a file and set `{}`",
             PRINCIPALS_FILE
         );
     }

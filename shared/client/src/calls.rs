@@ -5,6 +5,7 @@ use contracts::{
     canonical::Digest,
     ids::{ExecutionId, SkillKey, SkillVersion},
     manifest::SkillManifest,
+    operations::principal,
     operations::{execution, policy, skill, trace},
     position::Positions,
     registry::OperationName,
@@ -96,4 +97,25 @@ pub async fn trace(
         at_least,
     };
     api.call(OperationName::TraceGet, &input).await
+}
+
+/// Returns all principals of the caller's workspace.
+pub async fn principals(
+    api: &Api,
+    include_revoked: bool,
+) -> Result<Vec<principal::PrincipalSummary>, Failure> {
+    let mut input = principal::ListInput {
+        include_revoked: Some(include_revoked),
+        limit: None,
+        cursor: None,
+    };
+    let mut all = Vec::new();
+    loop {
+        let page: principal::ListOutput = api.call(OperationName::PrincipalList, &input).await?;
+        all.extend(page.items);
+        input.cursor = page.next_cursor;
+        if input.cursor.is_none() {
+            return Ok(all);
+        }
+    }
 }

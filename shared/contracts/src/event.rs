@@ -7,7 +7,7 @@ use schemars::Schema;
 use serde::{Serialize, de::DeserializeOwned};
 
 use crate::{
-    events::{executor, host, intake, notifier, planner, verifier},
+    events::{executor, host, intake, notifier, planner, principal, verifier},
     subject::AggregateKind,
 };
 
@@ -222,6 +222,10 @@ events! {
     HoldLifted(intake::HoldLifted) = "hold.lifted", Hold, [Intake];
     ScheduleCreated(intake::ScheduleCreated) = "schedule.created", Schedule, [Intake];
     ScheduleDisabled(intake::ScheduleDisabled) = "schedule.disabled", Schedule, [Intake];
+    PrincipalAdded(principal::PrincipalAdded) = "principal.added", Principal, [Intake];
+    PrincipalChanged(principal::PrincipalChanged) = "principal.changed", Principal, [Intake];
+    PrincipalTokensChanged(principal::PrincipalTokensChanged) = "principal.tokens.changed", Principal, [Intake];
+    PrincipalRevoked(principal::PrincipalRevoked) = "principal.revoked", Principal, [Intake];
     IncidentResolved(intake::IncidentResolved) = "incident.resolved", Incident, [Intake];
 
     DraftRequested(planner::DraftRequested) = "plan.draft.requested", Execution, [Planner];
@@ -240,6 +244,7 @@ events! {
     ExecutionHeld(executor::ExecutionHeld) = "execution.held", Execution, [Executor];
     StepProposed(executor::StepProposed) = "execution.step.proposed", Execution, [Executor];
     StepBlocked(executor::StepBlocked) = "execution.step.blocked", Execution, [Executor];
+    VoteLapsed(executor::VoteLapsed) = "execution.vote.lapsed", Execution, [Executor];
     StepStarted(executor::StepStarted) = "execution.step.started", Execution, [Executor];
     StepAccepted(executor::StepAccepted) = "execution.step.accepted", Execution, [Executor];
     StepCompleted(executor::StepCompleted) = "execution.step.completed", Execution, [Executor];
@@ -277,6 +282,7 @@ impl Event {
             Self::StepProposed(event) => Some(event.catalogue),
             Self::StepJudged(event) => Some(event.catalogue),
             Self::StepBlocked(event) => Some(event.catalogue),
+            Self::VoteLapsed(event) => Some(event.catalogue),
             Self::StepStarted(event) => Some(event.catalogue),
             Self::StepSkipped(event) => event.catalogue,
             Self::ExecutionStopping(event) => event.catalogue,

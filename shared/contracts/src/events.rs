@@ -28,4 +28,5 @@ pub mod host;
 pub mod intake;
 pub mod notifier;
 pub mod planner;
+pub mod principal;
 pub mod verifier;

@@ -33,9 +33,24 @@ pub struct Actor {
     /// The principal that acted on behalf of this one using the `act-as` grant, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub via: Option<PrincipalId>,
+    /// Present if `id` or `via` previously belonged to a revoked principal: the catalog sequence at which the name
+    /// was last reassigned. It distinguishes this actor from earlier ones with the same name.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub name_since: Option<u64>,
 }
 
 impl Actor {
+    /// Returns `id`, and `via` if present.
+    pub fn names(&self) -> impl Iterator<Item = &PrincipalId> {
+        std::iter::once(&self.id).chain(&self.via)
+    }
+
+    /// Returns whether work that `requester` requested belongs to this caller. If one principal acted on behalf of
+    /// another, it belongs to both. It does not belong to a later principal with the same name.
+    pub fn owns(&self, requester: &Self) -> bool {
+        requester.names().any(|name| *name == self.id) && requester.name_since >= self.name_since
+    }
+
     /// Returns the principal that sent the request: `via` if it acted on behalf of another principal, and otherwise
     /// `id`.
     pub fn acting_principal(&self) -> &PrincipalId {
@@ -44,12 +59,7 @@ impl Actor {
 
     /// Returns whether both actors are the same person, or one is acting on behalf of the other.
     pub fn shares_principal_with(&self, other: &Self) -> bool {
-        let names = |actor: &'_ Self| [Some(actor.id.clone()), actor.via.clone()];
-        let other_names = names(other);
-        names(self)
-            .into_iter()
-            .flatten()
-            .any(|name| other_names.contains(&Some(name)))
+        self.names().any(|name| other.names().any(|it| it == name))
     }
 }
 

@@ -26,7 +26,7 @@ pub const RESUMES_PER_SECOND_MAX: u32 = 1000;
 /// without knowing about the change.
 pub const PROPAGATION_DELAY_MAX: Duration = Duration::from_secs(1);
 
-/// The scope of a hold: `all`, `actor:<id>`, `publisher:<id>` or `skill:<key>`.
+/// The scope of a hold: `all`, `actor:<id>`, `publisher:<id>`, `skill:<key>` or `revoked:<id>`.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum HoldScope {
     /// Everything in the workspace.
@@ -37,6 +37,8 @@ pub enum HoldScope {
     Publisher(String),
     /// Every step that uses this skill, in any version.
     Skill(SkillKey),
+    /// Everything that a principal requested before it was revoked. The revocation itself places this hold.
+    Revoked(PrincipalId),
 }
 
 /// A string that is not a valid hold scope.
@@ -51,6 +53,7 @@ impl fmt::Display for HoldScope {
             Self::Actor(id) => write!(f, "actor:{id}"),
             Self::Publisher(id) => write!(f, "publisher:{id}"),
             Self::Skill(key) => write!(f, "skill:{key}"),
+            Self::Revoked(id) => write!(f, "revoked:{id}"),
         }
     }
 }
@@ -66,6 +69,7 @@ impl FromStr for HoldScope {
                 is_valid_publisher(id).then(|| Self::Publisher(id.to_owned()))
             }
             Some(("skill", key)) => key.parse().ok().map(Self::Skill),
+            Some(("revoked", id)) => id.parse().ok().map(Self::Revoked),
             Some(_) | None => None,
         };
         scope.ok_or_else(|| InvalidScope(sanitize_text(text).chars().take(64).collect()))
@@ -104,7 +108,7 @@ impl JsonSchema for HoldScope {
         json_schema!({
             "type": "string",
             "maxLength": "publisher:".len() + PUBLISHER_CHARS_MAX,
-            "pattern": "^(all|(actor|publisher|skill):.+)$",
+            "pattern": "^(all|(actor|publisher|skill|revoked):.+)$",
         })
     }
 }
@@ -113,7 +117,8 @@ impl JsonSchema for HoldScope {
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Hold {
-    /// The scope of the hold: `all`, `skill:<key>`, `publisher:<id>` or `actor:<id>`.
+    /// The scope of the hold: `all`, `skill:<key>`, `publisher:<id>`, `actor:<id>`, or `revoked:<id>` for the
+    /// work of a revoked principal.
     pub scope: HoldScope,
     pub placed_by: PrincipalId,
     pub placed_at: Timestamp,

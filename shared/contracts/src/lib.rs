@@ -31,6 +31,7 @@ pub mod notice;
 pub mod operations;
 pub mod plan;
 pub mod position;
+pub mod principal;
 pub mod problem;
 pub mod progress;
 pub mod record;

@@ -49,6 +49,7 @@ pub mod many;
 pub mod notice;
 pub mod plan;
 pub mod policy;
+pub mod principal;
 pub mod schedule;
 pub mod several;
 pub mod skill;

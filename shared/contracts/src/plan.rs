@@ -243,6 +243,19 @@ pub enum Status {
 }
 
 impl Status {
+    /// The statuses that are not terminal.
+    pub const UNFINISHED: [Self; 9] = [
+        Self::Received,
+        Self::AwaitingDraft,
+        Self::Drafted,
+        Self::Compiled,
+        Self::Verified,
+        Self::Running,
+        Self::Blocked,
+        Self::Paused,
+        Self::Stopping,
+    ];
+
     /// Returns whether the execution has finished, so that only a retry can change its status.
     pub const fn is_terminal(self) -> bool {
         matches!(

@@ -175,6 +175,8 @@ codes! {
         "check `incidentId` against `incident.list`";
     HoldNotFound = "HOLD_NOT_FOUND", 404, "hold not found",
         "check `scope` against `hold.list`: the hold may already have been lifted";
+    PrincipalNotFound = "PRINCIPAL_NOT_FOUND", 404, "principal not found",
+        "check `principalId` against `principal.list`";
     ScheduleNotFound = "SCHEDULE_NOT_FOUND", 404, "schedule not found",
         "check `scheduleId` against `schedule.list`";
     MethodNotAllowed = "METHOD_NOT_ALLOWED", 405, "method not allowed",
@@ -233,6 +235,10 @@ codes! {
         "omit `policyVersion`, or activate the bundle first";
     SkillVersionConflict = "SKILL_VERSION_CONFLICT", 409, "skill version already exists with different content",
         "increment the skill's version: installed versions are immutable";
+    PrincipalExists = "PRINCIPAL_EXISTS", 409, "principal already exists",
+        "choose a different `principalId`, or issue a new token with `principal.rotate`";
+    PrincipalUnchangeable = "PRINCIPAL_UNCHANGEABLE", 409, "the change to the principal is not possible",
+        "follow the advice in `detail`, such as editing the principals file instead";
     ScheduleExists = "SCHEDULE_EXISTS", 409, "schedule already exists",
         "choose a different `scheduleId`, or set `replace` to overwrite the existing schedule";
     TooManySchedules = "TOO_MANY_SCHEDULES", 409, "too many schedules",

@@ -17,7 +17,7 @@ use crate::{
     canonical::Digest,
     event::EventName,
     hold::HoldScope,
-    ids::{ExecutionId, InvalidId, ScheduleId, SkillKey, WorkspaceId},
+    ids::{ExecutionId, InvalidId, PrincipalId, ScheduleId, SkillKey, WorkspaceId},
 };
 
 /// The number of shards. The first six bits of an ID's SHA-256 digest select its shard.
@@ -55,10 +55,11 @@ pub enum AggregateKind {
     Policy,
     Hold,
     Schedule,
+    Principal,
 }
 
 impl AggregateKind {
-    pub const ALL: [Self; 7] = [
+    pub const ALL: [Self; 8] = [
         Self::Execution,
         Self::Incident,
         Self::Budget,
@@ -66,6 +67,7 @@ impl AggregateKind {
         Self::Policy,
         Self::Hold,
         Self::Schedule,
+        Self::Principal,
     ];
 
     pub const fn as_str(self) -> &'static str {
@@ -77,6 +79,7 @@ impl AggregateKind {
             Self::Policy => "policy",
             Self::Hold => "hold",
             Self::Schedule => "schedule",
+            Self::Principal => "principal",
         }
     }
 
@@ -84,7 +87,7 @@ impl AggregateKind {
     pub const fn in_catalogue(self) -> bool {
         matches!(
             self,
-            Self::Skill | Self::Policy | Self::Hold | Self::Schedule
+            Self::Skill | Self::Policy | Self::Hold | Self::Schedule | Self::Principal
         )
     }
 
@@ -199,6 +202,11 @@ impl AggregateId {
         Self::new(workspace, AggregateKind::Schedule, id.to_string())
     }
 
+    /// Returns the aggregate for a principal ID. Reusing the ID after a revocation continues the same history.
+    pub fn principal(workspace: WorkspaceId, id: &PrincipalId) -> Self {
+        Self::new(workspace, AggregateKind::Principal, id.to_string())
+    }
+
     pub fn is_notices(&self) -> bool {
         self.kind() == AggregateKind::Policy && self.id() == NOTICES
     }
@@ -227,7 +235,8 @@ impl AggregateId {
             | AggregateKind::Skill
             | AggregateKind::Policy
             | AggregateKind::Hold
-            | AggregateKind::Schedule => None,
+            | AggregateKind::Schedule
+            | AggregateKind::Principal => None,
         }
     }
 

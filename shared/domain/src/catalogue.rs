@@ -1,4 +1,5 @@
-//! The fold of the catalog stream: installed skills, active policies, holds and notification rules, per workspace.
+//! The fold of the catalog stream: installed skills, active policies, holds, principals and notification rules,
+//! per workspace.
 //!
 //! The planner, verifier and executor base their decisions on the catalog. Each event records the sequence that its
 //! decision used, and replay folds up to the same sequence.
@@ -15,7 +16,7 @@ use contracts::{
     canonical::Digest,
     event::Event,
     facts::Actor,
-    hold::Hold,
+    hold::{Hold, HoldScope},
     ids::{ActionName, InstallationId, Pin, ScheduleId, SkillKey, SkillVersion, WorkspaceId},
     manifest::{ActionDefinition, SkillManifest},
     record::RecordedEvent,
@@ -23,7 +24,7 @@ use contracts::{
 };
 use semver::Version;
 
-use crate::{hold::ActiveHolds, notices::Notices};
+use crate::{hold::ActiveHolds, notices::Notices, principal::directory::Directory};
 
 /// The skills, policies and holds as of [`Catalogue::sequence`]. Cloning is cheap because manifests and policy
 /// bundles are reference-counted.
@@ -37,6 +38,7 @@ pub struct Catalogue {
     pending_installations: BTreeMap<(WorkspaceId, InstallationId), PendingInstallation>,
     holds: BTreeMap<WorkspaceId, ActiveHolds>,
     notices: BTreeMap<WorkspaceId, Notices>,
+    principals: Arc<Directory>,
     /// The IDs of enabled schedules. Deciders do not need to know what a schedule submits.
     schedules: BTreeMap<WorkspaceId, BTreeSet<ScheduleId>>,
 }
@@ -111,6 +113,7 @@ impl Catalogue {
             pending_installations: BTreeMap::new(),
             holds: BTreeMap::new(),
             notices: BTreeMap::new(),
+            principals: Arc::default(),
             schedules: BTreeMap::new(),
         }
     }
@@ -195,7 +198,16 @@ impl Catalogue {
                     .place(workspace, event);
             }
             Event::HoldLifted(event) => {
+                if let HoldScope::Revoked(id) = &event.scope {
+                    Arc::make_mut(&mut self.principals).lift_hold(workspace, id);
+                }
                 self.holds.entry(workspace.clone()).or_default().lift(event);
+            }
+            Event::PrincipalAdded(_)
+            | Event::PrincipalChanged(_)
+            | Event::PrincipalTokensChanged(_)
+            | Event::PrincipalRevoked(_) => {
+                Arc::make_mut(&mut self.principals).apply(sequence, recorded);
             }
             Event::ScheduleCreated(event) => {
                 let schedules = self.schedules.entry(workspace.clone()).or_default();
@@ -233,6 +245,7 @@ impl Catalogue {
             | Event::ExecutionHeld(_)
             | Event::StepProposed(_)
             | Event::StepBlocked(_)
+            | Event::VoteLapsed(_)
             | Event::StepStarted(_)
             | Event::StepAccepted(_)
             | Event::StepCompleted(_)
@@ -281,7 +294,11 @@ impl Catalogue {
         }
     }
 
-    /// Returns the holds that apply in a workspace, broadest first.
+    pub fn principals(&self) -> &Arc<Directory> {
+        &self.principals
+    }
+
+    /// Returns the holds that operators placed and that apply in a workspace, broadest first.
     pub fn holds(&self, workspace: &WorkspaceId) -> impl Iterator<Item = &Arc<Hold>> {
         self.applicable_holds(workspace).flat_map(ActiveHolds::iter)
     }
@@ -308,11 +325,12 @@ impl Catalogue {
         requester: &Actor,
         pin: &Pin,
     ) -> Option<&Arc<Hold>> {
-        self.applicable_holds(workspace).find_map(|placed| {
+        let placed = self.applicable_holds(workspace).find_map(|placed| {
             let skill = self.skill(workspace, pin);
             let publisher = skill.map(|skill| skill.publisher.as_str());
             placed.covering(requester, &pin.key, publisher)
-        })
+        });
+        placed.or_else(|| self.principals.revocation_hold(workspace, requester))
     }
 
     /// Returns a workspace's notification state, or `None` if it has never had a rule.

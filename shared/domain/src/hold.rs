@@ -81,6 +81,8 @@ pub fn place(
 }
 
 /// Lifts a hold. Held executions resume, at a rate of `per_second` if it is given.
+///
+/// A revocation's hold is not part of this history, so the caller must check the catalog for it.
 pub fn lift(
     holds: &Holds,
     scope: &HoldScope,
@@ -89,7 +91,7 @@ pub fn lift(
     per_second: Option<u32>,
     now: Timestamp,
 ) -> Result<Vec<Event>, NotPlaced> {
-    if holds.active.is_none() {
+    if holds.active.is_none() && !matches!(scope, HoldScope::Revoked(_)) {
         return Err(NotPlaced(scope.clone()));
     }
     Ok(vec![
@@ -143,7 +145,9 @@ impl ActiveHolds {
         let covering = self.0.values().find(|entry| match &entry.hold.scope {
             HoldScope::All => true,
             // A hold on a client also applies when that client acts on someone else's behalf.
-            HoldScope::Actor(id) => *id == requester.id || Some(id) == requester.via.as_ref(),
+            HoldScope::Actor(id) => requester.names().any(|name| name == id),
+            // Only a revocation places this hold. See `Directory::revocation_hold`.
+            HoldScope::Revoked(_) => false,
             HoldScope::Publisher(id) => Some(id.as_str()) == publisher,
             HoldScope::Skill(key) => {
                 key == skill

@@ -4,7 +4,7 @@
 //! catalog, verdicts, results).
 //!
 //! * [`catalogue`]: skills and the active policy, which decisions read in addition to their aggregate
-//! * [`skill`], [`policy`], [`notices`], [`hold`], [`schedule`]: the catalog's aggregates
+//! * [`skill`], [`policy`], [`notices`], [`hold`], [`schedule`], [`principal`]: the catalog's aggregates
 //! * [`execution`]: the execution and its deciders, one module per writer
 //! * [`budget`]: budget totals
 //! * [`diff`]: the differences between two values
@@ -21,6 +21,7 @@ pub mod hold;
 pub mod incident;
 pub mod notices;
 pub mod policy;
+pub mod principal;
 pub mod record;
 pub mod schedule;
 pub mod skill;

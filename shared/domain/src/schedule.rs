@@ -112,7 +112,7 @@ fn is_same(created: &ScheduleCreated, wanted: &ScheduleCreated) -> bool {
         rules: created.rules,
         ..wanted.clone()
     };
-    created.by.id == wanted.by.id && *created == as_created
+    wanted.by.owns(&created.by) && *created == as_created
 }
 
 /// Disables a schedule. Appends nothing if it is already disabled, so the original reason is kept.

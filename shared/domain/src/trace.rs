@@ -148,6 +148,10 @@ const fn unmasked_fields(event: EventName) -> &'static [&'static str] {
             "catchUpMs",
         ],
         EventName::ScheduleDisabled => &["scheduleId"],
+        EventName::PrincipalAdded => &["principalId", "type", "source", "permissions"],
+        EventName::PrincipalChanged => &["principalId", "permissions"],
+        EventName::PrincipalTokensChanged | EventName::PrincipalRevoked => &["principalId"],
+        EventName::VoteLapsed => &["runId", "blockId", "voter", "cause", "catalogue"],
         EventName::NoticeTestRequested => &["destination"],
         EventName::NoticesReported => &["answers"],
         EventName::BudgetUpdated => &["updatedAt"],
@@ -267,6 +271,10 @@ pub fn actor(event: &Event) -> Option<&Actor> {
         Event::HoldLifted(event) => Some(&event.by),
         Event::ScheduleCreated(event) => Some(&event.by),
         Event::ScheduleDisabled(event) => Some(&event.by),
+        Event::PrincipalAdded(event) => event.by.as_ref(),
+        Event::PrincipalChanged(event) => event.by.as_ref(),
+        Event::PrincipalTokensChanged(event) => event.by.as_ref(),
+        Event::PrincipalRevoked(event) => event.by.as_ref(),
         Event::IncidentResolved(event) => Some(&event.by),
         // The services append these events. `StepReported` has no actor either, because a worker is identified by
         // its completion token.
@@ -286,6 +294,7 @@ pub fn actor(event: &Event) -> Option<&Actor> {
         | Event::ExecutionHeld(_)
         | Event::StepProposed(_)
         | Event::StepBlocked(_)
+        | Event::VoteLapsed(_)
         | Event::StepStarted(_)
         | Event::StepAccepted(_)
         | Event::StepCompleted(_)
@@ -311,6 +320,7 @@ pub fn step_of(event: &Event) -> Option<&StepId> {
         Event::StepJudged(event) => Some(&event.step_id),
         Event::StepProposed(event) => Some(&event.step_id),
         Event::StepBlocked(event) => Some(&event.step_id),
+        Event::VoteLapsed(event) => Some(&event.step_id),
         Event::StepStarted(event) => Some(&event.step_id),
         Event::StepAccepted(event) => Some(&event.step_id),
         Event::StepCompleted(event) => Some(&event.step_id),
@@ -336,6 +346,10 @@ pub fn step_of(event: &Event) -> Option<&StepId> {
         | Event::HoldLifted(_)
         | Event::ScheduleCreated(_)
         | Event::ScheduleDisabled(_)
+        | Event::PrincipalAdded(_)
+        | Event::PrincipalChanged(_)
+        | Event::PrincipalTokensChanged(_)
+        | Event::PrincipalRevoked(_)
         | Event::NoticesSet(_)
         | Event::NoticeTestRequested(_)
         | Event::NoticesReported(_)

@@ -39,9 +39,11 @@ mod domain {
     mod notices;
     mod planning;
     mod playbooks;
+    mod principals;
     mod reports;
     mod resolving;
     mod retrying;
+    mod revocation;
     mod running;
     mod schedules;
     mod schemas;

@@ -222,7 +222,7 @@ impl Api {
             );
             return;
         }
-        let outgoing = match self.build_http_request(&mut request) {
+        let outgoing = match self.build_http_request(&mut request).await {
             Ok(http_request) => {
                 let rejection_context = RejectionContext::of(&http_request);
                 match self.routes.clone().oneshot(http_request).await {
@@ -250,7 +250,7 @@ impl Api {
     }
 
     /// Converts a message to an HTTP request from the principal named in its subject.
-    fn build_http_request(&self, request: &mut Incoming) -> Result<Request<Body>, Problem> {
+    async fn build_http_request(&self, request: &mut Incoming) -> Result<Request<Body>, Problem> {
         let not_found = || Problem::new(Code::NotFound, "the subject does not match any operation");
         let (workspace, principal, operation) =
             split_subject(&request.subject).ok_or_else(not_found)?;
@@ -261,12 +261,12 @@ impl Api {
         *http_request.headers_mut() =
             read.map_err(|problem| RejectionContext::of(&http_request).annotate_problem(problem))?;
         *http_request.body_mut() = Body::from(mem::take(&mut request.payload));
-        let authenticated = self.authenticator.find_by_identity(&workspace, &principal).ok_or_else(|| {
-            let detail = format!(
-                "`{principal}` has no valid credential in workspace `{workspace}`: contact your administrator"
-            );
-            RejectionContext::of(&http_request).annotate_problem(Problem::new(Code::Unauthenticated, detail))
-        })?;
+        let authenticated = self
+            .authenticator
+            .authenticate_broker_user(&workspace, &principal)
+            .await;
+        let authenticated = authenticated
+            .map_err(|problem| RejectionContext::of(&http_request).annotate_problem(problem))?;
         http_request
             .extensions_mut()
             .insert(Preauthenticated(authenticated));

@@ -140,7 +140,7 @@ fn visible_feed(
         headers.insert("last-event-id", value);
     }
     let after = parameters.resume_position(&headers);
-    let filter = parameters.filter(&principal_with(grants));
+    let filter = parameters.filter(&principal_with(grants), None);
     Some(VisibleFeed {
         events: filter.event_filter.events,
         after,
@@ -152,6 +152,7 @@ fn principal_with(grants: &[Grant]) -> Principal {
     Principal {
         actor: Actor {
             via: None,
+            name_since: None,
             kind: ActorType::User,
             id: "someone".parse().unwrap(),
             grants: grants.iter().map(Grant::to_string).collect(),

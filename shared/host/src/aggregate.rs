@@ -155,6 +155,20 @@ impl Aggregate for Holds {
     }
 }
 
+impl Aggregate for domain::principal::PrincipalHistory {
+    fn empty() -> Self {
+        Self::default()
+    }
+
+    fn evolve(self, recorded: &RecordedEvent) -> Self {
+        Self::evolve(self, recorded)
+    }
+
+    fn head(&self) -> Option<&Head> {
+        self.head.as_ref()
+    }
+}
+
 impl Aggregate for Schedule {
     fn empty() -> Self {
         Self::default()

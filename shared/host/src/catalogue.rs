@@ -146,6 +146,11 @@ impl Follower {
         Ok(self.confirm_since(earliest, 0).await?.catalogue)
     }
 
+    /// Returns the catalog as far as it has been read, without confirming it.
+    pub async fn unconfirmed(&self) -> Arc<Catalogue> {
+        Arc::clone(&self.state.lock().await.catalogue)
+    }
+
     async fn confirm(&self, catalogue: &mut Arc<Catalogue>) -> Result<(), FollowError> {
         let end = self.journal.last_sequence(StreamId::Catalogue).await?;
         let seen = catalogue.sequence();

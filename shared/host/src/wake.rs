@@ -81,7 +81,8 @@ impl Wake {
             | AggregateKind::Skill
             | AggregateKind::Policy
             | AggregateKind::Hold
-            | AggregateKind::Schedule => None,
+            | AggregateKind::Schedule
+            | AggregateKind::Principal => None,
         };
         match about {
             // When an incident is resolved, process the affected execution again, whatever its version.

@@ -130,6 +130,8 @@ pub const fn triggering_events(service: Service) -> &'static [(Purpose, &'static
                     EventName::StepCorrected,
                     EventName::StepResolved,
                     EventName::HoldLifted,
+                    EventName::PrincipalChanged,
+                    EventName::PrincipalRevoked,
                     EventName::IncidentResolved,
                 ],
             ),

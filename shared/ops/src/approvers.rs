@@ -4,16 +4,18 @@
 //! The check needs the principals file, and its result is not conclusive: users may be added later, and users from
 //! an identity provider are not in any file. It therefore only warns and never rejects a bundle.
 
-use std::{collections::BTreeSet, path::Path};
+use std::{collections::BTreeSet, path::Path, sync::Arc};
 
 use auth::principals::{
-    Document,
+    Credential, Document,
     assignable::AssignableGrant,
+    roster::Roster,
     voters::{ApproverShortage, find_shortages},
 };
 use contracts::{
     bundle::Bundle, facts::Eligible, ids::WorkspaceId, registry::Grant, wording::edit_distance,
 };
+use domain::principal::directory::Directory;
 use host::clock::{Ambient as _, System};
 use policy::{bounds, engine::Engine};
 use terminal::{
@@ -21,24 +23,34 @@ use terminal::{
     session::GlobalArgs,
 };
 
+use crate::log;
+
 /// Returns a warning for each policy with too few approvers. Returns no warnings if the principals file is not on
 /// this machine.
-pub fn approver_warnings(bundle: &Bundle, global: &GlobalArgs) -> Vec<String> {
+pub async fn approver_warnings(bundle: &Bundle, global: &GlobalArgs) -> Vec<String> {
     let file = global.context_sibling("principals.json");
     let is_local = file.exists() && !global.is_logged_in();
-    match (is_local, global.context()) {
-        (true, Ok(context)) => {
-            warnings_for_file(bundle, &file, &context.workspace, &global.command_prefix())
-        }
-        (true | false, _) => Vec::new(),
-    }
+    let Some(context) = global.context().ok().filter(|_| is_local) else {
+        return Vec::new();
+    };
+    let catalogue = async { log::catalogue(&log::reader_options(&context)?).await };
+    let recorded = catalogue.await.map(|it| Arc::clone(it.principals()));
+    let (workspace, prefix) = (&context.workspace, global.command_prefix());
+    warnings_for_file(
+        bundle,
+        &file,
+        recorded.unwrap_or_default(),
+        workspace,
+        &prefix,
+    )
 }
 
-/// Like [`approver_warnings`], for a given principals file. `command_prefix` starts the command in the suggested
-/// fix.
+/// Like [`approver_warnings`], for a given principals file and the principals in the log. `command_prefix` starts
+/// the command in the suggested fix.
 pub fn warnings_for_file(
     bundle: &Bundle,
     file: &Path,
+    recorded: Arc<Directory>,
     workspace: &WorkspaceId,
     command_prefix: &str,
 ) -> Vec<String> {
@@ -49,28 +61,18 @@ pub fn warnings_for_file(
     let (Ok(document), Ok(engine)) = (Document::read(file), Engine::load(bundle)) else {
         return Vec::new();
     };
-    let shortages = find_shortages(
-        engine.approvers(),
-        &document.principals,
-        workspace,
-        System.now(),
-    );
+    let known = Roster::new(document.principals, recorded).in_workspace(workspace);
+    let shortages = find_shortages(engine.approvers(), &known, workspace, System.now());
     shortages
         .iter()
         .map(|shortage| describe_shortage(shortage, file, command_prefix))
-        .chain(misspelled_principals(&engine, &document, workspace))
+        .chain(misspelled_principals(&engine, &known))
         .collect()
 }
 
 /// Returns a warning for each principal in a policy that does not exist, but resembles one that does: it has another
 /// type, or nearly the same ID.
-fn misspelled_principals(
-    engine: &Engine,
-    document: &Document,
-    workspace: &WorkspaceId,
-) -> Vec<String> {
-    let principals = document.principals.iter();
-    let known: Vec<_> = principals.filter(|it| it.workspace == *workspace).collect();
+fn misspelled_principals(engine: &Engine, known: &[Credential]) -> Vec<String> {
     let warning = |(policy, kind, id): (&str, String, String)| {
         let candidates = known.iter().map(|it| {
             let known_kind = format!("{:?}", it.kind);

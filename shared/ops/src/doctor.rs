@@ -9,12 +9,14 @@
 //! * [`permissions`]: the permissions of broker users
 //! * [`clocks`]: clock skew
 //! * [`access`]: tokens, and the approvers that policies require
+//! * [`agents`]: agents that can reach the work of others
 //! * [`workers`]: whether a worker is connected for each skill
 //! * [`notices`]: whether notifications reach their destinations
 //! * [`incidents`]: open incidents
 
 pub mod access;
 pub mod addresses;
+pub mod agents;
 pub mod broker;
 pub mod certificates;
 pub mod clocks;

@@ -4,7 +4,7 @@ use std::{fs, sync::Arc};
 
 use anyhow::Context as _;
 use client::{context::Context, failure::Failure};
-use contracts::bundle::Bundle;
+use domain::catalogue::Catalogue;
 use host::catalogue::Follower;
 use journal::{
     Journal,
@@ -69,18 +69,11 @@ pub fn connection_error(error: ConnectError) -> Failure {
     }
 }
 
-/// Returns the active bundle of the context's workspace.
-pub async fn active_policy(
-    context: &Context,
-    reader: &ConnectOptions,
-) -> Result<Option<Bundle>, Failure> {
+/// Reads the whole catalog.
+pub async fn catalogue(reader: &ConnectOptions) -> Result<Arc<Catalogue>, Failure> {
     let journal = connect(reader).await?;
     let follower = Follower::new(Arc::clone(&journal));
-    let catalogue = follower
-        .catalogue_since(Instant::now())
-        .await
-        .map_err(anyhow::Error::new)?;
+    let catalogue = follower.catalogue_since(Instant::now()).await;
     journal.close().await;
-    let policy = catalogue.active_policy(&context.workspace);
-    Ok(policy.map(|policy| policy.bundle.as_ref().clone()))
+    Ok(catalogue.map_err(anyhow::Error::new)?)
 }

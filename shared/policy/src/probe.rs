@@ -154,6 +154,7 @@ fn sample(
         version: FACTS_VERSION,
         actor: Actor {
             via: None,
+            name_since: None,
             kind,
             id: "probe".parse()?,
             grants: some("probe"),

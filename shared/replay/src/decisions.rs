@@ -48,6 +48,7 @@ pub fn derive(
         | Event::ExecutionHeld(_)
         | Event::StepProposed(_)
         | Event::StepBlocked(_)
+        | Event::VoteLapsed(_)
         | Event::StepStarted(_)
         | Event::StepSkipped(_)
         | Event::StepCompensated(_)

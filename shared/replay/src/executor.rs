@@ -56,6 +56,7 @@ fn recorded_catalogue(event: &Event) -> Option<u64> {
         Event::ExecutionHeld(event) => Some(event.catalogue),
         Event::StepProposed(event) => Some(event.catalogue),
         Event::StepBlocked(event) => Some(event.catalogue),
+        Event::VoteLapsed(event) => Some(event.catalogue),
         Event::StepStarted(event) => Some(event.catalogue),
         Event::StepSkipped(event) => event.catalogue,
         Event::ExecutionStopping(event) => event.catalogue,

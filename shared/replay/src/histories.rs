@@ -179,7 +179,7 @@ impl Fold {
             AggregateKind::Hold => Self::Hold(Holds::default()),
             AggregateKind::Schedule => Self::Schedule(Schedule::default()),
             AggregateKind::Budget => Self::Budget(Budget::default()),
-            AggregateKind::Incident => Self::Unfolded,
+            AggregateKind::Incident | AggregateKind::Principal => Self::Unfolded,
         }
     }
 

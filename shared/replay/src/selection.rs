@@ -44,7 +44,8 @@ impl Selection {
                     AggregateKind::Skill
                     | AggregateKind::Policy
                     | AggregateKind::Hold
-                    | AggregateKind::Schedule => owner == workspace || owner.is_global(),
+                    | AggregateKind::Schedule
+                    | AggregateKind::Principal => owner == workspace || owner.is_global(),
                 }
             }
         }

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use contracts::{
     canonical::Digest,
+    ids::PrincipalId,
     position::{Position, StreamId},
     record::RecordedEvent,
     subject::Subject,
@@ -28,7 +29,7 @@ pub struct CheckpointVerifier {
 struct EvidenceVerifier {
     shown: CompletenessClaim,
     decided_on: CatalogueBound,
-    catalogue: Vec<(u64, Option<Timestamp>, Digest)>,
+    catalogue: Vec<(u64, Option<Timestamp>, Option<PrincipalId>, Digest)>,
     execution: Vec<Digest>,
 }
 
@@ -98,10 +99,11 @@ impl EvidenceVerifier {
                 .map(|it: Subject| it.aggregate),
         };
         let (workspace, execution) = (&self.shown.workspace, self.shown.execution);
+        let (sequence, time) = (entry.position.sequence, recorded.map(RecordedEvent::time));
         match subject.and_then(|it| EvidencePart::of(workspace, execution, &it)) {
-            Some(EvidencePart::Catalogue) => {
-                let time = recorded.map(RecordedEvent::time);
-                self.catalogue.push((entry.position.sequence, time, hash));
+            Some(EvidencePart::Catalogue) => self.catalogue.push((sequence, time, None, hash)),
+            Some(EvidencePart::Principal(id)) => {
+                self.catalogue.push((sequence, time, Some(id), hash));
             }
             Some(EvidencePart::Execution) => {
                 if let Some(recorded) = recorded {
@@ -121,9 +123,14 @@ impl EvidenceVerifier {
             ..
         } = self.shown.clone();
         let catalogue = self.catalogue.into_iter();
-        let decided_on =
-            catalogue.filter(|(sequence, time, _)| self.decided_on.includes(*sequence, *time));
-        let mut all: Vec<Digest> = decided_on.map(|(_, _, hash)| hash).collect();
+        let bound = &self.decided_on;
+        let decided_on = catalogue.filter(|(sequence, time, principal, _)| {
+            let is_involved = principal
+                .as_ref()
+                .is_none_or(|id| bound.principals.contains(id));
+            is_involved && bound.includes(*sequence, *time)
+        });
+        let mut all: Vec<Digest> = decided_on.map(|(.., hash)| hash).collect();
         all.extend(self.execution);
         let found = all.len();
         (CompletenessClaim::new(workspace, execution, &all) != self.shown).then(|| {

@@ -234,7 +234,8 @@ impl Walk {
             | AggregateKind::Skill
             | AggregateKind::Policy
             | AggregateKind::Hold
-            | AggregateKind::Schedule => summary.other_aggregates += 1,
+            | AggregateKind::Schedule
+            | AggregateKind::Principal => summary.other_aggregates += 1,
         }
         Box::new(History::new(aggregate))
     }

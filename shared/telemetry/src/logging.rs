@@ -91,7 +91,8 @@ pub fn aggregate_span(aggregate: &AggregateId, traceparent: Option<&str>) -> Spa
         | AggregateKind::Skill
         | AggregateKind::Policy
         | AggregateKind::Hold
-        | AggregateKind::Schedule => error_span!("on", %aggregate, trace),
+        | AggregateKind::Schedule
+        | AggregateKind::Principal => error_span!("on", %aggregate, trace),
     }
 }
 

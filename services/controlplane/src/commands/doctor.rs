@@ -69,6 +69,10 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<ExitCode, Failure> {
                 findings: access::check(&setup, &broker, &global.command_prefix()).await?,
             },
             Group {
+                about: "agents",
+                findings: ops::doctor::agents::check(&setup).await,
+            },
+            Group {
                 about: "workers",
                 findings: workers::check(&setup).await,
             },
@@ -103,6 +107,7 @@ pub fn render_report(screen: Screen, report: &Report) -> String {
             let mark = match finding.state {
                 State::Well => screen.success("ok     "),
                 State::Wrong => screen.alert("FAIL   "),
+                State::Warning => screen.waiting("warning"),
                 State::Unknown => screen.faint("unknown"),
             };
             let topic = screen.bold(&format!("{about:<12}"));

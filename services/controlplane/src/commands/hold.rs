@@ -53,6 +53,9 @@ pub struct Scope {
     /// Everything requested by this user or client
     #[arg(long, value_name = "ID")]
     actor: Option<PrincipalId>,
+    /// Everything that this user requested before it was revoked; `user revoke` places this hold
+    #[arg(long, value_name = "ID")]
+    revoked: Option<PrincipalId>,
     /// Everything in the workspace
     #[arg(long)]
     all: bool,
@@ -64,6 +67,7 @@ impl Scope {
             skill,
             publisher,
             actor,
+            revoked,
             all: _,
         } = self;
         if let Some(publisher) = publisher {
@@ -78,6 +82,7 @@ impl Scope {
         Ok(skill
             .map(HoldScope::Skill)
             .or_else(|| actor.map(HoldScope::Actor))
+            .or_else(|| revoked.map(HoldScope::Revoked))
             .unwrap_or(HoldScope::All))
     }
 }

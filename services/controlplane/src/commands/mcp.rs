@@ -7,6 +7,7 @@ use client::{
     failure::Failure,
 };
 use edge::config::names;
+use local::up::identities::DESKTOP_AGENT;
 use mcp::{
     call::{WAIT_S_DEFAULT, WAIT_S_MAX},
     http::{self, ListenSettings},
@@ -76,6 +77,12 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
         };
         return http::serve(endpoint, settings, global.screen(), stop.graceful_token()).await;
     }
-    let session = global.session("submitter")?;
+    // A data directory from an earlier release has no agent identity.
+    let has_agent = global.context()?.identities.contains_key(DESKTOP_AGENT);
+    let session = global.session(if has_agent {
+        DESKTOP_AGENT
+    } else {
+        "submitter"
+    })?;
     mcp::stdio::serve(session.api, wait).await
 }

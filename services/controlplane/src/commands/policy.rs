@@ -96,7 +96,7 @@ pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
             let bundle = load_bundle(&session.api, &bundle).await?;
             let screen = session.screen;
             let unknown = policy_references::warnings(&session.api, &bundle).await;
-            for warning in warnings(&bundle, global).into_iter().chain(unknown) {
+            for warning in warnings(&bundle, global).await.into_iter().chain(unknown) {
                 screen.line(&screen.waiting(&format!("warning: {warning}")));
             }
             let output = activate_policy(&session.api, bundle).await?;
@@ -219,7 +219,7 @@ async fn check(global: &GlobalArgs, bundle: &Bundle, strict: bool) -> Result<(),
         findings = loaded.err().unwrap_or_default();
     }
     let hash = bundle.hash().ok();
-    let mut warnings = warnings(bundle, global);
+    let mut warnings = warnings(bundle, global).await;
     if findings.is_empty() {
         warnings.extend(policy_references::warnings_if_reachable(global, bundle).await);
     }
@@ -280,7 +280,8 @@ fn default(global: &GlobalArgs, write: Option<&Path>) -> Result<(), Failure> {
 
 /// Returns warnings if the bundle lacks policies, trusted publishers or approvers. Such a bundle is valid, but
 /// probably a mistake.
-fn warnings(bundle: &Bundle, global: &GlobalArgs) -> Vec<String> {
+async fn warnings(bundle: &Bundle, global: &GlobalArgs) -> Vec<String> {
+    let approvers = approvers::approver_warnings(bundle, global).await;
     let policies = bundle.policies.is_empty();
     let policies = policies.then_some("this bundle has no policies, so it denies everything");
     let trust = bundle.trust.publishers.is_empty();
@@ -297,7 +298,7 @@ fn warnings(bundle: &Bundle, global: &GlobalArgs) -> Vec<String> {
                 .iter()
                 .flat_map(::policy::engine::Engine::undeclared_names),
         )
-        .chain(approvers::approver_warnings(bundle, global))
+        .chain(approvers)
         .collect()
 }
 

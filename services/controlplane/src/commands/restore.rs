@@ -11,6 +11,7 @@ use std::{
 
 use client::{context::NatsTls, failure::Failure};
 use contracts::ids::WorkspaceId;
+use journal::permissions::OPERATOR;
 use local::up::{self, broker, child::Children, directory::Directory, setup::LocalSetup};
 use ops::{
     backup::{
@@ -103,9 +104,11 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
         let workspace = args.workspace.as_ref().or(backup.workspace.as_ref());
         let workspace = workspace.map_or("WORKSPACE", WorkspaceId::as_str);
         let next = format!(
-            "users are not restored, and a schedule skips its runs while its owner is missing: add users first, with \
+            "a backup from a release before 0.2.0 contains no users, and a schedule skips its runs while its owner is \
+             missing: add them first, with \
              `controlplane user add ID --role ROLE --principals {principals} --workspace {workspace}`\n\
-             run `controlplane up --data {data}` to start the control plane with new tokens and a new checkpoint key; \
+             run `controlplane up --data {data}` to start the control plane with new tokens for its own identities \
+             and a new checkpoint key; \
              repeat any `--bridge` and `--notices` options, which a backup does not contain"
         );
         (restored, next)
@@ -114,7 +117,8 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
         UnfinishedAction::Cancel => "scheduled runs that were due since the backup are skipped\n",
         UnfinishedAction::GoOn => "",
     };
-    print_summary(&restored, &format!("{schedules}{next}"), screen)
+    let users = "users and tokens are as they were at the backup: repeat any later revocations\n";
+    print_summary(&restored, &format!("{schedules}{users}{next}"), screen)
 }
 
 fn print_summary(restored: &RestoreSummary, next: &str, screen: Screen) -> Result<(), Failure> {
@@ -229,15 +233,22 @@ async fn restore_unverified(
                 passwords: running.passwords,
                 streams: backup.stream_count()?,
             };
-            backup
-                .restore(
-                    &args.directory,
-                    args.unfinished,
-                    &broker_settings,
-                    running.replicas,
-                    screen,
-                )
-                .await
+            let (replicas, unfinished) = (running.replicas, args.unfinished);
+            let restoring = backup.restore(
+                &args.directory,
+                unfinished,
+                &broker_settings,
+                replicas,
+                screen,
+            );
+            let restored = restoring.await?;
+            // Replay has already reported a catalog that cannot be read.
+            if let Some(reader) = broker_settings.options(OPERATOR)?
+                && let Ok(catalogue) = ops::log::catalogue(&reader).await
+            {
+                up::identities::restore_principals(&directory, catalogue.principals())?;
+            }
+            Ok(restored)
         }))
         .await;
     up::shut_down(&directory, screen, children).await;

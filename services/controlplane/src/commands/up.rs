@@ -55,12 +55,17 @@ pub fn print_summary(
             "{command_prefix} intent submit \"Say hello\" --draft {} --watch",
             shell_quote(&directory.example().to_string_lossy())
         );
+        let agent = if context.identities.contains_key(local::up::identities::DESKTOP_AGENT) {
+            "  desktop-agent  is used by `mcp`, and can reach only its own work\n"
+        } else {
+            ""
+        };
         format!(
             "\n{up}\n  {url}\n  {link}  (one-time link that signs your browser in as the approver)\n  \
              {url}/mcp  (Model Context Protocol endpoint for agents)\n  metrics of each service: see \
-             {targets}\n\nWorkspace `{workspace}` has three identities (their tokens are in {context}):\n  \
-             submitter  submits intents\n  approver   approves or rejects the submitter's requests\n  \
-             admin      installs skills and activates policies\n\nNext, in another terminal:\n  {submit}\n  \
+             {targets}\n\nWorkspace `{workspace}` has these identities (their tokens are in {context}):\n  \
+             submitter      submits intents\n  approver       approves or rejects requests\n  \
+             admin          manages skills, policies and users\n{agent}\nNext, in another terminal:\n  {submit}\n  \
              {command_prefix} execution list\n\nPress Ctrl-C to stop.",
             up = screen.success("The control plane is up."),
             url = context.url,

@@ -1,104 +1,118 @@
-//! `user add|list|rotate|revoke`: manages the principals that may use the API. These commands edit the principals
-//! file, which intake and the projector reload when it changes.
+//! `user add|list|change|rotate|revoke|reinstate`: manages the principals that may use the API.
+//!
+//! * [`target`]: whether a command edits the principals file or calls the API
+//! * [`file`]: editing the file
+//! * [`list`], [`revoke`]: those commands
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    fs::{self, File, TryLockError},
-    os::unix::{self, fs::MetadataExt as _},
-    path::{Path, PathBuf},
-};
+mod file;
+mod list;
+mod revoke;
+mod target;
 
-use anyhow::Context as _;
-use auth::principals::{Credential, Document, assignable::AssignableGrant, token_hash};
-use client::{
-    context::Identity,
-    failure::Failure,
-    secrets::{random_secret, write_private},
-};
+use std::collections::BTreeSet;
+
+use auth::principals::{Credential, assignable::AssignableGrant, token_hash};
+use client::{failure::Failure, secrets::random_secret};
 use contracts::{
     facts::ActorType,
+    hold::PROPAGATION_DELAY_MAX,
     ids::{PrincipalId, WorkspaceId},
-    registry::Role,
+    operations::principal::{
+        AddInput, ChangeInput, ChangeOutput, ReinstateInput, RotateInput, TokenOutput,
+    },
+    principal::{OVERLAP_MINUTES_DEFAULT, PrincipalSource},
+    registry::{OperationName, Role},
     time::Timestamp,
 };
 use host::clock::{Ambient as _, System};
 use journal::permissions::caller_name;
-use local::up::directory::CREDENTIALS;
 use ops::users;
 use serde_json::json;
 use terminal::{screen::Screen, session::GlobalArgs};
+use tokio::time::sleep;
+
+use self::target::{Target, TargetArgs};
 
 #[derive(Debug, clap::Subcommand)]
 pub enum Command {
     /// Add a user and print its token, which is shown only once
-    Add {
-        /// User ID, such as a login name
-        id: PrincipalId,
-        #[command(flatten)]
-        place: PrincipalsFileArgs,
-        /// Type of principal; an agent can never vote, regardless of its roles
-        #[arg(long = "type", value_enum, default_value_t, value_name = "TYPE")]
-        kind: Kind,
-        /// Role to assign, which is a predefined set of grants; may be repeated
-        #[arg(long = "role", value_name = "ROLE", required_unless_present = "grants")]
-        roles: Vec<Role>,
-        /// Individual grant, such as `act-as`, or a custom one used only by policies, such as `team.finance`; may
-        /// be repeated
-        #[arg(long = "grant", value_name = "GRANT")]
-        grants: Vec<AssignableGrant>,
-        /// Time after which the token is rejected
-        #[arg(long, value_name = "TIMESTAMP")]
-        expires: Option<Timestamp>,
-    },
+    Add(AddArgs),
     /// List users and their permissions
     List {
         #[command(flatten)]
-        place: PrincipalsFileArgs,
+        target: TargetArgs,
+        /// Include revoked users
+        #[arg(long)]
+        revoked: bool,
     },
+    /// Replace a user's roles or grants; its tokens remain valid
+    Change(ChangeArgs),
     /// Issue a new token; earlier tokens expire after an overlap period
-    Rotate {
-        /// User ID, such as a login name
+    Rotate(RotateArgs),
+    /// Revoke a user's tokens and unused votes, and hold its unfinished executions
+    Revoke(revoke::Args),
+    /// Let a revoked user of an identity provider sign in again
+    Reinstate {
+        /// User ID, as `<provider>:<subject>`
         id: PrincipalId,
-        #[command(flatten)]
-        place: PrincipalsFileArgs,
-        /// Number of minutes during which both the old and new tokens are valid
-        #[arg(long, default_value_t = 60, value_name = "MINUTES")]
-        overlap: u32,
-    },
-    /// Revoke all of a user's tokens; takes effect within a second
-    Revoke {
-        /// User ID, such as a login name
-        id: PrincipalId,
-        #[command(flatten)]
-        place: PrincipalsFileArgs,
     },
 }
 
-/// Options that select the principals file and a workspace in it.
 #[derive(Debug, clap::Args)]
-pub struct PrincipalsFileArgs {
-    /// Principals file; defaults to the one next to the context file
-    #[arg(long, value_name = "FILE")]
-    principals: Option<PathBuf>,
-    /// Workspace; defaults to the context's workspace
-    #[arg(long)]
-    workspace: Option<WorkspaceId>,
+pub struct AddArgs {
+    /// User ID, such as a login name
+    id: PrincipalId,
+    #[command(flatten)]
+    target: TargetArgs,
+    /// Type of principal; an agent can never vote, regardless of its roles
+    #[arg(long = "type", value_enum, default_value_t, value_name = "TYPE")]
+    kind: Kind,
+    /// Role to assign, which is a predefined set of grants; may be repeated [default for an agent: `agent`, which
+    /// also replaces `submitter`]
+    #[arg(long = "role", value_name = "ROLE")]
+    roles: Vec<Role>,
+    /// Individual grant, such as `act-as`, or a custom one used only by policies, such as `team.finance`; may be
+    /// repeated
+    #[arg(long = "grant", value_name = "GRANT")]
+    grants: Vec<AssignableGrant>,
+    /// Time after which the token is rejected
+    #[arg(long, value_name = "TIMESTAMP")]
+    expires: Option<Timestamp>,
 }
 
-impl PrincipalsFileArgs {
-    fn file(&self, global: &GlobalArgs) -> Result<PathBuf, Failure> {
-        if let Some(file) = &self.principals {
-            return Ok(file.clone());
-        }
-        if global.is_logged_in() {
-            return Err(Failure::Usage(
-                "users of a remote control plane are managed on its host: use `--principals` to specify \
-                 the principals file that its intake and projector services read"
-                    .to_owned(),
-            ));
-        }
-        Ok(global.context_sibling("principals.json"))
-    }
+#[derive(Debug, clap::Args)]
+#[command(group = clap::ArgGroup::new("change").required(true).multiple(true))]
+pub struct ChangeArgs {
+    /// User ID, such as a login name
+    id: PrincipalId,
+    #[command(flatten)]
+    target: TargetArgs,
+    /// Role that the user has from now on; may be repeated
+    #[arg(long = "role", value_name = "ROLE", group = "change")]
+    roles: Vec<Role>,
+    /// Individual grant that the user has from now on; may be repeated
+    #[arg(long = "grant", value_name = "GRANT", group = "change")]
+    grants: Vec<AssignableGrant>,
+    /// Remove all roles
+    #[arg(long, conflicts_with = "roles", group = "change")]
+    no_roles: bool,
+    /// Remove all individual grants
+    #[arg(long, conflicts_with = "grants", group = "change")]
+    no_grants: bool,
+}
+
+#[derive(Debug, clap::Args)]
+pub struct RotateArgs {
+    /// User ID, such as a login name
+    id: PrincipalId,
+    #[command(flatten)]
+    target: TargetArgs,
+    /// Number of minutes during which both the old and new tokens are valid
+    #[arg(long, default_value_t = OVERLAP_MINUTES_DEFAULT, value_name = "MINUTES")]
+    overlap: u32,
+    /// Time after which the new token is rejected [default: the expiry of the current token]
+    #[arg(long, value_name = "TIMESTAMP")]
+    expires: Option<Timestamp>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, clap::ValueEnum)]
@@ -119,114 +133,185 @@ impl From<Kind> for ActorType {
     }
 }
 
-pub fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
-    let screen = global.screen();
+pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
     match command {
-        Command::Add {
-            id,
-            place: location,
-            kind,
-            roles,
-            grants,
-            expires,
-        } => {
-            let mut principals_file = PrincipalsFile::open(&location, global)?;
-            if principals_file.credentials_for(&id).next().is_some() {
-                return Err(Failure::Usage(format!(
-                    "`{id}` already exists: issue a new token with `user rotate`, or revoke it first"
-                )));
-            }
-            let token = random_secret();
-            principals_file.document.principals.push(Credential {
-                id: id.clone(),
-                kind: kind.into(),
-                workspace: principals_file.workspace.clone(),
-                roles: roles.into_iter().collect(),
-                grants: grants.iter().map(ToString::to_string).collect(),
-                token_hash: token_hash(&token),
-                not_after: expires,
-            });
-            principals_file.write()?;
-            print_token(screen, &id, &token);
+        Command::Add(args) => add(args, global).await,
+        Command::List { target, revoked } => {
+            list::run(target.resolve(global)?, revoked, global).await
         }
-        Command::List { place: location } => {
-            list(&PrincipalsFile::read(&location, global)?, screen);
+        Command::Change(args) => change(args, global).await,
+        Command::Rotate(args) => rotate(args, global).await,
+        Command::Revoke(args) => revoke::run(args, global).await,
+        Command::Reinstate { id } => {
+            let (session, input) = (
+                global.session("admin")?,
+                ReinstateInput { principal_id: id },
+            );
+            let output: ChangeOutput = session
+                .api
+                .call(OperationName::PrincipalReinstate, &input)
+                .await?;
+            sleep(PROPAGATION_DELAY_MAX).await;
+            let id = &output.principal.id;
+            let text =
+                || format!("`{id}` can sign in again, without its earlier executions and votes");
+            session.screen.print_result(&output, text);
+            Ok(())
         }
-        Command::Rotate {
-            id,
-            place: location,
-            overlap,
-        } => {
-            let mut principals_file = PrincipalsFile::open(&location, global)?;
-            let now = System.now();
-            let end = now.plus_ms(u64::from(overlap) * 60_000);
-            let Some(mut credential) = principals_file.credentials_for(&id).next_back().cloned()
-            else {
-                return Err(principals_file.unknown_principal_error(&id));
+    }
+}
+
+async fn add(args: AddArgs, global: &GlobalArgs) -> Result<(), Failure> {
+    let (id, kind, screen) = (&args.id, ActorType::from(args.kind), global.screen());
+    let grants: BTreeSet<String> = args.grants.iter().map(ToString::to_string).collect();
+    let roles = Role::for_new_principal(
+        kind,
+        args.roles.iter().copied().collect(),
+        !grants.is_empty(),
+    );
+    require_permissions(&roles, &grants)?;
+    let is_narrowed = args.roles.iter().any(|role| !roles.contains(role));
+    match args.target.resolve(global)? {
+        Target::Remote(api) => {
+            let input = AddInput {
+                principal_id: id.clone(),
+                kind,
+                roles: Some(roles.into_iter().collect()),
+                grants: Some(grants.into_iter().collect()),
+                not_after: args.expires,
             };
-            if !is_unexpired(&credential, now) {
-                return Err(Failure::Unsuccessful(format!(
-                    "`{id}` has expired: revoke it and add it again"
-                )));
-            }
-            let token = random_secret();
-            credential.token_hash = token_hash(&token);
-            let workspace = principals_file.workspace.clone();
-            let credentials = principals_file.document.principals.iter_mut();
-            for before in credentials.filter(|it| it.id == id && it.workspace == workspace) {
-                before.not_after = Some(before.not_after.map_or(end, |at| at.min(end)));
-            }
-            // Drop the principal's expired credentials.
-            principals_file
-                .document
-                .principals
-                .retain(|it| it.id != id || it.workspace != workspace || is_unexpired(it, now));
-            principals_file.document.principals.push(credential);
-            principals_file.write()?;
-            print_token(screen, &id, &token);
-            let renewed = update_stored_token(&principals_file, global, &id, &token)?;
-            if !screen.is_json() {
-                if renewed {
-                    screen.line("the current context now uses the new token");
-                }
-                screen.line(&format!(
-                    "the broker password is unchanged: to change it, delete `{}` and regenerate the broker \
-                     configuration",
-                    password_file(&principals_file.workspace, &id)
-                ));
-            }
+            let output: TokenOutput = api.call(OperationName::PrincipalAdd, &input).await?;
+            print_token(screen, id, &output.token, "");
         }
-        Command::Revoke {
-            id,
-            place: location,
-        } => revoke(PrincipalsFile::open(&location, global)?, &id, screen)?,
+        Target::File(location, api) => {
+            let recorded = target::try_get(api.as_ref(), id)
+                .await
+                .map(|it| it.principal);
+            let is_revoked = recorded.as_ref().is_some_and(|it| it.revoked_at.is_some());
+            let is_in_log = recorded.is_some_and(|it| it.source == PrincipalSource::Api);
+            let token = random_secret();
+            location.edit(id, |credentials| {
+                if !is_revoked && (is_in_log || !credentials.is_empty()) {
+                    return Err(Failure::Usage(format!(
+                        "`{id}` already exists: issue a new token with `user rotate`, or revoke it first"
+                    )));
+                }
+                *credentials = vec![Credential {
+                    id: id.clone(),
+                    kind,
+                    workspace: location.workspace.clone(),
+                    roles,
+                    grants,
+                    token_hash: token_hash(&token),
+                    not_after: args.expires,
+                }];
+                Ok(())
+            })?;
+            if is_revoked {
+                // The name is rejected until intake has recorded the change to the file.
+                sleep(PROPAGATION_DELAY_MAX).await;
+            }
+            let advice = "\nto allow access over NATS, update the broker configuration with `controlplane \
+                          broker-config --principals`, or restart `up`";
+            print_token(screen, id, &token, advice);
+        }
+    }
+    if is_narrowed && !screen.is_json() {
+        screen.line(&format!(
+            "`{id}` has the role `agent` instead of `submitter`, so it can reach only its own work; to give it \
+             access to everyone's, run `user change {id} --role submitter`"
+        ));
     }
     Ok(())
 }
 
-fn revoke(
-    mut principals_file: PrincipalsFile,
-    id: &PrincipalId,
-    screen: Screen,
-) -> Result<(), Failure> {
-    if principals_file.credentials_for(id).next().is_none() {
-        return Err(principals_file.unknown_principal_error(id));
+async fn change(args: ChangeArgs, global: &GlobalArgs) -> Result<(), Failure> {
+    let id = &args.id;
+    let roles = (args.no_roles || !args.roles.is_empty()).then_some(args.roles);
+    let grants: Vec<String> = args.grants.iter().map(ToString::to_string).collect();
+    let grants = (args.no_grants || !grants.is_empty()).then_some(grants);
+    let mut result = (BTreeSet::new(), BTreeSet::new());
+    match args.target.resolve(global)?.of_user(id).await? {
+        Target::Remote(api) => {
+            let principal_id = id.clone();
+            let input = ChangeInput {
+                principal_id,
+                roles,
+                grants,
+            };
+            let output: ChangeOutput = api.call(OperationName::PrincipalChange, &input).await?;
+            result = (output.principal.roles, output.principal.grants);
+        }
+        Target::File(location, _) => location.edit(id, |credentials| {
+            for credential in credentials {
+                if let Some(roles) = &roles {
+                    credential.roles = roles.iter().copied().collect();
+                }
+                if let Some(grants) = &grants {
+                    credential.grants = grants.iter().cloned().collect();
+                }
+                require_permissions(&credential.roles, &credential.grants)?;
+                result
+                    .0
+                    .extend(credential.roles.iter().map(ToString::to_string));
+                result.1.extend(credential.grants.clone());
+            }
+            Ok(())
+        })?,
     }
-    let workspace = principals_file.workspace.clone();
-    principals_file
-        .document
-        .principals
-        .retain(|it| it.id != *id || it.workspace != workspace);
-    principals_file.write()?;
-    screen.print_result(&json!({ "id": id, "revoked": true }), || {
-        format!(
-            "revoked the tokens of `{id}` and its API access over NATS; its broker user and the \
-             password file `{}` remain until you remove the user from the broker configuration\n\
-             warning: its unfinished executions continue, and its votes still count: stop its executions \
-             with `hold place --actor {id}`",
-            password_file(&principals_file.workspace, id)
-        )
+    if global.context().is_ok() {
+        sleep(PROPAGATION_DELAY_MAX).await;
+    }
+    let (roles, grants) = result;
+    let output = json!({ "id": id, "roles": roles, "grants": grants });
+    global.screen().print_result(&output, || {
+        let all: Vec<_> = roles.iter().chain(&grants).map(String::as_str).collect();
+        format!("`{id}` now has these permissions: {}", all.join(", "))
     });
+    Ok(())
+}
+
+async fn rotate(args: RotateArgs, global: &GlobalArgs) -> Result<(), Failure> {
+    let (id, screen) = (&args.id, global.screen());
+    match args.target.resolve(global)?.of_user(id).await? {
+        Target::Remote(api) => {
+            let input = RotateInput {
+                principal_id: id.clone(),
+                overlap_minutes: Some(args.overlap),
+                not_after: args.expires,
+            };
+            let output: TokenOutput = api.call(OperationName::PrincipalRotate, &input).await?;
+            let advice = "\nwherever `login` saved the earlier token, log in again with this one";
+            print_token(screen, id, &output.token, advice);
+        }
+        Target::File(location, api) => {
+            let recorded = target::try_get(api.as_ref(), id).await;
+            if recorded.is_some_and(|it| it.principal.revoked_at.is_some()) {
+                return Err(Failure::Unsuccessful(format!(
+                    "`{id}` was revoked: add it again with `user add`"
+                )));
+            }
+            let (token, overlap_ms) = (random_secret(), u64::from(args.overlap) * 60_000);
+            location.rotate(id, &token, (overlap_ms, args.expires), System.now())?;
+            let advice = format!(
+                "\nthe broker password is unchanged: to change it, delete `{}` and regenerate the broker \
+                 configuration",
+                password_file(&location.workspace, id)
+            );
+            print_token(screen, id, &token, &advice);
+            if file::update_stored_token(&location, global, id, &token)? && !screen.is_json() {
+                screen.line("the current context now uses the new token");
+            }
+        }
+    }
+    Ok(())
+}
+
+fn require_permissions(roles: &BTreeSet<Role>, grants: &BTreeSet<String>) -> Result<(), Failure> {
+    if roles.is_empty() && grants.is_empty() {
+        let problem = "a user needs at least one role or grant: specify `--role` or `--grant`";
+        return Err(Failure::Usage(problem.to_owned()));
+    }
     Ok(())
 }
 
@@ -234,198 +319,8 @@ fn password_file(workspace: &WorkspaceId, id: &PrincipalId) -> String {
     users::password_file(&caller_name(workspace, id))
 }
 
-/// Replaces the principal's token in the context and in the credentials file from which `up` regenerates the
-/// context. Returns true if there was a token to replace.
-fn update_stored_token(
-    principals_file: &PrincipalsFile,
-    global: &GlobalArgs,
-    id: &PrincipalId,
-    token: &str,
-) -> Result<bool, Failure> {
-    if principals_file.file != global.context_sibling("principals.json") {
-        return Ok(false);
-    }
-    let renew = |identities: &mut BTreeMap<String, Identity>| {
-        let mut renewed = false;
-        for identity in identities
-            .values_mut()
-            .filter(|identity| identity.id == *id)
-        {
-            token.clone_into(&mut identity.token);
-            renewed = true;
-        }
-        renewed
-    };
-    let kept = global.context_sibling(CREDENTIALS);
-    let mut any = false;
-    if let Ok(bytes) = fs::read(&kept) {
-        let unreadable = || format!("cannot parse `{}`", kept.display());
-        let mut identities = serde_json::from_slice(&bytes).with_context(unreadable)?;
-        if renew(&mut identities) {
-            let bytes = serde_json::to_vec_pretty(&identities).map_err(anyhow::Error::new)?;
-            write_private(&kept, &bytes)
-                .with_context(|| format!("cannot write `{}`", kept.display()))?;
-            any = true;
-        }
-    }
-    // The context exists only while the control plane is running.
-    if let Ok(mut context) = global.context()
-        && context.workspace == principals_file.workspace
-        && renew(&mut context.identities)
-    {
-        global.write_context(&context)?;
-        any = true;
-    }
-    Ok(any)
-}
-
-fn is_unexpired(credential: &Credential, now: Timestamp) -> bool {
-    credential.not_after.is_none_or(|at| at > now)
-}
-
-/// The principals file, scoped to one workspace.
-struct PrincipalsFile {
-    file: PathBuf,
-    workspace: WorkspaceId,
-    document: Document,
-    /// The lock that prevents concurrent changes to the file.
-    _lock: Option<File>,
-}
-
-impl PrincipalsFile {
-    /// Locks the file for editing and reads it.
-    fn open(location: &PrincipalsFileArgs, global: &GlobalArgs) -> Result<Self, Failure> {
-        let lock = lock(&location.file(global)?.with_extension("lock"))?;
-        Ok(Self {
-            _lock: Some(lock),
-            ..Self::read(location, global)?
-        })
-    }
-
-    fn read(location: &PrincipalsFileArgs, global: &GlobalArgs) -> Result<Self, Failure> {
-        let workspace = match &location.workspace {
-            Some(workspace) => workspace.clone(),
-            None => global.context()?.workspace,
-        };
-        let file = location.file(global)?;
-        Ok(Self {
-            document: Document::read_unexpanded(&file).map_err(anyhow::Error::new)?,
-            file,
-            workspace,
-            _lock: None,
-        })
-    }
-
-    fn credentials_for(&self, id: &PrincipalId) -> impl DoubleEndedIterator<Item = &Credential> {
-        let all = self.document.principals.iter();
-        all.filter(move |credential| credential.id == *id && credential.workspace == self.workspace)
-    }
-
-    /// Writes the file, preserving its owner and permissions so that the services can still read it.
-    fn write(&self) -> Result<(), Failure> {
-        let before = fs::metadata(&self.file).ok();
-        let bytes = serde_json::to_vec_pretty(&self.document).map_err(anyhow::Error::new)?;
-        write_private(&self.file, &bytes)
-            .with_context(|| format!("cannot write `{}`", self.file.display()))?;
-        if let Some(before) = before {
-            let kept = fs::set_permissions(&self.file, before.permissions())
-                .and_then(|()| unix::fs::chown(&self.file, Some(before.uid()), Some(before.gid())));
-            kept.with_context(|| {
-                format!(
-                    "cannot restore the owner and permissions of `{}`",
-                    self.file.display()
-                )
-            })?;
-        }
-        Ok(())
-    }
-
-    fn unknown_principal_error(&self, id: &PrincipalId) -> Failure {
-        let known: BTreeSet<_> = self
-            .document
-            .principals
-            .iter()
-            .filter(|credential| credential.workspace == self.workspace)
-            .map(|credential| credential.id.as_str())
-            .collect();
-        let known: Vec<_> = known.into_iter().collect();
-        Failure::Unsuccessful(format!(
-            "`{id}` not found in workspace `{}`, which has {}",
-            self.workspace,
-            if known.is_empty() {
-                "nobody".to_owned()
-            } else {
-                known.join(", ")
-            }
-        ))
-    }
-}
-
-fn lock(path: &Path) -> Result<File, Failure> {
-    let shown = path.display();
-    let file = fs::OpenOptions::new()
-        .create(true)
-        .truncate(false)
-        .write(true)
-        .open(path)
-        .with_context(|| format!("cannot open `{shown}`"))?;
-    match file.try_lock() {
-        Ok(()) => Ok(file),
-        Err(TryLockError::WouldBlock) => Err(Failure::Unsuccessful(
-            "another command is modifying the principals file: try again".to_owned(),
-        )),
-        Err(TryLockError::Error(error)) => {
-            Err(anyhow::Error::new(error).context(format!("cannot lock `{shown}`")))?
-        }
-    }
-}
-
-fn print_token(screen: Screen, id: &PrincipalId, token: &str) {
+fn print_token(screen: Screen, id: &PrincipalId, token: &str, advice: &str) {
     screen.print_result(&json!({ "id": id, "token": token }), || {
-        format!(
-            "token for `{id}`, shown only once:\n{token}\nto allow access over NATS, update the broker \
-             configuration with `controlplane broker-config --principals`, or restart `up`"
-        )
+        format!("token for `{id}`, shown only once:\n{token}{advice}")
     });
-}
-
-fn list(principals_file: &PrincipalsFile, screen: Screen) {
-    let own = || {
-        let all = principals_file.document.principals.iter();
-        all.filter(|credential| credential.workspace == principals_file.workspace)
-    };
-    let items: Vec<_> = own()
-        .map(|credential| {
-            json!({
-                "id": credential.id, "type": credential.kind, "roles": credential.roles, "grants": credential.grants,
-                "notAfter": credential.not_after,
-            })
-        })
-        .collect();
-    screen.print_result(
-        &json!({ "workspace": principals_file.workspace, "items": items }),
-        || {
-            let rows: Vec<Vec<String>> = own()
-                .map(|credential| {
-                    let roles = credential.roles.iter().map(ToString::to_string);
-                    let permissions_list: Vec<String> =
-                        roles.chain(credential.grants.iter().cloned()).collect();
-                    let kind = match credential.kind {
-                        ActorType::User => "user",
-                        ActorType::Service => "service",
-                        ActorType::Agent => "agent",
-                    };
-                    vec![
-                        credential.id.to_string(),
-                        kind.to_owned(),
-                        permissions_list.join(", "),
-                        credential
-                            .not_after
-                            .map_or_else(String::new, |at| at.to_string()),
-                    ]
-                })
-                .collect();
-            screen.table(&["id", "type", "permissions", "expires"], &rows)
-        },
-    );
 }

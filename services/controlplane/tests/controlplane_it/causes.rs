@@ -100,6 +100,20 @@ pub async fn cause(stage: &Stage, around: &mut Around, code: Code) -> Cause {
         | Code::HoldNotFound
         | Code::ScheduleNotFound
         | Code::PolicyNotFound => of_access_and_lookup(around, code),
+        Code::PrincipalNotFound => caused(
+            "admin",
+            OperationName::PrincipalRevoke,
+            json!({ "principalId": "nobody" }),
+        ),
+        Code::PrincipalExists => {
+            let input = json!({ "principalId": "viewer", "type": "user", "roles": ["viewer"] });
+            caused("admin", OperationName::PrincipalAdd, input)
+        }
+        Code::PrincipalUnchangeable => caused(
+            "admin",
+            OperationName::PrincipalRotate,
+            json!({ "principalId": "viewer" }),
+        ),
         Code::ScheduleExists | Code::TooManySchedules => of_schedules(stage, code).await,
         Code::IdempotencyConflict
         | Code::AlreadyStarted

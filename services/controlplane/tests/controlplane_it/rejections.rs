@@ -189,6 +189,21 @@ pub fn refused(shown: &Shown, operation: OperationName) -> (Request, Code) {
             let request = Request::of("reporter", json!({}));
             (request.typed(&["hold", "list"]), Code::Forbidden)
         }
+        OperationName::PrincipalAdd => {
+            let input = json!({ "principalId": "viewer", "type": "agent" });
+            (Request::of("admin", input), Code::PrincipalExists)
+        }
+        OperationName::PrincipalChange | OperationName::PrincipalRotate => {
+            let input = json!({ "principalId": "viewer" });
+            (Request::of("admin", input), Code::PrincipalUnchangeable)
+        }
+        OperationName::PrincipalRevoke
+        | OperationName::PrincipalReinstate
+        | OperationName::PrincipalGet => {
+            let input = json!({ "principalId": "nobody" });
+            (Request::of("admin", input), Code::PrincipalNotFound)
+        }
+        OperationName::PrincipalList => (Request::of("submitter", json!({})), Code::Forbidden),
         OperationName::ScheduleCreate => {
             let mut input = yearly("every-year");
             input["timeZone"] = json!("Europe/Berln");

@@ -228,6 +228,31 @@ pub async fn valid(
             Request::of("admin", input).typed(&words)
         }
         OperationName::HoldList => Request::of("admin", json!({})).typed(&["hold", "list"]),
+        OperationName::PrincipalAdd => {
+            let id = format!("added-over-{transport:?}");
+            Request::of("admin", json!({ "principalId": id, "type": "agent" }))
+        }
+        OperationName::PrincipalChange => {
+            let id = format!("added-over-{transport:?}");
+            Request::of("admin", json!({ "principalId": id, "roles": ["viewer"] }))
+        }
+        OperationName::PrincipalRotate | OperationName::PrincipalRevoke => {
+            let id = format!("added-over-{transport:?}");
+            Request::of("admin", json!({ "principalId": id }))
+        }
+        OperationName::PrincipalReinstate => {
+            let input = json!({ "principalId": "acme:7f1c" });
+            stage
+                .plane
+                .admin(OperationName::PrincipalRevoke, &input)
+                .await;
+            Request::of("admin", input).typed(&["user", "reinstate", "acme:7f1c"])
+        }
+        OperationName::PrincipalGet => Request::of(
+            "admin",
+            json!({ "principalId": "viewer", "atLeast": at_least }),
+        ),
+        OperationName::PrincipalList => Request::of("admin", json!({ "includeRevoked": true })),
         OperationName::ScheduleCreate => {
             // Each transport creates the schedule again.
             let disable = OperationName::ScheduleDisable;

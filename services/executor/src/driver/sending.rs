@@ -111,8 +111,8 @@ impl Driver<'_> {
         Ok(attempt.is_some_and(|attempt| attempt.number == started.attempt))
     }
 
-    /// Returns `true` if the skill or the policy changed, or a hold was placed, while the start event was being
-    /// stored.
+    /// Returns `true` if the skill or the policy changed, a hold was placed or a vote lapsed, while the start event
+    /// was being stored.
     async fn has_changed(
         &self,
         started: &StepStarted,
@@ -133,7 +133,14 @@ impl Driver<'_> {
             let skill = catalogue.skill(workspace, &started.pin);
             skill.is_some_and(|skill| skill.enabled)
         };
+        let state = self.execution.state.valid_state();
+        let has_lapsed_vote = state.is_some_and(|state| {
+            let step = state.steps().and_then(|steps| steps.get(&started.step_id));
+            let block = step.and_then(|step| step.block.as_ref());
+            block.is_some_and(|block| steps::lapsed_vote(state, block, &catalogue).is_some())
+        });
         Ok(is_held(&catalogue)
+            || has_lapsed_vote
             || enabled(&catalogue) != enabled(decided_on)
             || catalogue.policy_version(workspace) != decided_on.policy_version(workspace))
     }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use contracts::{event::Service, time::Timestamp};
-use domain::execution::waits::{self, HOLD_LIFTED, RemoteAttempt, Wait};
+use domain::execution::waits::{self, HOLD_LIFTED, RemoteAttempt, VOTER_CHANGED, Wait};
 use host::{catalogue::ConfirmedCatalogue, failpoint, processing_error::ProcessingError};
 use journal::timer::Timer;
 use tokio::time::Instant;
@@ -46,21 +46,26 @@ impl Driver<'_> {
         }))
     }
 
-    /// Sets the timer that fires when a hold is lifted, if any steps are waiting for that. Returns `true` if the
-    /// timer is new. Because the hold may have been lifted in the meantime, the caller then decides again, using a
-    /// catalog confirmed after this call.
-    pub(super) async fn await_lift(&mut self) -> Result<bool, ProcessingError> {
-        let now = self.decision_timestamp();
-        let Some(due) = waits::hold_recheck_at(&self.execution.state, now) else {
-            return Ok(false);
-        };
-        let timer = self.timer(HOLD_LIFTED.to_owned(), due, 0);
-        let is_new = self.arm_once(timer.with_delay_since(now)).await?;
-        if is_new {
-            failpoint::reach("after-held");
-            self.awaits_lift_since = Some(Instant::now());
+    /// Sets the timers that fire when a hold is lifted or a voter is changed, if those changes matter to the
+    /// execution. Returns `true` if a timer is new. Because the change may have happened in the meantime, the caller
+    /// then decides again, using a catalog confirmed after this call.
+    pub(super) async fn await_catalogue_changes(&mut self) -> Result<bool, ProcessingError> {
+        let (state, now) = (&self.execution.state, self.decision_timestamp());
+        let timers = [
+            (HOLD_LIFTED, waits::hold_recheck_at(state, now)),
+            (VOTER_CHANGED, waits::vote_recheck_at(state, now)),
+        ];
+        let mut is_any_new = false;
+        for (key, due) in timers {
+            let Some(due) = due else { continue };
+            let timer = self.timer(key.to_owned(), due, 0);
+            if self.arm_once(timer.with_delay_since(now)).await? {
+                failpoint::reach("after-held");
+                self.awaits_change_since = Some(Instant::now());
+                is_any_new = true;
+            }
         }
-        Ok(is_new)
+        Ok(is_any_new)
     }
 
     pub(super) fn timer(&self, key: String, due: Timestamp, after_ms: u64) -> Timer {

@@ -312,7 +312,7 @@ impl Run<'_> {
                 actor: known.intent.actor.clone(),
                 workspace: self.aggregate.workspace().clone(),
             }),
-            None => self.owner(),
+            None => self.owner().await,
         };
         Ok(match owner {
             Ok(owner) => self.store(history, owner, after).await,
@@ -342,19 +342,19 @@ impl Run<'_> {
     }
 
     /// Returns the owner with their current grants.
-    fn owner(&self) -> Result<Principal, Problem> {
+    async fn owner(&self) -> Result<Principal, Problem> {
         let created = &self.definition.created;
         let (workspace, owner) = (self.aggregate.workspace(), &created.by.id);
-        let known = self
-            .intake
-            .authenticator
-            .find_by_identity(workspace, owner)
-            .ok_or_else(|| {
-                let detail = format!(
-                    "schedule owner `{owner}` has no valid credential in intake's principals file"
-                );
-                Problem::new(Code::OwnerUnknown, detail)
-            })?;
+        let (principals, now) = (
+            self.intake.authenticator.principals(),
+            self.intake.host.now(),
+        );
+        let known = principals.find_local(workspace, owner, now).await?;
+        // A later principal with the same name does not inherit the schedule.
+        let Some(known) = known.filter(|known| known.actor.owns(&created.by)) else {
+            let detail = format!("schedule owner `{owner}` was revoked or has no valid credential");
+            return Err(Problem::new(Code::OwnerUnknown, detail));
+        };
         if Grant::IntentSubmit.is_held_by(&known.actor) {
             return Ok(known);
         }

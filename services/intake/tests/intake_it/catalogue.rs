@@ -117,6 +117,7 @@ async fn skill_installed_by_an_earlier_release_can_be_reinstalled() {
         manifest: first.clone(),
         by: Actor {
             via: None,
+            name_since: None,
             kind: ActorType::User,
             id: "sam".parse().unwrap(),
             grants: BTreeSet::new(),

@@ -11,7 +11,7 @@ use contracts::bundle::Bundle;
 use journal::jetstream::ConnectOptions;
 use ops::{
     keys::{generate_key, trusted_publisher},
-    log::active_policy,
+    log::catalogue,
 };
 use terminal::screen::Screen;
 
@@ -29,7 +29,10 @@ pub async fn policy(
     trust: &[String],
     screen: Screen,
 ) -> Result<(), Failure> {
-    let active = active_policy(context, reader).await?;
+    let catalogue = catalogue(reader).await?;
+    let active = catalogue
+        .active_policy(&context.workspace)
+        .map(|it| it.bundle.as_ref().clone());
     let mut wanted: Vec<&str> = trust.iter().map(String::as_str).collect();
     let mut bundle = if let Some(bundle) = &active {
         bundle.clone()

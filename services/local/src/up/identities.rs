@@ -1,5 +1,5 @@
-//! The three principals that a new control plane creates on its first start. The services see only the hashes of
-//! their tokens.
+//! The principals that a new control plane creates on its first start. The services see only the hashes of their
+//! tokens.
 
 use std::collections::BTreeMap;
 
@@ -10,12 +10,21 @@ use client::{
     failure::Failure,
     secrets::{random_secret, write_private_json},
 };
-use contracts::{facts::ActorType, ids::WorkspaceId, registry::Role};
+use contracts::{facts::ActorType, ids::WorkspaceId, principal::PrincipalSource, registry::Role};
+use domain::principal::directory::Directory as Recorded;
 
 use super::directory::{Directory, read_json};
 
-/// The roles of the three principals. Each principal is named after its role.
-const DEFAULT_ROLES: [Role; 3] = [Role::Submitter, Role::Approver, Role::Admin];
+/// The identity that `controlplane mcp` uses by default.
+pub const DESKTOP_AGENT: &str = "desktop-agent";
+
+/// The name, type and roles of each generated principal.
+const DEFAULTS: [(&str, ActorType, &[Role]); 4] = [
+    ("submitter", ActorType::User, &[Role::Submitter]),
+    ("approver", ActorType::User, &[Role::Approver]),
+    ("admin", ActorType::User, &[Role::Admin, Role::UserAdmin]),
+    (DESKTOP_AGENT, ActorType::Agent, &[Role::Agent]),
+];
 
 /// Returns the identities by name, creating any that are missing. Preserves existing tokens and manually added
 /// principals.
@@ -26,14 +35,16 @@ pub fn load_or_create(
     let file = directory.credentials();
     let mut identities: BTreeMap<String, Identity> = read_json(&file)?.unwrap_or_default();
     let existing_count = identities.len();
-    for role in DEFAULT_ROLES {
-        if !identities.contains_key(role.as_str()) {
+    for (name, ..) in DEFAULTS {
+        // The MCP clients of an existing control plane keep their identity, which its policies may refer to.
+        let is_wanted = name != DESKTOP_AGENT || existing_count == 0;
+        if is_wanted && !identities.contains_key(name) {
             let identity = Identity {
-                id: role.as_str().parse().map_err(anyhow::Error::new)?,
+                id: name.parse().map_err(anyhow::Error::new)?,
                 token: random_secret(),
                 broker: None,
             };
-            identities.insert(role.to_string(), identity);
+            identities.insert(name.to_owned(), identity);
         }
     }
     if identities.len() > existing_count {
@@ -46,34 +57,70 @@ pub fn load_or_create(
     Ok(identities)
 }
 
-/// Writes the principals file that intake and the projector read.
+/// Writes the generated principals to the file that intake and the projector read.
 fn write_principals(
     directory: &Directory,
     workspace: &WorkspaceId,
     identities: &BTreeMap<String, Identity>,
 ) -> Result<(), Failure> {
-    let credential = |role: Role| {
-        let identity = identities.get(role.as_str())?;
+    let credential = |(name, kind, roles): (&str, ActorType, &[Role])| {
+        let identity = identities.get(name)?;
         Some(Credential {
             id: identity.id.clone(),
-            kind: ActorType::User,
+            kind,
             workspace: workspace.clone(),
-            roles: [role].into(),
+            roles: roles.iter().copied().collect(),
             grants: [].into(),
             token_hash: token_hash(&identity.token),
             not_after: None,
         })
     };
+    let generated: Vec<_> = DEFAULTS.into_iter().filter_map(credential).collect();
+    edit_principals(directory, |principals| {
+        principals.retain(|it| !contains(&generated, it));
+        principals.extend(generated);
+    })
+}
+
+/// Adds the principals that a restored log records for the principals file, except for the generated ones. Intake
+/// would otherwise record them as revoked.
+pub fn restore_principals(directory: &Directory, recorded: &Recorded) -> Result<(), Failure> {
+    let mut restored = Vec::new();
+    for workspace in recorded.workspaces() {
+        for (id, entry) in recorded.in_workspace(workspace) {
+            let account = entry.history.active();
+            let Some(account) = account.filter(|it| it.source == PrincipalSource::File) else {
+                continue;
+            };
+            restored.extend(account.tokens.values().map(|token| Credential {
+                id: id.clone(),
+                kind: account.kind,
+                workspace: workspace.clone(),
+                roles: account.permissions.known_roles(),
+                grants: account.permissions.grants.clone(),
+                token_hash: token.hash,
+                not_after: token.not_after,
+            }));
+        }
+    }
+    edit_principals(directory, |principals| {
+        restored.retain(|it| !contains(principals, it));
+        principals.extend(restored);
+    })
+}
+
+fn contains(credentials: &[Credential], other: &Credential) -> bool {
+    let mut credentials = credentials.iter();
+    credentials.any(|it| it.belongs_to(&other.workspace, &other.id))
+}
+
+fn edit_principals(
+    directory: &Directory,
+    edit: impl FnOnce(&mut Vec<Credential>),
+) -> Result<(), Failure> {
     let mut document =
         Document::read_unexpanded(&directory.principals()).map_err(anyhow::Error::new)?;
-    let is_ours = |entry: &Credential| {
-        let is_default = |role: &Role| role.as_str() == entry.id.as_str();
-        entry.workspace == *workspace && DEFAULT_ROLES.iter().any(is_default)
-    };
-    document.principals.retain(|entry| !is_ours(entry));
-    document
-        .principals
-        .extend(DEFAULT_ROLES.into_iter().filter_map(credential));
+    edit(&mut document.principals);
     write_private_json(&directory.principals(), &document)
         .context("cannot write the principals file")?;
     Ok(())

@@ -26,6 +26,7 @@ pub mod events;
 pub mod evidence;
 pub mod executions;
 pub mod incidents;
+pub mod principals;
 pub mod schedules;
 pub mod traces;
 pub mod verdicts;
@@ -98,7 +99,11 @@ impl<T> Page<T> {
 }
 
 /// Builds the requester of an execution without its grants, which is enough to identify the person.
-fn build_requester(id: Option<String>, via: Option<String>) -> Result<Option<Actor>, ReadError> {
+fn build_requester(
+    id: Option<String>,
+    via: Option<String>,
+    name_since: Option<i64>,
+) -> Result<Option<Actor>, ReadError> {
     let Some(id) = parse_optional(id)? else {
         return Ok(None);
     };
@@ -107,6 +112,7 @@ fn build_requester(id: Option<String>, via: Option<String>) -> Result<Option<Act
         id,
         grants: BTreeSet::new(),
         via: parse_optional(via)?,
+        name_since: name_since.map(super::write::unsigned),
     }))
 }
 

@@ -55,8 +55,8 @@ static UPSERT_EXECUTIONS: LazyLock<ChunkedStatement> = LazyLock::new(|| {
     ChunkedStatement::new(
         "INSERT OR FAIL INTO executions (workspace, id, version, status, verdict, risk_tier, \
          requires_approval, waiting, waits, actor, via, channel, text, text_folded, plan_hash, \
-         error_code, mode, created_at, updated_at, schedule, scheduled_at)",
-        21,
+         error_code, mode, created_at, updated_at, schedule, scheduled_at, name_since)",
+        22,
         "ON CONFLICT (workspace, id) DO UPDATE SET version = excluded.version, \
          status = excluded.status, verdict = excluded.verdict, \
          risk_tier = excluded.risk_tier, requires_approval = excluded.requires_approval, \
@@ -217,7 +217,8 @@ impl Write<'_> {
             | AggregateKind::Skill
             | AggregateKind::Policy
             | AggregateKind::Hold
-            | AggregateKind::Schedule => EVENTS_OF_OTHER,
+            | AggregateKind::Schedule
+            | AggregateKind::Principal => EVENTS_OF_OTHER,
         };
         let rows = sqlx::query(select)
             .bind(aggregate.workspace().as_str().to_owned())
@@ -355,7 +356,14 @@ impl Write<'_> {
                     .bind(record.created_at.as_millis())
                     .bind(record.updated_at.as_millis())
                     .bind(record.schedule.as_ref().map(|run| run.id.as_str()))
-                    .bind(record.schedule.as_ref().and_then(scheduled_at));
+                    .bind(record.schedule.as_ref().and_then(scheduled_at))
+                    .bind(
+                        record
+                            .actor
+                            .as_ref()
+                            .and_then(|it| it.name_since)
+                            .map(signed),
+                    );
             }
             query.execute(&mut *self.transaction).await?;
         }

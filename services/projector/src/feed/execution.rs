@@ -20,7 +20,6 @@ use contracts::{
     position::{Position, Positions},
     problem::{Code, Problem},
     record::{Head, RecordedEvent},
-    registry::FeedName,
     subject::AggregateId,
 };
 use domain::trace::Payloads;
@@ -57,7 +56,6 @@ pub async fn watch(
     with_progress: bool,
     headers: &HeaderMap,
 ) -> Result<Response, HttpRejection> {
-    principal.require(FeedName::Execution.entry().grant)?;
     let after = after.unwrap_or_default();
     api.read_position.check(&after)?;
     let slot = api.feeds.slots.acquire(principal, &api.host.metrics)?;

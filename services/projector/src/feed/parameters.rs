@@ -136,8 +136,8 @@ impl FeedParameters {
         })
     }
 
-    /// Builds the filter for the workspace feed.
-    pub fn filter(&mut self, principal: &Principal) -> Filter {
+    /// Builds the filter for the workspace feed. `owner` is set if the caller may read only its own executions.
+    pub fn filter(&mut self, principal: &Principal, owner: Option<&Actor>) -> Filter {
         let type_names = self.take_all("type");
         let mut events = BTreeSet::new();
         for name in &type_names {
@@ -152,7 +152,10 @@ impl FeedParameters {
         if type_names.is_empty() {
             events.extend(EventName::ALL);
         }
-        events.retain(|event| may_read(principal, *event));
+        events.retain(|event| {
+            let is_execution = event.aggregate() == AggregateKind::Execution;
+            may_read(principal, *event) || (is_execution && owner.is_some())
+        });
         let status_names = self.take_all("status");
         let mut statuses = BTreeSet::new();
         for status_name in &status_names {
@@ -180,6 +183,7 @@ impl FeedParameters {
                 statuses: (!status_names.is_empty()).then_some(statuses),
             },
             voter: None,
+            owner: owner.cloned(),
         }
     }
 
@@ -218,15 +222,17 @@ fn may_read(principal: &Principal, event: EventName) -> bool {
         | AggregateKind::Budget
         | AggregateKind::Hold => Grant::ExecutionRead,
         AggregateKind::Schedule => Grant::ScheduleList,
+        AggregateKind::Principal => Grant::PrincipalRead,
     };
     grant.is_held_by(&principal.actor)
 }
 
 /// The events that open an approval request, vote on it, or close it.
-pub const APPROVAL_EVENTS: [EventName; 6] = [
+pub const APPROVAL_EVENTS: [EventName; 7] = [
     EventName::StepBlocked,
     EventName::ExecutionApproved,
     EventName::ExecutionRejected,
+    EventName::VoteLapsed,
     EventName::CancelRequested,
     EventName::ExecutionStopping,
     EventName::ExecutionFailed,
@@ -248,6 +254,7 @@ pub fn approval_filter(principal: &Principal) -> Filter {
             statuses: None,
         },
         voter: Some(principal.actor.clone()),
+        owner: None,
     }
 }
 

@@ -22,7 +22,6 @@ use contracts::{
     position::{Position, Positions},
     problem::Problem,
     record::RecordedEvent,
-    registry::Feed as Described,
 };
 use edge::http::HttpRejection;
 use futures::stream;
@@ -56,6 +55,8 @@ pub struct Filter {
     pub event_filter: EventFilter,
     /// Limits the feed to events that change what this person may vote on.
     pub voter: Option<Actor>,
+    /// Limits the events of executions to those that this principal owns.
+    pub owner: Option<Actor>,
 }
 
 impl Filter {
@@ -74,6 +75,10 @@ impl Filter {
                 .voter
                 .as_ref()
                 .is_none_or(|voter| super::parameters::affects_voter(voter, recorded, state))
+            && self.owner.as_ref().is_none_or(|owner| {
+                let requester = state.and_then(|state| state.requester.as_ref());
+                name.aggregate().in_catalogue() || requester.is_some_and(|it| owner.owns(it))
+            })
     }
 }
 
@@ -81,12 +86,10 @@ impl Filter {
 pub async fn watch(
     api: &Api,
     principal: &Principal,
-    definition: &Described,
     filter: Filter,
     after: Option<Positions>,
     headers: &HeaderMap,
 ) -> Result<Response, HttpRejection> {
-    principal.require(definition.grant)?;
     let slot = api.feeds.slots.acquire(principal, &api.host.metrics)?;
     if let Some(after) = after
         .as_ref()

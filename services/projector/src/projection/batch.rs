@@ -129,7 +129,7 @@ impl<'e> Batch<'_, 'e> {
                 self.others.insert(aggregate.clone());
             }
             AggregateKind::Incident => self.reported.push(recorded),
-            AggregateKind::Budget | AggregateKind::Hold => {}
+            AggregateKind::Budget | AggregateKind::Hold | AggregateKind::Principal => {}
         }
         let version = recorded.version();
         let is_duplicate = !self.versions.insert((aggregate.clone(), version))
@@ -188,7 +188,10 @@ impl<'e> Batch<'_, 'e> {
             AggregateKind::Skill | AggregateKind::Policy | AggregateKind::Schedule => {
                 self.others.insert(aggregate.clone());
             }
-            AggregateKind::Incident | AggregateKind::Budget | AggregateKind::Hold => {}
+            AggregateKind::Incident
+            | AggregateKind::Budget
+            | AggregateKind::Hold
+            | AggregateKind::Principal => {}
         }
         Ok(())
     }
@@ -483,6 +486,7 @@ async fn other_rows(write: &mut Write<'_>, aggregate: &AggregateId) -> Result<()
         AggregateKind::Execution
         | AggregateKind::Incident
         | AggregateKind::Budget
-        | AggregateKind::Hold => Ok(()),
+        | AggregateKind::Hold
+        | AggregateKind::Principal => Ok(()),
     }
 }

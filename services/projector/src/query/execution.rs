@@ -23,11 +23,13 @@ use super::{Findings, cursor::ListId, trace, values};
 use crate::{
     api::Api,
     database::read::executions::{ExecutionCursor, ExecutionFilter, PageStart, TimeRange},
-    log,
+    log, ownership,
     payload_access::PayloadAccess,
 };
 
 pub async fn get(api: &Api, principal: &Principal, input: GetInput) -> Result<GetOutput, Problem> {
+    let owner = ownership::limit(principal, OperationName::ExecutionGet);
+    ownership::require(api, principal, owner, input.execution_id).await?;
     let at_least = input.at_least.as_ref();
     if input.include_payloads != Some(true)
         && let Some(found) = get_from_record(api, principal, input.execution_id, at_least).await?
@@ -158,6 +160,7 @@ fn build_filter(principal: &Principal, input: ListInput) -> ExecutionFilter {
         sort: input.sort.unwrap_or_default(),
         skill: input.skill_key,
         actor: input.actor_id,
+        owner: ownership::limit(principal, OperationName::ExecutionList).cloned(),
         channel: input.channel_key,
         schedule: input.schedule_id,
         text: input.text,

@@ -1,5 +1,7 @@
 //! `controlPlane.hold.list`
 
+use std::collections::BTreeSet;
+
 use auth::principals::Principal;
 use contracts::{
     hold::Hold,
@@ -10,9 +12,16 @@ use contracts::{
 use crate::{api::Api, log};
 
 /// Returns the active holds, after confirming with the catalog stream's leader that the catalog is current.
+/// The hold of a revoked principal is listed only while it covers an unfinished execution.
 pub async fn list(api: &Api, principal: &Principal, _: ListInput) -> Result<ListOutput, Problem> {
     let catalogue = log::catalogue(&api.host).await?;
-    let holds = catalogue.holds(&principal.workspace);
+    let (workspace, principals) = (&principal.workspace, catalogue.principals());
+    let requesters = api.reader.active_requesters(workspace).await?;
+    let revocations: BTreeSet<_> = requesters
+        .iter()
+        .filter_map(|requester| principals.revocation_hold(workspace, requester))
+        .collect();
+    let holds = catalogue.holds(workspace).chain(revocations);
     Ok(ListOutput {
         holds: holds.map(|hold| Hold::clone(hold)).collect(),
         position: Some(log::catalogue_position(catalogue.sequence())),

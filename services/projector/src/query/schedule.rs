@@ -14,6 +14,7 @@ use super::{Findings, cursor::ListId};
 use crate::{
     api::Api,
     database::read::schedules::{ScheduleFilter, StoredSchedule},
+    ownership,
     payload_access::PayloadAccess,
 };
 
@@ -32,6 +33,7 @@ pub async fn list(
     let schedule_filter = ScheduleFilter {
         workspace: principal.workspace.clone(),
         id: input.schedule_id,
+        owner: ownership::limit(principal, OperationName::ScheduleList).cloned(),
         with_disabled: input.include_disabled == Some(true),
     };
     let page = api

@@ -14,13 +14,18 @@ use contracts::{
     plan::Status,
     problem::Problem,
     record::RecordedEvent,
+    registry::OperationName,
     subject::AggregateId,
 };
 use domain::trace::{Payloads, entries};
 
-use crate::{api::Api, database::read::traces::TraceFilter, log, payload_access::PayloadAccess};
+use crate::{
+    api::Api, database::read::traces::TraceFilter, log, ownership, payload_access::PayloadAccess,
+};
 
 pub async fn get(api: &Api, principal: &Principal, input: GetInput) -> Result<GetOutput, Problem> {
+    let owner = ownership::limit(principal, OperationName::TraceGet);
+    ownership::require(api, principal, owner, input.execution_id).await?;
     let is_paged = input.step_id.is_some() || input.after.is_some() || input.limit.is_some();
     if is_paged && let Some(page) = get_page(api, principal, &input).await? {
         return Ok(page);

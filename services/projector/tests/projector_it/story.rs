@@ -46,6 +46,7 @@ pub fn workspace() -> WorkspaceId {
 pub fn actor(id: &str, grants: &[&str]) -> Actor {
     Actor {
         via: None,
+        name_since: None,
         kind: ActorType::User,
         id: id.parse().unwrap(),
         grants: grants.iter().map(|grant| (*grant).to_owned()).collect(),

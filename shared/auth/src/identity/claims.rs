@@ -42,6 +42,7 @@ pub fn map_principal(provider: &Provider, claims: &Value) -> Result<Principal, I
     Ok(Principal {
         actor: Actor {
             via: None,
+            name_since: None,
             kind,
             id: principal_id(&provider.name, value)?,
             grants,

@@ -39,7 +39,7 @@ pub enum InvalidToken {
     Expired,
     #[error("the token is not valid yet: check for clock skew")]
     NotYetValid,
-    #[error("the token lifetime exceeds the maximum allowed for its issuer")]
+    #[error("the token lifetime exceeds the maximum allowed for its issuer (`maxLifetimeSeconds`)")]
     LifetimeTooLong,
     #[error("the token is intended for a different audience")]
     Audience,
@@ -49,7 +49,9 @@ pub enum InvalidToken {
     Revoked,
     #[error("the token does not specify a principal")]
     NoPrincipal,
-    #[error("the principal name in the token is too long")]
+    #[error(
+        "the principal name in the token is too long: the limit is 128 characters after escaping"
+    )]
     PrincipalTooLong,
     #[error("the token's principal is defined locally and must use a local token")]
     LocalPrincipal,

@@ -4,18 +4,48 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     fs, io,
     path::Path,
+    sync::Arc,
 };
 
 use contracts::{
     canonical::{Digest, parsing::file},
     facts::{Actor, ActorType},
     ids::{PrincipalId, WorkspaceId},
-    registry::{Grant, Role},
+    principal::{Permissions, StoredToken, effective_grants},
+    registry::Role,
     time::Timestamp,
 };
+use domain::principal::file::Declaration;
 use serde::{Deserialize, Serialize};
 
 use super::{Principal, assignable};
+
+/// What the file declares for each workspace and principal ID.
+pub type Declarations = BTreeMap<(WorkspaceId, PrincipalId), Declaration>;
+
+/// One version of the principals file, as loaded by a service.
+#[derive(Default)]
+pub(super) struct File {
+    /// The credentials, with their roles expanded into grants.
+    pub credentials: Vec<Credential>,
+    /// `None` if the file is missing or blank. That is usually an accident, so it revokes nobody.
+    pub declarations: Option<Arc<Declarations>>,
+}
+
+impl File {
+    pub fn read(path: &Path) -> Result<Self, PrincipalsError> {
+        let document = Document::read_unless_blank(path)?;
+        let declarations = document.as_ref().map(|it| Arc::new(it.declarations()));
+        let document = document.unwrap_or_default();
+        assignable::warn_about_typos(path, document.principals.iter().flat_map(|it| &it.grants));
+        let credentials = document.with_effective_grants().principals;
+        tracing::info!(file = %path.display(), credentials = credentials.len(), "principals loaded");
+        Ok(Self {
+            credentials,
+            declarations,
+        })
+    }
+}
 
 /// The principals file.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
@@ -56,16 +86,16 @@ impl Document {
     /// Reads the file and computes each credential's effective grants. A missing or empty file has no principals.
     /// An invalid file is an error.
     pub fn read(path: &Path) -> Result<Self, PrincipalsError> {
-        let document = Self::read_unexpanded(path)?;
-        assignable::warn_about_typos(path, document.principals.iter().flat_map(|it| &it.grants));
-        let document = document.with_effective_grants();
-        let credentials = document.principals.len();
-        tracing::info!(file = %path.display(), credentials, "principals loaded");
-        Ok(document)
+        let principals = File::read(path)?.credentials;
+        Ok(Self { principals })
     }
 
     /// Like [`Self::read`], but returns roles and grants as written.
     pub fn read_unexpanded(path: &Path) -> Result<Self, PrincipalsError> {
+        Ok(Self::read_unless_blank(path)?.unwrap_or_default())
+    }
+
+    fn read_unless_blank(path: &Path) -> Result<Option<Self>, PrincipalsError> {
         let shown = || path.display().to_string();
         let unreadable = |source| PrincipalsError::Unreadable {
             path: shown(),
@@ -78,24 +108,46 @@ impl Document {
         };
         let file = file::decode(&bytes, path)
             .map_err(|error| unreadable(io::Error::new(io::ErrorKind::InvalidData, error)))?;
-        Self::parse(&file.json, &shown())
+        let is_blank = file.json.trim().is_empty();
+        (!is_blank)
+            .then(|| Self::parse(&file.json, &shown()))
+            .transpose()
+    }
+
+    /// Merges the credentials of each principal. The roles must not be expanded yet.
+    fn declarations(&self) -> Declarations {
+        let mut by_principal: BTreeMap<_, Vec<&Credential>> = BTreeMap::new();
+        for credential in &self.principals {
+            let key = (credential.workspace.clone(), credential.id.clone());
+            by_principal.entry(key).or_default().push(credential);
+        }
+        let declare = |(key, credentials): (_, Vec<&Credential>)| {
+            let kind = credentials.first()?.kind;
+            let roles = credentials.iter().flat_map(|it| &it.roles).copied();
+            let grants = credentials.iter().flat_map(|it| &it.grants).cloned();
+            let declaration = Declaration {
+                kind,
+                permissions: Permissions::new(kind, &roles.collect(), grants.collect()),
+                tokens: credentials.iter().map(|it| it.token()).collect(),
+            };
+            Some((key, declaration))
+        };
+        by_principal.into_iter().filter_map(declare).collect()
     }
 
     /// Expands roles into grants. Removes and logs the grants that a principal of its type may not hold.
     pub(super) fn with_effective_grants(mut self) -> Self {
         for credential in &mut self.principals {
-            let (kind, grants) = (credential.kind, &mut credential.grants);
-            let granted = credential.roles.iter().flat_map(|it| it.grants_for(kind));
-            grants.extend(granted.map(|grant| grant.to_string()));
-            for grant in Grant::ALL {
-                if !grant.may_be_held_by(kind) && grants.remove(grant.as_str()) {
-                    tracing::warn!(
-                        principal = %credential.id,
-                        workspace = %credential.workspace,
-                        "ignoring grant `{grant}` because agents may not hold it; remove it from the file"
-                    );
-                }
+            let effective =
+                effective_grants(credential.kind, &credential.roles, &credential.grants);
+            for grant in credential.grants.difference(&effective) {
+                tracing::warn!(
+                    principal = %credential.id,
+                    workspace = %credential.workspace,
+                    "ignoring grant `{grant}` because agents may not hold it; remove it from the file"
+                );
             }
+            credential.grants = effective;
         }
         self
     }
@@ -122,7 +174,14 @@ pub struct Credential {
 
 impl Credential {
     pub fn is_valid_at(&self, now: Timestamp) -> bool {
-        self.not_after.is_none_or(|expires_at| now < expires_at)
+        self.token().is_valid_at(now)
+    }
+
+    fn token(&self) -> StoredToken {
+        StoredToken {
+            hash: self.token_hash,
+            not_after: self.not_after,
+        }
     }
 
     pub fn belongs_to(&self, workspace: &WorkspaceId, id: &PrincipalId) -> bool {
@@ -133,6 +192,7 @@ impl Credential {
         Principal {
             actor: Actor {
                 via: None,
+                name_since: None,
                 kind: self.kind,
                 id: self.id.clone(),
                 grants,

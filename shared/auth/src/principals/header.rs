@@ -21,6 +21,10 @@ pub enum Unauthenticated {
     Unknown,
     #[error("the token has expired: request a new one")]
     Expired,
+    #[error("the credential has been revoked: contact your administrator")]
+    Revoked,
+    #[error("cannot check the token, because the event log is unavailable: retry later")]
+    LogUnavailable,
     #[error("{0}")]
     Invalid(InvalidToken),
 }
@@ -29,13 +33,17 @@ impl Unauthenticated {
     /// Returns `true` if the caller sent a token and it was rejected.
     pub fn is_token_rejected(self) -> bool {
         match self {
-            Self::Missing | Self::Malformed => false,
-            Self::Unknown | Self::Expired | Self::Invalid(_) => true,
+            Self::Missing | Self::Malformed | Self::LogUnavailable => false,
+            Self::Unknown | Self::Expired | Self::Revoked | Self::Invalid(_) => true,
         }
     }
 
-    /// Returns the retry delay if the token could not be verified because the provider's keys are unavailable.
+    /// Returns the retry delay if the token could not be verified because the provider's keys or the log are
+    /// unavailable.
     pub fn retry_after(self) -> Option<Duration> {
+        if self == Self::LogUnavailable {
+            return Some(Duration::from_secs(1));
+        }
         let Self::Invalid(InvalidToken::KeysUnavailable {
             retry_after_seconds,
         }) = self

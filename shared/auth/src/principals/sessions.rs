@@ -1,10 +1,10 @@
-//! Signed-in browser sessions. The cookie contains either a token from the principals file or the encrypted claims
+//! Signed-in browser sessions. The cookie contains either a local token or the encrypted claims
 //! of a user authenticated by an identity provider.
 
 use axum::http::{HeaderMap, header::AUTHORIZATION};
 use contracts::time::Timestamp;
 
-use super::{Principal, Principals, Unauthenticated, find, token_hash};
+use super::{Principal, Principals, Unauthenticated, token_hash};
 use crate::{cookie, identity::session_claims::Session, seal::Purpose};
 
 impl Principals {
@@ -17,9 +17,14 @@ impl Principals {
     }
 
     /// Returns the principal of a decrypted session.
-    pub fn resume(&self, session: &Session, now: Timestamp) -> Result<Principal, Unauthenticated> {
+    pub async fn resume(
+        &self,
+        session: &Session,
+        now: Timestamp,
+    ) -> Result<Principal, Unauthenticated> {
         let providers = self.providers.as_ref().ok_or(Unauthenticated::Unknown)?;
-        self.reject_local_conflict(providers, providers.resume_session(session, now))
+        self.admit_signed(providers, providers.resume_session(session, now))
+            .await
     }
 
     /// Returns the session cookie value for a valid token: the encrypted claims if it is a signed token and a
@@ -30,7 +35,7 @@ impl Principals {
         now: Timestamp,
         random: [u8; 32],
     ) -> Result<String, Unauthenticated> {
-        let is_local = find(&self.current(), &token_hash(token)).is_some();
+        let is_local = self.roster().await?.by_token(&token_hash(token)).is_ok();
         let (Some(seal), Some(providers), false) = (&self.seal, &self.providers, is_local) else {
             return Ok(token.to_owned());
         };

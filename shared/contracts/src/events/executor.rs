@@ -8,7 +8,7 @@ use crate::{
     canonical::Digest,
     facts::ApprovalRule,
     hold::HeldSteps,
-    ids::{BlockId, ExecutionId, Incarnation, Pin, PlanId, RunId, StepId},
+    ids::{BlockId, ExecutionId, Incarnation, Pin, PlanId, PrincipalId, RunId, StepId},
     plan::{Finding, Mode},
     time::Timestamp,
 };
@@ -52,6 +52,19 @@ payload! {
         catalogue: u64,
         #[serde(rename = "factsdigest")]
         facts_digest: Digest,
+    }
+
+    /// A vote no longer counts, because the approver was revoked or lost the right to cast it. If the quorum had
+    /// been reached, the step needs a new approval request.
+    VoteLapsed {
+        execution_id: ExecutionId,
+        run_id: RunId,
+        step_id: StepId,
+        block_id: BlockId,
+        voter: PrincipalId,
+        cause: LapseCause,
+        lapsed_at: Timestamp,
+        catalogue: u64,
     }
 
     /// Steps that are ready to run are waiting for holds to be lifted.
@@ -299,6 +312,26 @@ impl FailureCode {
             Self::SkillUnavailable => "SKILL_UNAVAILABLE",
             Self::DeadlineExceeded => "DEADLINE_EXCEEDED",
             Self::HistoryFull => "HISTORY_FULL",
+        }
+    }
+}
+
+/// Why a vote lapsed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum LapseCause {
+    /// The approver was revoked.
+    Revoked,
+    /// The approver lost a grant that the vote depended on.
+    GrantRemoved,
+}
+
+impl LapseCause {
+    /// Returns the predicate of a sentence about the approver.
+    pub const fn describe(self) -> &'static str {
+        match self {
+            Self::Revoked => "was revoked",
+            Self::GrantRemoved => "is no longer an eligible approver",
         }
     }
 }

@@ -99,7 +99,7 @@ pub enum Stage {
     Approval,
     Execution,
     Step,
-    /// Events about skills, policies and holds. They never appear in an execution's trace.
+    /// Events about skills, policies, holds, schedules and principals. They never appear in an execution's trace.
     Catalogue,
     Incident,
 }
@@ -117,6 +117,7 @@ impl Stage {
             | EventName::StepProposed
             | EventName::StepJudged => Self::Policy,
             EventName::StepBlocked
+            | EventName::VoteLapsed
             | EventName::ExecutionApproved
             | EventName::ExecutionRejected => Self::Approval,
             EventName::ExecutionStartRequested
@@ -153,6 +154,10 @@ impl Stage {
             | EventName::HoldLifted
             | EventName::ScheduleCreated
             | EventName::ScheduleDisabled
+            | EventName::PrincipalAdded
+            | EventName::PrincipalChanged
+            | EventName::PrincipalTokensChanged
+            | EventName::PrincipalRevoked
             | EventName::NoticesSet
             | EventName::NoticeTestRequested
             | EventName::BudgetUpdated

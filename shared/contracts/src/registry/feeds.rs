@@ -101,7 +101,9 @@ static WORKSPACE: Feed = Feed {
     key: "events.feed",
     description: "Streams all events in the workspace that match the filters, starting from the specified position or, \
      by default, from now. Events from the same stream are delivered in order. Skill events require the \
-     `skill.read` grant and policy events require `policy.read`; otherwise they are omitted. Unless the \
+     `skill.read` grant and policy events require `policy.read`; otherwise they are omitted. Principal \
+     events require `principal.read`. With only `execution.read.own`, other principals' executions are omitted. \
+     Unless the \
      caller has `trace.read` and `trace.payloads`, `data` includes personal data only for the caller's own \
      requests.",
     grant: Grant::ExecutionRead,

@@ -11,7 +11,8 @@ pub struct UnknownGrant(String);
 
 macro_rules! grants {
     ($($(#[$doc:meta])* $name:ident = $text:literal;)+) => {
-        /// A permission that a principal can hold.
+        /// A permission that a principal can hold. A grant that ends in `.own` applies only to the executions and
+        /// schedules that the principal requested.
         #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
         pub enum Grant { $($(#[$doc])* $name),+ }
 
@@ -72,21 +73,40 @@ grants! {
     SkillInstall = "skill.install";
     SkillDisable = "skill.disable";
     SkillRead = "skill.read";
+    /// Permits listing principals and their permissions.
+    PrincipalRead = "principal.read";
+    /// Permits adding, changing and revoking principals, and issuing their tokens.
+    PrincipalManage = "principal.manage";
     /// Permits acting on behalf of another principal.
     ActAs = "act-as";
+    PlanCompileOwn = "plan.compile.own";
+    PlanVerifyOwn = "plan.verify.own";
+    ExecutionStartOwn = "execution.start.own";
+    ExecutionCancelOwn = "execution.cancel.own";
+    ExecutionSignalOwn = "execution.signal.own";
+    ExecutionReadOwn = "execution.read.own";
+    TraceReadOwn = "trace.read.own";
+    ScheduleListOwn = "schedule.list.own";
+    ScheduleDisableOwn = "schedule.disable.own";
 }
 
 impl Grant {
-    /// Returns whether this type of actor may hold the grant. An agent can never vote or resolve a step, regardless
-    /// of its credential.
+    /// Returns whether this type of actor may hold the grant. An agent can never vote, resolve a step or manage
+    /// principals, regardless of its credential.
     pub const fn may_be_held_by(self, kind: ActorType) -> bool {
         !matches!(
             (self, kind),
             (
-                Self::ExecutionApprove | Self::ExecutionResolve,
+                Self::ExecutionApprove | Self::ExecutionResolve | Self::PrincipalManage,
                 ActorType::Agent
             )
         )
+    }
+
+    /// Returns the variant of this grant that is limited to the holder's own work, if there is one.
+    pub fn own(self) -> Option<Self> {
+        let is_variant = |it: &Self| it.as_str().strip_suffix(".own") == Some(self.as_str());
+        Self::ALL.into_iter().find(is_variant)
     }
 
     /// Returns the other grants that imply this one.

@@ -28,6 +28,9 @@ pub struct Operation {
     /// The capability that provides the operation. `None` for operations that are not in the reference contract.
     pub capability: Option<&'static str>,
     pub grant: Grant,
+    /// A grant that is sufficient for the caller's own work. The handler must then hide everyone else's: see
+    /// [`Self::owner_limit`].
+    pub own_grant: Option<Grant>,
     /// Input fields that change the required grant.
     pub grant_variations: &'static [GrantVariation],
     /// Input fields that contain personal data.
@@ -140,6 +143,7 @@ impl Operation {
             section: Section::Reference,
             capability: None,
             grant,
+            own_grant: None,
             grant_variations: &[],
             pii: &[],
             output_pii: &[],
@@ -171,10 +175,23 @@ impl Operation {
         COMMON_ERRORS.into_iter().chain(self.errors.iter().copied())
     }
 
+    /// Returns `actor` if it may call this operation only for its own work.
+    pub fn owner_limit<'a>(&self, actor: &'a Actor) -> Option<&'a Actor> {
+        let is_sufficient = |variation: &GrantVariation| match variation {
+            GrantVariation::SufficientIfPresent { grant, .. } => grant.is_held_by(actor),
+            GrantVariation::RequiredForOthers { .. } => false,
+        };
+        let is_unlimited = self.own_grant.is_none()
+            || self.grant.is_held_by(actor)
+            || self.grant_variations.iter().any(is_sufficient);
+        (!is_unlimited).then_some(actor)
+    }
+
     /// Checks that `actor` may call this operation with `input`. On failure, returns the missing grant.
     pub fn authorize(&self, actor: &Actor, input: &Map<String, Value>) -> Result<(), Grant> {
         let is_present = |field: &str| input.get(field).is_some_and(|value| !value.is_null());
-        let mut is_authorized = self.grant.is_held_by(actor);
+        let mut is_authorized =
+            self.grant.is_held_by(actor) || self.own_grant.is_some_and(|it| it.is_held_by(actor));
         for variation in self.grant_variations {
             match *variation {
                 GrantVariation::SufficientIfPresent {

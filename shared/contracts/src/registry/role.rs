@@ -1,6 +1,6 @@
 //! Roles: named sets of grants that are typically assigned together.
 
-use std::{borrow::Cow, fmt, str::FromStr};
+use std::{borrow::Cow, collections::BTreeSet, fmt, str::FromStr};
 
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
@@ -50,6 +50,10 @@ roles! {
         IntentSubmit PlanCompile PlanDraft PlanVerify ExecutionStart ExecutionCancel ExecutionSignal
         ExecutionRead TraceRead PolicyRead SkillRead ScheduleCreate ScheduleList ScheduleDisable
     ];
+    Agent = "agent", "submits intents, and reads and controls only its own" [
+        IntentSubmit PlanCompileOwn PlanVerifyOwn ExecutionStartOwn ExecutionCancelOwn ExecutionSignalOwn
+        ExecutionReadOwn TraceReadOwn SkillRead ScheduleListOwn ScheduleDisableOwn
+    ];
     Planner = "planner", "drafts plans for intents, as an external planner" [
         PlanDraft ExecutionRead SkillRead
     ];
@@ -63,20 +67,37 @@ roles! {
     Operator = "operator", "monitors, pauses, retries and cancels executions" [
         PlanVerify ExecutionStart ExecutionCancel ExecutionPause ExecutionRetry ExecutionResolve HoldSet
         ExecutionSignal ExecutionRead TraceRead TracePayloads PolicyRead SkillRead HealthRead
-        IncidentResolve NoticeRead ScheduleList ScheduleDisable
+        IncidentResolve NoticeRead ScheduleList ScheduleDisable PrincipalRead
     ];
     Auditor = "auditor", "reviews the audit trail and exports evidence" [
-        ExecutionRead TraceRead TracePayloads EvidenceRead PolicyRead SkillRead ScheduleList
+        ExecutionRead TraceRead TracePayloads EvidenceRead PolicyRead SkillRead ScheduleList PrincipalRead
     ];
     Admin = "admin", "manages policies, skills and notifications" [
         PlanVerify ExecutionStart ExecutionCancel ExecutionPause ExecutionRetry ExecutionResolve HoldSet
         ExecutionSignal ExecutionRead TraceRead TracePayloads EvidenceRead PolicyRead SkillRead
         HealthRead IncidentResolve PolicyActivate SkillInstall SkillDisable NoticeSet NoticeRead
-        ScheduleList ScheduleDisable
+        ScheduleList ScheduleDisable PrincipalRead
+    ];
+    UserAdmin = "user-admin", "adds, changes and revokes principals" [
+        PrincipalRead PrincipalManage
     ];
 }
 
 impl Role {
+    /// Returns the roles of a new principal. For an agent, `agent` is the default and also replaces `submitter`,
+    /// which could read and cancel everyone's work.
+    pub fn for_new_principal(
+        kind: ActorType,
+        mut requested: BTreeSet<Self>,
+        has_grants: bool,
+    ) -> BTreeSet<Self> {
+        let is_unspecified = requested.is_empty() && !has_grants;
+        if kind == ActorType::Agent && (is_unspecified || requested.remove(&Self::Submitter)) {
+            requested.insert(Self::Agent);
+        }
+        requested
+    }
+
     /// Returns the grants that the role gives to a principal of this type. An agent can create schedules only if
     /// its credential lists that grant explicitly, because scheduled runs may be unsupervised.
     pub fn grants_for(self, kind: ActorType) -> impl Iterator<Item = Grant> {

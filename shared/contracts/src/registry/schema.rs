@@ -83,6 +83,11 @@ fn required_by_reference(event: EventName) -> Option<&'static [&'static str]> {
         | EventName::HoldLifted
         | EventName::ScheduleCreated
         | EventName::ScheduleDisabled
+        | EventName::PrincipalAdded
+        | EventName::PrincipalChanged
+        | EventName::PrincipalTokensChanged
+        | EventName::PrincipalRevoked
+        | EventName::VoteLapsed
         | EventName::NoticesSet
         | EventName::NoticeTestRequested
         | EventName::NoticesReported

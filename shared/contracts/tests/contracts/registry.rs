@@ -19,6 +19,7 @@ use serde_json::{Map, Value, json};
 fn actor(kind: ActorType, grants: &[Grant]) -> Actor {
     Actor {
         via: None,
+        name_since: None,
         kind,
         id: "ada".parse().unwrap(),
         grants: grants.iter().map(Grant::to_string).collect(),

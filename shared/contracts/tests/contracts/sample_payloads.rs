@@ -87,6 +87,13 @@ fn fields(event: EventName) -> Value {
         }
         EventName::BudgetUpdated => budget(),
         EventName::ScheduleCreated | EventName::ScheduleDisabled => schedules(event),
+        EventName::PrincipalAdded
+        | EventName::PrincipalChanged
+        | EventName::PrincipalTokensChanged
+        | EventName::PrincipalRevoked => principals(event),
+        EventName::VoteLapsed => of_step(json!({
+            "blockId": BLOCK, "voter": "grace@example.org", "cause": "revoked", "lapsedAt": AT, "catalogue": 17,
+        })),
         EventName::DraftRequested
         | EventName::PlanCompiled
         | EventName::PlanRejected
@@ -517,4 +524,27 @@ fn budget() -> Value {
         "imported": { contracts::canonical::Digest::of(b"refunds").to_string(): share },
         "updatedAt": AT,
     })
+}
+
+fn principals(event: EventName) -> Value {
+    let permissions = json!({
+        "roles": ["worker"], "grants": ["team.finance"], "effectiveGrants": ["step.report", "team.finance"],
+    });
+    let token = |name: &str| json!({ "hash": digest(&json!(name)), "notAfter": LATER });
+    let specific = match event {
+        EventName::PrincipalAdded => json!({
+            "type": "service", "source": "api", "permissions": permissions, "tokens": [token("first")], "addedAt": AT,
+        }),
+        EventName::PrincipalChanged => json!({ "permissions": permissions, "changedAt": AT }),
+        EventName::PrincipalTokensChanged => json!({
+            "issued": [token("third")], "updated": [token("second")], "revoked": [digest(&json!("first"))],
+            "changedAt": AT,
+        }),
+        _ => json!({ "reason": "left the company", "revokedAt": AT }),
+    };
+    let by = merged(grace(), json!({ "nameSince": 12 }));
+    merged(
+        json!({ "principalId": "ada@example.org", "by": by }),
+        specific,
+    )
 }

@@ -103,6 +103,9 @@ fn sealed(name: EventName) -> Envelope {
         AggregateKind::Incident => AggregateId::incident(workspace, EXECUTION),
         AggregateKind::Skill => AggregateId::skill(workspace, &"support.desk".parse().unwrap()),
         AggregateKind::Policy => AggregateId::policy(workspace),
+        AggregateKind::Principal => {
+            AggregateId::principal(workspace, &"ada@example.org".parse().unwrap())
+        }
         AggregateKind::Hold => hold(),
         AggregateKind::Budget => AggregateId::budget(workspace, &Digest::of(b"refunds")),
         AggregateKind::Schedule => AggregateId::schedule(workspace, &"nightly".parse().unwrap()),

@@ -173,6 +173,9 @@ fn subjects() -> impl Strategy<Value = Subject> {
                 AggregateKind::Budget => {
                     AggregateId::budget(workspace, &contracts::canonical::Digest::of(b"refunds"))
                 }
+                AggregateKind::Principal => {
+                    AggregateId::principal(workspace, &"ada@example.org".parse().unwrap())
+                }
                 AggregateKind::Hold => return None,
             };
             Some(Subject {

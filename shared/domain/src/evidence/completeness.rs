@@ -4,9 +4,12 @@
 //! A Merkle proof cannot show that no event was omitted. Instead, the checkpoint signed for the evidence asserts
 //! that the set of events is complete, and anyone with the full log can verify that assertion.
 
+use std::collections::BTreeSet;
+
 use contracts::{
     canonical::Digest,
-    ids::{ExecutionId, WorkspaceId},
+    event::Event,
+    ids::{ExecutionId, PrincipalId, WorkspaceId},
     record::RecordedEvent,
     subject::{AggregateId, AggregateKind},
     time::Timestamp,
@@ -27,19 +30,23 @@ pub struct CompletenessClaim {
 }
 
 /// The part of the evidence that an event belongs to.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub enum EvidencePart {
     /// Events that decisions depend on: the workspace's own and shared skills, policies and holds.
     Catalogue,
+    /// The events of a principal, which belong to the catalog part only if it requested or approved the execution.
+    Principal(PrincipalId),
     /// The execution's own events and its incidents.
     Execution,
 }
 
 /// The upper bound of the catalog events that belong to the evidence.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CatalogueBound {
     pub sequence: u64,
     pub until: Timestamp,
+    /// The requester and the approvers.
+    pub principals: BTreeSet<PrincipalId>,
 }
 
 impl CompletenessClaim {
@@ -73,6 +80,10 @@ impl EvidencePart {
             AggregateKind::Skill | AggregateKind::Policy | AggregateKind::Hold => {
                 (owner == workspace || owner.is_global()).then_some(Self::Catalogue)
             }
+            AggregateKind::Principal => {
+                let id = aggregate.id().parse().ok().filter(|_| owner == workspace);
+                id.map(Self::Principal)
+            }
             // Exclude budget and schedule events, because they reference other executions.
             AggregateKind::Budget | AggregateKind::Schedule => None,
         }
@@ -84,6 +95,7 @@ impl CatalogueBound {
         Self {
             sequence: 0,
             until: Timestamp::from_millis(0),
+            principals: BTreeSet::new(),
         }
     }
 
@@ -92,6 +104,11 @@ impl CatalogueBound {
         let position = event.event.catalogue_position().unwrap_or(0);
         self.sequence = self.sequence.max(position);
         self.until = self.until.max(event.time().plus_ms(CLOCK_SKEW_MS_MAX));
+        if let Event::IntentReceived(intent) = &event.event {
+            self.principals.extend(intent.actor.names().cloned());
+        } else if let Event::ExecutionApproved(vote) = &event.event {
+            self.principals.extend(vote.by.names().cloned());
+        }
     }
 
     /// Returns whether a catalog event is part of the evidence. `time` is `None` for an unreadable event.

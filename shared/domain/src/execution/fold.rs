@@ -145,6 +145,7 @@ fn apply(known: &mut ExecutionState, recorded: &RecordedEvent) -> FoldResult {
         Event::StepBlocked(event) => steps::blocked(known, event),
         Event::ExecutionApproved(event) => steps::approved(known, recorded, event),
         Event::ExecutionRejected(event) => steps::rejected(known, recorded, event),
+        Event::VoteLapsed(event) => steps::vote_lapsed(known, event),
         Event::StepStarted(event) => steps::started(known, recorded, event),
         Event::StepAccepted(event) => steps::accepted(known, event),
         Event::StepReported(event) => steps::reported(known, event),
@@ -183,6 +184,10 @@ fn apply(known: &mut ExecutionState, recorded: &RecordedEvent) -> FoldResult {
         | Event::HoldLifted(_)
         | Event::ScheduleCreated(_)
         | Event::ScheduleDisabled(_)
+        | Event::PrincipalAdded(_)
+        | Event::PrincipalChanged(_)
+        | Event::PrincipalTokensChanged(_)
+        | Event::PrincipalRevoked(_)
         | Event::NoticesSet(_)
         | Event::NoticeTestRequested(_)
         | Event::NoticesReported(_)

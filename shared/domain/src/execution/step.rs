@@ -6,11 +6,11 @@ use compiler::binding::StepResult;
 use contracts::{
     canonical::Digest,
     events::{
-        executor::{EffectOutcome, StepBlocked, StepFailed},
+        executor::{EffectOutcome, StepBlocked, StepFailed, VoteLapsed},
         intake::{ReportedOutcome, Resolution, StepCorrected, StepReported, StepResolved},
         verifier::StepJudged,
     },
-    facts::ApprovalRule,
+    facts::{Actor, ApprovalRule},
     hold::Hold,
     ids::{EventId, ExecutionId, Incarnation, PrincipalId, RunId, StepId},
     operations::approval::EarlierEffect,
@@ -84,6 +84,8 @@ pub struct Step {
     pub reservations: Reservations,
     /// The step's last approval request, which is either open or approved.
     pub block: Option<Block>,
+    /// The lapse that ended the last approval request, until a new one is opened.
+    pub lapse: Option<Arc<VoteLapsed>>,
     /// The number of approval requests opened for the step, across all runs.
     pub blocks: u32,
     /// The completion token hash of each attempt, across all runs.
@@ -192,7 +194,13 @@ pub struct Block {
     /// The risk tier of the verdict that required the approval.
     pub tier: RiskTier,
     /// Votes that count, by voter.
-    pub votes: BTreeMap<PrincipalId, Timestamp>,
+    pub votes: BTreeMap<PrincipalId, CountedVote>,
+}
+
+#[derive(Debug, Clone, PartialEq)]
+pub struct CountedVote {
+    pub by: Actor,
+    pub at: Timestamp,
 }
 
 impl Block {
@@ -281,6 +289,7 @@ impl Step {
             evaluation: None,
             reservations: Reservations::default(),
             block: None,
+            lapse: None,
             blocks: 0,
             tokens: BTreeMap::new(),
             report: None,
@@ -309,8 +318,12 @@ impl Step {
 
     /// Returns the hold that blocks the step.
     pub fn awaited_hold(&self) -> Option<&Arc<Hold>> {
-        let is_waiting = matches!(self.state, StepState::Pending | StepState::RetryWait { .. });
-        self.held.as_ref().filter(|_| is_waiting)
+        self.held.as_ref().filter(|_| self.is_waiting_to_start())
+    }
+
+    /// Returns whether the step is waiting for its first or next attempt, and not for a verdict.
+    pub fn is_waiting_to_start(&self) -> bool {
+        matches!(self.state, StepState::Pending | StepState::RetryWait { .. })
     }
 
     /// Returns whether an attempt is running, either as a call or asynchronously in the worker.

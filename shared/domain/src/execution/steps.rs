@@ -1,9 +1,11 @@
 //! Decisions for one step of a run: when it may start, which events it waits for, and when it stops the run.
 //!
 //! * [`permission`]: whether policy and approvers allow the step to start
+//! * [`lapsing`]: whether a vote no longer counts
 //! * [`skipping`]: whether the step is skipped
 //! * [`warnings`]: the warnings shown to its approvers
 
+mod lapsing;
 mod permission;
 mod skipping;
 mod warnings;
@@ -37,7 +39,7 @@ use contracts::{
 };
 use serde_json::{Value, json};
 
-pub use self::permission::Authorizer;
+pub use self::{lapsing::lapsed_vote, permission::Authorizer};
 use self::{
     permission::Permission,
     skipping::{skip_reason, skipped},
@@ -58,8 +60,8 @@ pub use crate::execution::step::idempotency_key;
 /// The next transition of a step.
 pub(super) enum Transition {
     Idle,
-    /// The step starts, is taken over from another process, is proposed for a verdict, or opens an approval
-    /// request.
+    /// The step starts, is taken over from another process, is proposed for a verdict, opens an approval request, or
+    /// loses a vote.
     Advance(Event),
     /// The step is ready but must wait until the hold is lifted.
     Held(Arc<Hold>),
@@ -85,6 +87,11 @@ pub(super) fn next_transition(
         } else {
             Transition::Finished(event)
         };
+    }
+    if state.is_waiting_to_start()
+        && let Some(event) = lapsing::lapse_event(known, run, &step.id, state, context)
+    {
+        return Transition::Advance(event);
     }
     match &state.state {
         StepState::Started(attempt) => drive_in_flight(known, run, step, attempt, context),

@@ -189,6 +189,24 @@ pub fn hold_recheck_at(state: &Execution, now: Timestamp) -> Option<Timestamp> {
     Some(last.plus_ms(times * HOLD_RECHECK_MS))
 }
 
+/// The name of the timer for an execution with unused votes. Revoking or changing a principal fires it.
+pub const VOTER_CHANGED: &str = "voter-changed";
+
+/// Returns the due time of the [`VOTER_CHANGED`] timer, or `None` if no unexpired approval request has an unused
+/// vote. The timer only makes a lapse visible early: votes are checked again before every attempt.
+pub fn vote_recheck_at(state: &Execution, now: Timestamp) -> Option<Timestamp> {
+    let known = state.valid_state()?;
+    let Stage::Running(run) = &known.stage else {
+        return None;
+    };
+    let steps = run.steps.values();
+    let waiting = steps.filter(|step| known.may_progress(step) && step.is_waiting_to_start());
+    let blocks = waiting.filter_map(|step| step.block.as_ref());
+    let voted = blocks.filter(|block| !block.votes.is_empty());
+    let last = voted.map(|block| block.opened.expires_at).max();
+    last.filter(|expires_at| *expires_at > now)
+}
+
 /// The grace period after an attempt's timeout before another process may finish the attempt.
 ///
 /// The owner, which is the process that started the attempt, can be late for two reasons:

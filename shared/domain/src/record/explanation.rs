@@ -159,6 +159,7 @@ fn explain_hold(HeldSteps { hold, steps }: &HeldSteps) -> Explained {
     let description = match &hold.scope {
         HoldScope::All => "All new work".to_owned(),
         HoldScope::Actor(id) => format!("All work requested by `{id}`"),
+        HoldScope::Revoked(id) => format!("All work requested by the revoked principal `{id}`"),
         HoldScope::Publisher(id) => format!("Every skill published by `{}`", sanitize_text(id)),
         HoldScope::Skill(key) => format!("Skill `{key}`"),
     };
@@ -177,6 +178,15 @@ fn explain_hold(HeldSteps { hold, steps }: &HeldSteps) -> Explained {
             format!("{description} has been on hold since {at}, placed by `{by}`{reason_text}."),
         )
     };
+    if let HoldScope::Revoked(_) = hold.scope {
+        let advice =
+            "Cancel the execution, or lift the hold to let the principal's executions continue.";
+        return with_next_action(
+            explained,
+            advice,
+            [OperationName::ExecutionCancel, OperationName::HoldLift],
+        );
+    }
     if hold.everywhere {
         let advice = "The hold applies to all workspaces. An operator of the `global` workspace must lift it.";
         return with_next_action(explained, advice, []);

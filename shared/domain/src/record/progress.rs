@@ -72,6 +72,11 @@ impl Progress {
                 let (approves, at) = (false, it.rejected_at);
                 self.record_vote(&it.step_id, it.block_id, CastVote { by, approves, at });
             }
+            Event::VoteLapsed(it) => {
+                if let Some(step) = self.steps.get_mut(&it.step_id) {
+                    step.votes.retain(|vote| vote.by != it.voter);
+                }
+            }
             Event::StepStarted(it) => {
                 if let Some(step) = self.steps.get_mut(&it.step_id) {
                     step.started_at.get_or_insert(it.started_at);

@@ -95,9 +95,9 @@ pub fn approval(known: &ExecutionState, block: &Block) -> OpenApproval {
     let excluded = known
         .effective(&opened.step_id)
         .map(EffectiveStep::author_ids);
-    let votes = block.votes.iter().map(|(by, at)| Vote {
+    let votes = block.votes.iter().map(|(by, vote)| Vote {
         by: by.clone(),
-        approved_at: *at,
+        approved_at: vote.at,
     });
     OpenApproval {
         deputies: (!deputies.is_empty()).then_some(deputies),

@@ -235,10 +235,16 @@ impl Authenticator {
             .resolve_actor(principal, named, self.ambient.now())
     }
 
-    /// Looks up the principal for a broker identity at the current time. See [`Principals::find_by_identity`].
-    pub fn find_by_identity(&self, workspace: &WorkspaceId, id: &PrincipalId) -> Option<Principal> {
-        self.principals
-            .find_by_identity(workspace, id, self.ambient.now())
+    /// Returns the principal for a broker identity at the current time. See [`Principals::authenticate_broker_user`].
+    pub async fn authenticate_broker_user(
+        &self,
+        workspace: &WorkspaceId,
+        id: &PrincipalId,
+    ) -> Result<Principal, Problem> {
+        let (principals, now) = (&self.principals, self.now());
+        principals
+            .authenticate_broker_user(workspace, id, now)
+            .await
     }
 
     /// Returns the workspaces of the principals in the principals file. Only these principals can connect through

@@ -251,7 +251,7 @@ async fn create_session(
     })?;
     // Do not create a session that the next request would reject.
     let admitted = principals.resume(&session, sessions.authenticator.now());
-    admitted.map_err(|_| FailureReason::AccessDenied)?;
+    admitted.await.map_err(|_| FailureReason::AccessDenied)?;
     let random = sessions.authenticator.random_bytes();
     seal.seal(Purpose::Session, &session, random)
         .ok_or_else(|| FailureReason::Unavailable.into())

@@ -94,6 +94,7 @@ pub async fn cancel(broker: &BrokerSettings, unfinished: &[Unfinished]) -> Resul
         id: intake::RESTORE_ACTOR.parse().map_err(anyhow::Error::new)?,
         grants: BTreeSet::new(),
         via: None,
+        name_since: None,
     };
     let journal = crate::log::connect(&broker.required_options(Service::Intake.as_str())?).await?;
     let cancelled = stream::iter(unfinished)

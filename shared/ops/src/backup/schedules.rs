@@ -102,6 +102,7 @@ async fn recreate(
         id: RESTORE_ACTOR.parse().map_err(anyhow::Error::new)?,
         grants: BTreeSet::new(),
         via: None,
+        name_since: None,
     };
     let now = System.now();
     let id = &active.created.schedule_id;

@@ -1,5 +1,7 @@
 //! Checks that the context's tokens are valid, that a policy is active, and that the approvers it requires exist.
 
+use std::sync::Arc;
+
 use auth::principals::Document;
 use client::{api::Api, failure::Failure};
 use journal::permissions::OPERATOR;
@@ -57,15 +59,17 @@ pub async fn check(
     }
     if broker.info().is_some()
         && let Ok(Some(reader)) = setup.broker.options(OPERATOR)
-        && let Ok(active) = log::active_policy(context, &reader).await
+        && let Ok(catalogue) = log::catalogue(&reader).await
     {
+        let active = catalogue.active_policy(&context.workspace);
         access.policy = Some(match (active, &setup.principals) {
             (None, _) => Policy::Missing,
             (Some(_), None) => Policy::Active { unvoted: None },
-            (Some(bundle), Some(file)) => Policy::Active {
+            (Some(active), Some(file)) => Policy::Active {
                 unvoted: Some(warnings_for_file(
-                    &bundle,
+                    &active.bundle,
                     file,
+                    Arc::clone(catalogue.principals()),
                     &context.workspace,
                     command_prefix,
                 )),

@@ -17,6 +17,8 @@ pub struct Finding {
 pub enum State {
     Well,
     Wrong,
+    /// A risk that does not stop anything from working, and does not affect the exit code.
+    Warning,
     /// The state cannot be determined from this machine.
     Unknown,
 }
@@ -44,6 +46,13 @@ impl Finding {
             state: State::Wrong,
             text: text.into(),
             advice: None,
+        }
+    }
+
+    pub fn warning(text: impl Into<String>, advice: impl Into<String>) -> Self {
+        Self {
+            state: State::Warning,
+            ..Self::problem(text, advice)
         }
     }
 

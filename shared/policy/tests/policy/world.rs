@@ -139,6 +139,7 @@ fn install(catalogue: &mut Catalogue, sequence: u64, key: &str, actions: &Value)
 fn user(id: &str) -> Actor {
     Actor {
         via: None,
+        name_since: None,
         kind: ActorType::User,
         id: id.parse().unwrap(),
         grants: BTreeSet::from(["intent.submit".to_owned()]),

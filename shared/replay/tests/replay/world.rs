@@ -93,6 +93,7 @@ pub fn only(execution: ExecutionId) -> Selection {
 pub fn actor(id: &str, grants: &[&str]) -> Actor {
     Actor {
         via: None,
+        name_since: None,
         kind: ActorType::User,
         id: id.parse().unwrap(),
         grants: grants.iter().map(ToString::to_string).collect(),

@@ -162,7 +162,8 @@ impl Auditor {
             AggregateKind::Skill
             | AggregateKind::Policy
             | AggregateKind::Hold
-            | AggregateKind::Schedule => {
+            | AggregateKind::Schedule
+            | AggregateKind::Principal => {
                 self.shared.holds.apply(position.sequence, recorded);
                 self.shared.schedules.apply(recorded);
                 self.shared

@@ -89,6 +89,7 @@ impl Holds {
             }
             HoldScope::Publisher(id) => self.publishers.get(&uses.key) == Some(id),
             HoldScope::Skill(key) => *key == uses.key,
+            HoldScope::Revoked(_) => false,
         };
         let placed = self.placed.iter().filter(|it| {
             let is_lifted = it.until.is_some_and(|until| until <= sequence);

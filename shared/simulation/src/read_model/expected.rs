@@ -87,7 +87,10 @@ pub fn expected_rows(entries: &[&Entry], builtins: bool) -> Result<Vec<Rows>, Di
             AggregateKind::Schedule => {
                 schedules::add_schedule_row(&id, &aggregate.events, &mut schedules);
             }
-            AggregateKind::Incident | AggregateKind::Budget | AggregateKind::Hold => {}
+            AggregateKind::Incident
+            | AggregateKind::Budget
+            | AggregateKind::Hold
+            | AggregateKind::Principal => {}
         }
     }
     Ok(vec![
@@ -399,7 +402,7 @@ fn error_code(execution: &ExecutionState, events: &[&RecordedEvent]) -> Option<&
 fn votes(block: &Block) -> serde_json::Value {
     let votes = block.votes.iter();
     votes
-        .map(|(by, at)| serde_json::json!({ "by": by, "approvedAt": at }))
+        .map(|(by, vote)| serde_json::json!({ "by": by, "approvedAt": vote.at }))
         .collect()
 }
 

@@ -65,6 +65,7 @@ fn catalogue() -> Catalogue {
             manifest,
             by: Actor {
                 via: None,
+                name_since: None,
                 kind: ActorType::User,
                 id: "admin".parse().unwrap(),
                 grants: BTreeSet::new(),

@@ -72,7 +72,8 @@ pub fn span(
         AggregateKind::Budget
         | AggregateKind::Policy
         | AggregateKind::Hold
-        | AggregateKind::Schedule => AGGREGATE,
+        | AggregateKind::Schedule
+        | AggregateKind::Principal => AGGREGATE,
     };
     attributes.push(string_attribute(id, aggregate.id()));
     attributes.push(string_attribute(WORKSPACE, aggregate.workspace().as_str()));

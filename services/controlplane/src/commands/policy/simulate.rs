@@ -77,6 +77,7 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
     };
     let unknown = crate::output::policy_references::warnings(&session.api, &input.bundle).await;
     for warning in approvers::approver_warnings(&input.bundle, global)
+        .await
         .into_iter()
         .chain(unknown)
     {

@@ -70,7 +70,7 @@ impl Reader {
         let mut count = QueryBuilder::new("SELECT COUNT(*) FROM approvals a");
         filter(&mut count, criteria);
         let total: i64 = count.build_query_scalar().fetch_one(&mut *snapshot).await?;
-        let mut query = QueryBuilder::new("SELECT a.*, e.actor, e.via, e.text, (");
+        let mut query = QueryBuilder::new("SELECT a.*, e.actor, e.via, e.name_since, e.text, (");
         push_eligibility(&mut query, criteria);
         query.push(
             ") AS may_vote FROM approvals a \
@@ -206,7 +206,11 @@ async fn find_duplicates(
 fn parse_pending_approval(row: &SqliteRow) -> Result<PendingApproval, ReadError> {
     Ok(PendingApproval {
         summary: summary(row)?,
-        requester: build_requester(row.try_get("actor")?, row.try_get("via")?)?,
+        requester: build_requester(
+            row.try_get("actor")?,
+            row.try_get("via")?,
+            row.try_get("name_since")?,
+        )?,
     })
 }
 

@@ -241,7 +241,11 @@ impl Reader {
             position,
             recorded,
             execution_state: state,
-            requester: build_requester(row.try_get("asker")?, row.try_get("asker_via")?)?,
+            requester: build_requester(
+                row.try_get("asker")?,
+                row.try_get("asker_via")?,
+                row.try_get("asker_since")?,
+            )?,
         };
         Ok(Some((stored, size)))
     }
@@ -282,7 +286,9 @@ fn filtered_query(filter: &EventFilter, cursor: EventCursor, until: i64) -> Quer
          (SELECT actor FROM executions WHERE executions.workspace = events.workspace \
          AND executions.id = events.aggregate) AS asker, \
          (SELECT via FROM executions WHERE executions.workspace = events.workspace \
-         AND executions.id = events.aggregate) AS asker_via",
+         AND executions.id = events.aggregate) AS asker_via, \
+         (SELECT name_since FROM executions WHERE executions.workspace = events.workspace \
+         AND executions.id = events.aggregate) AS asker_since",
     );
     push_scan_range(&mut query, filter, cursor);
     query.push(" AND ordinal <= ").push_bind(until);

@@ -51,12 +51,14 @@ const SELECT_EXECUTION_EVENTS: &str = "SELECT stream, sequence, subject, headers
     FROM events INDEXED BY events_of_aggregate WHERE workspace = ? AND aggregate = ? \
     AND kind IN ('execution', 'incident') ORDER BY ordinal";
 
-/// Selects the skill, policy and hold events that a workspace's decisions are based on, up to a sequence number or
+/// Selects the skill, policy, hold and principal events that decisions are based on, up to a sequence number or
 /// timestamp. The inner query sorts without the large columns, which are then read one event at a time.
 const SELECT_CATALOGUE_EVENTS: &str = "SELECT stream, sequence, subject, headers, payload, stored_at, hash FROM \
     (SELECT ordinal AS place FROM events INDEXED BY events_by_version WHERE kind <> 'execution' \
-     AND workspace IN (?, ?) AND kind IN ('skill', 'policy', 'hold') AND NOT (kind = 'policy' AND aggregate = 'notices') \
-     AND (sequence <= ? OR time <= ?) \
+     AND workspace IN (?1, ?2) AND kind IN ('skill', 'policy', 'hold', 'principal') \
+     AND NOT (kind = 'policy' AND aggregate = 'notices') \
+     AND (kind <> 'principal' OR (workspace = ?1 AND aggregate IN (SELECT value FROM json_each(?5)))) \
+     AND (sequence <= ?3 OR time <= ?4) \
      ORDER BY sequence LIMIT -1) \
     CROSS JOIN events ON ordinal = place";
 
@@ -155,14 +157,19 @@ impl LogSnapshot {
     pub async fn catalogue(
         &mut self,
         workspace: &WorkspaceId,
-        CatalogueBound { sequence, until }: CatalogueBound,
+        CatalogueBound {
+            sequence,
+            until,
+            principals,
+        }: CatalogueBound,
         bytes_max: &mut usize,
     ) -> Result<Option<Vec<EvidenceEvent>>, ReadError> {
         let query = sqlx::query(SELECT_CATALOGUE_EVENTS)
             .bind(workspace.as_str())
             .bind(WorkspaceId::GLOBAL)
             .bind(signed(sequence))
-            .bind(until.as_millis());
+            .bind(until.as_millis())
+            .bind(serde_json::to_string(&principals)?);
         self.events(query, bytes_max).await
     }
 

@@ -32,6 +32,8 @@ pub struct ExecutionFilter {
     pub errors: Vec<String>,
     pub skill: Option<SkillKey>,
     pub actor: Option<PrincipalId>,
+    /// Limits the list to the executions that this principal owns. See [`Actor::owns`].
+    pub owner: Option<Actor>,
     pub channel: Option<String>,
     pub schedule: Option<ScheduleId>,
     pub text: Option<String>,
@@ -41,6 +43,14 @@ pub struct ExecutionFilter {
 }
 
 impl ExecutionFilter {
+    /// Returns a filter that matches the unfinished executions of a workspace.
+    pub fn unfinished(workspace: WorkspaceId) -> Self {
+        Self {
+            statuses: Status::UNFINISHED.into(),
+            ..Self::all(workspace)
+        }
+    }
+
     /// Returns a filter that matches all executions of a workspace.
     pub fn all(workspace: WorkspaceId) -> Self {
         Self {
@@ -54,6 +64,7 @@ impl ExecutionFilter {
             errors: Vec::new(),
             skill: None,
             actor: None,
+            owner: None,
             channel: None,
             schedule: None,
             text: None,
@@ -174,13 +185,14 @@ pub(super) fn push_order_and_limit(
 impl Reader {
     /// Returns the requester of an execution, if the read model has it yet.
     pub async fn requester(&self, aggregate: &AggregateId) -> Result<Option<Actor>, ReadError> {
-        let found: Option<(Option<String>, Option<String>)> =
-            sqlx::query_as("SELECT actor, via FROM executions WHERE workspace = ? AND id = ?")
-                .bind(aggregate.workspace().as_str())
-                .bind(aggregate.id())
-                .fetch_optional(&self.pool)
-                .await?;
-        found.map_or(Ok(None), |(id, via)| build_requester(id, via))
+        let found: Option<(Option<String>, Option<String>, Option<i64>)> = sqlx::query_as(
+            "SELECT actor, via, name_since FROM executions WHERE workspace = ? AND id = ?",
+        )
+        .bind(aggregate.workspace().as_str())
+        .bind(aggregate.id())
+        .fetch_optional(&self.pool)
+        .await?;
+        found.map_or(Ok(None), |(id, via, since)| build_requester(id, via, since))
     }
 
     /// Returns the precomputed record of an execution. Records are stored only for long histories, and may lag
@@ -252,6 +264,13 @@ pub(super) fn filtered_query(select: &str, filter: &ExecutionFilter) -> QueryBui
     }
     if let Some(actor) = &filter.actor {
         query.push(" AND actor = ").push_bind(actor.as_str());
+    }
+    if let Some(owner) = &filter.owner {
+        query.push(" AND ").push_bind(owner.id.as_str());
+        query.push(" IN (actor, via)");
+        if let Some(since) = owner.name_since {
+            query.push(" AND name_since >= ").push_bind(signed(since));
+        }
     }
     if let Some(channel) = &filter.channel {
         query.push(" AND channel = ").push_bind(channel);

@@ -2,6 +2,7 @@
 
 use contracts::{
     events::intake::{ScheduleCreated, ScheduleDisabled},
+    facts::Actor,
     ids::{ScheduleId, WorkspaceId},
     operations::schedule::LastRun,
     time::Timestamp,
@@ -13,6 +14,8 @@ use super::{Page, ReadError, Reader, parse_json_string, parse_optional};
 /// A filter for the schedules of a workspace.
 #[derive(Debug)]
 pub struct ScheduleFilter {
+    /// Limits the list to the schedules of this principal.
+    pub owner: Option<Actor>,
     pub workspace: WorkspaceId,
     /// Matches only this schedule, even if it is disabled.
     pub id: Option<ScheduleId>,
@@ -62,6 +65,14 @@ fn filtered_query(select: &str, filter: &ScheduleFilter) -> QueryBuilder<Sqlite>
     let mut query = QueryBuilder::new(select);
     query.push(" WHERE schedules.workspace = ");
     query.push_bind(filter.workspace.as_str().to_owned());
+    if let Some(owner) = &filter.owner {
+        query.push(" AND json_extract(created, '$.by.id') = ");
+        query.push_bind(owner.id.to_string());
+        if let Some(since) = owner.name_since {
+            query.push(" AND json_extract(created, '$.by.nameSince') >= ");
+            query.push_bind(crate::database::write::signed(since));
+        }
+    }
     if let Some(id) = &filter.id {
         query.push(" AND schedules.id = ").push_bind(id.to_string());
     } else if !filter.with_disabled {

@@ -9,7 +9,7 @@ use crate::{
     event::EventName,
     operations::{
         action, approval, evidence, execution, health, hold, incident, intent, many, notice, plan,
-        policy, schedule, skill, step, trace,
+        policy, principal, schedule, skill, step, trace,
     },
     problem::Code,
     registry::{
@@ -20,6 +20,8 @@ use crate::{
         schema,
     },
 };
+
+const EXAMPLE_USER: &str = "invoice-reviewer";
 
 /// Declares operations with their names, keys, input and output types, and grants.
 macro_rules! operations {
@@ -105,6 +107,7 @@ operations! {
         }
     PlanCompile = "controlPlane.plan.compile", plan::CompileInput => plan::CompileOutput,
         command(Grant::PlanCompile) {
+            own_grant: Some(Grant::PlanCompileOwn),
             capability: CORE,
             grant_variations: &[GrantVariation::SufficientIfPresent { member: "draft", grant: Grant::PlanDraft }],
             errors: &[
@@ -122,6 +125,7 @@ operations! {
         }
     PlanVerify = "controlPlane.plan.verify", plan::VerifyInput => plan::VerifyOutput,
         command(Grant::PlanVerify) {
+            own_grant: Some(Grant::PlanVerifyOwn),
             capability: AUDIT,
             errors: &[
                 Code::ExecutionNotFound,
@@ -142,6 +146,7 @@ operations! {
     ExecutionStart = "controlPlane.execution.start",
         execution::StartInput => execution::StartOutput,
         command(Grant::ExecutionStart) {
+            own_grant: Some(Grant::ExecutionStartOwn),
             route: Some("/v1/executions/{executionId}/start"),
             capability: CORE,
             errors: &[
@@ -188,6 +193,7 @@ operations! {
     ExecutionCancel = "controlPlane.execution.cancel",
         execution::CancelInput => execution::CancelOutput,
         command(Grant::ExecutionCancel) {
+            own_grant: Some(Grant::ExecutionCancelOwn),
             route: Some("/v1/executions/{executionId}/cancel"),
             actor_field: Some("cancelledBy"),
             capability: CORE,
@@ -251,6 +257,7 @@ operations! {
     ExecutionAbort = "controlPlane.execution.abort",
         execution::AbortInput => execution::AbortOutput,
         command(Grant::ExecutionCancel) {
+            own_grant: Some(Grant::ExecutionCancelOwn),
             route: Some("/v1/runs/{runId}/abort"),
             actor_field: Some("abortedBy"),
             capability: CORE,
@@ -263,6 +270,7 @@ operations! {
     ExecutionShutdown = "controlPlane.execution.shutdown",
         execution::ShutdownInput => execution::ShutdownOutput,
         command(Grant::ExecutionCancel) {
+            own_grant: Some(Grant::ExecutionCancelOwn),
             route: Some("/v1/runs/{runId}/shutdown"),
             actor_field: Some("shutdownBy"),
             capability: CORE,
@@ -275,6 +283,7 @@ operations! {
     ExecutionCancelMany = "controlPlane.execution.cancel.many",
         many::ManyInput => many::ManyOutput,
         command(Grant::ExecutionCancel) {
+            own_grant: Some(Grant::ExecutionCancelOwn),
             accepts_idempotency_key: true,
             section: Section::Extension,
             errors: errors::MANY,
@@ -341,6 +350,7 @@ operations! {
     ExecutionSignal = "controlPlane.execution.signal",
         execution::SignalInput => execution::SignalOutput,
         command(Grant::ExecutionSignal) {
+            own_grant: Some(Grant::ExecutionSignalOwn),
             route: Some("/v1/executions/{executionId}/signal"),
             section: Section::Extension,
             errors: &[
@@ -357,6 +367,7 @@ operations! {
     ExecutionComment = "controlPlane.execution.comment",
         execution::CommentInput => execution::CommentOutput,
         command(Grant::ExecutionComment) {
+            own_grant: Some(Grant::ExecutionSignalOwn),
             route: Some("/v1/executions/{executionId}/comment"),
             section: Section::Extension,
             pii: &["text"],
@@ -469,6 +480,7 @@ operations! {
         }
     ExecutionGet = "controlPlane.execution.get", execution::GetInput => execution::GetOutput,
         query(Grant::ExecutionRead) {
+            own_grant: Some(Grant::ExecutionReadOwn),
             route: Some("/v1/executions/{executionId}"),
             capability: CORE,
             grant_variations: &[GrantVariation::RequiredForOthers {
@@ -492,6 +504,7 @@ operations! {
         }
     ExecutionList = "controlPlane.execution.list", execution::ListInput => execution::ListOutput,
         query(Grant::ExecutionRead) {
+            own_grant: Some(Grant::ExecutionReadOwn),
             route: Some("/v1/executions"),
             capability: CORE,
             output_pii: &["items/*/text"],
@@ -500,6 +513,7 @@ operations! {
         }
     TraceGet = "controlPlane.trace.get", trace::GetInput => trace::GetOutput,
         query(Grant::TraceRead) {
+            own_grant: Some(Grant::TraceReadOwn),
             route: Some("/v1/executions/{executionId}/trace"),
             capability: AUDIT,
             grant_variations: &[GrantVariation::RequiredForOthers {
@@ -663,6 +677,56 @@ operations! {
             section: Section::Extension,
             example: || json!({}),
         }
+    PrincipalAdd = "controlPlane.principal.add", principal::AddInput => principal::TokenOutput,
+        command(Grant::PrincipalManage) {
+            section: Section::Extension,
+            errors: &[Code::PrincipalExists, Code::PrincipalUnchangeable],
+            emits: &[EventName::PrincipalAdded],
+            example: || json!({ "principalId": EXAMPLE_USER, "type": "user", "roles": ["viewer"] }),
+        }
+    PrincipalChange = "controlPlane.principal.change", principal::ChangeInput => principal::ChangeOutput,
+        command(Grant::PrincipalManage) {
+            section: Section::Extension,
+            idempotent: true,
+            errors: &[Code::PrincipalNotFound, Code::PrincipalUnchangeable],
+            emits: &[EventName::PrincipalChanged, EventName::VoteLapsed],
+            example: || json!({ "principalId": EXAMPLE_USER, "roles": ["approver"], "grants": ["team.finance"] }),
+        }
+    PrincipalRotate = "controlPlane.principal.rotate", principal::RotateInput => principal::TokenOutput,
+        command(Grant::PrincipalManage) {
+            section: Section::Extension,
+            errors: &[Code::PrincipalNotFound, Code::PrincipalUnchangeable],
+            emits: &[EventName::PrincipalTokensChanged],
+            example: || json!({ "principalId": EXAMPLE_USER, "overlapMinutes": 10 }),
+        }
+    PrincipalRevoke = "controlPlane.principal.revoke", principal::RevokeInput => principal::ChangeOutput,
+        command(Grant::PrincipalManage) {
+            section: Section::Extension,
+            idempotent: true,
+            errors: &[Code::PrincipalNotFound],
+            emits: &[EventName::PrincipalRevoked, EventName::VoteLapsed, EventName::ExecutionHeld],
+            example: || json!({ "principalId": EXAMPLE_USER, "reason": "left the company" }),
+        }
+    PrincipalReinstate = "controlPlane.principal.reinstate",
+        principal::ReinstateInput => principal::ChangeOutput,
+        command(Grant::PrincipalManage) {
+            section: Section::Extension,
+            idempotent: true,
+            errors: &[Code::PrincipalNotFound],
+            emits: &[EventName::PrincipalAdded],
+            example: || json!({ "principalId": "acme:7f1c" }),
+        }
+    PrincipalGet = "controlPlane.principal.get", principal::GetInput => principal::GetOutput,
+        query(Grant::PrincipalRead) {
+            section: Section::Extension,
+            errors: &[Code::PrincipalNotFound, Code::PositionNotReached],
+            example: || json!({ "principalId": EXAMPLE_USER }),
+        }
+    PrincipalList = "controlPlane.principal.list", principal::ListInput => principal::ListOutput,
+        query(Grant::PrincipalRead) {
+            section: Section::Extension,
+            example: || json!({ "includeRevoked": true, "limit": 20 }),
+        }
     ScheduleCreate = "controlPlane.schedule.create",
         schedule::CreateInput => schedule::CreateOutput,
         command(Grant::ScheduleCreate) {
@@ -681,6 +745,7 @@ operations! {
     ScheduleDisable = "controlPlane.schedule.disable",
         schedule::DisableInput => schedule::DisableOutput,
         command(Grant::ScheduleDisable) {
+            own_grant: Some(Grant::ScheduleDisableOwn),
             section: Section::Extension,
             errors: &[Code::ScheduleNotFound],
             emits: &[EventName::ScheduleDisabled],
@@ -690,6 +755,7 @@ operations! {
         }
     ScheduleList = "controlPlane.schedule.list", schedule::ListInput => schedule::ListOutput,
         query(Grant::ScheduleList) {
+            own_grant: Some(Grant::ScheduleListOwn),
             section: Section::Extension,
             grant_variations: &[GrantVariation::RequiredForOthers {
                 member: "includePayloads",

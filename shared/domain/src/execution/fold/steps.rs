@@ -12,7 +12,7 @@ use contracts::{
     events::{
         executor::{
             EffectOutcome, ExecutionHeld, FailureCode, StepAccepted, StepBlocked, StepCompensated,
-            StepCompleted, StepFailed, StepProposed, StepSkipped, StepStarted,
+            StepCompleted, StepFailed, StepProposed, StepSkipped, StepStarted, VoteLapsed,
         },
         intake::{ExecutionApproved, ExecutionRejected, ReportedOutcome, StepReported},
         verifier::StepJudged,
@@ -30,7 +30,7 @@ use crate::execution::{
     influence::Influence,
     state::{ExecutionState, Run, Stop},
     step::{
-        Attempt, Block, CALL_LOST, Step, StepEvaluation, StepState, UnknownOutcome,
+        Attempt, Block, CALL_LOST, CountedVote, Step, StepEvaluation, StepState, UnknownOutcome,
         VERDICT_VALID_MS, is_unsent,
     },
     steps::{is_ready, leave, missed},
@@ -169,6 +169,7 @@ pub(super) fn blocked(known: &mut ExecutionState, event: &Arc<StepBlocked>) -> F
         StepState::Pending | StepState::RetryWait { .. } if step.open_block().is_none() => {
             step.state = StepState::Pending;
             step.blocks += 1;
+            step.lapse = None;
             step.held = None;
             step.block = Some(Block {
                 opened: Arc::clone(event),
@@ -223,7 +224,32 @@ pub(super) fn approved(
         block
             .votes
             .entry(event.by.acting_principal().clone())
-            .or_insert(recorded.time());
+            .or_insert_with(|| CountedVote {
+                by: event.by.clone(),
+                at: recorded.time(),
+            });
+    }
+    Ok(())
+}
+
+/// Removes a vote. A request that had reached its quorum is discarded instead of reopened, so that approvers are
+/// notified of a new request and have the full time to vote on it.
+pub(super) fn vote_lapsed(known: &mut ExecutionState, event: &Arc<VoteLapsed>) -> FoldResult {
+    let step = runnable_step(known, event.run_id, &event.step_id)?;
+    if !step.is_waiting_to_start() {
+        return Err("the step is not waiting to start".to_owned());
+    }
+    let has_vote = |block: &&mut Block| {
+        block.opened.block_id == event.block_id && block.votes.contains_key(&event.voter)
+    };
+    let block = step.block.as_mut().filter(has_vote);
+    let block = block.ok_or("the approval request has no vote by this approver")?;
+    if block.has_quorum() {
+        step.retained_approval = Some(block.opened.approval.clone());
+        step.block = None;
+        step.lapse = Some(Arc::clone(event));
+    } else {
+        block.votes.remove(&event.voter);
     }
     Ok(())
 }

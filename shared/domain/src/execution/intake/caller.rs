@@ -84,7 +84,8 @@ pub fn report_caller(
     now: Timestamp,
 ) -> Decision {
     let requester = known.requester();
-    if by.acting_principal() != requester.acting_principal() {
+    if by.acting_principal() != requester.acting_principal() || by.name_since > requester.name_since
+    {
         return Err(Rejection::NotRequester(
             requester.acting_principal().clone(),
         ));

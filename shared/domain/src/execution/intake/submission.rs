@@ -140,8 +140,13 @@ pub fn submit(
             }
             .into(),
         ]),
-        // A duplicate request returns the same execution.
-        Execution::Valid(known) if known.intent.request_digest == digest => Ok(Vec::new()),
+        // A duplicate request returns the same execution, but not to a later principal with the same name.
+        Execution::Valid(known)
+            if known.intent.request_digest == digest
+                && known.requester().name_since == submission.actor.name_since =>
+        {
+            Ok(Vec::new())
+        }
         Execution::Valid(_) => Err(Rejection::IdempotencyConflict),
         Execution::Corrupt(_) => Err(Rejection::Corrupt),
     }

@@ -223,6 +223,18 @@ fn is_approval_valid(
 }
 
 fn block_reason(run: &Run, step: &PlanStep, state: &Step, verdict: &StepVerdict) -> String {
+    let Some(lapse) = &state.lapse else {
+        return policy_reason(run, step, state, verdict);
+    };
+    let (voter, cause) = (&lapse.voter, lapse.cause.describe());
+    let lapsed = format!("the earlier approval lapsed because `{voter}` {cause}");
+    if verdict.verdict == Verdict::Autonomous {
+        return lapsed;
+    }
+    format!("{lapsed}; {}", policy_reason(run, step, state, verdict))
+}
+
+fn policy_reason(run: &Run, step: &PlanStep, state: &Step, verdict: &StepVerdict) -> String {
     if state.retained_approval.is_some() && verdict.verdict == Verdict::Autonomous {
         let reason = if step.undoes.is_some() {
             "the compensation required approval before it was corrected or retried, or before another step was found \

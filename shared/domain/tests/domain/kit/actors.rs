@@ -34,6 +34,7 @@ pub fn actor(name: &str) -> Actor {
     };
     Actor {
         via,
+        name_since: None,
         kind: if name.starts_with("bot") {
             ActorType::Agent
         } else {

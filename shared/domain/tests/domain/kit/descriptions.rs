@@ -39,6 +39,12 @@ pub fn describe(event: &Event) -> String {
         }
         Event::StepBlocked(event) => format!("{} blocked", event.step_id),
         Event::ExecutionApproved(event) => format!("{} approved by {}", event.step_id, event.by.id),
+        Event::VoteLapsed(event) => {
+            format!(
+                "{} loses the vote of {}: {:?}",
+                event.step_id, event.voter, event.cause
+            )
+        }
         Event::ExecutionRejected(event) => format!("{} rejected by {}", event.step_id, event.by.id),
         Event::StepStarted(event) => {
             let how = if event.takeover {

@@ -22,10 +22,14 @@ use contracts::{
     ids::{InstallationId, SkillKey, WorkspaceId},
     manifest::{SkillManifest, VerificationReport},
     plan::Finding,
+    principal::{Permissions, StoredToken},
     record::Head,
     subject::AggregateId,
 };
-use domain::catalogue::Catalogue;
+use domain::{
+    catalogue::Catalogue,
+    principal::{self, file::Declaration},
+};
 use serde_json::{Value, json};
 use uuid::Uuid;
 
@@ -150,6 +154,33 @@ impl Registry {
         };
         let aggregate = AggregateId::hold(workspace(), &scope);
         self.append(&aggregate, lifted.into());
+    }
+
+    /// Records what a principals file declares for `name`: these grants, or nothing if it was removed.
+    pub fn declare(&mut self, name: &str, grants: Option<&[&str]>) {
+        let (id, kind) = (actor(name).id, actor(name).kind);
+        let declared = grants.map(|grants| Declaration {
+            kind,
+            permissions: Permissions::new(
+                kind,
+                &[].into(),
+                grants.iter().map(|it| (*it).to_owned()).collect(),
+            ),
+            tokens: vec![StoredToken {
+                hash: Digest::of(name.as_bytes()),
+                not_after: None,
+            }],
+        });
+        let entry = self.catalogue.principals().get(&workspace(), &id);
+        let history = entry.map(|it| it.history.clone()).unwrap_or_default();
+        for event in principal::file::record(&history, &id, declared.as_ref(), at(0)) {
+            self.append(&AggregateId::principal(workspace(), &id), event);
+        }
+    }
+
+    pub fn revoke(&mut self, name: &str) {
+        self.declare(name, Some(&["execution.approve"]));
+        self.declare(name, None);
     }
 
     /// Activates the named bundle.

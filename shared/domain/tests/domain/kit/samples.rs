@@ -5,10 +5,12 @@ use std::collections::BTreeSet;
 use contracts::{
     canonical::Digest,
     event::{Event, EventName},
+    events::principal,
     events::{RULES_VERSION, executor, host, intake, notifier, planner, verifier},
     hold::{HeldSteps, Hold, HoldScope},
     ids::{BlockId, DraftId, InstallationId, StepId},
     plan::{Mode, Start, Status},
+    principal::{Permissions, PrincipalSource},
     schedule::Overlap,
 };
 use domain::execution::{StepState, steps::idempotency_key};
@@ -269,6 +271,55 @@ pub fn sample(name: EventName, world: &World) -> Event {
             by,
             reason: None,
             disabled_at: time,
+            rules,
+        }
+        .into(),
+        EventName::PrincipalAdded => principal::PrincipalAdded {
+            principal_id: by.id,
+            kind: by.kind,
+            source: PrincipalSource::File,
+            permissions: Permissions::default(),
+            tokens: Vec::new(),
+            by: None,
+            added_at: time,
+            rules,
+        }
+        .into(),
+        EventName::PrincipalChanged => principal::PrincipalChanged {
+            principal_id: by.id,
+            permissions: Permissions::default(),
+            by: None,
+            changed_at: time,
+            rules,
+        }
+        .into(),
+        EventName::PrincipalTokensChanged => principal::PrincipalTokensChanged {
+            principal_id: by.id,
+            issued: Vec::new(),
+            updated: Vec::new(),
+            revoked: Vec::new(),
+            by: None,
+            changed_at: time,
+            rules,
+        }
+        .into(),
+        EventName::PrincipalRevoked => principal::PrincipalRevoked {
+            principal_id: by.id,
+            reason: None,
+            by: None,
+            revoked_at: time,
+            rules,
+        }
+        .into(),
+        EventName::VoteLapsed => executor::VoteLapsed {
+            execution_id,
+            run_id,
+            step_id,
+            block_id,
+            voter: by.id,
+            cause: executor::LapseCause::Revoked,
+            lapsed_at: time,
+            catalogue: 0,
             rules,
         }
         .into(),

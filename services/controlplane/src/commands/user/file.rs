@@ -1,0 +1,186 @@
+//! Edits the principals file, which intake and the projector reload when it changes.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fs::{self, File, TryLockError},
+    os::unix::{self, fs::MetadataExt as _},
+    path::{Path, PathBuf},
+};
+
+use anyhow::Context as _;
+use auth::principals::{Credential, Document, token_hash};
+use client::{context::Identity, failure::Failure, secrets::write_private};
+use contracts::{
+    ids::{PrincipalId, WorkspaceId},
+    time::Timestamp,
+};
+use local::up::directory::CREDENTIALS;
+use terminal::session::GlobalArgs;
+
+/// A workspace in a principals file.
+pub struct Location {
+    pub file: PathBuf,
+    pub workspace: WorkspaceId,
+}
+
+impl Location {
+    /// Returns the credentials of the workspace, as they are written.
+    pub fn credentials(&self) -> Result<Vec<Credential>, Failure> {
+        let mut credentials = self.read()?.principals;
+        credentials.retain(|it| it.workspace == self.workspace);
+        Ok(credentials)
+    }
+
+    pub fn contains(&self, id: &PrincipalId) -> Result<bool, Failure> {
+        Ok(self.credentials()?.iter().any(|it| it.id == *id))
+    }
+
+    /// Locks the file, and replaces the credentials of `id` with what `edit` leaves of them.
+    pub fn edit(
+        &self,
+        id: &PrincipalId,
+        edit: impl FnOnce(&mut Vec<Credential>) -> Result<(), Failure>,
+    ) -> Result<(), Failure> {
+        let _lock = lock(&self.file.with_extension("lock"))?;
+        let mut document = self.read()?;
+        let is_own = |it: &mut Credential| it.belongs_to(&self.workspace, id);
+        let mut own = document.principals.extract_if(.., is_own).collect();
+        edit(&mut own)?;
+        document.principals.extend(own);
+        self.write(&document)
+    }
+
+    /// Adds `token`, and makes the earlier tokens expire after `overlap_ms`.
+    pub fn rotate(
+        &self,
+        id: &PrincipalId,
+        token: &str,
+        (overlap_ms, not_after): (u64, Option<Timestamp>),
+        now: Timestamp,
+    ) -> Result<(), Failure> {
+        self.edit(id, |credentials| {
+            let mut new = credentials
+                .last()
+                .cloned()
+                .ok_or_else(|| self.not_found(id))?;
+            new.token_hash = token_hash(token);
+            new.not_after = not_after.or(new.not_after);
+            if !new.is_valid_at(now) {
+                let advice = "use `--expires` to specify a later expiry for the new token";
+                return Err(Failure::Unsuccessful(format!(
+                    "`{id}` has expired: {advice}"
+                )));
+            }
+            let end = now.plus_ms(overlap_ms);
+            for earlier in &mut *credentials {
+                earlier.not_after = Some(earlier.not_after.map_or(end, |at| at.min(end)));
+            }
+            credentials.retain(|it| it.is_valid_at(now));
+            credentials.push(new);
+            Ok(())
+        })
+    }
+
+    pub fn not_found(&self, id: &PrincipalId) -> Failure {
+        let credentials = self.credentials().unwrap_or_default();
+        let known: BTreeSet<_> = credentials.iter().map(|it| it.id.as_str()).collect();
+        let known = known.into_iter().collect::<Vec<_>>().join(", ");
+        let known = if known.is_empty() { "nobody" } else { &known };
+        let workspace = &self.workspace;
+        Failure::Unsuccessful(format!(
+            "`{id}` not found in workspace `{workspace}`, which has {known}"
+        ))
+    }
+
+    /// Returns whether this is the file in the data directory of the current context.
+    pub fn belongs_to_context(&self, global: &GlobalArgs) -> bool {
+        self.file == global.context_sibling("principals.json")
+    }
+
+    fn read(&self) -> Result<Document, Failure> {
+        Ok(Document::read_unexpanded(&self.file).map_err(anyhow::Error::new)?)
+    }
+
+    /// Writes the file, preserving its owner and permissions so that the services can still read it.
+    fn write(&self, document: &Document) -> Result<(), Failure> {
+        let before = fs::metadata(&self.file).ok();
+        let bytes = serde_json::to_vec_pretty(document).map_err(anyhow::Error::new)?;
+        write_private(&self.file, &bytes)
+            .with_context(|| format!("cannot write `{}`", self.file.display()))?;
+        if let Some(before) = before {
+            let kept = fs::set_permissions(&self.file, before.permissions())
+                .and_then(|()| unix::fs::chown(&self.file, Some(before.uid()), Some(before.gid())));
+            kept.with_context(|| {
+                format!(
+                    "cannot restore the owner and permissions of `{}`",
+                    self.file.display()
+                )
+            })?;
+        }
+        Ok(())
+    }
+}
+
+/// Replaces the principal's token in the context and in the credentials file from which `up` regenerates the
+/// context. Returns true if there was a token to replace.
+pub fn update_stored_token(
+    location: &Location,
+    global: &GlobalArgs,
+    id: &PrincipalId,
+    token: &str,
+) -> Result<bool, Failure> {
+    if !location.belongs_to_context(global) {
+        return Ok(false);
+    }
+    let renew = |identities: &mut BTreeMap<String, Identity>| {
+        let mut renewed = false;
+        for identity in identities
+            .values_mut()
+            .filter(|identity| identity.id == *id)
+        {
+            token.clone_into(&mut identity.token);
+            renewed = true;
+        }
+        renewed
+    };
+    let kept = global.context_sibling(CREDENTIALS);
+    let mut any = false;
+    if let Ok(bytes) = fs::read(&kept) {
+        let unreadable = || format!("cannot parse `{}`", kept.display());
+        let mut identities = serde_json::from_slice(&bytes).with_context(unreadable)?;
+        if renew(&mut identities) {
+            let bytes = serde_json::to_vec_pretty(&identities).map_err(anyhow::Error::new)?;
+            write_private(&kept, &bytes)
+                .with_context(|| format!("cannot write `{}`", kept.display()))?;
+            any = true;
+        }
+    }
+    // The context exists only while the control plane is running.
+    if let Ok(mut context) = global.context()
+        && context.workspace == location.workspace
+        && renew(&mut context.identities)
+    {
+        global.write_context(&context)?;
+        any = true;
+    }
+    Ok(any)
+}
+
+fn lock(path: &Path) -> Result<File, Failure> {
+    let shown = path.display();
+    let file = fs::OpenOptions::new()
+        .create(true)
+        .truncate(false)
+        .write(true)
+        .open(path)
+        .with_context(|| format!("cannot open `{shown}`"))?;
+    match file.try_lock() {
+        Ok(()) => Ok(file),
+        Err(TryLockError::WouldBlock) => Err(Failure::Unsuccessful(
+            "another command is modifying the principals file: try again".to_owned(),
+        )),
+        Err(TryLockError::Error(error)) => {
+            Err(anyhow::Error::new(error).context(format!("cannot lock `{shown}`")))?
+        }
+    }
+}

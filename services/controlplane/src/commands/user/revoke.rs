@@ -1,0 +1,166 @@
+//! `user revoke`, and its report of the affected work.
+
+use std::fs;
+
+use client::{api::Api, failure::Failure};
+use contracts::{
+    hold::PROPAGATION_DELAY_MAX,
+    ids::PrincipalId,
+    operations::principal::{ChangeOutput, RevokeInput, Work},
+    registry::OperationName,
+};
+use serde_json::json;
+use terminal::{
+    screen::{count, shell_quote},
+    session::GlobalArgs,
+};
+
+use super::{
+    file::Location,
+    password_file,
+    target::{self, Target, TargetArgs},
+};
+
+#[derive(Debug, clap::Args)]
+pub struct Args {
+    /// User ID, such as a login name, or `<provider>:<subject>` for a user of an identity provider
+    id: PrincipalId,
+    #[command(flatten)]
+    target: TargetArgs,
+    /// Reason to record in the audit trail, and to show on held executions
+    #[arg(long)]
+    reason: Option<String>,
+    /// Show the affected executions, votes and schedules without revoking the user
+    #[arg(long)]
+    dry_run: bool,
+}
+
+pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
+    let (id, screen) = (&args.id, global.screen());
+    let target = args.target.resolve(global)?.of_user(id).await?;
+    let api = match &target {
+        Target::Remote(api) => Some(api),
+        Target::File(_, api) => api.as_ref(),
+    };
+    if args.dry_run {
+        let advice =
+            "`--dry-run` needs a running control plane, and a context for the user's workspace";
+        let api = api.ok_or_else(|| Failure::Usage(advice.to_owned()))?;
+        let work = target::get(api, id).await?.work;
+        screen.print_result(&json!({ "id": id, "revoked": false, "work": work }), || {
+            format!(
+                "revoking `{id}` would have these effects:\n{}",
+                describe(&work)
+            )
+        });
+        return Ok(());
+    }
+    // A failed preview must not prevent a revocation.
+    let work = target::try_get(api, id).await.map(|it| it.work);
+    let input = RevokeInput {
+        principal_id: id.clone(),
+        reason: args.reason,
+    };
+    let mut lines = match &target {
+        Target::Remote(api) if revoke(api, &input).await? => vec![format!("revoked `{id}`")],
+        Target::Remote(_) => vec![format!("`{id}` was already revoked")],
+        Target::File(location, api) => {
+            revoke_in_file(location, api.as_ref(), &input, global).await?
+        }
+    };
+    if global.context().is_ok() {
+        tokio::time::sleep(PROPAGATION_DELAY_MAX).await;
+    }
+    screen.print_result(&json!({ "id": id, "revoked": true, "work": work }), || {
+        let unknown =
+            "its unused votes lapse, and its unfinished executions are held for an operator";
+        lines.push(work.as_ref().map_or_else(|| unknown.to_owned(), describe));
+        if work.as_ref().is_none_or(|work| work.execution_count > 0) {
+            let (prefix, id) = (global.command_prefix(), shell_quote(id.as_str()));
+            lines.push(format!(
+                "to cancel the executions: {prefix} execution cancel --actor {id}\n\
+                 to let them continue: {prefix} hold lift --revoked {id}"
+            ));
+        }
+        lines.join("\n")
+    });
+    Ok(())
+}
+
+/// Returns `false` if the user was already revoked.
+async fn revoke(api: &Api, input: &RevokeInput) -> Result<bool, Failure> {
+    let output: ChangeOutput = api.call(OperationName::PrincipalRevoke, input).await?;
+    Ok(output.changed)
+}
+
+/// Removes the user from the file, and returns the lines to print.
+async fn revoke_in_file(
+    location: &Location,
+    api: Option<&Api>,
+    input: &RevokeInput,
+    global: &GlobalArgs,
+) -> Result<Vec<String>, Failure> {
+    let id = &input.principal_id;
+    // The API also records who revoked the user and why. Without it, intake records the change to the file.
+    let is_attributed = match api {
+        Some(api) => revoke(api, input).await.is_ok(),
+        None => false,
+    };
+    location.edit(id, |credentials| {
+        credentials.clear();
+        Ok(())
+    })?;
+    let mut lines = vec![format!("revoked `{id}`")];
+    if input.reason.is_some() && !is_attributed {
+        lines.push(
+            "warning: the reason was not recorded, because only the principals file was changed"
+                .to_owned(),
+        );
+    }
+    let password = password_file(&location.workspace, id);
+    if location.belongs_to_context(global) {
+        // A later user with this name must get a new password. The file exists only after `up` has been restarted.
+        let _ = fs::remove_file(global.context_sibling("secrets").join(password));
+    } else {
+        lines.push(format!(
+            "if it has a broker user, delete the password file `{password}` and regenerate the broker configuration"
+        ));
+    }
+    Ok(lines)
+}
+
+fn describe(work: &Work) -> String {
+    let executions = work.executions.iter().map(ToString::to_string);
+    let votes = work
+        .votes
+        .iter()
+        .map(|it| format!("{} step `{}`", it.execution_id, it.step_id));
+    let schedules = work.schedules.iter().map(ToString::to_string);
+    let sections = [
+        section(
+            work.execution_count,
+            "unfinished execution",
+            "held",
+            executions,
+        ),
+        section(work.vote_count, "vote", "withdrawn", votes),
+        section(work.schedule_count, "schedule", "stopped", schedules),
+    ];
+    sections.join("\n")
+}
+
+fn section(
+    total: u64,
+    noun: &str,
+    effect: &str,
+    items: impl ExactSizeIterator<Item = String>,
+) -> String {
+    let omitted = total.saturating_sub(items.len() as u64);
+    let more = (omitted > 0).then(|| format!("and {omitted} more"));
+    let items = items.chain(more).map(|item| format!("\n    {item}"));
+    format!(
+        "  {} {effect}{}",
+        count(total, noun),
+        items.collect::<String>()
+    )
+}

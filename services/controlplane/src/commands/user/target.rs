@@ -1,0 +1,96 @@
+//! Decides whether a `user` command edits the principals file or calls the API.
+
+use std::path::PathBuf;
+
+use client::{api::Api, failure::Failure};
+use contracts::{
+    ids::{PrincipalId, WorkspaceId},
+    operations::principal::{GetInput, GetOutput},
+    principal::PrincipalSource,
+    registry::OperationName,
+};
+use terminal::session::GlobalArgs;
+
+use super::file::Location;
+
+/// Options that select the principals file and a workspace in it.
+#[derive(Debug, clap::Args)]
+pub struct TargetArgs {
+    /// Edit this principals file instead of using the context
+    #[arg(long, value_name = "FILE")]
+    principals: Option<PathBuf>,
+    /// Workspace; defaults to the context's workspace
+    #[arg(long)]
+    workspace: Option<WorkspaceId>,
+}
+
+/// Where the users are managed.
+pub enum Target {
+    /// A control plane that is reachable only through its API.
+    Remote(Api),
+    /// A principals file, and the API of the control plane that reads it, if that is running and the context has an
+    /// administrator for the workspace.
+    File(Location, Option<Api>),
+}
+
+impl TargetArgs {
+    pub fn resolve(self, global: &GlobalArgs) -> Result<Target, Failure> {
+        let workspace = match self.workspace {
+            Some(workspace) => workspace,
+            None => global.context()?.workspace,
+        };
+        if let Some(file) = self.principals {
+            return Ok(Target::File(Location { file, workspace }, None));
+        }
+        let file = global.context_sibling("principals.json");
+        let is_context_workspace = global.context().is_ok_and(|it| it.workspace == workspace);
+        if is_context_workspace && (global.is_logged_in() || !file.exists()) {
+            return Ok(Target::Remote(global.session("admin")?.api));
+        }
+        if global.is_logged_in() {
+            return Err(Failure::Usage(format!(
+                "a token manages only the users of its own workspace: log in as a user administrator of \
+                 `{workspace}`, or specify its principals file with `--principals`"
+            )));
+        }
+        let session = global
+            .session("admin")
+            .ok()
+            .filter(|_| is_context_workspace);
+        Ok(Target::File(
+            Location { file, workspace },
+            session.map(|it| it.api),
+        ))
+    }
+}
+
+impl Target {
+    /// Returns the target for changing an existing user, which is the API if the user was not added to the file.
+    pub async fn of_user(self, id: &PrincipalId) -> Result<Self, Failure> {
+        let Self::File(location, api) = self else {
+            return Ok(self);
+        };
+        let recorded = try_get(api.as_ref(), id).await.map(|it| it.principal);
+        let is_elsewhere = recorded
+            .is_some_and(|it| it.source != PrincipalSource::File && it.revoked_at.is_none());
+        match api {
+            Some(api) if is_elsewhere => Ok(Self::Remote(api)),
+            api if location.contains(id)? => Ok(Self::File(location, api)),
+            Some(_) | None => Err(location.not_found(id)),
+        }
+    }
+}
+
+pub async fn get(api: &Api, id: &PrincipalId) -> Result<GetOutput, Failure> {
+    let input = GetInput {
+        principal_id: id.clone(),
+        at_least: None,
+    };
+    api.call(OperationName::PrincipalGet, &input).await
+}
+
+/// Returns what the log records about a user, or `None` if that cannot be determined. Editing the file must work
+/// while the control plane is down.
+pub async fn try_get(api: Option<&Api>, id: &PrincipalId) -> Option<GetOutput> {
+    get(api?, id).await.ok()
+}

@@ -1,0 +1,102 @@
+//! Records changes to the principals file in the log, before any command that they authorize.
+//!
+//! At startup, a process compares the whole file with the log. After that, it records only the entries that changed
+//! in its own copy, so a replica that receives a new version late does not undo what another replica recorded.
+
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
+
+use auth::principals::Declarations;
+use contracts::{
+    ids::{PrincipalId, WorkspaceId},
+    problem::Problem,
+    subject::AggregateId,
+};
+use domain::principal::{PrincipalHistory, directory::Directory, file};
+use tokio::{
+    sync::Mutex,
+    time::{Instant, sleep},
+};
+
+use crate::{Intake, error_response::catalogue_error};
+
+/// How often an idle process checks the file. File notifications are unreliable for mounted secrets.
+const CHECK_INTERVAL: Duration = Duration::from_millis(500);
+
+/// The version of the file that this process last recorded.
+#[derive(Default)]
+pub(crate) struct Recorder(Mutex<Option<Arc<Declarations>>>);
+
+/// Records changes to the file until shutdown.
+pub(crate) async fn record_changes(intake: Arc<Intake>) -> anyhow::Result<()> {
+    let mut has_failed = false;
+    let recording = async {
+        loop {
+            let outcome = record(&intake, true).await;
+            if let (Err(problem), false) = (&outcome, has_failed) {
+                tracing::warn!(
+                    reason = problem.detail,
+                    "cannot record the principals file; retrying"
+                );
+            }
+            has_failed = outcome.is_err();
+            sleep(CHECK_INTERVAL).await;
+        }
+    };
+    let _: Option<()> = intake.host.shutdown.run_until_cancelled(recording).await;
+    Ok(())
+}
+
+/// Records the file unless it is already recorded. `is_urgent` checks it for changes now.
+pub(crate) async fn record(intake: &Intake, is_urgent: bool) -> Result<(), Problem> {
+    let mut recorded = intake.principals_file.0.lock().await;
+    let Some(declared) = intake.authenticator.principals().declarations(is_urgent) else {
+        return Ok(());
+    };
+    if recorded
+        .as_ref()
+        .is_some_and(|it| Arc::ptr_eq(it, &declared))
+    {
+        return Ok(());
+    }
+    let catalogue = intake.host.catalogue.catalogue_since(Instant::now()).await;
+    let catalogue = catalogue.map_err(|error| catalogue_error(&error))?;
+    let (directory, never_added) = (catalogue.principals(), PrincipalHistory::default());
+    for key in candidates(recorded.as_deref(), &declared, directory) {
+        let ((workspace, id), declaration) = (&key, declared.get(&key));
+        let entry = directory.get(workspace, id);
+        if declaration.is_some() && entry.is_some_and(|it| it.api_account().is_some()) {
+            tracing::error!(
+                %workspace, principal = %id,
+                "ignoring an entry of the principals file, because a principal with this ID was added through the API"
+            );
+        }
+        let known = entry.map_or(&never_added, |entry| &entry.history);
+        if !file::record(known, id, declaration, intake.host.now()).is_empty() {
+            let aggregate = AggregateId::principal(workspace.clone(), id);
+            let committing = intake.commit::<PrincipalHistory, _>(&aggregate, |history, now| {
+                Ok(file::record(history.state(), id, declaration, now))
+            });
+            committing.await?;
+        }
+    }
+    *recorded = Some(declared);
+    Ok(())
+}
+
+/// Returns the principals whose entries may have to be recorded.
+fn candidates(
+    previous: Option<&Declarations>,
+    declared: &Declarations,
+    directory: &Directory,
+) -> BTreeSet<(WorkspaceId, PrincipalId)> {
+    let Some(previous) = previous else {
+        let in_log = directory.workspaces().flat_map(|workspace| {
+            let entries = directory.in_workspace(workspace);
+            entries.map(|(id, _)| (workspace.clone(), id.clone()))
+        });
+        return in_log.chain(declared.keys().cloned()).collect();
+    };
+    let all = previous.keys().chain(declared.keys());
+    let changed = all.filter(|key| previous.get(*key) != declared.get(*key));
+    changed.cloned().collect()
+}

@@ -1,0 +1,52 @@
+//! Hides other principals' executions from a caller whose grant covers only its own.
+
+use auth::principals::Principal;
+use contracts::{
+    facts::Actor,
+    ids::ExecutionId,
+    problem::{Code, Problem},
+    registry::{Grant, OperationName},
+    subject::AggregateId,
+};
+
+use crate::{api::Api, log, query::trace};
+
+/// Returns the caller if `operation` shows it only its own work.
+pub fn limit(principal: &Principal, operation: OperationName) -> Option<&Actor> {
+    operation.entry().owner_limit(&principal.actor)
+}
+
+/// Checks the grant of a feed. Returns the caller if it holds only the variant for its own work.
+pub fn authorize_feed(principal: &Principal, grant: Grant) -> Result<Option<&Actor>, Problem> {
+    let has_own = grant
+        .own()
+        .is_some_and(|own| own.is_held_by(&principal.actor));
+    match principal.require(grant) {
+        Ok(()) => Ok(None),
+        Err(_) if has_own => Ok(Some(&principal.actor)),
+        Err(problem) => Err(problem),
+    }
+}
+
+/// Reports an execution as not found unless it belongs to `owner`. Without an owner, every execution passes.
+pub async fn require(
+    api: &Api,
+    principal: &Principal,
+    owner: Option<&Actor>,
+    id: ExecutionId,
+) -> Result<(), Problem> {
+    let Some(owner) = owner else {
+        return Ok(());
+    };
+    let aggregate = AggregateId::execution(principal.workspace.clone(), id);
+    let is_own = if let Some(requester) = api.reader.requester(&aggregate).await? {
+        owner.owns(&requester)
+    } else {
+        // The read model does not have the execution yet.
+        let history = log::execution(api, principal, id, None).await?;
+        trace::requester(&history.events).is_some_and(|requester| owner.owns(requester))
+    };
+    is_own
+        .then_some(())
+        .ok_or_else(|| Problem::of(Code::ExecutionNotFound))
+}

@@ -1,0 +1,111 @@
+//! `controlPlane.principal.get` and `.list`
+
+use auth::principals::Principal;
+use contracts::{
+    facts::{Actor, ActorType},
+    ids::{PrincipalId, WorkspaceId},
+    operations::principal::{GetInput, GetOutput, ListInput, ListOutput, WORK_ITEMS_MAX, Work},
+    problem::{Code, Problem},
+    registry::OperationName,
+};
+use domain::principal::{Rejection, directory::Entry};
+
+use super::{Findings, cursor::ListId};
+use crate::{
+    api::Api,
+    database::read::{
+        executions::{ExecutionFilter, PageStart},
+        schedules::ScheduleFilter,
+    },
+    log,
+};
+
+pub async fn get(api: &Api, principal: &Principal, input: GetInput) -> Result<GetOutput, Problem> {
+    let (workspace, id) = (&principal.workspace, &input.principal_id);
+    api.read_position.wait_for(input.at_least.as_ref()).await?;
+    let catalogue = log::catalogue(&api.host).await?;
+    let providers = api.authenticator.principals().providers();
+    let unrecorded = Entry::default();
+    let entry = match catalogue.principals().get(workspace, id) {
+        Some(entry) => entry,
+        None if providers.is_some_and(|providers| providers.issues(id)) => &unrecorded,
+        None => {
+            let detail = Rejection::NotFound(id.clone()).to_string();
+            return Err(Problem::new(Code::PrincipalNotFound, detail));
+        }
+    };
+    let owner = Actor {
+        kind: ActorType::User,
+        id: id.clone(),
+        grants: [].into(),
+        via: None,
+        name_since: entry.name_since,
+    };
+    let _permit = api.limiter.acquire(principal).await?;
+    Ok(GetOutput {
+        principal: entry.history.summary(id),
+        work: work(api, workspace, owner).await?,
+        position: Some(log::catalogue_position(catalogue.sequence())),
+    })
+}
+
+async fn work(api: &Api, workspace: &WorkspaceId, owner: Actor) -> Result<Work, Problem> {
+    let reader = &api.reader;
+    let (votes, vote_count) = reader.open_votes(workspace, &owner, api.host.now()).await?;
+    let unfinished = ExecutionFilter {
+        owner: Some(owner.clone()),
+        ..ExecutionFilter::unfinished(workspace.clone())
+    };
+    let executions = reader.executions(&unfinished, PageStart::Offset(0), WORK_ITEMS_MAX, false);
+    let (executions, _) = executions.await?;
+    let enabled = ScheduleFilter {
+        owner: Some(owner),
+        workspace: workspace.clone(),
+        id: None,
+        with_disabled: false,
+    };
+    let schedules = reader.schedules(&enabled, None, WORK_ITEMS_MAX).await?;
+    Ok(Work {
+        executions: executions.items.iter().map(|it| it.execution_id).collect(),
+        execution_count: executions.total,
+        votes,
+        vote_count,
+        schedules: schedules
+            .items
+            .into_iter()
+            .map(|it| it.created.schedule_id)
+            .collect(),
+        schedule_count: schedules.total,
+    })
+}
+
+pub async fn list(
+    api: &Api,
+    principal: &Principal,
+    input: ListInput,
+) -> Result<ListOutput, Problem> {
+    let list_id = ListId::of(OperationName::PrincipalList, &principal.workspace, &input);
+    let mut findings = Findings::default();
+    let limit = findings.limit(input.limit);
+    let parse = |key: &str| key.parse::<PrincipalId>().ok();
+    let after = list_id.read(input.cursor.as_deref(), parse, &mut findings);
+    findings.finish()?;
+    let catalogue = log::catalogue(&api.host).await?;
+    let listed = || {
+        let entries = catalogue.principals().in_workspace(&principal.workspace);
+        entries
+            .filter(|(_, it)| input.include_revoked == Some(true) || it.history.revoked.is_none())
+    };
+    let mut following = listed().filter(|(id, _)| after.as_ref().is_none_or(|after| *id > after));
+    let page = following
+        .by_ref()
+        .take(usize::try_from(limit).unwrap_or(usize::MAX));
+    let items: Vec<_> = page.map(|(id, entry)| entry.history.summary(id)).collect();
+    let last = items.last().filter(|_| following.next().is_some());
+    Ok(ListOutput {
+        next_cursor: last.map(|last| list_id.cursor_after(last.id.as_str())),
+        items,
+        total: listed().count() as u64,
+        position: Some(log::catalogue_position(catalogue.sequence())),
+    })
+}

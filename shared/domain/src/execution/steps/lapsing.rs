@@ -1,0 +1,76 @@
+//! Finds votes that no longer count because of a change to the approver.
+//!
+//! A vote is checked before every attempt that it would authorize, including retries. An attempt that is already
+//! running is not affected.
+
+use contracts::{
+    event::Event,
+    events::{
+        RULES_VERSION,
+        executor::{LapseCause, VoteLapsed},
+    },
+    ids::{PrincipalId, StepId},
+    registry::Grant,
+};
+
+use crate::{
+    catalogue::Catalogue,
+    execution::{
+        context::Context,
+        state::{ExecutionState, Run},
+        step::{Block, CountedVote, Step},
+    },
+};
+
+/// Returns the event for the first vote on this step that has lapsed.
+pub(super) fn lapse_event(
+    known: &ExecutionState,
+    run: &Run,
+    step: &StepId,
+    state: &Step,
+    context: &Context<'_>,
+) -> Option<Event> {
+    let block = state.block.as_ref()?;
+    let (voter, cause) = lapsed_vote(known, block, context.catalogue)?;
+    let event = VoteLapsed {
+        execution_id: known.id,
+        run_id: run.id(known.id),
+        step_id: step.clone(),
+        block_id: block.opened.block_id,
+        voter: voter.clone(),
+        cause,
+        lapsed_at: context.now,
+        catalogue: context.catalogue.sequence(),
+        rules: RULES_VERSION,
+    };
+    Some(event.into())
+}
+
+/// Returns the first voter whose vote has lapsed according to `catalogue`.
+pub fn lapsed_vote<'a>(
+    known: &ExecutionState,
+    block: &'a Block,
+    catalogue: &Catalogue,
+) -> Option<(&'a PrincipalId, LapseCause)> {
+    let mut votes = block.votes.iter();
+    votes.find_map(|(voter, vote)| Some((voter, cause(known, block, vote, catalogue)?)))
+}
+
+fn cause(
+    known: &ExecutionState,
+    block: &Block,
+    vote: &CountedVote,
+    catalogue: &Catalogue,
+) -> Option<LapseCause> {
+    let (principals, workspace) = (catalogue.principals(), &known.workspace);
+    if principals.is_revoked(workspace, &vote.by) {
+        return Some(LapseCause::Revoked);
+    }
+    let has_lost = |grant: &str| principals.has_lost(workspace, &vote.by, grant);
+    let mut voter = vote.by.clone();
+    voter.grants.retain(|grant| !has_lost(grant));
+    let (rule, opened) = (&block.opened.approval, block.opened.blocked_at);
+    let is_eligible = !has_lost(Grant::ExecutionApprove.as_str())
+        && rule.is_eligible_at(&voter, known.requester(), opened, vote.at);
+    (!is_eligible).then_some(LapseCause::GrantRemoved)
+}

@@ -1,0 +1,159 @@
+//! The principals of all workspaces, as part of the catalog.
+//!
+//! An actor in an event is revoked if one of its names was revoked at a later catalog sequence than the actor's
+//! `name_since`. The rule uses no clock, and stays correct when the name is given to someone else.
+
+use std::{collections::BTreeMap, mem, sync::Arc};
+
+use contracts::{
+    canonical::Digest,
+    event::Event,
+    events::principal::PrincipalRevoked,
+    facts::Actor,
+    hold::{Hold, HoldScope},
+    ids::{PrincipalId, WorkspaceId},
+    principal::PrincipalSource,
+    record::RecordedEvent,
+};
+
+use super::{Account, PrincipalHistory};
+
+/// The name shown as the author of a hold that a change to the principals file caused.
+const FILE_AUTHOR: &str = "principals-file";
+
+#[derive(Debug, Clone, Default)]
+pub struct Directory {
+    entries: BTreeMap<WorkspaceId, BTreeMap<PrincipalId, Arc<Entry>>>,
+    /// The owner of each token that the API issued.
+    api_tokens: BTreeMap<Digest, (WorkspaceId, PrincipalId)>,
+}
+
+/// What the catalog knows about one principal ID.
+#[derive(Debug, Clone, Default)]
+pub struct Entry {
+    pub history: PrincipalHistory,
+    /// See [`Actor::name_since`].
+    pub name_since: Option<u64>,
+    /// The catalog sequence of the latest revocation.
+    revoked_sequence: Option<u64>,
+    /// The hold on the work of the revoked principals with this ID, until an operator lifts it.
+    pub hold: Option<Arc<Hold>>,
+}
+
+impl Entry {
+    fn has_revoked(&self, actor: &Actor) -> bool {
+        self.revoked_sequence > actor.name_since
+    }
+
+    /// Returns the active principal if it was added through the API.
+    pub fn api_account(&self) -> Option<&Account> {
+        let account = self.history.active();
+        account.filter(|it| it.source == PrincipalSource::Api)
+    }
+
+    fn api_tokens(&self) -> impl Iterator<Item = &Digest> {
+        self.api_account()
+            .into_iter()
+            .flat_map(|it| it.tokens.keys())
+    }
+}
+
+impl Directory {
+    /// Applies an event of a principal's aggregate.
+    pub fn apply(&mut self, sequence: u64, recorded: &RecordedEvent) {
+        let aggregate = &recorded.subject.aggregate;
+        let (workspace, Ok(id)) = (aggregate.workspace(), aggregate.id().parse::<PrincipalId>())
+        else {
+            return;
+        };
+        let entries = self.entries.entry(workspace.clone()).or_default();
+        let entry = Arc::make_mut(entries.entry(id.clone()).or_default());
+        for hash in entry.api_tokens() {
+            self.api_tokens.remove(hash);
+        }
+        entry.history = mem::take(&mut entry.history).evolve(recorded);
+        for hash in entry.api_tokens() {
+            self.api_tokens
+                .insert(*hash, (workspace.clone(), id.clone()));
+        }
+        if let Event::PrincipalRevoked(event) = &recorded.event {
+            entry.revoked_sequence = Some(sequence);
+            entry.hold = Some(Arc::new(revocation_hold(event)));
+        } else if let Event::PrincipalAdded(_) = &recorded.event {
+            entry.name_since = entry.revoked_sequence.map(|_| sequence);
+        }
+    }
+
+    /// Lifts the hold that the revocation of `id` placed.
+    pub fn lift_hold(&mut self, workspace: &WorkspaceId, id: &PrincipalId) {
+        let entries = self.entries.get_mut(workspace);
+        if let Some(entry) = entries.and_then(|entries| entries.get_mut(id)) {
+            Arc::make_mut(entry).hold = None;
+        }
+    }
+
+    pub fn get(&self, workspace: &WorkspaceId, id: &PrincipalId) -> Option<&Entry> {
+        self.entries.get(workspace)?.get(id).map(Arc::as_ref)
+    }
+
+    /// Returns the entries of a workspace, ordered by ID.
+    pub fn in_workspace(
+        &self,
+        workspace: &WorkspaceId,
+    ) -> impl Iterator<Item = (&PrincipalId, &Entry)> + use<'_> {
+        let entries = self.entries.get(workspace).into_iter().flatten();
+        entries.map(|(id, entry)| (id, entry.as_ref()))
+    }
+
+    pub fn workspaces(&self) -> impl Iterator<Item = &WorkspaceId> {
+        self.entries.keys()
+    }
+
+    /// Returns the owner of a token that the API issued.
+    pub fn token_owner(&self, hash: &Digest) -> Option<&(WorkspaceId, PrincipalId)> {
+        self.api_tokens.get(hash)
+    }
+
+    /// Returns whether the actor, or the principal that acted on its behalf, has been revoked.
+    pub fn is_revoked(&self, workspace: &WorkspaceId, actor: &Actor) -> bool {
+        self.entries_of(workspace, actor)
+            .any(|entry| entry.has_revoked(actor))
+    }
+
+    /// Returns the hold on the work that a revoked actor requested, unless it was lifted.
+    pub fn revocation_hold(
+        &self,
+        workspace: &WorkspaceId,
+        requester: &Actor,
+    ) -> Option<&Arc<Hold>> {
+        let mut names = requester.names().filter_map(|id| self.get(workspace, id));
+        names.find_map(|entry| entry.hold.as_ref().filter(|_| entry.has_revoked(requester)))
+    }
+
+    /// Returns whether the actor, or the principal that acted on its behalf, has lost a grant.
+    pub fn has_lost(&self, workspace: &WorkspaceId, actor: &Actor, grant: &str) -> bool {
+        let entries = self.entries_of(workspace, actor);
+        let mut accounts = entries.filter_map(|entry| entry.history.active());
+        accounts.any(|account| account.lost_grants.contains(grant))
+    }
+
+    fn entries_of<'a>(
+        &'a self,
+        workspace: &'a WorkspaceId,
+        actor: &'a Actor,
+    ) -> impl Iterator<Item = &'a Entry> {
+        actor.names().filter_map(|id| self.get(workspace, id))
+    }
+}
+
+fn revocation_hold(event: &PrincipalRevoked) -> Hold {
+    let by = event.by.as_ref().map(|by| by.id.clone());
+    let by = by.or_else(|| FILE_AUTHOR.parse().ok());
+    Hold {
+        scope: HoldScope::Revoked(event.principal_id.clone()),
+        placed_by: by.unwrap_or_else(|| event.principal_id.clone()),
+        placed_at: event.revoked_at,
+        reason: event.reason.clone(),
+        everywhere: false,
+    }
+}
