@@ -6,7 +6,9 @@ use contracts::{
 };
 use domain::{execution, hold, incident, schedule, skill};
 use host::{catalogue::FollowError, write::WriteError};
-use journal::{Unavailable, append::AppendError, format_error_chain, history::LoadError};
+use journal::{
+    Unavailable, append::AppendError, format_error_chain, history::LoadError, object::ObjectError,
+};
 
 /// A rejection by a decider.
 pub(crate) trait IntoProblem {
@@ -82,13 +84,27 @@ pub(crate) fn load_error(error: &LoadError) -> Problem {
 
 pub(crate) fn write_error(error: &WriteError) -> Problem {
     match error {
-        WriteError::Append(AppendError::Unavailable { .. }) => {
+        WriteError::Append(
+            AppendError::Unavailable { source, .. }
+            | AppendError::Payload {
+                source: ObjectError::Unavailable(source),
+                ..
+            },
+        ) => {
             tracing::warn!(
                 reason = format_error_chain(error),
                 "an append was not confirmed"
             );
             // The event may or may not be stored, so the response must not claim either.
-            Problem::of(Code::LogUnavailable)
+            let cause = if source.is_storage_limit() {
+                "the broker has reached its storage limit (`max_file_store`, or the limit of its account)"
+            } else {
+                "the broker did not confirm the event, for example because it is unreachable or its disk is full"
+            };
+            let advice = Code::LogUnavailable.advice();
+            let detail =
+                format!("{cause}: {advice}; an operator can run `controlplane doctor` for details");
+            Problem::new(Code::LogUnavailable, detail)
         }
         WriteError::Append(AppendError::Rejected { .. }) => {
             tracing::error!(

@@ -92,14 +92,19 @@ impl From<HealthError> for UnreadyReason {
         match error {
             HealthError::Unreachable => Self::new("the broker is unreachable"),
             HealthError::Down(stream) => {
-                let message =
-                    "a stream is unavailable: JetStream is disabled, or the stream has no leader";
+                let message = "a stream is unavailable: JetStream is disabled, or the stream has no leader; if a \
+                               server's disk was full, free up space and restart that server";
                 Self::new(message).within(stream)
             }
             HealthError::Full(stream) => {
-                let message = "a stream cannot store more messages: the broker's disk is full, or a limit was reached";
+                let message = "the broker has reached its storage limit: add disk space or raise `max_file_store`, \
+                               and restart nats-server; `controlplane doctor` shows the limit";
                 Self::new(message).within(Some(stream))
             }
+            HealthError::WriteFailed => Self::new(
+                "the broker stopped storing events after a failed write: free up space on its disk, and then \
+                 restart nats-server (`controlplane up` restarts it automatically)",
+            ),
             HealthError::ConsumerMissing => {
                 Self::new("a consumer is missing and cannot be recreated yet")
             }

@@ -9,7 +9,7 @@ use std::fmt::Write as _;
 
 use contracts::ids::{PrincipalId, WorkspaceId};
 
-use crate::permissions::{self, Permissions, SERVERS_QUERY, caller_name};
+use crate::permissions::{self, HEALTH_QUERY, Permissions, SERVERS_QUERY, caller_name};
 
 /// The failures that an acknowledged event survives.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -88,6 +88,12 @@ pub struct ServerTls {
 
 impl ServerConfig {
     pub fn render(&self) -> String {
+        self.render_with_store_limit(None)
+    }
+
+    /// Renders the configuration with a limit on the stored bytes. Without one, the server chooses a limit at each
+    /// start: 75% of the space that is free or that it already uses.
+    pub fn render_with_store_limit(&self, bytes_max: Option<u64>) -> String {
         let mut text = HEADER_COMMENT.to_owned();
         // Writing to a String cannot fail, here and below.
         let _ = writeln!(text, "listen: {}", quoted(&self.listen));
@@ -96,24 +102,28 @@ impl ServerConfig {
             Durability::Process => "",
             Durability::Disk => "  sync_interval: always\n",
         };
+        let limit = bytes_max.map(|bytes| format!("  max_file_store: {bytes}\n"));
+        let limit = limit.unwrap_or_default();
         let _ = write!(
             text,
-            "jetstream {{\n  store_dir: {}\n{sync}}}\n",
+            "jetstream {{\n  store_dir: {}\n{limit}{sync}}}\n",
             quoted(&self.data_directory)
         );
         if let Some(tls) = &self.tls {
             render_tls(&mut text, tls);
         }
-        let query = quoted(SERVERS_QUERY);
+        let [query, health] = [SERVERS_QUERY, HEALTH_QUERY].map(quoted);
         let _ = write!(
             text,
             "system_account: \"{SYSTEM}\"\naccounts {{\n  \"{SYSTEM}\" {{\n    exports: [\n      \
-             {{ service: {query}, response_type: stream, accounts: [{ACCOUNT}] }}\n    ]\n  }}\n"
+             {{ service: {query}, response_type: stream, accounts: [{ACCOUNT}] }}\n      \
+             {{ service: {health}, response_type: stream, accounts: [{ACCOUNT}] }}\n    ]\n  }}\n"
         );
         let _ = writeln!(
             text,
             "  {ACCOUNT} {{\n    jetstream: enabled\n    imports: [\n      \
-             {{ service: {{ account: \"{SYSTEM}\", subject: {query} }} }}\n    ]"
+             {{ service: {{ account: \"{SYSTEM}\", subject: {query} }} }}\n      \
+             {{ service: {{ account: \"{SYSTEM}\", subject: {health} }} }}\n    ]"
         );
         render_list(&mut text, "exports", &self.callers, |text, caller| {
             let account = quoted(&caller.name);

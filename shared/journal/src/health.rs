@@ -9,8 +9,10 @@ pub enum HealthError {
     /// A stream has no leader or too few replicas, or `JetStream` is disabled. Includes the stream if it is part of
     /// the log.
     Down(Option<StreamId>),
-    /// A stream cannot store more messages because a disk is full or a limit was reached.
+    /// A stream cannot store more messages because a storage limit of the broker was reached.
     Full(StreamId),
+    /// A write to the broker's disk failed, and the stream stores nothing more until the broker is restarted.
+    WriteFailed,
     /// A consumer is missing and cannot be recreated yet.
     ConsumerMissing,
 }

@@ -56,6 +56,7 @@ mod time;
 mod turns;
 mod versions;
 mod worker_connections;
+mod write_errors;
 
 use std::collections::BTreeMap;
 

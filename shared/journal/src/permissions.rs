@@ -92,6 +92,9 @@ pub const CONNECTIONS_QUERY: &str = "$SYS.REQ.ACCOUNT.PING.CONNZ";
 /// log's account.
 pub const SERVERS_QUERY: &str = "$SYS.REQ.SERVER.PING.JSZ";
 
+/// The subject for querying each server's health, which includes failed writes. Exported like [`SERVERS_QUERY`].
+pub const HEALTH_QUERY: &str = "$SYS.REQ.SERVER.PING.HEALTHZ";
+
 /// The broker's prefix for cross-account reply subjects. Users cannot specify such a reply subject themselves, so
 /// the prefix proves that a request came from another account.
 pub const CROSS_ACCOUNT_PREFIX: &str = "_R_.";
@@ -107,6 +110,7 @@ pub fn for_service(
 ) -> Permissions {
     let mut publish: Vec<String> = service.writable_events().map(event_filter).collect();
     publish.extend(read_subjects(streams));
+    publish.push(HEALTH_QUERY.to_owned());
     let mut denied = Vec::new();
     if follows_log(service) {
         publish.extend(follow_subjects(streams));
@@ -352,7 +356,7 @@ pub fn archiver(user: &str, streams: StreamCount) -> Permissions {
     publish.extend([PARTS_ROOT, SEALS_ROOT].map(|root| format!("{root}.>")));
     // Needed to read storage usage and its limit.
     publish.push("$JS.API.INFO".to_owned());
-    publish.push(SERVERS_QUERY.to_owned());
+    publish.extend([SERVERS_QUERY, HEALTH_QUERY].map(str::to_owned));
     for id in streams.streams() {
         if matches!(id, StreamId::Log(_)) {
             let stream = id.name();

@@ -100,6 +100,7 @@ fn a_nearly_full_disk_is_reported() {
             name: "the disk".to_owned(),
             used,
             capacity: 100 << 30,
+            is_broker_limit: false,
         }])
     };
     passes(&given(50 << 30), "50% full, with 50 GiB free");
@@ -171,6 +172,7 @@ fn every_server_of_a_broker_is_checked() {
         },
         version: version.to_owned(),
         fsyncs,
+        write_error: None,
     };
     let given = |servers: &[ServerDetails]| {
         let names = ["a", "b", "c"].map(str::to_owned).into_iter();

@@ -6,6 +6,8 @@ use serde::{Deserialize, de::DeserializeOwned};
 use serde_json::{Value, json};
 use tokio::time::timeout;
 
+use crate::Unavailable;
+
 /// The timeout for one attempt of an API request. Long enough for an fsync on a busy disk, and short enough for
 /// several attempts during a leader election.
 pub(super) const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(2);
@@ -83,6 +85,17 @@ impl CallError {
             | Self::Client(_)
             | Self::UnexpectedResponse(_) => None,
         }
+    }
+}
+
+impl Unavailable {
+    /// Returns `true` if the broker rejected a write because of the storage limit of a server or of the account.
+    pub fn is_storage_limit(&self) -> bool {
+        /// "insufficient resources" and "resource limits exceeded for account"
+        const CODES: [u16; 2] = [10023, 10002];
+        let error = self.source.downcast_ref::<CallError>();
+        let code = error.and_then(CallError::api_code);
+        code.is_some_and(|code| CODES.contains(&code))
     }
 }
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 use async_nats::HeaderMap;
 use bytes::Bytes;
 use contracts::{event::EventName, position::StreamId, subject::ROOT};
-use futures::future::{join, join_all};
+use futures::future::{join, join_all, join3};
 use serde::{Deserialize, de::IgnoredAny};
 use serde_json::Value;
 use tokio::time::timeout;
@@ -13,6 +13,7 @@ use tokio::time::timeout;
 use super::{
     call::{CallError, parse_response},
     journal::JetStreamJournal,
+    write_errors::query_write_errors,
 };
 use crate::{
     health::HealthError,
@@ -37,8 +38,11 @@ impl JetStreamJournal {
             }
         }));
         let other_quorums = join_all([ARCHIVE, OBJECTS, TIMERS].map(|name| self.has_quorum(name)));
-        let (log_errors, other_quorums) = join(log_errors, other_quorums).await;
-        if let Some(error) = log_errors.into_iter().flatten().next() {
+        let (log_errors, other_quorums, has_write_error) =
+            join3(log_errors, other_quorums, self.has_write_error()).await;
+        if has_write_error {
+            Some(HealthError::WriteFailed)
+        } else if let Some(error) = log_errors.into_iter().flatten().next() {
             Some(error)
         } else if !other_quorums.into_iter().all(|is_available| is_available) {
             Some(HealthError::Down(None))
@@ -47,6 +51,14 @@ impl JetStreamJournal {
                 .has_any()
                 .then_some(HealthError::ConsumerMissing)
         }
+    }
+
+    /// Returns `true` if a single server has stopped a stream. In a cluster, the other servers take over.
+    async fn has_write_error(&self) -> bool {
+        self.link.client.server_info().cluster.is_none()
+            && !query_write_errors(&self.link, 1, RESPONSE_TIMEOUT)
+                .await
+                .is_empty()
     }
 
     /// Returns `true` if a stream has a leader and enough online replicas to store a message.

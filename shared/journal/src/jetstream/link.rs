@@ -24,6 +24,7 @@ use super::{
     options::{ConnectOptions, is_jwt_credentials},
     replies::{FINAL_REPLY_SUFFIX, PendingReply, Replies},
     suspend::SuspendDetector,
+    write_errors::LastDenial,
 };
 
 /// The idle time after which the client pings the broker. After two missed pings, 9 s after the last data from the
@@ -55,6 +56,7 @@ pub(super) struct Link {
     rejection: watch::Receiver<String>,
     connected: Arc<AtomicBool>,
     pub suspend_detector: SuspendDetector,
+    pub health_denial: LastDenial,
     replies: Replies,
     pub pipelines: Replies,
 }
@@ -118,6 +120,7 @@ impl Link {
             rejection: rejection_receiver,
             connected,
             suspend_detector: SuspendDetector::default(),
+            health_denial: LastDenial::default(),
             replies: Replies::new(""),
             pipelines: Replies::new(FINAL_REPLY_SUFFIX),
         })

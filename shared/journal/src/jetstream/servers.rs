@@ -8,7 +8,10 @@ use futures::StreamExt as _;
 use serde::Deserialize;
 use tokio::time::timeout;
 
-use super::{archiver::Archiver, call::CallError, link::Link, versions::is_durable_version};
+use super::{
+    archiver::Archiver, call::CallError, link::Link, versions::is_durable_version,
+    write_errors::query_write_errors,
+};
 use crate::{Unavailable, permissions::SERVERS_QUERY};
 
 /// The timeout for responses. Each server responds separately and the cluster reports its size, so the full timeout
@@ -18,7 +21,7 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
 /// The self-reported state of a server. A server that the cluster leader reports as offline has default values.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Server {
-    /// `false` if the disk is full, `JetStream` is disabled, or the other servers cannot reach this one.
+    /// `false` if a write has failed, `JetStream` is disabled, or the other servers cannot reach this one.
     pub can_store: bool,
     pub bytes: u64,
     pub bytes_max: u64,
@@ -31,6 +34,8 @@ pub struct ServerDetails {
     pub version: String,
     /// Whether each message is fsynced before it is acknowledged.
     pub fsyncs: bool,
+    /// The error that has stopped a stream on this server until it is restarted.
+    pub write_error: Option<String>,
 }
 
 impl ServerDetails {
@@ -121,6 +126,7 @@ pub(super) async fn query_servers(
                 },
                 version: server.ver,
                 fsyncs: data.config.sync_always,
+                write_error: None,
             };
             servers.insert(server.name, details);
             let cluster = data.meta_cluster;
@@ -136,6 +142,12 @@ pub(super) async fn query_servers(
     // A timeout is not an error. The cluster leader lists unresponsive servers as offline, and they are added
     // below.
     let _ = timeout(RESPONSE_TIMEOUT, collect_reports).await;
+    for (name, error) in query_write_errors(link, servers.len(), RESPONSE_TIMEOUT).await {
+        if let Some(details) = servers.get_mut(&name) {
+            details.server.can_store = false;
+            details.write_error = Some(error);
+        }
+    }
     for name in missing {
         servers.entry(name).or_default();
     }

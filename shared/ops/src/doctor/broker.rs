@@ -83,7 +83,12 @@ pub async fn inspect(setup: &Setup) -> Result<Broker, Failure> {
     let journal = match connected {
         Ok(journal) => journal,
         Err(error) => {
-            let cause = format_error_chain(&error);
+            let mut cause = format_error_chain(&error);
+            if matches!(error, ConnectError::Stream { .. }) {
+                cause.push_str(
+                    "; if a server's disk was full, free up space and restart that server",
+                );
+            }
             let is_unreachable =
                 matches!(error, ConnectError::Connect { .. }) && !error.is_rejected();
             return Ok(if is_unreachable {
@@ -173,11 +178,16 @@ fn check_storage(broker_info: &BrokerInfo) -> impl Iterator<Item = Finding> {
         .servers
         .iter()
         .filter(|(_, it)| !it.server.can_store);
-    unavailable.map(|(name, _)| {
-        Finding::problem(
+    unavailable.map(|(name, details)| match &details.write_error {
+        Some(error) => Finding::problem(
+            format!("server `{name}` stopped storing data after a failed write: {error}"),
+            "free up space on its disk or repair the disk, and then restart nats-server; `controlplane up` \
+             restarts it automatically",
+        ),
+        None => Finding::problem(
             format!("server `{name}` is not storing data"),
-            "start the server or free up disk space on it",
-        )
+            "start the server; if its disk was full, free up space and restart it",
+        ),
     })
 }
 
@@ -201,7 +211,7 @@ fn check_durability(broker_info: &BrokerInfo) -> Finding {
         broker_info
             .servers
             .values()
-            .filter(|it| it.server.can_store)
+            .filter(|it| it.server.can_store || it.write_error.is_some())
     };
     if storing().next().is_none() {
         return Finding::unknown(

@@ -13,6 +13,14 @@ pub struct StorageUsage {
     pub name: String,
     pub used: u64,
     pub capacity: u64,
+    /// True if the capacity is the broker's storage limit, as opposed to the size of a disk.
+    pub is_broker_limit: bool,
+}
+
+impl StorageUsage {
+    pub fn free(&self) -> u64 {
+        self.capacity.saturating_sub(self.used)
+    }
 }
 
 pub fn check(setup: &Setup, broker: &Broker) -> Vec<Finding> {
@@ -29,19 +37,25 @@ pub fn check(setup: &Setup, broker: &Broker) -> Vec<Finding> {
             },
             used: it.server.bytes,
             capacity: it.server.bytes_max,
+            is_broker_limit: true,
         })
         .collect();
     usages.extend(setup.directory.as_deref().and_then(disk_usage));
     evaluate(&usages)
 }
 
-fn disk_usage(directory: &Path) -> Option<StorageUsage> {
+/// Returns the usage of the disk that contains `directory`. A disk without free inodes counts as full.
+pub fn disk_usage(directory: &Path) -> Option<StorageUsage> {
     let disk = rustix::fs::statvfs(directory).ok()?;
-    let all = disk.f_blocks * disk.f_frsize;
-    Some(StorageUsage {
+    let capacity = disk.f_blocks.saturating_mul(disk.f_frsize);
+    let has_inodes = disk.f_files == 0 || disk.f_favail > 0;
+    let free_blocks = if has_inodes { disk.f_bavail } else { 0 };
+    // Some virtual file systems report no size.
+    (capacity > 0).then(|| StorageUsage {
         name: format!("the disk of `{}`", directory.display()),
-        used: all.saturating_sub(disk.f_bavail * disk.f_frsize),
-        capacity: all,
+        used: capacity.saturating_sub(free_blocks.saturating_mul(disk.f_frsize)),
+        capacity,
+        is_broker_limit: false,
     })
 }
 
@@ -51,29 +65,34 @@ pub fn evaluate(usages: &[StorageUsage]) -> Vec<Finding> {
             "no information about free space is available",
         )];
     }
-    let findings = usages.iter().map(
-        |StorageUsage {
-             name: storage_name,
-             used,
-             capacity: all,
-         }| {
-            let percent = used.saturating_mul(100) / (*all).max(1);
-            let text = format!(
-                "{storage_name} is {percent}% full, with {} free",
-                format_size(all - used.min(all))
-            );
-            if percent > USAGE_PERCENT_MAX {
-                let advice = "add space before the broker starts rejecting events";
-                Finding::problem(text, advice)
-            } else {
-                Finding::ok(text)
-            }
-        },
-    );
-    findings.collect()
+    usages.iter().map(evaluate_usage).collect()
 }
 
-fn format_size(bytes: u64) -> String {
+fn evaluate_usage(usage: &StorageUsage) -> Finding {
+    let percent = usage.used.saturating_mul(100) / usage.capacity.max(1);
+    let (name, free) = (&usage.name, format_size(usage.free()));
+    let text = format!("{name} is {percent}% full, with {free} free");
+    if percent <= USAGE_PERCENT_MAX {
+        Finding::ok(text)
+    } else if usage.is_broker_limit {
+        Finding::problem(
+            format!(
+                "{text}: its limit (`max_file_store`) is {}",
+                format_size(usage.capacity)
+            ),
+            "add space or raise `max_file_store`, and restart nats-server; if that setting is absent, the limit \
+             is 75% of the space that was available to the server when it started",
+        )
+    } else {
+        Finding::problem(
+            text,
+            "add space: the broker cannot store events on a full disk",
+        )
+    }
+}
+
+/// Formats a size in whole MiB or GiB.
+pub fn format_size(bytes: u64) -> String {
     const GIB: u64 = 1 << 30;
     match bytes / GIB {
         0 => format!("{} MiB", bytes >> 20),
