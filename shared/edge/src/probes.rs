@@ -24,6 +24,11 @@ use self::cache::CachedQuery;
 
 const OPEN_METRICS: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
 
+/// Returns `true` if `path` is one of these endpoints. They are served even when other requests are rejected.
+pub fn is_probe(path: &str) -> bool {
+    matches!(path, "/healthz" | "/readyz" | "/metrics")
+}
+
 /// The readiness of a process, based on its own health and the state of the log in the broker.
 #[derive(Clone)]
 pub struct Readiness {

@@ -1,14 +1,16 @@
 //! Connection handling. Both the number of connections and their idle time are limited. A client that trickles its
 //! handshake or request head, or that does not read its response, is disconnected.
+//!
+//! * `acceptor`: counts connections and open files
+//! * `excess`: responds to connections beyond a limit
+//! * `head_limit`, `write_timeout`: limits on a single connection
 
-use std::{
-    future::Future as _,
-    io,
-    pin::{Pin, pin},
-    sync::Arc,
-    task::{Context, Poll, ready},
-    time::Duration,
-};
+mod acceptor;
+mod excess;
+mod head_limit;
+mod write_timeout;
+
+use std::{future::pending, pin::pin, sync::Arc, time::Duration};
 
 use axum::Router;
 use hyper::server::conn::http1;
@@ -17,28 +19,29 @@ use hyper_util::{
     service::TowerToHyperService,
 };
 use tokio::{
-    io::{AsyncRead, AsyncWrite, ReadBuf},
+    io::{AsyncRead, AsyncWrite},
     net::{TcpListener, TcpStream},
-    sync::Semaphore,
     task::JoinSet,
-    time::{Instant, Sleep, sleep, sleep_until, timeout},
+    time::timeout,
 };
 use tokio_rustls::server::TlsStream;
 use tokio_util::sync::CancellationToken;
 
+use self::{
+    acceptor::{Accepted, Acceptor},
+    head_limit::{HEAD_BYTES_MAX, HeadLimitStream},
+    write_timeout::WriteTimeoutStream,
+};
 use super::tls::Tls;
-
-/// The maximum size of a request head and of the response buffer. Ample for tokens and query strings.
-const HEAD_BYTES_MAX: usize = 64 * 1024;
-
-/// The delay before accepting again after running out of file descriptors.
-const ACCEPT_RETRY_DELAY: Duration = Duration::from_secs(1);
 
 /// Connection limits and timeouts.
 #[derive(Debug, Clone, Copy)]
 pub struct ConnectionLimits {
-    /// The maximum number of concurrent connections. Further connections wait to be accepted.
+    /// The maximum number of concurrent connections. It is lowered if the open file limit requires that. Further
+    /// connections can request only health probes.
     pub connections_max: usize,
+    /// The number of file descriptors that a connection needs.
+    pub files_per_connection: usize,
     /// The TLS handshake timeout, measured from when the connection is accepted.
     pub handshake_timeout: Duration,
     /// The timeout for receiving a request head, measured from the first byte of the connection or the end of the
@@ -58,6 +61,7 @@ impl Default for ConnectionLimits {
     fn default() -> Self {
         Self {
             connections_max: 960,
+            files_per_connection: 1,
             handshake_timeout: Duration::from_secs(10),
             head_timeout: Duration::from_secs(20),
             write_timeout: Duration::from_secs(30),
@@ -74,69 +78,61 @@ pub async fn serve(
     shutdown: CancellationToken,
     limits: ConnectionLimits,
 ) {
-    let permits = Arc::new(Semaphore::new(limits.connections_max));
+    let mut acceptor = Acceptor::new(listener, limits);
     let mut connections = JoinSet::new();
-    loop {
-        let accepted = tokio::select! {
-            accepted = accept(&listener, &permits) => accepted,
-            // Reap connections as they finish.
-            Some(_) = connections.join_next() => continue,
-            () = shutdown.cancelled() => break,
+    while let Some(accepted) = shutdown.run_until_cancelled(acceptor.next()).await {
+        // Reap the connections that have finished.
+        while connections.try_join_next().is_some() {}
+        let Accepted {
+            stream,
+            slot,
+            excess,
+        } = accepted;
+        let routes = match &excess {
+            None => routes.clone(),
+            Some(excess) => excess.restrict(routes.clone()),
         };
-        let (stream, permit) = match accepted {
-            Ok(accepted) => accepted,
-            Err(error) if is_connection_error(&error) => continue,
-            Err(error) => {
-                tracing::error!(%error, "cannot accept connections");
-                tokio::select! {
-                    () = sleep(ACCEPT_RETRY_DELAY) => continue,
-                    () = shutdown.cancelled() => break,
-                }
-            }
-        };
-        // Disable Nagle's algorithm: a response is a single write, so delaying it to coalesce packets gains
-        // nothing.
-        let _ = stream.set_nodelay(true);
-        let (routes, shutdown, tls) = (routes.clone(), shutdown.clone(), tls.clone());
+        let (tls, shutdown) = (tls.clone(), shutdown.clone());
         connections.spawn(async move {
-            let stream = WriteTimeoutStream::new(stream, limits.write_timeout);
-            match tls {
-                None => serve_connection(stream, routes, shutdown, limits).await,
-                Some(tls) => {
-                    if let Some(stream) = tls_handshake(stream, &tls, &shutdown, limits).await {
-                        serve_connection(stream, routes, shutdown, limits).await;
-                    }
+            let expired = async {
+                match excess {
+                    None => pending().await,
+                    Some(excess) => excess.expired().await,
                 }
+            };
+            tokio::select! {
+                biased;
+                () = serve_stream(stream, tls, routes, shutdown, limits) => {}
+                () = expired => {}
             }
-            drop(permit);
+            drop(slot);
         });
     }
-    drop(listener);
+    drop(acceptor);
     let ended = async { while connections.join_next().await.is_some() {} };
     if timeout(limits.drain_timeout, ended).await.is_err() {
         tracing::info!("aborting requests that did not finish within the grace period");
     }
 }
 
-type ConnectionPermit = tokio::sync::OwnedSemaphorePermit;
-
-async fn accept(
-    listener: &TcpListener,
-    permits: &Arc<Semaphore>,
-) -> io::Result<(TcpStream, ConnectionPermit)> {
-    let permit = Arc::clone(permits).acquire_owned().await;
-    let permit = permit.map_err(io::Error::other)?;
-    let (stream, _) = listener.accept().await?;
-    Ok((stream, permit))
-}
-
-fn is_connection_error(error: &io::Error) -> bool {
-    matches!(
-        error.kind(),
-        io::ErrorKind::ConnectionRefused
-            | io::ErrorKind::ConnectionAborted
-            | io::ErrorKind::ConnectionReset
-    )
+async fn serve_stream(
+    stream: TcpStream,
+    tls: Option<Arc<Tls>>,
+    routes: Router,
+    shutdown: CancellationToken,
+    limits: ConnectionLimits,
+) {
+    // Disable Nagle's algorithm: a response is a single write, so delaying it to coalesce packets gains nothing.
+    let _ = stream.set_nodelay(true);
+    let stream = WriteTimeoutStream::new(stream, limits.write_timeout);
+    match tls {
+        None => serve_connection(stream, routes, shutdown, limits).await,
+        Some(tls) => {
+            if let Some(stream) = tls_handshake(stream, &tls, &shutdown, limits).await {
+                serve_connection(stream, routes, shutdown, limits).await;
+            }
+        }
+    }
 }
 
 /// Performs the TLS handshake. Returns `None` if it fails or times out.
@@ -171,100 +167,28 @@ async fn serve_connection<S: AsyncRead + AsyncWrite + Unpin>(
     shutdown: CancellationToken,
     limits: ConnectionLimits,
 ) {
-    let stream = TokioIo::new(stream);
-    let connection = http1::Builder::new()
-        .timer(TokioTimer::new())
-        .header_read_timeout(limits.head_timeout)
-        .max_buf_size(HEAD_BYTES_MAX)
-        .serve_connection(stream, TowerToHyperService::new(routes));
-    let mut connection = pin!(connection);
-    let ended = tokio::select! {
-        ended = connection.as_mut() => ended,
-        () = shutdown.cancelled() => {
-            connection.as_mut().graceful_shutdown();
-            connection.await
+    let mut stream = HeadLimitStream::new(stream);
+    let ended = {
+        let connection = http1::Builder::new()
+            .timer(TokioTimer::new())
+            .header_read_timeout(limits.head_timeout)
+            .max_buf_size(HEAD_BYTES_MAX)
+            .serve_connection(TokioIo::new(&mut stream), TowerToHyperService::new(routes));
+        let mut connection = pin!(connection);
+        tokio::select! {
+            ended = connection.as_mut() => ended,
+            () = shutdown.cancelled() => {
+                connection.as_mut().graceful_shutdown();
+                connection.await
+            }
         }
     };
+    // An error here means that the client is gone.
+    let _ = stream.finish().await;
     if let Err(error) = ended {
         tracing::debug!(
             reason = journal::format_error_chain(&error),
             "connection closed with an error"
         );
-    }
-}
-
-/// A stream whose writes time out if they make no progress.
-struct WriteTimeoutStream {
-    stream: TcpStream,
-    write_timeout: Duration,
-    /// The deadline of the pending write.
-    deadline: Option<Pin<Box<Sleep>>>,
-}
-
-impl WriteTimeoutStream {
-    fn new(stream: TcpStream, unread_within: Duration) -> Self {
-        Self {
-            stream,
-            write_timeout: unread_within,
-            deadline: None,
-        }
-    }
-
-    fn poll_with_timeout<T>(
-        &mut self,
-        cx: &mut Context<'_>,
-        attempt: impl FnOnce(Pin<&mut TcpStream>, &mut Context<'_>) -> Poll<io::Result<T>>,
-    ) -> Poll<io::Result<T>> {
-        if let Poll::Ready(done) = attempt(Pin::new(&mut self.stream), cx) {
-            self.deadline = None;
-            return Poll::Ready(done);
-        }
-        let until = Instant::now() + self.write_timeout;
-        let timer = self
-            .deadline
-            .get_or_insert_with(|| Box::pin(sleep_until(until)));
-        ready!(timer.as_mut().poll(cx));
-        let error = io::Error::new(io::ErrorKind::TimedOut, "the client stopped reading");
-        Poll::Ready(Err(error))
-    }
-}
-
-impl AsyncRead for WriteTimeoutStream {
-    fn poll_read(
-        mut self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-        buffer: &mut ReadBuf<'_>,
-    ) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.stream).poll_read(cx, buffer)
-    }
-}
-
-impl AsyncWrite for WriteTimeoutStream {
-    fn poll_write(
-        mut self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-        bytes: &[u8],
-    ) -> Poll<io::Result<usize>> {
-        self.poll_with_timeout(cx, |stream, cx| stream.poll_write(cx, bytes))
-    }
-
-    fn poll_write_vectored(
-        mut self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-        slices: &[io::IoSlice<'_>],
-    ) -> Poll<io::Result<usize>> {
-        self.poll_with_timeout(cx, |stream, cx| stream.poll_write_vectored(cx, slices))
-    }
-
-    fn is_write_vectored(&self) -> bool {
-        self.stream.is_write_vectored()
-    }
-
-    fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        self.poll_with_timeout(cx, AsyncWrite::poll_flush)
-    }
-
-    fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        self.poll_with_timeout(cx, AsyncWrite::poll_shutdown)
     }
 }

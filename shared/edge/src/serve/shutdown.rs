@@ -115,7 +115,7 @@ pub async fn shutdown_middleware(
 ) -> Response {
     let path = request.uri().path();
     let is_scrape = path == METRICS;
-    let is_probe = is_scrape || matches!(path, "/healthz" | "/readyz");
+    let is_probe = crate::probes::is_probe(path);
     let has_failed = state.host.failure.get().is_some();
     let mut response = if has_failed && !is_probe {
         let problem = Problem::new(
