@@ -2,7 +2,7 @@
 //! nats-server unless an external broker is specified. All data is stored in one directory.
 //!
 //! * [`args`]: the options
-//! * [`directory`]: the data directory, used by one process at a time
+//! * [`directory`]: the data directory, used by one process at a time; [`disk`]: its free space
 //! * [`setup`]: the setup that is resolved before any process starts
 //! * [`identities`]: the principals of a new control plane
 //! * [`addresses`]: keeps addresses stable across restarts
@@ -19,6 +19,7 @@ pub mod bridges;
 pub mod broker;
 pub mod child;
 pub mod directory;
+pub mod disk;
 pub mod gateway;
 pub mod identities;
 pub mod readiness;

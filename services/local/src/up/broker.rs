@@ -14,6 +14,7 @@ use client::{failure::Failure, secrets::write_private};
 use contracts::subject::{PROGRESS_ROOT, SKILL_ROOT};
 use journal::broker::{ACCOUNT, ServerConfig};
 use ops::{
+    doctor::disk::disk_usage,
     install::DurabilityLevel,
     users::{EventScope, Passwords, UserInputs, WORKER, principal_users, users},
 };
@@ -115,7 +116,7 @@ pub async fn start(setup: &LocalSetup<'_>, children: &mut Children) -> Result<Br
     let config_file = directory.broker().join("nats-server.conf");
     let store = directory.broker().join("data");
     migrate_streams(&store)?;
-    let staging = Staging::locate(&store, settings.stream_count()?);
+    let staging = Staging::locate(&store, &directory.run(), settings.stream_count()?);
     let loopback = IpAddr::V4(Ipv4Addr::LOCALHOST);
     let reserved =
         addresses::listen(directory, Component::Broker, loopback, None, setup.screen).await?;
@@ -127,12 +128,20 @@ pub async fn start(setup: &LocalSetup<'_>, children: &mut Children) -> Result<Br
         ..config(setup, &passwords, &store)?
     };
     drop(reserved);
-    write_private(&config_file, config.render().as_bytes())
+    let text = config.render_with_store_limit(store_limit(&directory.broker()));
+    write_private(&config_file, text.as_bytes())
         .context("cannot write the broker's configuration")?;
     let run = directory.run();
     let readiness = ReadinessCheck::Broker { run: run.clone() };
-    let command = move || command(&binary, &config_file, &run);
-    let spec = ChildSpec::new(directory, "nats-server", readiness, command);
+    let command = move || {
+        // If this fails, the previous limit still applies.
+        let _ = update_store_limit(&config_file, &store);
+        command(&binary, &config_file, &run)
+    };
+    let spec = ChildSpec {
+        store: Some(directory.broker()),
+        ..ChildSpec::new(directory, "nats-server", readiness, command)
+    };
     children.start_broker(spec).ready().await?;
     let url = broker_address(&directory.run())?;
     let (streams, durability) = (settings.streams, settings.durability.as_str());
@@ -145,6 +154,28 @@ pub async fn start(setup: &LocalSetup<'_>, children: &mut Children) -> Result<Br
         is_managed: true,
         staging: (settings.durability == DurabilityLevel::Disk).then_some(staging),
     })
+}
+
+/// Returns the broker's storage limit, which is the size of its disk. The broker's default depends on the free
+/// space at startup. After a restart on a nearly full disk, it can be less than the size of the log.
+fn store_limit(store: &Path) -> Option<u64> {
+    disk_usage(store).map(|usage| usage.capacity)
+}
+
+/// Updates the storage limit in the configuration file if the disk was resized.
+fn update_store_limit(config_file: &Path, store: &Path) -> io::Result<()> {
+    const SETTING: &str = "  max_file_store: ";
+    let text = fs::read_to_string(config_file)?;
+    let current = text.lines().find(|line| line.starts_with(SETTING));
+    match (
+        current,
+        store_limit(store).map(|bytes| format!("{SETTING}{bytes}")),
+    ) {
+        (Some(current), Some(wanted)) if current != wanted => {
+            write_private(config_file, text.replacen(current, &wanted, 1).as_bytes())
+        }
+        (_, _) => Ok(()),
+    }
 }
 
 /// Returns the broker configuration, with users for services, workers and principals.

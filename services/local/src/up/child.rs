@@ -1,28 +1,21 @@
 //! Supervises child processes: restarts them when they exit, and ensures that they never outlive this process.
 
+mod broker_output;
+mod supervisor;
+
 use std::{
-    convert::Infallible,
-    env,
-    fs::{self, File},
-    future::pending,
-    io,
-    os::unix::fs::OpenOptionsExt as _,
+    env, fs, io,
     path::{Path, PathBuf},
-    process::{ExitStatus, Stdio},
     time::Duration,
 };
 
 use anyhow::Context as _;
 use client::failure::Failure;
 use terminal::screen::Screen;
-use tokio::{
-    process::Command,
-    sync::watch,
-    task::JoinHandle,
-    time::{Instant, sleep, timeout},
-};
+use tokio::{process::Command, sync::watch, task::JoinHandle, time::sleep};
 use tokio_util::sync::CancellationToken;
 
+use self::supervisor::Supervisor;
 use super::{
     directory::Directory,
     readiness::{ReadinessCheck, log_since},
@@ -41,26 +34,12 @@ pub fn current_executable() -> anyhow::Result<PathBuf> {
     program.context("cannot determine the path of this executable")
 }
 
-/// The initial delay before restarting a child that exited. It doubles after each restart.
-const RESTART_DELAY_MIN: Duration = Duration::from_millis(500);
-const RESTART_DELAY_MAX: Duration = Duration::from_secs(15);
-
-/// The uptime after which a child's restart delay resets to the minimum.
-const BACKOFF_RESET_AFTER: Duration = Duration::from_mins(1);
-
-/// How long a child may take to stop before it is killed.
-const STOP_TIMEOUT: Duration = Duration::from_secs(10);
-
 /// How long a child may take to become ready. A broker must load its streams first, and the machine may be busy,
 /// for example with a build.
 const READY_TIMEOUT: Duration = Duration::from_mins(2);
 
 /// The delay before reporting that a child is still not ready.
 const SLOW_START_WARNING_AFTER: Duration = Duration::from_secs(10);
-
-/// The initial interval between readiness checks.
-const POLL_INTERVAL_MIN: Duration = Duration::from_millis(10);
-const POLL_INTERVAL_MAX: Duration = Duration::from_millis(250);
 
 /// How much of a child's log is shown if it fails to start.
 const TAIL_BYTES: u64 = 4096;
@@ -74,6 +53,9 @@ pub struct ChildSpec {
     /// previous run.
     pub command: Box<dyn Fn() -> Command + Send + Sync>,
     pub readiness: ReadinessCheck,
+    /// The directory in which the child stores its data, if it is a broker. The child is then restarted after a
+    /// storage failure, and is started only when the disk has free space.
+    pub store: Option<PathBuf>,
 }
 
 impl ChildSpec {
@@ -89,6 +71,7 @@ impl ChildSpec {
             log: directory.log(name),
             command: Box::new(command),
             readiness,
+            store: None,
         }
     }
 }
@@ -274,118 +257,6 @@ impl RestartWatcher {
     }
 }
 
-struct Supervisor {
-    screen: Screen,
-    stop: CancellationToken,
-    force_stop: CancellationToken,
-    startup_complete: CancellationToken,
-    state_sender: watch::Sender<RunState>,
-}
-
-impl Supervisor {
-    async fn supervise(self, spec: ChildSpec) {
-        let mut wait = RESTART_DELAY_MIN;
-        let mut down_since = None;
-        loop {
-            let started_at = Instant::now();
-            let log_from = fs::metadata(&spec.log).map_or(0, |log| log.len());
-            self.state_sender.send_replace(RunState {
-                stage: Stage::Starting,
-                log_offset: log_from,
-            });
-            let end = match spawn(&spec) {
-                Ok(mut process) => {
-                    let ready = self.report_when_ready(&spec, log_from, &mut down_since);
-                    tokio::select! {
-                        end = process.wait() => describe_exit(end),
-                        never = ready => match never {},
-                        () = self.stop.cancelled() => return self.terminate(&mut process).await,
-                    }
-                }
-                Err(error) => format!("failed to start: {error}"),
-            };
-            self.state_sender
-                .send_modify(|run_state| run_state.stage = Stage::Exited);
-            if !self.startup_complete.is_cancelled() {
-                return;
-            }
-            down_since.get_or_insert_with(Instant::now);
-            if started_at.elapsed() > BACKOFF_RESET_AFTER {
-                wait = RESTART_DELAY_MIN;
-            }
-            let text = format!(
-                "`{}` exited ({end}), restarting in {} ms; see {}",
-                spec.name,
-                wait.as_millis(),
-                spec.log.display()
-            );
-            self.screen.note("restart", &text);
-            tokio::select! {
-                () = sleep(wait) => {}
-                () = self.stop.cancelled() => return,
-            }
-            wait = (wait * 2).min(RESTART_DELAY_MAX);
-        }
-    }
-
-    /// Polls the readiness check, marks the child as ready once the check passes, and then waits forever.
-    async fn report_when_ready(
-        &self,
-        spec: &ChildSpec,
-        log_from: u64,
-        down_since: &mut Option<Instant>,
-    ) -> Infallible {
-        let mut wait = POLL_INTERVAL_MIN;
-        while !spec.readiness.is_ready(&spec.log, log_from).await {
-            sleep(wait).await;
-            wait = (wait * 2).min(POLL_INTERVAL_MAX);
-        }
-        self.state_sender
-            .send_modify(|run_state| run_state.stage = Stage::Ready);
-        if let Some(since) = down_since.take() {
-            let (name, elapsed) = (&spec.name, since.elapsed().as_millis());
-            let text = format!("`{name}` is ready again, {elapsed} ms after it exited");
-            self.screen.note("ready", &text);
-        }
-        pending().await
-    }
-
-    async fn terminate(&self, process: &mut tokio::process::Child) {
-        signal(process, libc::SIGTERM);
-        let ended = tokio::select! {
-            ended = timeout(STOP_TIMEOUT, process.wait()) => ended.is_ok(),
-            () = self.force_stop.cancelled() => false,
-        };
-        if !ended {
-            // This also reaps the process. An error means that it has already exited, which is fine.
-            let _ = process.kill().await;
-        }
-    }
-}
-
-fn describe_exit(end: io::Result<ExitStatus>) -> String {
-    end.map_or_else(|error| error.to_string(), |status| status.to_string())
-}
-
-fn spawn(spec: &ChildSpec) -> io::Result<tokio::process::Child> {
-    let log = File::options()
-        .create(true)
-        .append(true)
-        .mode(0o600)
-        .open(&spec.log)?;
-    let mut command = (spec.command)();
-    command
-        .stdin(Stdio::null())
-        .stdout(log.try_clone()?)
-        .stderr(log)
-        // Use a separate process group, so that Ctrl-C reaches only this process, which stops its children in
-        // order.
-        .process_group(0)
-        .kill_on_drop(true);
-    die_with_parent(&mut command);
-    command.spawn()
-}
-
 /// Makes the kernel kill the child when this process dies, so that `kill -9` leaves no orphans. Works only on
 /// Linux. The signal is sent when the thread that spawned the child exits, which is why `main` uses a
 /// single-threaded runtime.
@@ -409,15 +280,6 @@ pub fn die_with_parent(command: &mut Command) {
     }
     #[cfg(not(target_os = "linux"))]
     let _ = command;
-}
-
-#[expect(unsafe_code, reason = "tokio can only send SIGKILL")]
-fn signal(process: &tokio::process::Child, signal: libc::c_int) {
-    let pid = process.id().and_then(|pid| libc::pid_t::try_from(pid).ok());
-    if let Some(pid) = pid {
-        // SAFETY: `id()` returns a pid only until the child is reaped, so the pid cannot have been reused.
-        unsafe { libc::kill(pid, signal) };
-    }
 }
 
 /// Returns the last lines that a child logged in its current run.

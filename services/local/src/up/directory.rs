@@ -17,7 +17,7 @@ use journal::layout::StreamCount;
 use ops::install::DurabilityLevel;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
-use super::args::Args;
+use super::{args::Args, disk};
 
 /// An example plan. It uses `echo`, which is built into every executor.
 const EXAMPLE: &str = r#"{
@@ -98,6 +98,10 @@ impl Directory {
             .canonicalize()
             .with_context(|| format!("cannot use `{}`", path.display()))?;
         check_usable(&root)?;
+        if let Some(problem) = disk::shortage(&root) {
+            let message = format!("{problem}: free up space and run the command again");
+            return Err(Failure::Unsuccessful(message));
+        }
         let lock = lock(&root.join(LOCK))?;
         let directory = Self { root, _lock: lock };
         for subdirectory in [

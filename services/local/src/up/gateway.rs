@@ -9,7 +9,7 @@ use std::{net::SocketAddr, sync::Arc, time::Duration};
 
 use axum::{
     Json, Router,
-    body::Body,
+    body::{Body, to_bytes},
     extract::{Request, State},
     http::{
         HeaderMap, HeaderName, HeaderValue, Method, StatusCode, Uri,
@@ -143,6 +143,7 @@ pub async fn serve(
         .merge(mcp_endpoint.routes(stop.clone()));
     let bounds = ConnectionLimits {
         connections_max: CONNECTIONS_MAX,
+        files_per_connection: 2,
         ..ConnectionLimits::default()
     };
     server::serve(listener, tls, routes, stop, bounds).await;
@@ -220,7 +221,12 @@ impl Gateway {
         let pending = timeout(RESPONSE_TIMEOUT, self.client.request(request));
         let response = pending
             .await
-            .map_err(|_| unavailable("the service did not respond in time"))?
+            .map_err(|_| {
+                let seconds = RESPONSE_TIMEOUT.as_secs();
+                unavailable(&format!(
+                    "the service did not respond within the limit of {seconds} s"
+                ))
+            })?
             .map_err(|_| unavailable("the service is unreachable or closed the connection"))?;
         let mut response = response.map(Body::new);
         strip_hop_by_hop(response.headers_mut());
@@ -234,11 +240,30 @@ impl Gateway {
         let result = timeout(READY_TIMEOUT, self.client.request(request.ok()?)).await;
         match result {
             Ok(Ok(response)) if response.status().is_success() => None,
-            Ok(Ok(_)) => Some("the service reports that it is not ready".into()),
+            Ok(Ok(response)) => {
+                let reasons =
+                    timeout(READY_TIMEOUT, reported_reasons(response.map(Body::new))).await;
+                let reasons = reasons.ok().flatten();
+                Some(
+                    reasons
+                        .unwrap_or_else(|| "the service reports that it is not ready".to_owned())
+                        .into(),
+                )
+            }
             Ok(Err(_)) => Some("the service is unreachable".into()),
             Err(_) => Some("the service is not responding".into()),
         }
     }
+}
+
+/// Returns the reasons in a service's response to `/readyz`, as one string.
+async fn reported_reasons(response: Response) -> Option<String> {
+    const BYTES_MAX: usize = 64 * 1024;
+    let bytes = to_bytes(response.into_body(), BYTES_MAX).await.ok()?;
+    let body: Value = serde_json::from_slice(&bytes).ok()?;
+    let reasons = body.get("reasons")?.as_object()?.values();
+    let reasons: Vec<&str> = reasons.filter_map(Value::as_str).collect();
+    Some(reasons.join("; "))
 }
 
 /// Reports ready only if both intake and the projector are ready, because each serves part of the API.

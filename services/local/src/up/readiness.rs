@@ -84,7 +84,7 @@ pub fn broker_address(run: &Path) -> Result<String, Failure> {
 }
 
 /// Reads the address that the server writes once it is listening. The file name contains the server's process ID,
-/// so the file is found by its extension.
+/// so the file is found by its extension. A server that was started on a full disk leaves an empty file.
 pub fn address(run: &Path) -> Option<String> {
     #[derive(Deserialize)]
     struct Ports {
@@ -92,7 +92,7 @@ pub fn address(run: &Path) -> Option<String> {
     }
     let entries = fs::read_dir(run).ok()?;
     let files = entries.flatten().map(|entry| entry.path());
-    let mut ports = files.filter(|path| path.extension().is_some_and(|name| name == "ports"));
-    let read: Ports = serde_json::from_slice(&fs::read(ports.next()?).ok()?).ok()?;
-    read.nats.into_iter().next()
+    let ports = files.filter(|path| path.extension().is_some_and(|name| name == "ports"));
+    let parsed = ports.filter_map(|file| serde_json::from_slice(&fs::read(file).ok()?).ok());
+    parsed.flat_map(|ports: Ports| ports.nats).next()
 }

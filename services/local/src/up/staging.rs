@@ -7,45 +7,49 @@
 //!
 //! Without the link, or if that file system is missing or full, appends are slower but equally safe.
 
+mod memory;
+
 use std::{
-    fs::{self, File, Permissions},
-    io,
-    os::{
-        fd::AsRawFd as _,
-        unix::fs::{PermissionsExt as _, symlink},
-    },
+    fs, io,
+    os::unix::fs::symlink,
     path::{Path, PathBuf},
 };
 
 use journal::{broker::ACCOUNT, layout::StreamCount};
-use tempfile::TempDir;
 
+use self::memory::{MemoryDirectory, remove_recorded};
 use super::child::Children;
 
-const TMPFS_PATH: &str = "/dev/shm";
-
 /// The staging directories of all log streams.
-pub struct Staging(Vec<PathBuf>);
+pub struct Staging {
+    folders: Vec<PathBuf>,
+    /// The link that records which directory on the memory file system is in use.
+    record: PathBuf,
+}
 
 impl Staging {
-    /// Locates the staging directories and removes links left by a killed process. Must be called before the broker
-    /// starts.
-    pub fn locate(store: &Path, streams: StreamCount) -> Self {
+    /// Locates the staging directories and removes what a killed process left behind. Must be called before the
+    /// broker starts.
+    pub fn locate(store: &Path, run: &Path, streams: StreamCount) -> Self {
         let root = store.join("jetstream").join(ACCOUNT).join("streams");
         let streams = streams.streams().into_iter();
-        let staging = Self(
-            streams
+        let staging = Self {
+            folders: streams
                 .map(|it| root.join(it.name()).join("batches"))
                 .collect(),
-        );
+            record: run.join("staging"),
+        };
         staging.unlink();
+        remove_recorded(&staging.record);
         staging
     }
 
     /// Links the directories to the memory file system until the children stop. The streams must exist.
     pub fn keep_in_memory(self, children: &mut Children) {
-        let (Some(broker), Ok(memory)) = (children.brokers().first(), MemoryDirectory::new())
-        else {
+        let (Some(broker), Ok(memory)) = (
+            children.brokers().first(),
+            MemoryDirectory::create(&self.record),
+        ) else {
             return;
         };
         let (mut starts, screen) = (broker.watch_restarts(), children.screen());
@@ -63,13 +67,13 @@ impl Staging {
                 }
             }
             self.unlink();
-            drop(memory);
+            memory.remove().await;
         });
     }
 
     fn link(&self, memory: &Path) -> io::Result<()> {
         self.unlink();
-        self.0.iter().try_for_each(|folder| {
+        self.folders.iter().try_for_each(|folder| {
             // The broker creates this directory on the first append, which may already have happened. The
             // directory is empty between batches, so it can be replaced.
             let _ = fs::remove_dir(folder);
@@ -78,33 +82,8 @@ impl Staging {
     }
 
     fn unlink(&self) {
-        for folder in self.0.iter().filter(|it| it.is_symlink()) {
+        for folder in self.folders.iter().filter(|it| it.is_symlink()) {
             let _ = fs::remove_file(folder);
         }
-    }
-}
-
-/// A private directory on the memory file system.
-struct MemoryDirectory {
-    /// The path `/proc/<pid>/fd/<n>` of the open directory. Using the directory's name would be unsafe: if the
-    /// directory were deleted, another user could recreate it.
-    path: PathBuf,
-    _handle: File,
-    _directory: TempDir,
-}
-
-impl MemoryDirectory {
-    fn new() -> io::Result<Self> {
-        let directory = tempfile::Builder::new()
-            .prefix("control-plane-staging-")
-            .permissions(Permissions::from_mode(0o700))
-            .tempdir_in(TMPFS_PATH)?;
-        let handle = File::open(directory.path())?;
-        let path = fs::canonicalize("/proc/self")?.join(format!("fd/{}", handle.as_raw_fd()));
-        Ok(Self {
-            path,
-            _handle: handle,
-            _directory: directory,
-        })
     }
 }
