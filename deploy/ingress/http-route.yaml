@@ -26,6 +26,12 @@ spec:
             value: /v1/controlPlane.approval.list
         - path:
             type: Exact
+            value: /v1/event.list
+        - path:
+            type: Exact
+            value: /v1/controlPlane.event.list
+        - path:
+            type: Exact
             value: /v1/evidence.checkpoint
         - path:
             type: Exact

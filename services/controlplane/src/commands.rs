@@ -18,6 +18,7 @@ pub mod mcp;
 pub mod notice;
 pub mod policy;
 pub mod replay;
+pub mod report;
 pub mod restore;
 pub mod schedule;
 pub mod service;
@@ -76,6 +77,8 @@ enum Command {
     Trace(trace::Command),
     /// Replay the log and report decisions that differ
     Replay(replay::Args),
+    /// Export the approvals, automatic decisions or changes of a period as CSV
+    Report(report::Args),
     /// Export and verify evidence that the log has not been altered
     #[command(subcommand)]
     Evidence(evidence::Command),
@@ -181,6 +184,7 @@ async fn dispatch(command: Command, global: &GlobalArgs) -> Result<ExitCode, Fai
         Command::Bench(args) => Box::pin(bench::harness::run(*args, global)).await?,
         Command::Demo(args) => Box::pin(demo::run(args, global)).await?,
         Command::Replay(args) => return replay::run(args, global).await,
+        Command::Report(args) => report::run(args, global).await?,
         Command::Evidence(command) => return evidence::run(command, global).await,
         Command::Events(command) => events::events(command, global).await?,
         Command::Incident(command) => incident::run(command, global).await?,

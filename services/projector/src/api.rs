@@ -308,6 +308,7 @@ async fn dispatch_query(
         OperationName::NoticeList => respond!(query::notice::list),
         OperationName::HoldList => respond!(query::hold::list),
         OperationName::ScheduleList => respond!(query::schedule::list),
+        OperationName::EventList => respond!(query::event::list),
         OperationName::EvidenceCheckpoint => respond!(query::evidence::checkpoint),
         OperationName::EvidenceGet => respond!(query::evidence::get),
         OperationName::SkillList => respond!(query::skill::list),

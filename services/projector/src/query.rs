@@ -6,6 +6,7 @@
 pub mod action;
 pub mod approval;
 pub mod cursor;
+pub mod event;
 pub mod evidence;
 pub mod execution;
 pub mod health;

@@ -14,6 +14,7 @@ use contracts::{
     problem::{Code, Problem},
 };
 use tokio::sync::{Notify, watch};
+use tokio_util::sync::CancellationToken;
 
 /// How long a query waits for the read model to reach the caller's position. The projection normally lags by
 /// milliseconds; a longer lag means that the read model is being rebuilt.
@@ -91,6 +92,17 @@ impl ReadPosition {
         // The read model is lagging too far behind, or the projection has stopped.
         let reached = self.positions.borrow().clone();
         Err(Problem::of(Code::PositionNotReached).with_position(reached))
+    }
+
+    /// Waits briefly for events after `reached`, and returns the position of the read model. The caller does not
+    /// count as waiting, so the projection keeps batching its writes.
+    pub async fn wait_past(&self, reached: &Positions, shutdown: &CancellationToken) -> Positions {
+        let mut positions = self.positions.clone();
+        let has_grown = async {
+            let _ = positions.wait_for(|now| !reached.covers(now)).await;
+        };
+        let _ = tokio::time::timeout(WAIT_TIMEOUT, shutdown.run_until_cancelled(has_grown)).await;
+        self.positions.borrow().clone()
     }
 
     /// Returns true if the read model has already reached `wanted`.

@@ -1,5 +1,4 @@
-//! Reads files that contain part of a log: an export, or the evidence of an execution. Neither requires a control
-//! plane.
+//! Reads part of a log without access to the broker: from an export, the evidence of an execution, or the API.
 
 use std::path::Path;
 
@@ -11,15 +10,25 @@ use contracts::{
     subject::{AggregateId, AggregateKind},
 };
 use journal::stored::Entry;
-use replay::export::file::{ExportReader, FileError, Message};
+use replay::export::{
+    Item,
+    file::{ExportReader, FileError, Message},
+};
 
-use crate::{account::Activations, evidence};
+use crate::{account::Activations, evidence, remote::ApiLog};
 
-/// A file that is read one message at a time.
+/// A source that is read one message at a time.
 pub enum Recording {
     Export(Box<ExportReader>),
     /// The evidence of a single execution, which is small enough to hold in memory.
     Evidence(std::vec::IntoIter<Entry>),
+    Api(Box<ApiLog>),
+}
+
+impl From<ApiLog> for Recording {
+    fn from(log: ApiLog) -> Self {
+        Self::Api(Box::new(log))
+    }
 }
 
 /// An execution read from a file.
@@ -55,6 +64,12 @@ impl Recording {
                 entry,
                 is_modified: false,
             })),
+            Self::Api(log) => loop {
+                match log.next_item().await? {
+                    Some(Item::Omitted(_)) => {}
+                    item => break Ok(item.and_then(Item::into_message)),
+                }
+            },
         }
     }
 
@@ -107,9 +122,12 @@ impl Recording {
         }
         let Some((_, history)) = found else {
             let scope = workspace.map_or_else(String::new, |it| format!(" in workspace `{it}`"));
-            return Err(Failure::Unsuccessful(format!(
-                "the file does not contain execution {execution}{scope}"
-            )));
+            return Err(Failure::Unsuccessful(match self {
+                Self::Export(_) | Self::Evidence(_) => {
+                    format!("the file does not contain execution {execution}{scope}")
+                }
+                Self::Api(_) => format!("execution {execution} not found{scope}"),
+            }));
         };
         Ok(Execution {
             activations,

@@ -6,7 +6,7 @@ use std::{
 };
 
 use client::failure::Failure;
-use replay::{Options, Progress, Report, Selection, Source};
+use replay::{Options, Progress, ReplayError, Report, Selection, Source};
 use terminal::screen::Screen;
 use tokio::time::Instant;
 
@@ -39,7 +39,11 @@ pub async fn run_replay(
 ) -> Result<Report, Failure> {
     let report = replay::run_with_options(source, selection, options, progress).await;
     report.map_err(|error| {
-        if error.is_unreachable() {
+        if let ReplayError::Remote(error) = error {
+            error
+                .downcast()
+                .map_or_else(Failure::Inconclusive, |failure| *failure)
+        } else if error.is_unreachable() {
             Failure::unreachable("cannot read the log", error)
         } else {
             Failure::Inconclusive(Box::new(error))

@@ -84,8 +84,9 @@ impl TokenClient {
             return Ok(response);
         }
         let url = response.url().to_string();
+        let retry_after = outbound::retry_after(response.headers());
         let body = response.bytes().await.unwrap_or_default();
-        Err(rejection(status.as_u16(), &url, &body))
+        Err(rejection(status.as_u16(), &url, &body, retry_after))
     }
 }
 
@@ -183,7 +184,7 @@ impl Api {
         }
         let response = self.client.send(&url, request.body(input)).await?;
         let body = response.bytes().await;
-        parse_output(&url, &body.map_err(|error| invalid_response(&url, error))?)
+        parse_output(&url, &body.map_err(|error| unreachable_error(&url, error))?)
     }
 
     /// Opens a live feed, resuming after the event `last`.
@@ -243,8 +244,8 @@ fn invalid_response(from: &str, error: impl Into<anyhow::Error>) -> Failure {
     Failure::Other(error.into().context(message))
 }
 
-fn rejection(status: u16, url: &str, body: &[u8]) -> Failure {
-    let rejection = serde_json::from_slice(body).unwrap_or_else(|_| ApiRejection {
+fn rejection(status: u16, url: &str, body: &[u8], retry_after: Option<Duration>) -> Failure {
+    let mut rejection = serde_json::from_slice(body).unwrap_or_else(|_| ApiRejection {
         title: format!("`{url}` returned status {status}"),
         status,
         detail:
@@ -254,7 +255,9 @@ fn rejection(status: u16, url: &str, body: &[u8]) -> Failure {
         trace_id: None,
         findings: Vec::new(),
         position: None,
+        retry_after: None,
     });
+    rejection.retry_after = retry_after;
     Failure::Rejected(Box::new(rejection))
 }
 

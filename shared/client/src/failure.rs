@@ -1,6 +1,6 @@
 //! The ways a command can fail, and their exit codes.
 
-use std::{error::Error, process::ExitCode};
+use std::{error::Error, process::ExitCode, time::Duration};
 
 use contracts::{plan::Finding, problem::Code, wording::sanitize_text};
 use serde::{Deserialize, Serialize};
@@ -53,6 +53,9 @@ pub struct ApiRejection {
     pub findings: Vec<Finding>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub position: Option<String>,
+    /// The delay in the response's `Retry-After` header.
+    #[serde(skip)]
+    pub retry_after: Option<Duration>,
 }
 
 impl Failure {

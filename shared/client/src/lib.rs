@@ -1,6 +1,7 @@
 //! A client of the control plane's public API, as used by the CLI, the MCP server and the benchmark.
 //!
 //! * [`api`]: operations over HTTP or NATS; [`calls`]: typed shortcuts for common ones
+//! * [`retry`]: repeats a query after transient errors
 //! * [`feed`]: live event feeds
 //! * [`votes`]: finds the step that awaits approval, and votes on it
 //! * [`context`]: the address of a control plane and the credentials for it
@@ -12,5 +13,6 @@ pub mod calls;
 pub mod context;
 pub mod failure;
 pub mod feed;
+pub mod retry;
 pub mod secrets;
 pub mod votes;

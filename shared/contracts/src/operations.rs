@@ -38,6 +38,7 @@ macro_rules! message {
 pub mod action;
 pub mod approval;
 pub mod bounds;
+pub mod event;
 pub mod evidence;
 pub mod execution;
 pub mod explanation;

@@ -3,7 +3,10 @@
 use contracts::ids::{ExecutionId, WorkspaceId};
 use journal::{Unavailable, tail::TailError};
 
-use crate::export::{ExportError, file::FileError};
+use crate::{
+    export::{ExportError, file::FileError},
+    remote::RemoteError,
+};
 
 #[derive(Debug, thiserror::Error)]
 pub enum ReplayError {
@@ -18,6 +21,8 @@ pub enum ReplayError {
     Tail(#[from] TailError),
     #[error(transparent)]
     File(#[from] FileError),
+    #[error(transparent)]
+    Remote(RemoteError),
 }
 
 impl ReplayError {
@@ -29,7 +34,8 @@ impl ReplayError {
             Self::Log(_)
             | Self::Tail(TailError::BeyondEnd { .. })
             | Self::NotFound { .. }
-            | Self::File(_) => false,
+            | Self::File(_)
+            | Self::Remote(_) => false,
         }
     }
 }

@@ -4,7 +4,11 @@
 //! because their decisions depend on it. Bytes are written exactly as stored, so that hashes can be verified on a
 //! copy.
 //!
+//! An export made through the API contains one workspace. It has an [`OmittedLine`] in place of the events of other
+//! workspaces, so that it can still be verified against a checkpoint.
+//!
 //! * [`file`], [`lines`]: read an export
+//! * [`writer`]: writes an export
 
 use std::time::Duration;
 
@@ -20,14 +24,13 @@ use journal::{
     tail::{Scope, Tail, TailError},
 };
 use serde::{Deserialize, Serialize};
-use sha2::{Digest as _, Sha256};
-use tokio::{
-    io::{AsyncWrite, AsyncWriteExt as _, BufWriter},
-    time::timeout,
-};
+use tokio::{io::AsyncWrite, time::timeout};
+
+use self::{file::Message, writer::ExportWriter};
 
 pub mod file;
 mod lines;
+pub mod writer;
 
 /// The format version, stored in the header.
 pub const FORMAT: &str = "cp.export.v1";
@@ -48,6 +51,73 @@ pub struct Header {
     pub streams: u8,
     /// The last exported position of each stream. A file that ends earlier is truncated.
     pub positions: Positions,
+}
+
+impl Header {
+    pub fn new(streams: u8, positions: Positions) -> Self {
+        Self {
+            format: FORMAT.to_owned(),
+            streams,
+            positions,
+        }
+    }
+}
+
+/// The content of one line after the header.
+pub enum Item {
+    Message(Box<Message>),
+    Omitted(Omitted),
+}
+
+/// Consecutive events of which only the Merkle leaf hashes are known.
+pub struct Omitted {
+    pub first: Position,
+    pub leaves: Vec<Digest>,
+}
+
+impl Item {
+    /// Returns the position of the first event.
+    pub fn position(&self) -> Position {
+        match self {
+            Self::Message(message) => message.entry.position,
+            Self::Omitted(omitted) => omitted.first,
+        }
+    }
+
+    pub fn event_count(&self) -> u64 {
+        match self {
+            Self::Message(_) => 1,
+            Self::Omitted(omitted) => omitted.leaves.len() as u64,
+        }
+    }
+
+    pub fn into_message(self) -> Option<Message> {
+        match self {
+            Self::Message(message) => Some(*message),
+            Self::Omitted(_) => None,
+        }
+    }
+}
+
+/// The serialized form of [`Omitted`].
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct OmittedLine {
+    pub stream: String,
+    pub sequence: u64,
+    pub omitted: Vec<Digest>,
+}
+
+impl OmittedLine {
+    pub fn item(self) -> Result<Item, InvalidLine> {
+        let stream = StreamId::parse_name(&self.stream).ok_or(InvalidLine::Stream(self.stream))?;
+        let (sequence, leaves) = (self.sequence, self.omitted);
+        if leaves.is_empty() || sequence.checked_add(leaves.len() as u64).is_none() {
+            return Err(InvalidLine::OmittedRange);
+        }
+        let first = Position { stream, sequence };
+        Ok(Item::Omitted(Omitted { first, leaves }))
+    }
 }
 
 /// A stored message.
@@ -74,6 +144,8 @@ pub enum InvalidLine {
     Stream(String),
     #[error("the payload is not valid base64")]
     Payload,
+    #[error("the range of omitted events is empty or invalid")]
+    OmittedRange,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -99,6 +171,9 @@ pub enum ExportError {
 #[serde(rename_all = "camelCase")]
 pub struct ExportSummary {
     pub messages: u64,
+    /// The number of events of other workspaces, of which the export contains only hashes.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub omitted: Option<u64>,
     pub positions: Positions,
     /// The SHA-256 of the whole export. Replay detects changes in the middle of an aggregate's history, but not a
     /// truncated or entirely omitted history. To detect those, an independent party must keep this hash.
@@ -110,10 +185,6 @@ pub async fn run(
     journal: &dyn Journal,
     output: &mut (dyn AsyncWrite + Send + Unpin),
 ) -> Result<ExportSummary, ExportError> {
-    let mut lines = LineWriter {
-        output: BufWriter::new(output),
-        hasher: Sha256::new(),
-    };
     let ends = last_sequences(journal).await?;
     let mut positions = Positions::start();
     for (stream, sequence) in &ends {
@@ -122,28 +193,17 @@ pub async fn run(
             sequence: *sequence,
         });
     }
-    let header = Header {
-        format: FORMAT.to_owned(),
-        streams: journal.stream_count().get(),
-        positions: positions.clone(),
-    };
-    lines.write(&header).await?;
-    let mut messages = 0;
+    let header = Header::new(journal.stream_count().get(), positions);
+    let mut writer = ExportWriter::start(output, &header).await?;
     for (stream, end) in ends {
         let mut reader = StreamReader::open(journal, stream, end).await?;
         while let Some(entries) = reader.next().await? {
             for entry in &entries {
-                lines.write(&Line::from(entry)).await?;
-                messages += 1;
+                writer.write_entry(entry).await?;
             }
         }
     }
-    lines.output.flush().await?;
-    Ok(ExportSummary {
-        messages,
-        positions,
-        sha256: Digest::from_bytes(lines.hasher.finalize().into()),
-    })
+    writer.finish().await
 }
 
 /// Returns the last sequence of each stream, with the catalog first. The catalog is queried last, so that it
@@ -224,21 +284,6 @@ pub async fn read(
         });
     }
     Ok(entries)
-}
-
-struct LineWriter<W> {
-    output: BufWriter<W>,
-    hasher: Sha256,
-}
-
-impl<W: AsyncWrite + Unpin> LineWriter<W> {
-    async fn write<T: Serialize>(&mut self, line: &T) -> Result<(), ExportError> {
-        let mut bytes = serde_json::to_vec(line)?;
-        bytes.push(b'\n');
-        self.hasher.update(&bytes);
-        self.output.write_all(&bytes).await?;
-        Ok(())
-    }
 }
 
 impl From<&Entry> for Line {

@@ -18,6 +18,7 @@ use crate::{
 pub struct Findings {
     pub summary: Summary,
     pub citations: Citations,
+    pub omitted: u64,
     /// The ordinal of the current message, in read order.
     number: u64,
     /// The differences in log order. Differences in the same message are in the order they were found.
@@ -105,6 +106,7 @@ impl Findings {
         let mut differences = Vec::new();
         for walk in walks {
             all.summary += walk.summary;
+            all.omitted += walk.omitted;
             let found = walk.differences.into_iter();
             differences.extend(found.map(|((number, _), difference)| (number, difference)));
             all.not_rederived.extend(walk.not_rederived);
@@ -116,6 +118,7 @@ impl Findings {
         all.summary.differences += (differences.len() - before) as u64;
         Report {
             summary: all.summary,
+            omitted: (all.omitted > 0).then_some(all.omitted),
             decisions_rederived: check == Check::Everything,
             differences: sort_and_truncate(differences, LISTED_MAX),
             not_rederived: sort_and_truncate(all.not_rederived, LISTED_MAX),

@@ -16,6 +16,7 @@ use tokio::{
 };
 
 use crate::{
+    export::Omitted,
     findings::Findings,
     report::{DifferenceKind, EventLocation},
     signed_checkpoint::CheckpointVerifier,
@@ -93,25 +94,51 @@ impl Lanes {
     /// Processes messages that a check other than the hash chain may already have flagged as modified.
     pub async fn process_flagged(&mut self, entries: Vec<FlaggedMessage>) {
         for (entry, modification) in entries {
-            self.processed += 1;
-            self.check_gap(entry.position);
+            self.enqueue(entry, modification);
+        }
+        self.flush().await;
+    }
+
+    /// Processes a message, or adds it to the batch of its `Lane` until the next [`Self::flush`].
+    pub fn enqueue(&mut self, entry: Entry, modification: Option<Modification>) {
+        self.processed += 1;
+        self.check_gap(entry.position);
+        if let Some(verifier) = &mut self.checkpoint_verifier {
+            verifier.observe(&entry);
+        }
+        if entry.position.stream == StreamId::Catalogue || self.parallel_max == 0 {
+            self.primary.process(self.processed, &entry, modification);
+            return;
+        }
+        if self.parallel.is_empty() {
+            self.parallel = (0..self.parallel_max)
+                .map(|_| Lane::spawn(self.primary.fork()))
+                .collect();
+        }
+        let lane = lane_of(&entry.raw.subject, self.parallel.len());
+        if let Some(lane) = self.parallel.get_mut(lane) {
+            lane.batch.push((self.processed, (entry, modification)));
+        }
+    }
+
+    /// Accounts for events of which only the hashes are known.
+    pub fn skip(&mut self, omitted: &Omitted) {
+        let stream = omitted.first.stream;
+        for (sequence, leaf) in (omitted.first.sequence..).zip(&omitted.leaves) {
+            let position = Position { stream, sequence };
+            self.primary.findings.omitted += 1;
+            self.check_gap(position);
+            if stream == StreamId::Catalogue {
+                self.primary.set_catalogue_end(sequence);
+            }
             if let Some(verifier) = &mut self.checkpoint_verifier {
-                verifier.observe(&entry);
-            }
-            if entry.position.stream == StreamId::Catalogue || self.parallel_max == 0 {
-                self.primary.process(self.processed, &entry, modification);
-                continue;
-            }
-            if self.parallel.is_empty() {
-                self.parallel = (0..self.parallel_max)
-                    .map(|_| Lane::spawn(self.primary.fork()))
-                    .collect();
-            }
-            let lane = lane_of(&entry.raw.subject, self.parallel.len());
-            if let Some(lane) = self.parallel.get_mut(lane) {
-                lane.batch.push((self.processed, (entry, modification)));
+                verifier.observe_leaf(position, *leaf);
             }
         }
+    }
+
+    /// Sends each `Lane` its batch.
+    pub async fn flush(&mut self) {
         for lane in &mut self.parallel {
             if !lane.batch.is_empty() {
                 let batch = std::mem::take(&mut lane.batch);

@@ -10,8 +10,8 @@
 //!
 //! By design, replay has no side effects and cannot repair a log.
 //!
-//! * [`selection`], [`source`], [`export`]: what to replay and where to read it from: the log, a file written by
-//!   `events export`, or parts of a log with inclusion proofs
+//! * [`selection`], [`source`], [`export`], [`remote`]: what to replay and where to read it from: the log, the API, a
+//!   file written by `events export`, or parts of a log with inclusion proofs
 //! * [`report`], [`findings`]: the results and the exit code
 //! * [`lanes`], [`walk`], [`histories`]: read each aggregate in order, many in parallel
 //! * [`integrity`], [`diff`]: compare an event's headers and payload
@@ -46,6 +46,7 @@ mod integrity;
 mod lanes;
 mod origin;
 mod progress;
+pub mod remote;
 pub mod report;
 mod requests;
 mod selection;
@@ -125,9 +126,13 @@ pub async fn run_with_options(
     progress: &mut (dyn FnMut(Progress) + Send),
 ) -> Result<Report, ReplayError> {
     let completeness = match (&source, selection) {
-        (Source::Proofs(_), _) => Completeness::Nothing,
+        (Source::Proofs(_), _) | (Source::Remote(_), Selection::One { .. }) => {
+            Completeness::Nothing
+        }
         (Source::Journal(_), Selection::One { .. }) => Completeness::Catalogue,
-        (Source::Journal(_), Selection::All) | (Source::File(_), _) => Completeness::Everything,
+        (Source::Journal(_) | Source::Remote(_), Selection::All) | (Source::File(_), _) => {
+            Completeness::Everything
+        }
     };
     let threads = match selection {
         Selection::All => options.threads,
@@ -144,6 +149,7 @@ pub async fn run_with_options(
         Source::Journal(journal) => {
             source::read_journal(&journal, selection, &mut lanes, progress).await?;
         }
+        Source::Remote(log) => source::read_remote(log, &mut lanes, progress).await?,
         Source::File(path) => source::read_file(&path, &mut lanes, progress).await?,
         Source::Proofs(proofs) => source::read_proofs(proofs, &mut lanes).await,
     }

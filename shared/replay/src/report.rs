@@ -29,6 +29,9 @@ pub struct Report {
     /// Executions that were unfinished at the end of the log. They are still in flight and do not count as
     /// differences.
     pub unfinished: Vec<Unfinished>,
+    /// The number of events that were not checked, because the source contains only their hashes.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub omitted: Option<u64>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize)]
@@ -166,6 +169,7 @@ impl Default for Report {
             differences: Vec::new(),
             not_rederived: Vec::new(),
             unfinished: Vec::new(),
+            omitted: None,
         }
     }
 }
@@ -359,6 +363,14 @@ impl fmt::Display for Report {
             "{} {skipped_label}, {differences}, {} unfinished",
             summary.not_rederived, summary.unfinished
         )?;
+        if let Some(omitted) = self.omitted {
+            writeln!(
+                f,
+                "not checked: {} omitted as belonging to other workspaces; only a replay of the whole log can \
+                 confirm that none belongs to this one",
+                count(omitted, "event")
+            )?;
+        }
         if !self.decisions_rederived {
             writeln!(
                 f,

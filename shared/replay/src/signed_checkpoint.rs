@@ -64,6 +64,15 @@ impl CheckpointVerifier {
         }
     }
 
+    /// Like [`Self::observe`], for an event of which only the leaf hash is known.
+    pub fn observe_leaf(&mut self, position: Position, leaf: Digest) {
+        if let Some((tree, rebuilt)) = self.trees.get_mut(&position.stream)
+            && position.sequence <= tree.size
+        {
+            rebuilt.add_leaf(leaf);
+        }
+    }
+
     /// Returns the differences from the checkpoint, with their positions.
     pub fn finish(self) -> impl Iterator<Item = (Position, String)> {
         let evidence_difference = self.evidence.and_then(EvidenceVerifier::finish);

@@ -16,11 +16,12 @@ use journal::{Journal, history::LoadError, stored::Entry, tail::Scope};
 use crate::{
     error::ReplayError,
     export::{
-        self, StreamReader,
+        self, Item, StreamReader,
         file::{ExportReader, Message},
     },
     lanes::Lanes,
     progress::Progress,
+    remote::RemoteLog,
     selection::Selection,
     walk::Modification,
 };
@@ -28,6 +29,8 @@ use crate::{
 /// The source that the log is read from.
 pub enum Source {
     Journal(Arc<dyn Journal>),
+    /// One workspace, read through the API.
+    Remote(Box<dyn RemoteLog>),
     /// A file written by `events export`.
     File(PathBuf),
     Proofs(Proofs),
@@ -191,19 +194,48 @@ pub async fn read_file(
         progress,
     };
     let mut batch = Vec::new();
-    while let Some(Message {
-        entry,
-        is_modified: is_changed,
-    }) = export.next().await?
-    {
-        batch.push((entry, is_changed.then_some(Modification::SinceExport)));
+    while let Some(item) = export.next_item().await? {
+        batch.push(item);
         if batch.len() == BATCH {
-            lanes.process_flagged(std::mem::take(&mut batch)).await;
-            counter.add(BATCH as u64);
+            counter.add(process_items(std::mem::take(&mut batch), lanes).await);
         }
     }
-    lanes.process_flagged(batch).await;
+    process_items(batch, lanes).await;
     Ok(())
+}
+
+pub async fn read_remote(
+    mut log: Box<dyn RemoteLog>,
+    lanes: &mut Lanes,
+    progress: ProgressCallback<'_>,
+) -> Result<(), ReplayError> {
+    let end = &log.header().positions;
+    lanes.set_catalogue_end(end.get(StreamId::Catalogue));
+    let mut counter = Counter {
+        total: end.iter().map(|end| end.sequence).sum(),
+        done: 0,
+        progress,
+    };
+    while let Some(items) = log.next_items().await.map_err(ReplayError::Remote)? {
+        counter.add(process_items(items, lanes).await);
+    }
+    Ok(())
+}
+
+/// Processes the items in order, and returns the number of events that they cover.
+async fn process_items(items: Vec<Item>, lanes: &mut Lanes) -> u64 {
+    let events = items.iter().map(Item::event_count).sum();
+    for item in items {
+        match item {
+            Item::Message(message) => {
+                let Message { entry, is_modified } = *message;
+                lanes.enqueue(entry, is_modified.then_some(Modification::SinceExport));
+            }
+            Item::Omitted(omitted) => lanes.skip(&omitted),
+        }
+    }
+    lanes.flush().await;
+    events
 }
 
 /// Reads a subset of a log, marking events whose inclusion proof is invalid.

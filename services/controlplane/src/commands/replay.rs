@@ -2,7 +2,11 @@
 
 use std::{path::PathBuf, process::ExitCode};
 
-use audit::{checkpoint::Keys, verification::replay_with_progress};
+use audit::{
+    checkpoint::Keys,
+    remote::{ApiLog, Filter, is_api_only},
+    verification::replay_with_progress,
+};
 use client::failure::Failure;
 use contracts::ids::{ExecutionId, WorkspaceId};
 use replay::{Check, Options, Selection, Source};
@@ -13,7 +17,7 @@ pub struct Args {
     /// Execution to replay, along with the skills and policies that its decisions were based on
     #[arg(required_unless_present_any = ["all", "from"], conflicts_with = "all")]
     execution: Option<ExecutionId>,
-    /// Replay the entire log
+    /// Replay the entire log; after `login`, only your workspace
     #[arg(long)]
     all: bool,
     /// Read a file written by `events export` instead of the live log; replays the whole file unless an execution
@@ -30,7 +34,8 @@ pub struct Args {
     checkpoint: Option<PathBuf>,
     #[command(flatten)]
     keys: Keys,
-    /// Workspace of the execution [default: from the context]
+    /// Workspace of the execution [default: from the context]; also required to verify an export of one workspace
+    /// against a checkpoint
     #[arg(long)]
     workspace: Option<WorkspaceId>,
 }
@@ -41,7 +46,7 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<ExitCode, Failure> {
     let selection = match args.execution {
         None => Selection::All,
         Some(execution) => Selection::One {
-            workspace: match args.workspace {
+            workspace: match args.workspace.clone() {
                 Some(workspace) => workspace,
                 None => match global.context() {
                     Ok(context) => context.workspace,
@@ -55,9 +60,13 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<ExitCode, Failure> {
             execution,
         },
     };
+    // A checkpoint proves that a file is complete. Replacing events with their hashes must not pass that check, unless
+    // the user expects only one workspace.
+    let must_be_whole =
+        args.from.is_some() && args.checkpoint.is_some() && args.workspace.is_none();
     let source = match args.from {
         Some(file) => Source::File(file),
-        None => Source::Journal(ops::log::open(&global.context()?).await?),
+        None => open_live_log(global, args.workspace.as_ref(), args.execution).await?,
     };
     let checkpoint = args.checkpoint.map(|file| args.keys.open(global, &file));
     let options = Options {
@@ -71,5 +80,26 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<ExitCode, Failure> {
     };
     let report = replay_with_progress(source, &selection, &options, global.screen()).await?;
     global.screen().print_result(&report, || report.to_string());
+    if must_be_whole && report.omitted.is_some() && report.exit_code() == 0 {
+        return Err(Failure::Usage(
+            "the file does not contain the whole log: if you expect an export of one workspace, specify it with `--workspace`"
+                .to_owned(),
+        ));
+    }
     Ok(ExitCode::from(report.exit_code()))
+}
+
+async fn open_live_log(
+    global: &GlobalArgs,
+    workspace: Option<&WorkspaceId>,
+    execution: Option<ExecutionId>,
+) -> Result<Source, Failure> {
+    let context = global.context()?;
+    if !is_api_only(&context) {
+        return Ok(Source::Journal(ops::log::open(&context).await?));
+    }
+    let filter = execution.map_or_else(Filter::whole_log, Filter::execution);
+    Ok(Source::Remote(Box::new(
+        ApiLog::open(global, workspace, filter).await?,
+    )))
 }

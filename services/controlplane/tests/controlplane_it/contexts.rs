@@ -60,8 +60,6 @@ async fn no_context_file_is_needed_after_login() {
     for words in [
         &["user", "revoke", "approver"][..],
         &["user", "add", "eve", "--role", "viewer"],
-        &["replay", "--all"],
-        &["events", "export"],
     ] {
         let refused = cli(words);
         assert_eq!(refused.code, 2, "{words:?}");

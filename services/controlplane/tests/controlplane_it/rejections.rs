@@ -203,6 +203,7 @@ pub fn refused(shown: &Shown, operation: OperationName) -> (Request, Code) {
             let request = Request::of("reporter", json!({ "limit": 500 }));
             (request.typed(&["schedule", "list"]), Code::Forbidden)
         }
+        OperationName::EventList => (Request::of("viewer", json!({})), Code::Forbidden),
         OperationName::EvidenceCheckpoint | OperationName::HealthGet => {
             (Request::of("reporter", json!({})), Code::Forbidden)
         }

@@ -318,7 +318,7 @@ fn role(operation: Op) -> &'static str {
 
 /// Operations that create an object or do not refer to an existing one. They cannot be tried on objects of the
 /// other workspace.
-pub const NAMES_NOTHING: [Op; 18] = [
+pub const NAMES_NOTHING: [Op; 19] = [
     Op::IntentSubmit,
     Op::SkillInstall,
     Op::SkillList,
@@ -335,6 +335,7 @@ pub const NAMES_NOTHING: [Op; 18] = [
     Op::ScheduleCreate,
     Op::ScheduleDisable,
     Op::ScheduleList,
+    Op::EventList,
     Op::EvidenceCheckpoint,
     Op::HealthGet,
 ];

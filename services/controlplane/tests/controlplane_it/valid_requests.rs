@@ -258,6 +258,10 @@ pub async fn valid(
             waited.expect("the list never showed the schedule as disabled");
             Request::of("admin", input).typed(&["schedule", "list", "--disabled"])
         }
+        OperationName::EventList => {
+            let input = json!({ "upTo": at_least, "executionId": execution, "limit": 500 });
+            Request::of("admin", input)
+        }
         OperationName::EvidenceCheckpoint => {
             Request::of("admin", json!({})).typed(&["evidence", "checkpoint"])
         }

@@ -6,6 +6,7 @@
 //! * [`events`]: a workspace's stored events, paginated
 //! * [`evidence`]: the streams' Merkle roots and proofs
 //! * [`schedules`]: schedules and their last runs
+//! * [`stored`]: ranges of a stream, exactly as stored
 //! * [`traces`]: part of an execution's history
 //! * [`verdicts`]: the recorded verdicts and facts of many executions
 
@@ -27,6 +28,7 @@ pub mod evidence;
 pub mod executions;
 pub mod incidents;
 pub mod schedules;
+pub mod stored;
 pub mod traces;
 pub mod verdicts;
 

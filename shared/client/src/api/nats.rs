@@ -64,7 +64,7 @@ impl Nats {
         let status = response.header(micro::STATUS);
         match status.and_then(|status| status.parse().ok()).unwrap_or(500) {
             200..300 => Ok(response.payload.into()),
-            status => Err(rejection(status, &self.url, &response.payload)),
+            status => Err(rejection(status, &self.url, &response.payload, None)),
         }
     }
 

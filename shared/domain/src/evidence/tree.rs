@@ -188,7 +188,11 @@ impl IncrementalTree {
     }
 
     pub fn add(&mut self, event: &Digest) {
-        let mut node = leaf(event.bytes());
+        self.add_leaf(leaf(event.bytes()));
+    }
+
+    /// Adds an event of which only the [`leaf`] hash is known.
+    pub fn add_leaf(&mut self, mut node: Digest) {
         for _ in 0..self.size.trailing_ones() {
             if let Some(left) = self.nodes.pop() {
                 node = parent(&left, &node);

@@ -11,7 +11,7 @@ use contracts::position::{Position, StreamId};
 use journal::{layout::StreamCount, stored::Entry};
 
 use super::{
-    FORMAT, Header, InvalidLine, Line,
+    FORMAT, Header, InvalidLine, Item, Line, OmittedLine,
     lines::{LineReader, ReadLineError, TextLine},
 };
 
@@ -83,12 +83,12 @@ pub struct ExportReader {
     streams: StreamCount,
     reached: BTreeMap<StreamId, u64>,
     /// One line of lookahead, used to determine which of two lines is out of order.
-    lookahead: Option<Result<NumberedMessage, FileError>>,
+    lookahead: Option<Result<NumberedItem, FileError>>,
 }
 
-struct NumberedMessage {
+struct NumberedItem {
     line: u64,
-    message: Message,
+    item: Item,
 }
 
 impl ExportReader {
@@ -125,27 +125,46 @@ impl ExportReader {
 
     /// Returns the next message, or `None` at the end. Fails if the file ends before the positions in its header.
     pub async fn next(&mut self) -> Result<Option<Message>, FileError> {
+        while let Some(item) = self.next_item().await? {
+            if let Some(message) = item.into_message() {
+                return Ok(Some(message));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Like [`Self::next`], but also returns omitted events.
+    pub async fn next_item(&mut self) -> Result<Option<Item>, FileError> {
         let Some(current) = self.lookahead.take() else {
             return self.check_complete().map(|()| None);
         };
-        let NumberedMessage { line, message } = current?;
+        let NumberedItem { line, item } = current?;
         self.lookahead = self.read().await.transpose();
-        let position = message.entry.position;
-        if let Some(reason) = self.order_error(position, &message.entry.raw.subject) {
+        if let Some(reason) = self.order_error(&item) {
             return Err(self.line_error(line, reason));
         }
-        self.reached.insert(position.stream, position.sequence);
-        Ok(Some(message))
+        let Position { stream, sequence } = item.position();
+        self.reached
+            .insert(stream, sequence + (item.event_count() - 1));
+        Ok(Some(item))
     }
 
-    async fn read(&mut self) -> Result<Option<NumberedMessage>, FileError> {
+    async fn read(&mut self) -> Result<Option<NumberedItem>, FileError> {
         let next = self.lines.next().await;
         let number = self.lines.number;
         let next = next.map_err(|error| read_error(&self.path, number + 1, error))?;
         let Some(TextLine { bytes, is_last }) = next else {
             return Ok(None);
         };
-        let line: Line = serde_json::from_slice(&bytes).map_err(|error| {
+        let line = serde_json::from_slice::<Line>(&bytes);
+        if line.is_err()
+            && let Ok(omitted) = serde_json::from_slice::<OmittedLine>(&bytes)
+        {
+            let item = omitted.item();
+            let item = item.map_err(|error| self.line_error(number, error.into()))?;
+            return Ok(Some(NumberedItem { line: number, item }));
+        }
+        let line = line.map_err(|error| {
             let is_truncated = is_last && error.is_eof();
             let reason = if is_truncated {
                 LineError::Truncated
@@ -158,20 +177,23 @@ impl ExportReader {
         let entry = line.entry();
         let entry = entry.map_err(|error| self.line_error(number, error.into()))?;
         let is_changed = check.is_some_and(|check| check != super::compute_checksum(&entry));
-        Ok(Some(NumberedMessage {
+        Ok(Some(NumberedItem {
             line: number,
-            message: Message {
+            item: Item::Message(Box::new(Message {
                 entry,
                 is_modified: is_changed,
-            },
+            })),
         }))
     }
 
     /// Returns an error if the message is out of order or in the wrong stream. Missing sequence numbers before the
     /// message are not an error here.
-    fn order_error(&self, position: Position, subject: &str) -> Option<LineError> {
-        let Position { stream, sequence } = position;
-        let expected = self.streams.stream_of_subject(subject);
+    fn order_error(&self, item: &Item) -> Option<LineError> {
+        let (Position { stream, sequence }, count) = (item.position(), item.event_count());
+        let expected = match item {
+            Item::Message(message) => self.streams.stream_of_subject(&message.entry.raw.subject),
+            Item::Omitted(_) => None,
+        };
         if let Some(expected) = expected.filter(|expected| *expected != stream) {
             return Some(LineError::Stream {
                 found: stream.name(),
@@ -187,7 +209,8 @@ impl ExportReader {
         );
         if sequence != expected {
             let next = self.peek_sequence(stream);
-            let continues_in_order = next.map_or(expected == end, |next| next == expected + 1);
+            let continues_in_order =
+                next.map_or(expected + count - 1 == end, |next| next == expected + count);
             if continues_in_order {
                 return Some(LineError::Sequence {
                     found: sequence,
@@ -198,13 +221,13 @@ impl ExportReader {
                 return Some(LineError::Order { found: sequence });
             }
         }
-        (sequence > end).then_some(LineError::BeyondEnd { end })
+        (sequence + (count - 1) > end).then_some(LineError::BeyondEnd { end })
     }
 
     /// Returns the sequence of the next line, if it belongs to the same stream.
     fn peek_sequence(&self, stream: StreamId) -> Option<u64> {
         let next = self.lookahead.as_ref()?.as_ref().ok()?;
-        let position = next.message.entry.position;
+        let position = next.item.position();
         (position.stream == stream).then_some(position.sequence)
     }
 

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use audit::{
     account::{Activations, AuditReport},
     recording::{Execution, Recording},
+    remote::{ApiLog, Filter, is_api_only},
 };
 use client::failure::Failure;
 use contracts::{
@@ -42,11 +43,20 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
     } else {
         let context = global.context()?;
         let workspace = args.workspace.unwrap_or_else(|| context.workspace.clone());
-        let journal = ops::log::open(&context).await?;
-        let aggregate = AggregateId::execution(workspace, args.execution);
-        let read = read(journal.as_ref(), &aggregate).await;
-        journal.close().await;
-        read?
+        if is_api_only(&context) {
+            let workspace = Some(&workspace);
+            let log = ApiLog::open(global, workspace, Filter::execution(args.execution)).await?;
+            let found = Recording::from(log)
+                .execution(args.execution, workspace)
+                .await?;
+            (found.events, found.activations)
+        } else {
+            let journal = ops::log::open(&context).await?;
+            let aggregate = AggregateId::execution(workspace, args.execution);
+            let read = read(journal.as_ref(), &aggregate).await;
+            journal.close().await;
+            read?
+        }
     };
     let report = AuditReport::build(activations, &events);
     let screen = global.screen();

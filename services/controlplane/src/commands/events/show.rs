@@ -2,7 +2,11 @@
 
 use std::{path::PathBuf, sync::Arc};
 
-use audit::recording::Recording;
+use audit::{
+    event_json::{describe_unreadable, to_cloud_event},
+    recording::Recording,
+    remote::{ApiLog, Filter, is_api_only},
+};
 use client::{failure::Failure, feed::CloudEvent};
 use contracts::{
     event::EventName,
@@ -11,8 +15,8 @@ use contracts::{
     record::RecordedEvent,
     time::Timestamp,
 };
-use domain::trace::{Payloads, cloud_event_json};
-use journal::{Journal, format_error_chain, stored::Entry};
+use domain::trace::Payloads;
+use journal::{Journal, stored::Entry};
 use replay::export::{self, StreamReader, file::Message};
 use serde_json::json;
 use terminal::{
@@ -60,17 +64,14 @@ enum EventSelector {
     Position(Positions),
 }
 
-/// Where events are read from: an exported file or the live log.
+/// Where events are read from: an exported file or the API, or else the broker.
 enum Source {
-    File(Recording),
+    Recording(Recording),
     Log(Arc<dyn Journal>),
 }
 
 pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
-    let source = match &args.from {
-        Some(file) => Source::File(Recording::open(file).await?),
-        None => Source::Log(ops::log::open(&global.context()?).await?),
-    };
+    let source = args.open(global).await?;
     let screen = global.screen();
     let mut shown = 0_u64;
     let mut show = |message: &Message| {
@@ -81,7 +82,7 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
         !is_closed()
     };
     match source {
-        Source::File(mut recording) => {
+        Source::Recording(mut recording) => {
             while let Some(message) = recording.next().await? {
                 if !show(&message) {
                     return Ok(());
@@ -101,6 +102,28 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
 }
 
 impl Args {
+    async fn open(&self, global: &GlobalArgs) -> Result<Source, Failure> {
+        if let Some(file) = &self.from {
+            return Ok(Source::Recording(Recording::open(file).await?));
+        }
+        let context = global.context()?;
+        if !is_api_only(&context) {
+            return Ok(Source::Log(ops::log::open(&context).await?));
+        }
+        let types = EventName::ALL
+            .into_iter()
+            .filter(|name| self.matches_type(*name));
+        let filter = Filter {
+            execution: self.execution,
+            types: (!self.types.is_empty()).then(|| types.collect()),
+            since: self.since,
+            until: self.until,
+            includes_omitted: false,
+        };
+        let log = ApiLog::open(global, self.workspace.as_ref(), filter).await?;
+        Ok(Source::Recording(log.into()))
+    }
+
     /// Reads each stream that may contain matching events, up to its current end.
     async fn read(
         &self,
@@ -197,23 +220,11 @@ impl Args {
             is_modified: is_changed,
         } = message;
         let location = format_position(entry.position);
-        let rendered = entry
-            .recorded
-            .as_ref()
-            .map_err(|error| format_error_chain(error));
-        let rendered = rendered.and_then(|recorded| {
-            let event = cloud_event_json(entry.position, recorded, Payloads::Full);
-            Ok((recorded, event.map_err(|error| format_error_chain(&error))?))
-        });
-        let (recorded, mut event) = match rendered {
-            Ok(rendered) => rendered,
+        let mut event = match to_cloud_event(entry, Payloads::Full) {
+            Ok(event) => event,
             Err(cause) => {
-                let Position { stream, sequence } = entry.position;
                 let subject = &entry.raw.subject;
-                let unreadable = json!({
-                    "stream": stream.name(), "sequence": sequence.to_string(), "subject": subject,
-                    "unreadable": cause,
-                });
+                let unreadable = describe_unreadable(entry, &cause);
                 screen.print_result(&unreadable, || {
                     let rendered = format!(
                         "{location}  {}: cannot decode the event: {}",
@@ -224,6 +235,9 @@ impl Args {
                 });
                 return;
             }
+        };
+        let Ok(recorded) = &entry.recorded else {
+            return;
         };
         if *is_changed && let Some(fields) = event.as_object_mut() {
             fields.insert("changed".to_owned(), json!(true));

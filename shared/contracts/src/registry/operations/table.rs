@@ -8,8 +8,8 @@ use super::{Grant, GrantVariation, InputVisitor, Kind, Operation, Section, error
 use crate::{
     event::EventName,
     operations::{
-        action, approval, evidence, execution, health, hold, incident, intent, many, notice, plan,
-        policy, schedule, skill, step, trace,
+        action, approval, event, evidence, execution, health, hold, incident, intent, many, notice,
+        plan, policy, schedule, skill, step, trace,
     },
     problem::Code,
     registry::{
@@ -698,6 +698,13 @@ operations! {
             output_pii: &["items/*/text"],
             errors: &[Code::PositionNotReached],
             example: || json!({ "includeDisabled": true, "limit": 20 }),
+        }
+    EventList = "controlPlane.event.list", event::ListInput => event::ListOutput,
+        query(Grant::EvidenceRead) {
+            section: Section::Extension,
+            output_pii: &["items/*/payload"],
+            errors: &[Code::PositionNotReached],
+            example: || json!({ "types": ["policy.activated"], "limit": 20 }),
         }
     EvidenceCheckpoint = "controlPlane.evidence.checkpoint",
         evidence::CheckpointInput => evidence::CheckpointOutput,

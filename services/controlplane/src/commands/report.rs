@@ -1,0 +1,97 @@
+//! `report`: lists the approvals, automatic decisions or changes of a period.
+
+use std::{
+    fs,
+    io::{self, BufWriter, Write},
+    path::{Path, PathBuf},
+};
+
+use anyhow::Context as _;
+use audit::{
+    recording::Recording,
+    remote::ApiLog,
+    report::{
+        ReportKind,
+        period::{Boundary, Period},
+        table::{Format, Table},
+        write_rows,
+    },
+};
+use client::failure::Failure;
+use contracts::ids::WorkspaceId;
+use serde_json::json;
+use terminal::{screen::count, session::GlobalArgs};
+
+use crate::arguments::parse_timestamp;
+
+#[derive(Debug, clap::Args)]
+pub struct Args {
+    /// Report to create
+    report: ReportKind,
+    /// Start of the period, inclusive: a date, a timestamp, or a relative time such as 90d
+    #[arg(long, value_name = "WHEN", value_parser = parse_boundary)]
+    since: Option<Boundary>,
+    /// End of the period, exclusive: a date, a timestamp or a relative time
+    #[arg(long, value_name = "WHEN", value_parser = parse_boundary)]
+    until: Option<Boundary>,
+    /// Time zone of dates and of the times in the report, such as Europe/Berlin [default: UTC]
+    #[arg(long, value_name = "ZONE")]
+    time_zone: Option<String>,
+    /// File to write to; defaults to standard output
+    #[arg(long, value_name = "FILE")]
+    output: Option<PathBuf>,
+    /// Read a file written by `events export` instead of the live log; works offline
+    #[arg(long, value_name = "FILE")]
+    from: Option<PathBuf>,
+    /// Filter by workspace [default: the context's workspace, or all workspaces in the file]
+    #[arg(long)]
+    workspace: Option<WorkspaceId>,
+}
+
+pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
+    let period = Period::new(args.since, args.until, args.time_zone.as_deref())?;
+    let recording = if let Some(file) = &args.from {
+        Recording::open(file).await?
+    } else {
+        let (workspace, filter) = (args.workspace.as_ref(), args.report.filter(&period));
+        ApiLog::open(global, workspace, filter).await?.into()
+    };
+    let screen = global.screen();
+    let format = match (screen.is_json(), &args.output) {
+        (true, _) => Format::JsonLines,
+        (false, None) => Format::Csv,
+        (false, Some(_)) => Format::CsvWithByteOrderMark,
+    };
+    let write = async |output: Box<dyn Write + Send>| {
+        let mut table = Table::start(BufWriter::new(output), format, args.report.columns())?;
+        let scope = (&period, args.workspace.as_ref());
+        let rows = write_rows(args.report, recording, scope, &mut table).await?;
+        table.finish().map(|()| rows)
+    };
+    let Some(path) = &args.output else {
+        return write(Box::new(io::stdout())).await.map(drop);
+    };
+    // Write to a temporary file, because an incomplete report would look like a complete one.
+    let partial = path.with_added_extension("part");
+    let file = fs::File::create(&partial).with_context(|| cannot_write(path))?;
+    let rows = write(Box::new(file)).await.inspect_err(|_| {
+        let _ = fs::remove_file(&partial);
+    })?;
+    fs::rename(&partial, path).with_context(|| cannot_write(path))?;
+    screen.print_result(&json!({ "rows": rows }), || {
+        format!("wrote {} to {}", count(rows, "row"), path.display())
+    });
+    Ok(())
+}
+
+fn cannot_write(path: &Path) -> String {
+    format!("cannot write `{}`", path.display())
+}
+
+fn parse_boundary(text: &str) -> Result<Boundary, String> {
+    let time = || parse_timestamp(text).ok().map(Boundary::Time);
+    Boundary::parse_day(text).or_else(time).ok_or_else(|| {
+        "use a date such as 2026-01-31, a timestamp such as 2026-01-31T09:00:00Z, or a relative time such as 90d"
+            .to_owned()
+    })
+}

@@ -1,0 +1,270 @@
+//! `controlPlane.event.list`
+
+use auth::principals::Principal;
+use base64::{Engine as _, engine::general_purpose::STANDARD};
+use compiler::{input::one_finding, schema::findings::INVALID_VALUE};
+use contracts::{
+    canonical::Digest,
+    event::EventName,
+    ids::WorkspaceId,
+    operations::event::{ListInput, ListOutput, OmittedEvents, StoredEvent},
+    position::{Position, Positions, StreamId},
+    problem::Problem,
+    registry::Grant,
+};
+use domain::evidence::tree;
+
+use super::Findings;
+use crate::{
+    api::Api,
+    database::read::stored::{SequenceRange, StoredFilter, StoredRow},
+    log,
+};
+
+/// The size of the events in a page. A page always has room for one event, however large. Smaller events fit in one
+/// NATS message, together with the hashes of omitted events.
+const PAGE_BYTES: u64 = 512 * 1024;
+
+/// The number of events, matching or not, that one page covers.
+const SCAN_MAX: u64 = 20_000;
+
+/// Replaces [`SCAN_MAX`] if the page contains a hash for each omitted event.
+const SCAN_MAX_WITH_HASHES: u64 = 2_048;
+
+pub async fn list(
+    api: &Api,
+    principal: &Principal,
+    input: ListInput,
+) -> Result<ListOutput, Problem> {
+    // `evidence.read` alone gives access only to executions whose IDs the caller knows.
+    if input.execution_id.is_none() {
+        principal.require(Grant::ExecutionRead)?;
+    }
+    let workspace = &principal.workspace;
+    let mut findings = Findings::default();
+    let limit = findings.limit(input.limit);
+    let types = input.types.as_deref();
+    let filter = StoredFilter {
+        workspace: workspace.clone(),
+        execution: input.execution_id,
+        types: types.map(|names| parse_types(names, &mut findings)),
+        since: input.since,
+        until: input.until,
+    };
+    findings.finish()?;
+    let mut reached = match &input.cursor {
+        Some(cursor) => open_cursor(api, workspace, cursor).await?,
+        None => Positions::start(),
+    };
+    let end = find_end(api, &input, &reached).await?;
+
+    let _permit = api.limiter.acquire(principal).await?;
+    let mut page = PageBuilder::new(limit, input.include_omitted == Some(true));
+    let mut ends: Vec<Position> = end.iter().collect();
+    ends.sort_by_key(|end| end.stream != StreamId::Catalogue);
+    for Position { stream, sequence } in ends {
+        let range = SequenceRange {
+            stream,
+            after: reached.get(stream),
+            last: sequence,
+        };
+        if range.after >= range.last {
+            continue;
+        }
+        let sequence = page.add(api, &filter, range).await?;
+        reached.advance(Position { stream, sequence });
+        if sequence < range.last {
+            break;
+        }
+    }
+    Ok(ListOutput {
+        items: page.items,
+        cursor: build_cursor(api, workspace, &reached).await?,
+        has_more: !reached.covers(&end),
+        streams: api.host.journal.stream_count().get(),
+        omitted: page.omitted,
+        position: Some(end),
+    })
+}
+
+fn parse_types(names: &[String], findings: &mut Findings) -> Vec<EventName> {
+    let parse = |(index, name): (usize, &String)| {
+        let parsed = EventName::parse(name);
+        if parsed.is_none() {
+            let name: String = name.chars().take(64).collect();
+            let message =
+                format!("unknown event `{name}`: use a name such as `execution.approved`");
+            findings.add(&format!("/types/{index}"), INVALID_VALUE, message);
+        }
+        parsed
+    };
+    let mut types: Vec<_> = names.iter().enumerate().filter_map(parse).collect();
+    types.sort_unstable();
+    types.dedup();
+    types
+}
+
+/// Returns the position that the list stops at, once the read model has reached it.
+async fn find_end(api: &Api, input: &ListInput, reached: &Positions) -> Result<Positions, Problem> {
+    if let Some(up_to) = &input.up_to {
+        if !wait_if_in_log(api, up_to).await? {
+            let message = "the position is not in this log, which may have been restored from a backup: \
+                           start again without `upTo`";
+            return Err(one_finding("/upTo", INVALID_VALUE, message.to_owned()));
+        }
+        return Ok(up_to.clone());
+    }
+    if input.wait == Some(true) {
+        let shutdown = &api.host.shutdown;
+        return Ok(api.read_position.wait_past(reached, shutdown).await);
+    }
+    // Query the catalog last, so that it includes everything that the other events depend on.
+    let streams = api.host.journal.streams().into_iter();
+    let streams = streams.filter(|stream| *stream != StreamId::Catalogue);
+    let mut end = log::end_positions(&api.host, streams).await?;
+    end.advance_to(&log::end_positions(&api.host, [StreamId::Catalogue]).await?);
+    api.read_position.wait_for(Some(&end)).await?;
+    Ok(end)
+}
+
+/// Waits until the read model has reached `wanted`. Returns false if the log itself does not contain that position.
+async fn wait_if_in_log(api: &Api, wanted: &Positions) -> Result<bool, Problem> {
+    if api.read_position.check(wanted).is_err() {
+        return Ok(false);
+    }
+    if api.read_position.covers(wanted) {
+        return Ok(true);
+    }
+    let end = log::end_positions(&api.host, wanted.iter().map(|it| it.stream)).await?;
+    if !end.covers(wanted) {
+        return Ok(false);
+    }
+    api.read_position.wait_for(Some(wanted)).await?;
+    Ok(true)
+}
+
+/// Builds a cursor from the positions and a digest of the events there. A restored log reuses sequence numbers, so
+/// positions alone would silently skip its new events.
+async fn build_cursor(
+    api: &Api,
+    workspace: &WorkspaceId,
+    reached: &Positions,
+) -> Result<String, Problem> {
+    let mut content = format!("{workspace}\n").into_bytes();
+    for position in reached.iter() {
+        if let Some(hash) = api.reader.event_hash(position).await? {
+            content.extend(hash.bytes());
+        }
+    }
+    Ok(format!("{reached}~{}", Digest::of(&content)))
+}
+
+/// Returns the positions in a cursor, after checking that the log still contains the same events there.
+async fn open_cursor(
+    api: &Api,
+    workspace: &WorkspaceId,
+    cursor: &str,
+) -> Result<Positions, Problem> {
+    let invalid = |message: &str| one_finding("/cursor", INVALID_VALUE, message.to_owned());
+    let reached = cursor.split_once('~').and_then(|(it, _)| it.parse().ok());
+    let reached: Positions = reached
+        .ok_or_else(|| invalid("invalid cursor: copy it unchanged from an earlier response"))?;
+    if wait_if_in_log(api, &reached).await?
+        && build_cursor(api, workspace, &reached).await? == cursor
+    {
+        return Ok(reached);
+    }
+    Err(invalid(
+        "the log was restored from a backup or replaced, or the cursor belongs to another workspace: start \
+         again without the cursor",
+    ))
+}
+
+/// A page, and the room that remains in it.
+struct PageBuilder {
+    items: Vec<StoredEvent>,
+    omitted: Option<Vec<OmittedEvents>>,
+    limit: usize,
+    bytes: u64,
+    scan_remaining: u64,
+}
+
+impl PageBuilder {
+    fn new(limit: u32, includes_omitted: bool) -> Self {
+        Self {
+            items: Vec::new(),
+            omitted: includes_omitted.then(Vec::new),
+            limit: limit as usize,
+            bytes: 0,
+            scan_remaining: if includes_omitted {
+                SCAN_MAX_WITH_HASHES
+            } else {
+                SCAN_MAX
+            },
+        }
+    }
+
+    /// Adds as much of the range as fits, and returns the last sequence number covered.
+    async fn add(
+        &mut self,
+        api: &Api,
+        filter: &StoredFilter,
+        mut range: SequenceRange,
+    ) -> Result<u64, Problem> {
+        // An execution's events are found through an index, without a scan.
+        let is_indexed = filter.execution.is_some() && range.stream != StreamId::Catalogue;
+        if !is_indexed || self.omitted.is_some() {
+            range.last = range.last.min(range.after + self.scan_remaining);
+            self.scan_remaining -= range.last - range.after;
+        }
+        let room = self.limit - self.items.len();
+        let sizes = api.reader.stored_sizes(filter, range, room + 1).await?;
+        for (index, (sequence, bytes)) in sizes.into_iter().enumerate() {
+            if index == room || (self.bytes > 0 && self.bytes + bytes > PAGE_BYTES) {
+                range.last = sequence - 1;
+                break;
+            }
+            self.bytes += bytes;
+        }
+        let rows = api.reader.stored_events(filter, range).await?;
+        if let Some(omitted) = &mut self.omitted
+            && (rows.len() as u64) < range.last - range.after
+        {
+            let hashes = api.reader.event_hashes(range).await?;
+            omitted.extend(omitted_runs(range, &hashes, &rows));
+        }
+        self.items.extend(rows.into_iter().map(|row| StoredEvent {
+            stream: range.stream.name(),
+            sequence: row.sequence,
+            subject: row.raw.subject,
+            headers: row.raw.headers,
+            payload: STANDARD.encode(&row.raw.payload),
+            stored_at: row.stored_at,
+        }));
+        Ok(range.last)
+    }
+}
+
+/// Groups the events of the range that are not in `rows` into consecutive runs. Only their leaf hashes are disclosed,
+/// as in an inclusion proof.
+fn omitted_runs(range: SequenceRange, hashes: &[Digest], rows: &[StoredRow]) -> Vec<OmittedEvents> {
+    let mut runs: Vec<OmittedEvents> = Vec::new();
+    let mut included = rows.iter().map(|row| row.sequence).peekable();
+    for (sequence, hash) in (range.after + 1..).zip(hashes) {
+        if included.next_if_eq(&sequence).is_some() {
+            continue;
+        }
+        let leaf = tree::leaf(hash.bytes());
+        match runs.last_mut() {
+            Some(run) if run.sequence + run.leaves.len() as u64 == sequence => {
+                run.leaves.push(leaf)
+            }
+            Some(_) | None => runs.push(OmittedEvents {
+                stream: range.stream.name(),
+                sequence,
+                leaves: vec![leaf],
+            }),
+        }
+    }
+    runs
+}

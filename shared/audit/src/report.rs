@@ -1,0 +1,127 @@
+//! Reports for a period, with one row per vote, automatic decision or change.
+//!
+//! * `steps`: votes and automatic decisions
+//! * `changes`: changes to policies, skills, holds, schedules and notification rules
+//! * [`period`]: the period and its time zone
+//! * [`table`]: writes rows as CSV or JSON Lines
+
+mod changes;
+pub mod period;
+mod steps;
+pub mod table;
+
+use std::io::Write;
+
+use client::failure::Failure;
+use contracts::{event::EventName, facts::Actor, ids::WorkspaceId, record::RecordedEvent};
+use replay::export::file::Message;
+
+use self::{changes::Changes, period::Period, steps::Steps, table::Table};
+use crate::{recording::Recording, remote::Filter};
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
+pub enum ReportKind {
+    /// Votes to approve or reject a step
+    Approvals,
+    /// Steps that policy allowed without approval, or denied
+    Decisions,
+    /// Changes to policies, skills, holds, schedules and notification rules
+    Changes,
+}
+
+/// The cells of a row that are specific to one kind of report.
+type Cells = Vec<String>;
+
+/// Folds events into rows.
+trait RowSource {
+    /// Returns the rows that an event produces. Every event must be applied, including those before the period.
+    fn apply(&mut self, recorded: &RecordedEvent, period: &Period) -> Vec<Cells>;
+}
+
+impl ReportKind {
+    pub fn columns(self) -> Vec<&'static str> {
+        let specific = match self {
+            Self::Approvals => [&steps::STEP_COLUMNS[..], &steps::VOTE_COLUMNS].concat(),
+            Self::Decisions => [&steps::STEP_COLUMNS[..], &steps::DECISION_COLUMNS].concat(),
+            Self::Changes => changes::COLUMNS.to_vec(),
+        };
+        [&["time", "workspace"], &specific[..], &["event_id"]].concat()
+    }
+
+    /// Selects the events that the report needs. A row can depend on events before the period.
+    pub fn filter(self, period: &Period) -> Filter {
+        let types = match self {
+            Self::Approvals | Self::Decisions => steps::EVENTS.to_vec(),
+            Self::Changes => {
+                let all = EventName::ALL.into_iter();
+                all.filter(|name| name.aggregate().in_catalogue()).collect()
+            }
+        };
+        Filter {
+            types: Some(types),
+            until: period.until,
+            ..Filter::default()
+        }
+    }
+
+    fn row_source(self) -> Box<dyn RowSource + Send> {
+        match self {
+            Self::Approvals => Box::new(Steps::votes()),
+            Self::Decisions => Box::new(Steps::decisions()),
+            Self::Changes => Box::new(Changes::default()),
+        }
+    }
+}
+
+/// Writes the rows in log order, and returns their number. Fails instead of omitting an event that cannot be read.
+pub async fn write_rows<W: Write>(
+    kind: ReportKind,
+    mut recording: Recording,
+    (period, workspace): (&Period, Option<&WorkspaceId>),
+    table: &mut Table<W>,
+) -> Result<u64, Failure> {
+    let (mut source, mut count) = (kind.row_source(), 0);
+    while let Some(Message { entry, is_modified }) = recording.next().await? {
+        let recorded = match &entry.recorded {
+            Ok(recorded) if !is_modified => recorded,
+            Ok(_) | Err(_) => {
+                let (stream, sequence) = (entry.position.stream.name(), entry.position.sequence);
+                return Err(Failure::Unsuccessful(format!(
+                    "the event at {stream}:{sequence} was modified or cannot be decoded: inspect it with `events \
+                     show --event`, or upgrade `controlplane` if a newer release wrote it"
+                )));
+            }
+        };
+        let owner = recorded.subject.aggregate.workspace();
+        if workspace.is_some_and(|wanted| wanted != owner && !owner.is_global()) {
+            continue;
+        }
+        let rows = source.apply(recorded, period);
+        if !period.contains(recorded.time()) {
+            continue;
+        }
+        for cells in rows {
+            let mut row = vec![period.format(recorded.time()), owner.to_string()];
+            row.extend(cells);
+            row.push(recorded.id().to_string());
+            table.write_row(&row)?;
+            count += 1;
+        }
+    }
+    Ok(count)
+}
+
+/// Formats an optional value. An absent value is an empty cell.
+fn cell(value: Option<impl ToString>) -> String {
+    value.map(|it| it.to_string()).unwrap_or_default()
+}
+
+/// Returns the cells for an actor: its ID, its type, and the principal that acted on its behalf.
+fn actor_cells(actor: Option<&Actor>) -> [String; 3] {
+    let kind = actor.and_then(|it| serde_json::to_value(it.kind).ok());
+    [
+        cell(actor.map(|it| &it.id)),
+        cell(kind.as_ref().and_then(serde_json::Value::as_str)),
+        cell(actor.and_then(|it| it.via.as_ref())),
+    ]
+}

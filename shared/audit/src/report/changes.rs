@@ -1,0 +1,134 @@
+//! The rows about changes to the catalog. To add an event, add an arm to [`Changes::describe`].
+
+use std::collections::BTreeMap;
+
+use contracts::{
+    event::Event, facts::Actor, notice::NoticeRule, record::RecordedEvent, subject::AggregateId,
+};
+
+use super::{Cells, RowSource, actor_cells, cell, period::Period};
+
+pub const COLUMNS: [&str; 7] = [
+    "change",
+    "target",
+    "actor",
+    "actor_type",
+    "actor_via",
+    "details",
+    "reason",
+];
+
+#[derive(Default)]
+pub struct Changes {
+    /// The requester of each policy activation and skill installation. The verifier's response does not include it.
+    requesters: BTreeMap<(AggregateId, String), Actor>,
+}
+
+struct Change {
+    target: String,
+    by: Option<Actor>,
+    details: String,
+    reason: String,
+}
+
+impl RowSource for Changes {
+    fn apply(&mut self, recorded: &RecordedEvent, _: &Period) -> Vec<Cells> {
+        let row = self.describe(recorded).map(|change| {
+            let mut cells = vec![recorded.event.name().to_string(), change.target];
+            cells.extend(actor_cells(change.by.as_ref()));
+            cells.extend([change.details, change.reason]);
+            cells
+        });
+        Vec::from_iter(row)
+    }
+}
+
+impl Changes {
+    #[expect(
+        clippy::wildcard_enum_match_arm,
+        reason = "the other events do not change the configuration"
+    )]
+    fn describe(&mut self, recorded: &RecordedEvent) -> Option<Change> {
+        let key =
+            |request: &dyn ToString| (recorded.subject.aggregate.clone(), request.to_string());
+        let requesters = &mut self.requesters;
+        Some(match &recorded.event {
+            Event::PolicyActivationRequested(it) => {
+                requesters.insert(key(&it.hash), it.by.clone());
+                Change::new(&it.hash, Some(&it.by)).details(&join(it.bundle.policies.keys(), ", "))
+            }
+            Event::PolicyActivated(it) => Change::new(&it.hash, requesters.get(&key(&it.hash))),
+            Event::PolicyRefused(it) => {
+                let findings = join(it.findings.iter().map(|it| &it.message), "\n");
+                Change::new(&it.hash, requesters.get(&key(&it.hash))).reason(Some(&findings))
+            }
+            Event::SkillInstallRequested(it) => {
+                requesters.insert(key(&it.installation_id), it.by.clone());
+                Change::new(&it.skill_key, Some(&it.by))
+                    .details(&format!("version {}", it.version))
+                    .reason(it.lowering_reason.as_ref())
+            }
+            Event::SkillInstalled(it) => {
+                let publisher = it.publisher.as_ref().map(|it| format!(", publisher {it}"));
+                Change::new(&it.skill_key, requesters.get(&key(&it.installation_id)))
+                    .details(&format!("version {}{}", it.version, cell(publisher)))
+            }
+            Event::SkillRejected(it) => {
+                Change::new(&it.skill_key, requesters.get(&key(&it.installation_id)))
+                    .details(&cell(it.version.as_ref().map(|it| format!("version {it}"))))
+                    .reason(Some(&it.reason))
+            }
+            Event::SkillDisabled(it) => {
+                let version = it.version.as_ref().map(|it| format!("version {it}"));
+                Change::new(&it.skill_key, Some(&it.by))
+                    .details(version.as_deref().unwrap_or("all versions"))
+                    .reason(it.reason.as_ref())
+            }
+            Event::HoldPlaced(it) => {
+                Change::new(&it.scope, Some(&it.by)).reason(it.reason.as_ref())
+            }
+            Event::HoldLifted(it) => {
+                Change::new(&it.scope, Some(&it.by)).reason(it.reason.as_ref())
+            }
+            Event::ScheduleCreated(it) => Change::new(&it.schedule_id, Some(&it.by))
+                .details(&format!("{} ({}): {}", it.cron, it.time_zone, it.text)),
+            Event::ScheduleDisabled(it) => {
+                Change::new(&it.schedule_id, Some(&it.by)).reason(it.reason.as_ref())
+            }
+            Event::NoticesSet(it) => Change::new(&"notification rules", Some(&it.by))
+                .details(&join(it.notices.iter().map(describe_rule), "\n")),
+            _ => return None,
+        })
+    }
+}
+
+impl Change {
+    fn new(target: &impl ToString, by: Option<&Actor>) -> Self {
+        Self {
+            target: target.to_string(),
+            by: by.cloned(),
+            details: String::new(),
+            reason: String::new(),
+        }
+    }
+
+    fn details(self, details: &str) -> Self {
+        let details = details.to_owned();
+        Self { details, ..self }
+    }
+
+    fn reason(self, reason: Option<&String>) -> Self {
+        let reason = cell(reason);
+        Self { reason, ..self }
+    }
+}
+
+fn describe_rule(rule: &NoticeRule) -> String {
+    let triggers = join(rule.on.iter().map(|it| it.as_str()), ", ");
+    format!("{triggers} to {}", join(rule.to.iter(), ", "))
+}
+
+fn join(items: impl Iterator<Item = impl ToString>, separator: &str) -> String {
+    let items: Vec<String> = items.map(|it| it.to_string()).collect();
+    items.join(separator)
+}

@@ -1,0 +1,265 @@
+//! The rows about steps: votes, and decisions that policy made without an approver.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use contracts::{
+    canonical::Digest,
+    event::{Event, EventName},
+    events::executor::StepBlocked,
+    facts::{Actor, Amount, StepFacts, StepVerdict},
+    ids::{PrincipalId, StepId},
+    plan::Verdict,
+    record::RecordedEvent,
+    subject::AggregateId,
+};
+use terminal::screen::truncate_text;
+
+use super::{Cells, RowSource, actor_cells, cell, period::Period};
+
+/// The events that the rows are built from.
+pub const EVENTS: [EventName; 9] = [
+    EventName::IntentReceived,
+    EventName::PlanVerified,
+    EventName::PlanRejected,
+    EventName::StepJudged,
+    EventName::StepBlocked,
+    EventName::ExecutionApproved,
+    EventName::ExecutionRejected,
+    EventName::StepStarted,
+    EventName::ExecutionCompleted,
+];
+
+pub const STEP_COLUMNS: [&str; 12] = [
+    "execution",
+    "request",
+    "requester",
+    "requester_type",
+    "requester_via",
+    "step",
+    "action",
+    "amount_minor",
+    "currency",
+    "risk",
+    "policies",
+    "policy_version",
+];
+
+pub const VOTE_COLUMNS: [&str; 9] = [
+    "vote",
+    "approver",
+    "approver_type",
+    "approver_via",
+    "note",
+    "quorum",
+    "requested_at",
+    "reason",
+    "inputs_digest",
+];
+
+pub const DECISION_COLUMNS: [&str; 2] = ["decision", "reason"];
+
+/// The length of a request's text in a row, in characters.
+const REQUEST_CHARS_MAX: usize = 500;
+
+/// Tracks the executions that can still produce rows. That includes failed ones, because they can be retried.
+pub struct Steps {
+    lists_votes: bool,
+    executions: BTreeMap<AggregateId, Execution>,
+}
+
+#[derive(Default)]
+struct Execution {
+    request: String,
+    requester: Option<Actor>,
+    steps: BTreeMap<StepId, Step>,
+}
+
+#[derive(Default)]
+struct Step {
+    evaluation: Option<Evaluation>,
+    /// The latest approval request, and who approved it.
+    block: Option<Arc<StepBlocked>>,
+    approvers: BTreeSet<PrincipalId>,
+    /// Whether an attempt has started since the latest verdict. Further attempts are not new decisions.
+    has_started: bool,
+}
+
+/// A step's latest verdict.
+struct Evaluation {
+    action: String,
+    amount: Option<Amount>,
+    verdict: StepVerdict,
+    policy_version: Option<Digest>,
+}
+
+impl Steps {
+    pub fn votes() -> Self {
+        Self {
+            lists_votes: true,
+            executions: BTreeMap::new(),
+        }
+    }
+
+    pub fn decisions() -> Self {
+        Self {
+            lists_votes: false,
+            executions: BTreeMap::new(),
+        }
+    }
+}
+
+impl RowSource for Steps {
+    fn apply(&mut self, recorded: &RecordedEvent, period: &Period) -> Vec<Cells> {
+        let (aggregate, event) = (&recorded.subject.aggregate, &recorded.event);
+        if !EVENTS.contains(&event.name()) {
+            return Vec::new();
+        }
+        if matches!(event, Event::ExecutionCompleted(_))
+            || matches!(event, Event::PlanRejected(it) if it.is_final)
+        {
+            self.executions.remove(aggregate);
+            return Vec::new();
+        }
+        let execution = self.executions.entry(aggregate.clone()).or_default();
+        let decisions = execution.apply(event);
+        let rows = if self.lists_votes {
+            Vec::from_iter(execution.vote_cells(event, period))
+        } else {
+            decisions
+        };
+        let with_step_cells = |(step, specific): (&StepId, Cells)| {
+            let mut cells = execution.step_cells(aggregate.id(), step);
+            cells.extend(specific);
+            cells
+        };
+        rows.into_iter().map(with_step_cells).collect()
+    }
+}
+
+impl Execution {
+    /// Applies an event, and returns the automatic decisions that it records.
+    #[expect(
+        clippy::wildcard_enum_match_arm,
+        reason = "no row depends on the other events"
+    )]
+    fn apply<'e>(&mut self, event: &'e Event) -> Vec<(&'e StepId, Cells)> {
+        let mut decisions = Vec::new();
+        match event {
+            Event::IntentReceived(it) => {
+                self.request = truncate_text(&it.text, REQUEST_CHARS_MAX);
+                self.requester = Some(it.actor.clone());
+            }
+            Event::PlanVerified(it) => {
+                for (id, verdict) in &it.steps {
+                    let facts = it.facts.steps.get(id);
+                    let denial = self.step(id).evaluate(verdict, facts, it.policy_version);
+                    decisions.extend(denial.map(|cells| (id, cells)));
+                }
+            }
+            Event::StepJudged(it) => {
+                let step = self.step(&it.step_id);
+                let denial = step.evaluate(&it.verdict, Some(&it.facts), it.policy_version);
+                decisions.extend(denial.map(|cells| (&it.step_id, cells)));
+            }
+            Event::StepBlocked(it) => {
+                let step = self.step(&it.step_id);
+                step.block = Some(Arc::clone(it));
+                step.approvers.clear();
+            }
+            Event::ExecutionApproved(it) => {
+                self.step(&it.step_id).approvers.insert(it.by.id.clone());
+            }
+            Event::StepStarted(it) => {
+                let allowed = self.step(&it.step_id).start(it.inputs_digest);
+                decisions.extend(allowed.map(|cells| (&it.step_id, cells)));
+            }
+            _ => {}
+        }
+        decisions
+    }
+
+    fn step(&mut self, id: &StepId) -> &mut Step {
+        self.steps.entry(id.clone()).or_default()
+    }
+
+    /// Returns the cells for [`STEP_COLUMNS`].
+    fn step_cells(&self, execution: &str, id: &StepId) -> Cells {
+        let evaluation = self.steps.get(id).and_then(|it| it.evaluation.as_ref());
+        let amount = evaluation.and_then(|it| it.amount.as_ref());
+        let mut cells = vec![execution.to_owned(), self.request.clone()];
+        cells.extend(actor_cells(self.requester.as_ref()));
+        cells.extend([
+            id.to_string(),
+            cell(evaluation.map(|it| &it.action)),
+            cell(amount.map(|it| it.minor)),
+            cell(amount.map(|it| &it.currency)),
+            cell(evaluation.map(|it| it.verdict.tier.as_str())),
+            cell(evaluation.map(|it| it.verdict.policy_ids.join(" "))),
+            cell(evaluation.and_then(|it| it.policy_version)),
+        ]);
+        cells
+    }
+
+    /// Returns the cells for [`VOTE_COLUMNS`], if the event is a vote.
+    #[expect(
+        clippy::wildcard_enum_match_arm,
+        reason = "the other events are not votes"
+    )]
+    fn vote_cells<'e>(&self, event: &'e Event, period: &Period) -> Option<(&'e StepId, Cells)> {
+        let (id, vote, by, note) = match event {
+            Event::ExecutionApproved(it) => (&it.step_id, "approved", &it.by, it.note.as_ref()),
+            Event::ExecutionRejected(it) => (&it.step_id, "rejected", &it.by, Some(&it.reason)),
+            _ => return None,
+        };
+        let block = self.steps.get(id).and_then(|it| it.block.as_deref());
+        let mut cells = vec![vote.to_owned()];
+        cells.extend(actor_cells(Some(by)));
+        cells.extend([
+            cell(note),
+            cell(block.map(|it| it.approval.quorum)),
+            cell(block.map(|it| period.format(it.blocked_at))),
+            cell(block.map(|it| &it.reason)),
+            cell(block.map(|it| it.inputs_digest)),
+        ]);
+        Some((id, cells))
+    }
+}
+
+impl Step {
+    /// Records a verdict. Returns the cells for [`DECISION_COLUMNS`] if it denies the step.
+    fn evaluate(
+        &mut self,
+        verdict: &StepVerdict,
+        facts: Option<&StepFacts>,
+        policy_version: Option<Digest>,
+    ) -> Option<Cells> {
+        let action = facts.map(|it| format!("{}/{}", it.uses.key, it.action));
+        self.evaluation = Some(Evaluation {
+            action: action.unwrap_or_default(),
+            amount: facts.and_then(|it| it.amount.clone()),
+            verdict: verdict.clone(),
+            policy_version,
+        });
+        self.has_started = false;
+        (verdict.verdict == Verdict::Blocked).then(|| decision_cells("denied", verdict))
+    }
+
+    /// Records an attempt. Returns the cells for [`DECISION_COLUMNS`] if it is the first one, and no approval covers
+    /// it. The verdict alone does not show that, because the mode or the risk tier can also require approval.
+    fn start(&mut self, inputs_digest: Digest) -> Option<Cells> {
+        let is_repeated = std::mem::replace(&mut self.has_started, true);
+        let is_approved = self.block.as_ref().is_some_and(|block| {
+            block.inputs_digest == inputs_digest
+                && self.approvers.len() >= block.approval.quorum as usize
+        });
+        let verdict = &self.evaluation.as_ref()?.verdict;
+        (!is_repeated && !is_approved).then(|| decision_cells("allowed", verdict))
+    }
+}
+
+fn decision_cells(decision: &str, verdict: &StepVerdict) -> Cells {
+    vec![decision.to_owned(), verdict.reasons.join("\n")]
+}

@@ -1,0 +1,76 @@
+//! Repeats a query after transient errors: a lost connection, a rate limit or an unavailable service.
+
+use std::time::Duration;
+
+use contracts::registry::OperationName;
+use serde::{Serialize, de::DeserializeOwned};
+use tokio::time::{Instant, sleep};
+
+use crate::{api::Api, failure::Failure};
+
+const FIRST_DELAY: Duration = Duration::from_millis(250);
+const DELAY_MAX: Duration = Duration::from_secs(8);
+
+/// How long to keep retrying after the first attempt.
+#[derive(Debug, Clone, Copy)]
+pub struct RetryLimits {
+    /// Applies while the control plane does not respond.
+    pub unreachable: Duration,
+    /// Applies while it responds with a transient error.
+    pub busy: Duration,
+}
+
+impl RetryLimits {
+    /// For a command's first request. A wrong address is reported quickly.
+    pub const FIRST_REQUEST: Self = Self {
+        unreachable: Duration::from_secs(1),
+        ..Self::IN_PROGRESS
+    };
+
+    /// For work that has already started. It outlasts a restart of the control plane.
+    pub const IN_PROGRESS: Self = Self {
+        unreachable: Duration::from_mins(2),
+        busy: Duration::from_mins(2),
+    };
+
+    pub const FOREVER: Self = Self {
+        unreachable: Duration::MAX,
+        busy: Duration::MAX,
+    };
+}
+
+impl Api {
+    /// Like [`Self::call`], with exponential backoff that respects `Retry-After`. `on_retry` receives each transient
+    /// error and the delay that follows it.
+    pub async fn query_with_retries<O: DeserializeOwned>(
+        &self,
+        operation: OperationName,
+        input: &impl Serialize,
+        limits: RetryLimits,
+        on_retry: impl Fn(&Failure, Duration),
+    ) -> Result<O, Failure> {
+        let (started, mut backoff) = (Instant::now(), FIRST_DELAY);
+        loop {
+            let failure = match self.call(operation, input).await {
+                Ok(output) => return Ok(output),
+                Err(failure) => failure,
+            };
+            let (limit, requested) = if let Failure::Rejected(rejection) = &failure
+                && matches!(rejection.status, 429 | 502..=504)
+            {
+                (limits.busy, rejection.retry_after)
+            } else if matches!(failure, Failure::Unreachable { .. }) {
+                (limits.unreachable, None)
+            } else {
+                return Err(failure);
+            };
+            if started.elapsed() > limit {
+                return Err(failure);
+            }
+            let delay = backoff.max(requested.unwrap_or_default());
+            on_retry(&failure, delay);
+            sleep(delay).await;
+            backoff = (backoff * 2).min(DELAY_MAX);
+        }
+    }
+}
