@@ -8,6 +8,7 @@
 //! * [`http`]: raw HTTP requests, and assertions on their responses
 //! * [`principals`]: tokens and entries of the principals file
 //! * [`nats`]: nats-server, standalone or as a cluster
+//! * [`postgres`]: a PostgreSQL server
 //! * [`relay`]: a TCP proxy whose connections can be delayed, stalled or dropped
 //! * [`issuer`]: an identity provider with its keys and tokens
 //! * [`authority`]: a certificate authority and its certificates
@@ -25,6 +26,7 @@ pub mod authority;
 pub mod http;
 pub mod issuer;
 pub mod nats;
+pub mod postgres;
 pub mod principals;
 pub mod process;
 pub mod relay;

@@ -13,7 +13,11 @@ use std::{
 use futures::future::join_all;
 use tokio::net::TcpSocket;
 
-use crate::{process::Process, relay::Relay, sandbox::Sandbox};
+use crate::{
+    process::{Process, provided_by},
+    relay::Relay,
+    sandbox::Sandbox,
+};
 
 /// The oldest version that supports everything under test. Older versions have no or only partial support for
 /// batched appends.
@@ -232,14 +236,7 @@ pub fn server_binary() -> &'static Path {
         if is_new_enough(OsStr::new("nats-server")) {
             return "nats-server".into();
         }
-        let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../deploy/get-nats-server");
-        match Command::new(&script).output() {
-            Ok(output) if output.status.success() => {
-                PathBuf::from(String::from_utf8_lossy(&output.stdout).trim())
-            }
-            Ok(output) => panic!("{}", String::from_utf8_lossy(&output.stderr)),
-            Err(error) => panic!("cannot run {}: {error}", script.display()),
-        }
+        provided_by("get-nats-server")
     })
 }
 
@@ -260,13 +257,13 @@ fn is_new_enough(binary: &OsStr) -> bool {
 /// prevents the port from being assigned to processes that request any free port. A server that requests this
 /// specific port can still bind it. This works only on Linux: on other systems the socket would also block the
 /// server.
-struct Port {
-    number: u16,
+pub(crate) struct Port {
+    pub number: u16,
     _socket: Option<TcpSocket>,
 }
 
 impl Port {
-    fn free() -> Self {
+    pub fn free() -> Self {
         let reserve = || -> io::Result<Self> {
             let socket = TcpSocket::new_v4()?;
             socket.set_reuseaddr(true)?;

@@ -100,6 +100,17 @@ impl Process {
         self.signal(libc::SIGINT);
     }
 
+    /// Sends SIGQUIT, and blocks until the process has exited.
+    pub fn quit(&self) {
+        self.signal(libc::SIGQUIT);
+        self.block_until_exit(WAIT_TIMEOUT);
+    }
+
+    fn block_until_exit(&self, deadline: Duration) {
+        let (exit, ended) = self.exit.as_ref();
+        drop(ended.wait_timeout_while(lock(exit), deadline, |exit| exit.is_none()));
+    }
+
     /// Waits until the process has exited.
     pub async fn wait(&self, deadline: Duration) -> ExitStatus {
         let mut exited = self.exited.clone();
@@ -170,9 +181,7 @@ impl Drop for Process {
         }
         self.signal(libc::SIGKILL);
         // Wait for the process to exit, so that its directory can be removed afterward.
-        let (exit, ended) = self.exit.as_ref();
-        let exit_timeout = Duration::from_secs(5);
-        drop(ended.wait_timeout_while(lock(exit), exit_timeout, |exit| exit.is_none()));
+        self.block_until_exit(Duration::from_secs(5));
     }
 }
 
@@ -184,6 +193,18 @@ pub fn binary(name: &str) -> PathBuf {
     match path {
         Some(path) if path.is_file() => path,
         _ => panic!("`{name}` is not built; run `cargo build --bin {name}`"),
+    }
+}
+
+/// Runs a script in `deploy` that provides a program, and returns the path that it prints.
+pub(crate) fn provided_by(script: &str) -> PathBuf {
+    let deploy = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../deploy");
+    match Command::new(deploy.join(script)).output() {
+        Ok(output) if output.status.success() => {
+            PathBuf::from(String::from_utf8_lossy(&output.stdout).trim())
+        }
+        Ok(output) => panic!("{}", String::from_utf8_lossy(&output.stderr)),
+        Err(error) => panic!("cannot run deploy/{script}: {error}"),
     }
 }
 

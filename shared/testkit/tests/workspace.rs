@@ -25,7 +25,7 @@ const LAYERS: &[&[&str]] = &[
     &["domain"],
     &["skills", "telemetry"],
     &["policy", "host"],
-    &["replay", "auth"],
+    &["replay", "auth", "warehouse"],
     &["edge"],
     &[
         "intake",
