@@ -48,6 +48,7 @@ VALUES: dict[str, dict[str, Any]] = {
         "broker": {"tlsSecret": "broker"},
         "networkPolicy": {"workers": [{"namespaceSelector": {}}]},
         "notices": {"secret": "notices", "consoleUrl": "https://control-plane.example.com"},
+        "postgres": {"secret": "postgres", "port": 6432},
         "mcp": {"enabled": True, "url": "https://control-plane.example.com",
                 "identityProviders": ["https://id.example.com"]},
         "route": {"enabled": True, "hostnames": ["control-plane.example.com"], "parentRefs": [{"name": "public"}]},

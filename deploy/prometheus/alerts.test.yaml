@@ -9,6 +9,8 @@ tests:
       - { series: 'up{job="control-plane",instance="executor:8080"}', values: 1x240 }
       - { series: 'process_start_time_seconds{job="control-plane",instance="executor:8080",service="executor"}', values: 1700000000x240 }
       - { series: 'control_plane_ready{service="executor"}', values: 1x240 }
+      - { series: 'control_plane_postgres_failing{service="projector"}', values: 0x100 1x8 0x130 }
+      - { series: 'control_plane_postgres_lag_events{service="projector"}', values: 200x240 }
       - { series: 'control_plane_incidents_raised_total{service="executor",code="LOG_FORKED"}', values: 0x240 }
       - { series: 'control_plane_troubles_total{service="executor",trouble="transient"}', values: 0+1x240 }
       - { series: 'control_plane_troubles_total{service="executor",trouble="stuck"}', values: 0x240 }
@@ -196,6 +198,24 @@ tests:
       - expr: *firing
         eval_time: 15m
         exp_samples: [{ labels: '{alertname="ControlPlaneNoticesNotTaken"}', value: 1 }]
+
+  - name: PostgreSQL is unreachable
+    interval: 15s
+    input_series:
+      - { series: 'control_plane_postgres_failing{service="projector"}', values: 0x8 1x72 }
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 15m
+        exp_samples: [{ labels: '{alertname="ControlPlanePostgresFailing"}', value: 1 }]
+
+  - name: PostgreSQL cannot keep up
+    interval: 15s
+    input_series:
+      - { series: 'control_plane_postgres_lag_events{service="projector"}', values: 0+5000x80 }
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 20m
+        exp_samples: [{ labels: '{alertname="ControlPlanePostgresBehind"}', value: 1 }]
 
   - name: an identity provider is down
     interval: 15s

@@ -129,6 +129,26 @@ groups:
             Check the process's log for the stream and the reason. Nothing is purged in the meantime, so the event
             streams grow. Everything else continues to work.
 
+      - alert: ControlPlanePostgresFailing
+        # The range covers the moments in which a failing replica is on standby.
+        expr: max by (job) (max_over_time(control_plane_postgres_failing[2m])) == 1
+        for: 10m
+        labels: { severity: ticket }
+        annotations:
+          summary: "A projector cannot update PostgreSQL"
+          action: >-
+            Check the projectors' logs for the reason and the fix. SQL dashboards may show old data. Everything else
+            continues to work, and the projection catches up automatically.
+
+      - alert: ControlPlanePostgresBehind
+        expr: min by (job) (control_plane_postgres_lag_events) > 10000
+        for: 15m
+        labels: { severity: ticket }
+        annotations:
+          summary: "PostgreSQL is {{ $value | humanize }} events behind the log"
+          action: >-
+            A projection that is being rebuilt catches up automatically. Otherwise, check the database's load and disk.
+
       - alert: ControlPlaneStoreHalfFull
         expr: >-
           control_plane_broker_store_bytes > 0.5 * (control_plane_broker_store_max_bytes > 0)

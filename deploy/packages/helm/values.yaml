@@ -61,6 +61,13 @@ notices:
   # The public URL of the console, used for links in notifications.
   consoleUrl: ""
 
+# The optional PostgreSQL projection for dashboards. See shared/docs/operations/postgresql.md.
+postgres:
+  # A secret with the connection URL as `url`. Its other entries, such as `ca.crt`, are mounted at /run/postgres.
+  secret: ""
+  # The database's port, which the network policy opens for the projector.
+  port: 5432
+
 # The MCP server, which lets agents call installed actions. See shared/docs/guides/agents.md.
 mcp:
   enabled: false

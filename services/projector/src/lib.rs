@@ -2,7 +2,7 @@
 //!
 //! Individual executions are folded directly from the log. Lists come from SQL and report the log position they
 //! reflect. The projector deliberately makes no decisions and has no state that is not in the log, so the database
-//! can be deleted and rebuilt at any time.
+//! can be deleted and rebuilt at any time. It also runs the optional PostgreSQL projection of [`warehouse`].
 //!
 //! * [`projection`]: applying each event in the log to the read model exactly once
 //! * [`history`], [`folds`]: checking histories and folding them into states
@@ -72,6 +72,11 @@ pub async fn start(host: Arc<Host>, config: Config) -> anyhow::Result<Work> {
     let signer = query::evidence::load_signer(&config.checkpoints)?;
     let principals = config.principals()?;
     let encryption = Encryption::of(&config);
+    let postgres = config.postgres_url.as_ref();
+    let postgres = postgres
+        .map(|url| warehouse::Projection::new(Arc::clone(&host), url.reveal()))
+        .transpose()
+        .with_context(|| format!("cannot use the file in `{}`", names::POSTGRES_URL_FILE))?;
     let url = config.database_url.with_context(|| {
         format!(
             "no database is configured: set `{}` to `sqlite://<path>`",
@@ -89,6 +94,10 @@ pub async fn start(host: Arc<Host>, config: Config) -> anyhow::Result<Work> {
     )
     .await?;
     let archiving = archiver::run(Arc::clone(&host), archiver_options, positions.clone());
+    if let Some(postgres) = postgres {
+        // Nothing waits for this task, so PostgreSQL cannot delay queries, archiving or shutdown.
+        tokio::spawn(postgres.run(positions.clone()));
+    }
     let streams = host.journal.streams();
     let authenticator =
         Authenticator::new(principals, Limits::default(), Arc::clone(&host.ambient));

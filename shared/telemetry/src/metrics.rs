@@ -7,7 +7,8 @@
 //! * [`registry`]: metric names and descriptions, and the committed table of all metrics
 //! * [`log`], [`decisions`], [`consumption`]: event log usage, in every service
 //! * [`requests`]: operations over HTTP and NATS
-//! * [`executor`], [`read_model`], [`archiving`], [`notices`]: metrics specific to the executor, projector and notifier
+//! * [`executor`], [`read_model`], [`archiving`], [`postgres`], [`notices`]: metrics specific to the executor,
+//!   projector and notifier
 //! * [`spans`]: exported and dropped spans
 //!
 //! Values that the operating system already reports, such as process memory and CPU time, are omitted.
@@ -18,6 +19,7 @@ pub mod decisions;
 pub mod executor;
 pub mod log;
 pub mod notices;
+pub mod postgres;
 pub mod read_model;
 pub mod registry;
 pub mod requests;
@@ -43,6 +45,7 @@ use self::{
     executor::ExecutorMetrics,
     log::Log,
     notices::Notices,
+    postgres::PostgresMetrics,
     read_model::ReadModelMetrics,
     registry::{Description, MetricRegistry},
     requests::Requests,
@@ -58,6 +61,7 @@ pub struct Metrics {
     pub executor: ExecutorMetrics,
     pub read_model: ReadModelMetrics,
     pub archiving: ArchiveMetrics,
+    pub postgres: PostgresMetrics,
     pub notices: Notices,
     pub spans: Spans,
     process: Process,
@@ -115,12 +119,12 @@ impl Metrics {
             executor_metrics.register(&mut metrics);
         }
         let read_model_metrics = ReadModelMetrics::default();
+        let archiving = ArchiveMetrics::default();
+        let postgres = PostgresMetrics::default();
         if has(&[Service::Projector]) {
             read_model_metrics.register(&mut metrics);
-        }
-        let archiving = ArchiveMetrics::default();
-        if has(&[Service::Projector]) {
             archiving.register(&mut metrics);
+            postgres.register(&mut metrics);
         }
         let notices = Notices::default();
         if has(&[Service::Notifier]) {
@@ -137,6 +141,7 @@ impl Metrics {
             executor: executor_metrics,
             read_model: read_model_metrics,
             archiving,
+            postgres,
             notices,
             spans,
             process,

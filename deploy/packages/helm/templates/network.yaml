@@ -56,6 +56,23 @@ spec:
         - { port: 465 }
         - { port: 587 }
 {{- end }}
+{{- if (.Values.postgres | default dict).secret }}
+---
+# Only the projector can reach PostgreSQL.
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: {{ include "name" . }}-postgres
+  labels: {{ include "chart-labels" . | nindent 4 }}
+spec:
+  podSelector:
+    matchLabels: {{ include "labels" . | nindent 6 }}
+      app.kubernetes.io/component: projector
+  policyTypes: [Egress]
+  egress:
+    - ports:
+        - { port: {{ .Values.postgres.port | default 5432 }} }
+{{- end }}
 {{- if .Values.mcp.enabled }}
 ---
 # The MCP server reaches the control plane the same way that agents do.

@@ -20,6 +20,7 @@
 {{- range $service := $services }}
 {{- $isAsked := has $service $asked }}
 {{- $isEncrypted := and $isAsked (not (empty $.Values.tls.secret)) }}
+{{- $hasPostgres := and (eq $service "projector") ($.Values.postgres | default dict).secret }}
 {{- $probe := dict "httpGet" (dict "path" "/readyz" "port" "http" "scheme" (ternary "HTTPS" "HTTP" $isEncrypted)) }}
 {{- $alive := dict "httpGet" (dict "path" "/healthz" "port" "http" "scheme" (ternary "HTTPS" "HTTP" $isEncrypted)) }}
 ---
@@ -96,6 +97,9 @@ spec:
             {{- if eq $service "projector" }}
             - { name: CONTROL_PLANE_ARCHIVER_PASSWORD_FILE, value: /run/broker/archiver.password }
             {{- end }}
+            {{- if $hasPostgres }}
+            - { name: CONTROL_PLANE_POSTGRES_URL_FILE, value: /run/postgres/url }
+            {{- end }}
             {{- if eq $service "notifier" }}
             - { name: CONTROL_PLANE_NOTICES_FILE, value: /run/notices/destinations.json }
             {{- with $.Values.notices.consoleUrl }}
@@ -134,6 +138,9 @@ spec:
             {{- if eq $service "projector" }}
             - { name: read-model, mountPath: /var/lib/control-plane }
             {{- end }}
+            {{- if $hasPostgres }}
+            - { name: postgres, mountPath: /run/postgres, readOnly: true }
+            {{- end }}
             {{- if eq $service "notifier" }}
             - { name: notices, mountPath: /run/notices, readOnly: true }
             {{- end }}
@@ -167,6 +174,10 @@ spec:
         {{- if and $isAsked $.Values.access.identityProviders }}
         - name: providers
           configMap: { name: {{ include "name" $ }}-identity-providers }
+        {{- end }}
+        {{- if $hasPostgres }}
+        - name: postgres
+          secret: { secretName: {{ $.Values.postgres.secret }}, defaultMode: 0440 }
         {{- end }}
         {{- if eq $service "notifier" }}
         - name: notices
