@@ -32,8 +32,8 @@ use crate::{
     Intake,
     call::Call,
     command_response::{created, execution_path, respond_ok},
-    correct, event, execution, hold, incident, intent, many, message, notice, plan, policy, repeat,
-    resolve, run, schedule, size, skill, step,
+    correct, event, execution, hold, incident, intent, many, message, notice, plan, policy, quota,
+    repeat, resolve, run, schedule, size, skill, step,
 };
 
 pub(crate) fn routes(intake: Arc<Intake>) -> Router {
@@ -86,7 +86,8 @@ async fn handle_request(
         return Err(HttpRejection::method_not_allowed("POST"));
     }
     let (parts, body) = request.into_parts();
-    let mut admitted = intake.authenticator.admit(&Caller::of(&parts)).await?;
+    let caller = Caller::of(&parts).in_lane(quota::lane(operation));
+    let mut admitted = intake.authenticator.admit(&caller).await?;
     let mut input = if let Some(reader) = size::large_reader(operation) {
         let input = admitted
             .read_large_object(&parts.headers, body, reader)
@@ -158,6 +159,9 @@ async fn dispatch_command(
     mut input: Map<String, Value>,
 ) -> Result<Response, Problem> {
     call.principal.authorize(operation.entry(), &input)?;
+    call.intake
+        .quotas
+        .admit_command(call.principal, operation)?;
     if let Some(field) = operation.entry().actor_field {
         // The reference contract requires this field. Default it to the caller, who rarely acts for someone else.
         let caller = call.actor().id.as_str();

@@ -14,7 +14,7 @@ use contracts::{
 use domain::catalogue::Catalogue;
 use tokio::time::Instant;
 
-use crate::{Intake, error_response::catalogue_error};
+use crate::{Intake, error_response::catalogue_error, quota::NewExecution};
 
 /// The caller of a command and the request metadata that accompanies its input.
 pub(crate) struct Call<'a> {
@@ -43,6 +43,20 @@ impl Call<'_> {
     pub async fn catalogue(&self) -> Result<Arc<Catalogue>, Problem> {
         let confirmed = self.intake.host.catalogue.catalogue_since(self.received);
         confirmed.await.map_err(|error| catalogue_error(&error))
+    }
+
+    /// Applies the caller's quotas to an execution that does not exist yet.
+    pub async fn admit_execution(&self, execution: NewExecution<'_>) -> Result<(), Problem> {
+        let Intake { quotas, host, .. } = self.intake;
+        quotas
+            .admit_execution(host, self.principal, execution)
+            .await
+    }
+
+    /// Applies the caller's quotas to another run of an execution.
+    pub async fn admit_retry(&self) -> Result<(), Problem> {
+        let Intake { quotas, host, .. } = self.intake;
+        quotas.admit_retry(host, self.principal).await
     }
 
     /// Returns the aggregate of an execution in the caller's workspace.

@@ -39,8 +39,9 @@ const ROUNDS_MAX: usize = 50;
 /// The name of the readiness check that fails when the broker is reachable but not responding.
 const LOG: &str = "log";
 
-const NO_RESPONSE: UnreadyReason =
-    UnreadyReason::new("no usable response from the broker: see the process log");
+const NO_RESPONSE: UnreadyReason = UnreadyReason::new(
+    "no usable response from the broker: see the process log; if the broker's disk was full, free up space and restart it",
+);
 
 /// The result of a decision.
 pub(crate) struct Committed<A> {
@@ -287,7 +288,9 @@ impl Intake {
         tracing::warn!(%aggregate, rounds = ROUNDS_MAX, "giving up after repeated write conflicts");
         Err(Problem::new(
             Code::LogUnavailable,
-            "too many concurrent writes: retry the same request later",
+            format!(
+                "too many concurrent writes (the limit is {ROUNDS_MAX} conflicts): retry the same request later"
+            ),
         ))
     }
 

@@ -1,7 +1,7 @@
 //! `POST /v1/events`: accepts intents as `CloudEvents`, individually in structured or binary mode, or as a batch.
 //! The intent is stored before the response is sent. Resending an event returns the same execution.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use auth::principals::Principal;
 use axum::{
@@ -163,10 +163,21 @@ async fn submit_batch(
         );
         return Err(Problem::new(Code::BodyTooLarge, detail));
     }
+    // The caller must resend the batch after the first exceeded quota, so the remaining events are not attempted.
+    let exceeded: OnceLock<Problem> = OnceLock::new();
     let submissions = events.into_iter().map(async |payload| {
+        if let Some(problem) = exceeded.get() {
+            return Err(problem.clone());
+        }
         let event = parse_event(payload)?;
         let (source, id) = (event.source().clone(), event.id().to_owned());
-        let submitted = submit(intake, principal, trace, event).await?.output;
+        let submitted = submit(intake, principal, trace, event).await;
+        if let Err(problem) = &submitted
+            && problem.code == Code::RateLimited
+        {
+            exceeded.get_or_init(|| problem.clone());
+        }
+        let submitted = submitted?.output;
         Ok(AcceptedEvent {
             source,
             id,

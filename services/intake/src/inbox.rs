@@ -371,7 +371,12 @@ fn parse_event(raw: &Raw) -> Result<cloudevents::Event, Problem> {
         kind.trim().to_ascii_lowercase()
     });
     if raw.payload.len() > body::BYTES_MAX {
-        return Err(Problem::of(Code::BodyTooLarge));
+        let detail = format!(
+            "the message is {} bytes, but the limit is {}: send large data by reference",
+            raw.payload.len(),
+            body::BYTES_MAX
+        );
+        return Err(Problem::new(Code::BodyTooLarge, detail));
     }
     let data = || body::parse_object(&raw.payload);
     let is_binary = cloud_event::is_binary(raw.headers.iter().map(|(name, _)| name.as_str()));

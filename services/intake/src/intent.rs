@@ -20,7 +20,9 @@ use telemetry::{
     trace::{self, span},
 };
 
-use crate::{call::Call, error_response::IntoProblem, history::History, repeat};
+use crate::{
+    call::Call, error_response::IntoProblem, history::History, quota::NewExecution, repeat,
+};
 
 /// The maximum length of an idempotency key: enough for two UUIDs and a name, but not for a request body.
 const KEY_CHARS_MAX: usize = 255;
@@ -104,7 +106,6 @@ pub(crate) async fn store(
     if call.traceparent().is_none() {
         logging::record_trace(Some(&traceparent));
     }
-    call.intake.backlog.admit(call.intake.journal()).await?;
     let aggregate = call.execution(id);
     // Assume an empty history, because the event is almost always the first; if it is not, the append fails. Only
     // a derived ID can match an existing execution. The log's concurrency check may miss that execution, so look
@@ -114,6 +115,15 @@ pub(crate) async fn store(
     } else {
         History::empty(&call.intake.host)
     };
+    // A resubmission adds no work, so its sender learns the result even while over a quota.
+    if guess.events.is_empty() {
+        let execution = NewExecution {
+            aggregate: &aggregate,
+            draft: submission.draft.as_ref().and_then(Value::as_object),
+            start: submission.start,
+        };
+        call.admit_execution(execution).await?;
+    }
     // Two processes may create identical events for one key in the same millisecond. Each would mistake the stored
     // event for its own, and both would report that they created the execution. The process ID makes the two
     // events differ.

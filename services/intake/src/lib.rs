@@ -9,7 +9,7 @@
 //!
 //! * [`api`]: converts HTTP requests to commands
 //! * [`call`], [`command_response`]: the request context and the response of a command
-//! * [`backlog`]: limits the number of executions waiting to start
+//! * [`quota`]: backlog and rate quotas for workspaces and principals
 //! * `size`: which parts of a request may be large
 //! * [`commit`]: loads, decides and appends, retrying after a conflict
 //! * [`history`]: the events of one aggregate and their folded state
@@ -21,7 +21,6 @@
 //! * [`error_response`]: converts rejections and failures to responses
 
 mod api;
-mod backlog;
 mod call;
 pub mod cloud_event;
 mod command_response;
@@ -42,6 +41,7 @@ mod outcome;
 mod plan;
 mod policy;
 mod queue;
+mod quota;
 mod repeat;
 mod resolve;
 mod run;
@@ -55,7 +55,7 @@ use std::{sync::Arc, time::Duration};
 use axum::Router;
 use contracts::{event::Service, registry::Kind};
 use edge::{
-    config::Config,
+    config::{self, Config},
     http::{
         admission::{Authenticator, Limits},
         instrumentation::instrument_routes,
@@ -66,7 +66,7 @@ use edge::{
 use host::process::Host;
 use tokio::sync::Semaphore;
 
-use crate::{backlog::Backlog, queue::Queue};
+use crate::{queue::Queue, quota::Quotas};
 
 /// How long a command waits for a result from another service before reporting it as pending.
 pub const OUTCOME_TIMEOUT: Duration = Duration::from_secs(10);
@@ -85,7 +85,7 @@ pub async fn start(host: Arc<Host>, config: Config) -> anyhow::Result<Work> {
         Arc::clone(&host),
         Arc::clone(&authenticator),
         OUTCOME_TIMEOUT,
-        config.queued_max,
+        Quotas::load(config.queued_max, config::quotas_file())?,
     );
     let routes = instrumented_routes(&intake);
     let options = config.api_options(Service::Intake);
@@ -123,7 +123,8 @@ pub fn with_schedules(
     outcome_timeout: Duration,
     waiting_max: u64,
 ) -> (Router, impl Future<Output = anyhow::Result<()>> + Send) {
-    let intake = Intake::new(host, authenticator, outcome_timeout, waiting_max);
+    let quotas = Quotas::new(waiting_max);
+    let intake = Intake::new(host, authenticator, outcome_timeout, quotas);
     (
         instrumented_routes(&intake),
         schedule::runs::submit_all(intake),
@@ -140,7 +141,7 @@ struct Intake {
     authenticator: Arc<Authenticator>,
     outcome_timeout: Duration,
     waits: Semaphore,
-    backlog: Backlog,
+    quotas: Quotas,
     queue: Queue,
     repetitions: repeat::Repetitions,
 }
@@ -150,10 +151,10 @@ impl Intake {
         host: Arc<Host>,
         authenticator: Arc<Authenticator>,
         outcome_timeout: Duration,
-        waiting_max: u64,
+        quotas: Quotas,
     ) -> Arc<Self> {
         Arc::new(Self {
-            backlog: Backlog::new(waiting_max),
+            quotas,
             queue: Queue::default(),
             repetitions: repeat::Repetitions::default(),
             host,

@@ -11,6 +11,7 @@ use contracts::{
     },
     position::Positions,
     problem::{Code, Problem},
+    registry::OperationName,
     time::Timestamp,
 };
 use domain::execution::{
@@ -129,6 +130,9 @@ where
     }
 
     async fn commit(&self, id: ExecutionId) -> Result<(Outcome, Positions), Problem> {
+        if self.call.operation == OperationName::ExecutionRetryMany {
+            self.call.admit_retry().await?;
+        }
         let aggregate = self.call.execution(id);
         let decide = |history: &History<Execution>, now| {
             let mut causes = history.events.iter().map(|it| it.attributes.causation);

@@ -114,7 +114,10 @@ pub(crate) async fn submit(
             return Ok(submitted);
         }
     }
-    let detail = "too many concurrent identical requests: retry later";
+    let detail = format!(
+        "`{}` in workspace `{workspace}` reached the limit of {ROUNDS_MAX} concurrent identical requests: retry later",
+        call.actor().id
+    );
     Err(Problem::new(Code::RateLimited, detail))
 }
 

@@ -87,6 +87,7 @@ pub(crate) async fn retry(call: &Call<'_>, input: RetryInput) -> Result<RetryOut
     } else {
         call.catalogue().await?
     };
+    call.admit_retry().await?;
     let request = Retry {
         run,
         confirm: &confirm,

@@ -38,6 +38,7 @@ mod intake_it {
     pub mod plans;
     pub mod process;
     pub mod providers;
+    pub mod quotas;
     pub mod rejected_tokens;
     pub mod requests;
     pub mod schedules;

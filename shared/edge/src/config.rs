@@ -162,6 +162,8 @@ pub mod names {
     /// The maximum number of executions queued to start (default 10,000). Above this limit, callers must retry
     /// later.
     pub const WAITING_MAX: &str = "CONTROL_PLANE_WAITING_MAX";
+    /// A file with the backlog and rate quotas of workspaces and principals.
+    pub const QUOTAS_FILE: &str = "CONTROL_PLANE_QUOTAS_FILE";
     /// A file that contains the password of the broker user `archiver`. Only the projector uses it.
     pub const ARCHIVER_PASSWORD_FILE: &str = "CONTROL_PLANE_ARCHIVER_PASSWORD_FILE";
     /// `LIVE_EVENTS` is the number of most recent events per stream that are not archived (default 100,000).
@@ -305,6 +307,11 @@ impl Config {
     pub fn api_options(&self, service: Service) -> Option<ConnectOptions> {
         self.nats_api.then(|| self.connect_options(service))
     }
+}
+
+/// Returns the path of intake's quotas file, if one is configured.
+pub fn quotas_file() -> Option<PathBuf> {
+    var(names::QUOTAS_FILE).map(PathBuf::from)
 }
 
 /// Reads the trace export settings from the standard OpenTelemetry variables.

@@ -311,9 +311,12 @@ async fn reply(response: Response<Body>, rejection_context: &RejectionContext) -
     let (parts, body) = response.into_parts();
     let payload_max = MESSAGE_BYTES_MAX - HEADERS_BYTES_MAX;
     let Ok(payload) = to_bytes(body, payload_max).await else {
-        return rejection_reply(
-            &rejection_context.annotate_problem(Problem::of(Code::AnswerTooLarge)),
+        let advice = Code::AnswerTooLarge.advice();
+        let detail = format!(
+            "the response exceeds the limit of {payload_max} bytes for one NATS message: {advice}"
         );
+        let problem = Problem::new(Code::AnswerTooLarge, detail);
+        return rejection_reply(&rejection_context.annotate_problem(problem));
     };
     let mut headers = vec![(STATUS.to_owned(), parts.status.as_u16().to_string())];
     for name in FORWARDED_HEADERS {

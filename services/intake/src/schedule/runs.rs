@@ -43,6 +43,7 @@ use tokio::time::{Instant, sleep};
 
 use crate::{
     Intake, call::Call, error_response::IntoProblem, event::is_transient, history::History, intent,
+    quota::NewExecution,
 };
 
 /// The incident codes for schedules.
@@ -375,9 +376,6 @@ impl Run<'_> {
         let caller = Caller::preauthenticated(Preauthenticated(owner));
         let admitted = intake.authenticator.admit(&caller).await;
         let admitted = admitted.map_err(|rejection| rejection.problem().clone())?;
-        if history.state().valid_state().is_none() {
-            intake.backlog.admit(intake.journal()).await?;
-        }
         let call = Call {
             intake,
             operation: OperationName::IntentSubmit,
@@ -388,6 +386,14 @@ impl Run<'_> {
             has_own_span: false,
             received: self.received,
         };
+        if history.state().valid_state().is_none() {
+            let execution = NewExecution {
+                aggregate: self.aggregate,
+                draft: self.definition.created.draft.as_ref(),
+                start: self.definition.created.start,
+            };
+            call.admit_execution(execution).await?;
+        }
         let traceparent = intent::traceparent(&call, None, self.id);
         // The event that defined the schedule is the cause of each run.
         let by = (Some(traceparent.as_str()), Some(self.definition.event));

@@ -30,7 +30,7 @@ fn limits() -> Limits {
 }
 
 /// Starts a request, waits until it is admitted, and leaves it unfinished.
-async fn unfinished(world: &World, who: &str) -> TcpStream {
+pub async fn unfinished(world: &World, who: &str) -> TcpStream {
     unfinished_with(world, who, "content-length: 2").await
 }
 
@@ -62,7 +62,7 @@ async fn rate_limited(world: &World, who: &str, limit: &str) -> Response {
     response
 }
 
-async fn finish(mut stream: TcpStream) {
+pub async fn finish(mut stream: TcpStream) {
     stream.write_all(b"{}").await.unwrap();
     let mut response = vec![0; 4096];
     let length = stream.read(&mut response).await.unwrap();
@@ -265,24 +265,6 @@ async fn client_that_stops_reading_is_disconnected() {
     within(30, "a disconnect", writing).await;
     // The closed connection has released its slot.
     world.submit(&intent(echo())).await.ok();
-}
-
-#[tokio::test]
-async fn connections_over_the_limit_wait() {
-    let bounds = ConnectionLimits {
-        connections_max: 2,
-        ..ConnectionLimits::default()
-    };
-    let world = World::bounded(bounds).await;
-    let first = unfinished(&world, "sam").await;
-    let second = unfinished(&world, "sam").await;
-    let input = intent(echo());
-    let mut waiting = std::pin::pin!(world.submit(&input));
-    let early = tokio::time::timeout(Duration::from_millis(100), waiting.as_mut()).await;
-    assert!(early.is_err(), "{early:?}");
-    finish(first).await;
-    waiting.await.ok();
-    finish(second).await;
 }
 
 /// A request that started before shutdown gets a response, and new connections are rejected.

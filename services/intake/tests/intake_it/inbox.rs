@@ -27,7 +27,7 @@ fn subject(who: &str) -> String {
 }
 
 /// Publishes to the inbox as `who`, without headers.
-async fn publish(world: &World, who: &str, payload: &str) {
+pub async fn publish(world: &World, who: &str, payload: &str) {
     let message = format!("PUB {} {}\r\n{payload}\r\n", subject(who), payload.len());
     send_raw(world, who, message.as_bytes()).await;
 }
@@ -37,7 +37,7 @@ async fn publish_with(world: &World, headers: &[u8], payload: &str) {
     send_raw(world, "sam", &hpub(&subject("sam"), headers, payload)).await;
 }
 
-fn echo_event(id: &str) -> String {
+pub fn echo_event(id: &str) -> String {
     event(id, &intent(echo())).to_string()
 }
 
@@ -46,14 +46,14 @@ fn execution(workspace: &str, id: &str) -> ExecutionId {
     keyed_id(&workspace.parse().unwrap(), endpoint, "/orders/desk", id)
 }
 
-async fn received(world: &World, id: &str) {
+pub async fn received(world: &World, id: &str) {
     let is_there = |state: &Execution| !matches!(state, Execution::NeverReceived);
     let execution = execution(WORKSPACE, id).to_string();
     world.until(&execution, is_there).await;
     assert_eq!(world.count(&execution, "intent.received").await, 1);
 }
 
-async fn rejections(world: &World) -> Vec<InboxRejection> {
+pub async fn rejections(world: &World) -> Vec<InboxRejection> {
     let options = options_of(world.broker.as_ref().unwrap(), "operator");
     let reader = RejectionReader::open(&options).await.unwrap();
     let workspace = WORKSPACE.parse().unwrap();

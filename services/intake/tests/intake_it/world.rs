@@ -168,6 +168,15 @@ impl World {
 
     /// Starts all services on a real broker, each with only its own permissions.
     pub async fn on_broker() -> Self {
+        Self::on_broker_with(Settings::default()).await
+    }
+
+    /// Starts intake on a real broker, without the other services.
+    pub async fn alone_on_broker() -> Self {
+        Self::on_broker_with(Settings::alone()).await
+    }
+
+    async fn on_broker_with(settings: Settings) -> Self {
         let broker = broker_with(None).await;
         install_on(&options_of(&broker, "installer")).await;
         let mut journals = Journals::new();
@@ -179,7 +188,7 @@ impl World {
         let settings = Settings {
             // On a real broker, only the binary serves requests over NATS.
             over_nats: false,
-            ..Settings::default()
+            ..settings
         };
         let mut world = Self::with(&journals, settings).await;
         world.broker = Some(broker);

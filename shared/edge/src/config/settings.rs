@@ -134,6 +134,11 @@ pub const ALL: &[Setting] = &[
         "Maximum number of executions queued to start before new ones are rejected [10000]",
     ),
     for_services(
+        INTAKE,
+        names::QUOTAS_FILE,
+        "File with backlog and rate quotas for workspaces and principals",
+    ),
+    for_services(
         PROJECTOR,
         names::DATABASE_URL,
         "Read model URL, such as `sqlite:///var/lib/control-plane/read-model.db`",

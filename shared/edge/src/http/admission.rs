@@ -1,13 +1,14 @@
 //! Admission control. Checks the credential first and then the per-principal and global limits, so that one caller
 //! cannot starve the others.
 
+mod usage;
+
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::BTreeSet,
     sync::{
-        Arc, Mutex, MutexGuard, PoisonError,
+        Arc,
         atomic::{AtomicBool, Ordering},
     },
-    time::Duration,
 };
 
 use auth::principals::{Principal, Principals, Unauthenticated};
@@ -21,16 +22,15 @@ use contracts::{
     canonical::parsing::Reader,
     facts::Actor,
     ids::{PrincipalId, WorkspaceId},
-    problem::{Code, Problem},
+    problem::Problem,
     time::Timestamp,
 };
 use host::clock::Ambient;
 use serde_json::{Map, Value};
-use tokio::{
-    sync::{OwnedSemaphorePermit, Semaphore},
-    time::Instant,
-};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
+pub use self::usage::Lane;
+use self::usage::{Slot, Usage};
 use super::{HttpRejection, body};
 use crate::session::csrf;
 
@@ -68,21 +68,10 @@ impl Default for Limits {
 /// A service's authenticator and rate limiter.
 pub struct Authenticator {
     principals: Principals,
-    limits: Limits,
     ambient: Arc<dyn Ambient>,
-    usage: Mutex<UsageTable>,
-    /// The remaining capacity for request bodies, in KiB.
-    body_capacity: Arc<Semaphore>,
+    usage: Arc<Usage>,
     /// Free slots for large bodies.
     large_body_slots: Arc<Semaphore>,
-}
-
-#[derive(Default)]
-struct UsageTable {
-    in_flight: usize,
-    by_principal: BTreeMap<Key, PrincipalUsage>,
-    /// The number of tracked principals that triggers eviction of idle ones.
-    sweep_threshold: usize,
 }
 
 /// The maximum number of large request bodies in memory at once. Further requests wait before their bodies are
@@ -90,38 +79,13 @@ struct UsageTable {
 /// occupy all slots with slow uploads.
 const LARGE_BODIES_MAX: usize = 12;
 
-type Key = (WorkspaceId, PrincipalId);
-
-/// The number of principals tracked before idle ones are evicted. Eviction is needed because identity providers can
-/// have any number of principals.
-const SWEEP_THRESHOLD_MIN: usize = 1024;
-
-impl UsageTable {
-    /// Evicts principals that have no requests in flight and a fully replenished rate allowance. Their state is the
-    /// same as that of a new principal.
-    fn sweep(&mut self, now: Instant) {
-        if self.by_principal.len() >= self.sweep_threshold.max(SWEEP_THRESHOLD_MIN) {
-            let is_used =
-                |usage: &PrincipalUsage| usage.in_flight > 0 || usage.replenished_at > now;
-            self.by_principal.retain(|_, usage| is_used(usage));
-            self.sweep_threshold = self.by_principal.len() * 2;
-        }
-    }
-}
-
-struct PrincipalUsage {
-    in_flight: usize,
-    bodies_kib: u32,
-    /// When the rate allowance will be fully replenished.
-    replenished_at: Instant,
-}
-
 /// The request's method, headers and any preauthenticated principal, before admission control has checked them.
 pub struct Caller {
     pub headers: HeaderMap,
     method: Method,
     preauthenticated: Option<Principal>,
     admitted: AdmissionFlag,
+    lane: Lane,
 }
 
 /// A flag that is set when the request is admitted. Stored as a request extension so that middleware outside the
@@ -153,7 +117,14 @@ impl Caller {
             method: parts.method.clone(),
             preauthenticated: vouched.map(|Preauthenticated(principal)| principal.clone()),
             admitted: parts.extensions.get().cloned().unwrap_or_default(),
+            lane: Lane::Ordinary,
         }
+    }
+
+    /// Sets the lane whose limits apply to the request.
+    #[must_use]
+    pub fn in_lane(self, lane: Lane) -> Self {
+        Self { lane, ..self }
     }
 
     /// Creates a caller that needs no credential because another transport has already authenticated it.
@@ -163,6 +134,7 @@ impl Caller {
             method: Method::POST,
             preauthenticated: Some(principal),
             admitted: AdmissionFlag::default(),
+            lane: Lane::Ordinary,
         }
     }
 }
@@ -179,8 +151,7 @@ impl<S: Send + Sync> FromRequestParts<S> for Caller {
 pub struct AdmittedCaller {
     pub principal: Principal,
     authenticator: Arc<Authenticator>,
-    body_permit: Option<OwnedSemaphorePermit>,
-    body_kib: u32,
+    slot: Slot,
     large_body_permit: Option<OwnedSemaphorePermit>,
 }
 
@@ -188,11 +159,9 @@ impl Authenticator {
     pub fn new(principals: Principals, limits: Limits, ambient: Arc<dyn Ambient>) -> Arc<Self> {
         Arc::new(Self {
             principals,
-            body_capacity: Arc::new(Semaphore::new(limits.bodies_kib_max as usize)),
             large_body_slots: Arc::new(Semaphore::new(LARGE_BODIES_MAX)),
-            limits,
             ambient,
-            usage: Mutex::new(UsageTable::default()),
+            usage: Usage::new(limits),
         })
     }
 
@@ -254,66 +223,14 @@ impl Authenticator {
             csrf::check(&caller.method, &caller.headers)?;
             self.authenticate(&caller.headers).await?
         };
-        self.acquire_slot(&key(&principal))?;
+        let slot = self.usage.acquire(&principal, caller.lane)?;
         caller.admitted.0.store(true, Ordering::Relaxed);
         Ok(AdmittedCaller {
             principal,
             authenticator: Arc::clone(self),
-            body_permit: None,
-            body_kib: 0,
+            slot,
             large_body_permit: None,
         })
-    }
-
-    fn acquire_slot(&self, key: &Key) -> Result<(), HttpRejection> {
-        let Limits {
-            in_flight_max,
-            in_flight_per_principal_max: in_flight_of_one_max,
-            per_second_max,
-            burst_max,
-            // The body size limits are checked later, when the body is read.
-            bodies_kib_max: _,
-            bodies_kib_per_principal_max: _,
-        } = self.limits;
-        let now = Instant::now();
-        let mut table = self.usage();
-        if table.in_flight >= in_flight_max {
-            return Err(busy(&format!(
-                "{in_flight_max} concurrent requests across all callers"
-            )));
-        }
-        table.sweep(now);
-        let usage = table
-            .by_principal
-            .entry(key.clone())
-            .or_insert(PrincipalUsage {
-                in_flight: 0,
-                bodies_kib: 0,
-                replenished_at: now,
-            });
-        if usage.in_flight >= in_flight_of_one_max {
-            return Err(busy(&format!(
-                "{in_flight_of_one_max} concurrent requests per principal"
-            )));
-        }
-        let interval = Duration::from_secs(1) / per_second_max.max(1);
-        let whole_at = usage.replenished_at.max(now) + interval;
-        let wait = whole_at
-            .duration_since(now)
-            .saturating_sub(interval * burst_max.max(1));
-        if !wait.is_zero() {
-            let limit = format!("{per_second_max} requests per second per principal");
-            return Err(busy(&limit).retry_after(wait));
-        }
-        usage.replenished_at = whole_at;
-        usage.in_flight += 1;
-        table.in_flight += 1;
-        Ok(())
-    }
-
-    fn usage(&self) -> MutexGuard<'_, UsageTable> {
-        // A panic cannot leave the counters partially updated, so a poisoned lock is safe to use.
-        self.usage.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -357,53 +274,6 @@ impl AdmittedCaller {
 
     fn reserve(&mut self, headers: &HeaderMap) -> Result<(), HttpRejection> {
         let kib = body::size_upper_bound(headers).div_ceil(1024);
-        let kib = u32::try_from(kib).unwrap_or(u32::MAX);
-        self.reserve_capacity(kib)?;
-        let Ok(permit) = Arc::clone(&self.authenticator.body_capacity).try_acquire_many_owned(kib)
-        else {
-            let limit = self.authenticator.limits.bodies_kib_max;
-            return Err(busy(&format!(
-                "{limit} KiB of concurrent request bodies across all callers"
-            )));
-        };
-        self.body_permit = Some(permit);
-        Ok(())
+        self.slot.reserve_body(kib)
     }
-
-    /// Reserves capacity from the principal's share, so that a slow sender cannot exhaust the global capacity.
-    fn reserve_capacity(&mut self, kib: u32) -> Result<(), HttpRejection> {
-        let limit = self.authenticator.limits.bodies_kib_per_principal_max;
-        let mut table = self.authenticator.usage();
-        if let Some(usage) = table.by_principal.get_mut(&key(&self.principal)) {
-            let total = usage.bodies_kib.saturating_add(kib);
-            if total > limit {
-                return Err(busy(&format!(
-                    "{limit} KiB of concurrent request bodies per principal"
-                )));
-            }
-            usage.bodies_kib = total;
-            self.body_kib += kib;
-        }
-        Ok(())
-    }
-}
-
-impl Drop for AdmittedCaller {
-    fn drop(&mut self) {
-        let mut table = self.authenticator.usage();
-        table.in_flight = table.in_flight.saturating_sub(1);
-        if let Some(usage) = table.by_principal.get_mut(&key(&self.principal)) {
-            usage.in_flight = usage.in_flight.saturating_sub(1);
-            usage.bodies_kib = usage.bodies_kib.saturating_sub(self.body_kib);
-        }
-    }
-}
-
-fn key(principal: &Principal) -> Key {
-    (principal.workspace.clone(), principal.actor.id.clone())
-}
-
-fn busy(limit: &str) -> HttpRejection {
-    let detail = format!("reached the limit of {limit}: retry after the delay in `Retry-After`");
-    HttpRejection::from(Problem::new(Code::RateLimited, detail)).retry_after(Duration::from_secs(1))
 }

@@ -1,0 +1,205 @@
+//! Shares the control plane between workspaces and principals. A rejected request stores nothing, so the caller can
+//! retry it. All counts belong to this process.
+//!
+//! * [`file`]: the configured quotas
+//! * [`rate`]: request-rate quotas
+//! * [`pacing`]: slows a flooding workspace while another one is active
+//! * [`backlog`]: limits on the executions that are waiting to start
+//! * [`ledger`]: attributes the backlog to workspaces and principals
+
+mod backlog;
+mod file;
+mod ledger;
+mod pacing;
+mod rate;
+
+use std::{
+    fmt,
+    path::PathBuf,
+    sync::{Mutex, MutexGuard, PoisonError},
+};
+
+use auth::principals::Principal;
+use contracts::{
+    ids::{PrincipalId, WorkspaceId},
+    plan::Start,
+    problem::{Code, Problem},
+    registry::OperationName,
+    subject::AggregateId,
+};
+use edge::http::admission::Lane;
+use host::process::Host;
+use serde_json::{Map, Value};
+use tokio::time::{Instant, sleep_until};
+
+use self::{
+    backlog::Backlog,
+    file::{Applicable, QuotaFile},
+    pacing::Pacer,
+    rate::Rates,
+};
+
+/// The number of steps that count as one submission toward the flood rate. An execution's cost grows with its steps.
+const STEPS_PER_SUBMISSION: usize = 5;
+
+pub(crate) struct Quotas {
+    file: QuotaFile,
+    rates: Mutex<Rates>,
+    pacer: Mutex<Pacer>,
+    backlog: Backlog,
+}
+
+/// An execution that is about to be created.
+pub(crate) struct NewExecution<'a> {
+    pub aggregate: &'a AggregateId,
+    pub draft: Option<&'a Map<String, Value>>,
+    pub start: Start,
+}
+
+/// Returns the lane of a command. Quotas apply only to commands that add work or data.
+pub(crate) fn lane(operation: OperationName) -> Lane {
+    let adds_work = matches!(
+        operation,
+        OperationName::IntentSubmit
+            | OperationName::PlanCompile
+            | OperationName::PlanVerify
+            | OperationName::ExecutionStart
+            | OperationName::ExecutionRetry
+            | OperationName::ExecutionRetryMany
+            | OperationName::ExecutionSignal
+            | OperationName::ExecutionComment
+            | OperationName::SkillInstall
+            | OperationName::ScheduleCreate
+            | OperationName::NoticeSet
+            | OperationName::NoticeTest
+    );
+    if adds_work {
+        Lane::Ordinary
+    } else {
+        Lane::Control
+    }
+}
+
+impl Quotas {
+    /// Creates the default quotas.
+    pub fn new(waiting_max: u64) -> Self {
+        Self {
+            file: QuotaFile::absent(),
+            rates: Mutex::default(),
+            pacer: Mutex::default(),
+            backlog: Backlog::new(waiting_max),
+        }
+    }
+
+    /// Creates the quotas from the file at `path`, if there is one.
+    pub fn load(waiting_max: u64, path: Option<PathBuf>) -> anyhow::Result<Self> {
+        let mut quotas = Self::new(waiting_max);
+        if let Some(path) = path {
+            quotas.file = QuotaFile::load(path)?;
+        }
+        Ok(quotas)
+    }
+
+    /// Counts a command toward the rate quotas. Intents are counted by [`Self::admit_execution`] instead, so that
+    /// every transport counts them alike and a resubmission is free.
+    pub fn admit_command(
+        &self,
+        caller: &Principal,
+        operation: OperationName,
+    ) -> Result<(), Problem> {
+        if operation == OperationName::IntentSubmit || lane(operation) == Lane::Control {
+            return Ok(());
+        }
+        let key = Key::of(caller);
+        lock(&self.rates).admit(&key, &self.file.applicable(&key), Instant::now())
+    }
+
+    /// Admits an execution that does not exist yet. Waits if the workspace is being paced.
+    pub async fn admit_execution(
+        &self,
+        host: &Host,
+        caller: &Principal,
+        execution: NewExecution<'_>,
+    ) -> Result<(), Problem> {
+        let key = Key::of(caller);
+        let quotas = self.file.applicable(&key);
+        lock(&self.rates).admit(&key, &quotas, Instant::now())?;
+        let steps = execution
+            .draft
+            .and_then(|draft| draft.get("steps")?.as_array());
+        let weight = steps.map_or(0, Vec::len).div_ceil(STEPS_PER_SUBMISSION);
+        self.pace(host, &key, &quotas, weight).await?;
+        let is_shared = lock(&self.pacer).is_shared(&key.workspace, Instant::now());
+        self.backlog.refresh(host.journal.as_ref()).await;
+        self.backlog.admit(key, &quotas, is_shared, &execution)
+    }
+
+    /// Admits another run of an existing execution. Retries have their own consumer, so they are paced but are not
+    /// part of the backlog.
+    pub async fn admit_retry(&self, host: &Host, caller: &Principal) -> Result<(), Problem> {
+        let key = Key::of(caller);
+        self.pace(host, &key, &self.file.applicable(&key), 1).await
+    }
+
+    async fn pace(
+        &self,
+        host: &Host,
+        key: &Key,
+        quotas: &Applicable,
+        weight: usize,
+    ) -> Result<(), Problem> {
+        let now = Instant::now();
+        let turn = lock(&self.pacer).schedule(key, quotas.flood_rate, weight, now)?;
+        if turn > now {
+            tokio::select! {
+                biased;
+                // Shutdown does not wait long for requests in flight.
+                () = host.shutdown.cancelled() => {}
+                () = sleep_until(turn) => {}
+            }
+        }
+        Ok(())
+    }
+}
+
+/// The principal that work is counted against: the owner of the credential, even if it acts for someone else.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+struct Key {
+    workspace: WorkspaceId,
+    principal: PrincipalId,
+}
+
+impl Key {
+    fn of(caller: &Principal) -> Self {
+        Self {
+            workspace: caller.workspace.clone(),
+            principal: caller.actor.id.clone(),
+        }
+    }
+}
+
+impl fmt::Display for Key {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "`{}` in workspace `{}`", self.principal, self.workspace)
+    }
+}
+
+/// Returns the error for an exceeded quota. It states the delay, because the users of the CLI and of MCP clients do not
+/// see `Retry-After`.
+fn exceeded(violation: &str) -> Problem {
+    let detail = format!("{violation}: retry in one second");
+    Problem::new(Code::RateLimited, detail)
+}
+
+fn lock<T>(counters: &Mutex<T>) -> MutexGuard<'_, T> {
+    // A panic cannot leave the counters partially updated.
+    counters.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+#[cfg(test)]
+fn key(workspace: &str, principal: &str) -> Key {
+    Key {
+        workspace: workspace.parse().unwrap(),
+        principal: principal.parse().unwrap(),
+    }
+}

@@ -1,0 +1,188 @@
+//! Limits the executions that are waiting to start: in total, per workspace and per principal.
+//!
+//! The broker reports only the total. It is queried at most once per second, and only while requests are arriving.
+//! Executions start in roughly the order of their admission, so the waiting ones are the newest in the [`Ledger`].
+
+use std::{sync::Mutex, time::Duration};
+
+use contracts::{event::EventName, plan::Start, problem::Problem};
+use futures::future::join_all;
+use journal::{Journal, format_error_chain};
+use tokio::time::{Instant, timeout};
+
+use super::{
+    Key, NewExecution, exceeded,
+    file::Applicable,
+    ledger::{Entry, Ledger},
+    lock,
+};
+
+/// How long a queried backlog size is cached. Executions admitted in the meantime are added to it.
+const CACHE_TTL: Duration = Duration::from_secs(1);
+
+/// The timeout for the backlog query. If the broker is failing, the append reports the error.
+const QUERY_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// The default backlog quota of a workspace once other workspaces are in use. It bounds the wait of an execution that
+/// arrives before a flood is paced.
+const SHARED_BACKLOG_DEFAULT: u64 = 1000;
+
+/// The number of executions that are looked up concurrently, and the number of such batches per refresh.
+const LOOKUP_BATCH: usize = 16;
+const LOOKUP_BATCHES_MAX: usize = 16;
+
+pub(super) struct Backlog {
+    max: u64,
+    state: Mutex<State>,
+    /// Held by the request that is querying the backlog size. Only that request removes entries from the ledger.
+    refresh_lock: tokio::sync::Mutex<()>,
+}
+
+#[derive(Default)]
+struct State {
+    /// The last queried size, plus the executions admitted since then, whether or not they have started.
+    waiting: u64,
+    queried_at: Option<Instant>,
+    ledger: Ledger,
+}
+
+impl Backlog {
+    pub fn new(max: u64) -> Self {
+        Self {
+            max,
+            state: Mutex::default(),
+            refresh_lock: tokio::sync::Mutex::default(),
+        }
+    }
+
+    /// Admits one more execution, or rejects it if a limit has been reached. `is_shared` specifies whether other
+    /// workspaces are in use.
+    pub fn admit(
+        &self,
+        key: Key,
+        quotas: &Applicable,
+        is_shared: bool,
+        execution: &NewExecution<'_>,
+    ) -> Result<(), Problem> {
+        let mut state = lock(&self.state);
+        let (ledger, workspace) = (&state.ledger, &key.workspace);
+        let own = ledger.of_principal(&key);
+        if let Some(limit) = quotas.principal.backlog
+            && own >= u64::from(limit.get())
+        {
+            return Err(exceeded(&format!(
+                "{key} reached its `backlog` quota of {limit} executions waiting to start"
+            )));
+        }
+        let quota = quotas.workspace.backlog.map(|limit| u64::from(limit.get()));
+        let quota = quota.or(is_shared.then_some(SHARED_BACKLOG_DEFAULT));
+        let reached_quota = quota.filter(|limit| ledger.of_workspace(workspace) >= *limit);
+        let is_full = state.waiting >= self.max;
+        let has_reserve = |limit| is_within_reserve(limit, own, ledger.reserved(workspace));
+        if let Some(limit) = reached_quota.filter(|limit| !has_reserve(*limit)) {
+            return Err(exceeded(&format!(
+                "workspace `{workspace}` reached its `backlog` quota of {limit} executions waiting to start"
+            )));
+        }
+        if is_full && !has_reserve(self.max) {
+            return Err(exceeded(&format!(
+                "{} executions are waiting to start, the limit across all workspaces is {} \
+                 (`CONTROL_PLANE_WAITING_MAX`), and no reserve is left for {key}",
+                state.waiting, self.max
+            )));
+        }
+        state.waiting += 1;
+        state.ledger.push(Entry {
+            key,
+            aggregate: execution.aggregate.clone(),
+            start: execution.start,
+            is_reserved: is_full || reached_quota.is_some(),
+        });
+        Ok(())
+    }
+
+    /// Refreshes the counts if they are stale. If another request is already refreshing them, the previous values are
+    /// used.
+    pub async fn refresh(&self, journal: &dyn Journal) {
+        let queried_at = lock(&self.state).queried_at;
+        if queried_at.is_some_and(|at| at.elapsed() < CACHE_TTL) {
+            return;
+        }
+        let Ok(_guard) = self.refresh_lock.try_lock() else {
+            return;
+        };
+        let admitted_before = lock(&self.state).ledger.len();
+        let waiting = query_size(journal).await;
+        let size = usize::try_from(waiting).unwrap_or(usize::MAX);
+        {
+            let mut state = lock(&self.state);
+            let admitted_since = state.ledger.len().saturating_sub(admitted_before);
+            state.waiting = waiting.saturating_add(admitted_since as u64);
+            state.queried_at = Some(Instant::now());
+            for _ in size..admitted_before {
+                state.ledger.remove(0);
+            }
+        }
+        if size > admitted_before {
+            // Other replicas contribute to the backlog, so its size does not reveal which of these executions have
+            // started. After a timeout, the next refresh continues.
+            let _ = timeout(QUERY_TIMEOUT, self.remove_started(journal)).await;
+        }
+    }
+
+    /// Looks up the oldest executions, and removes those that are no longer waiting.
+    async fn remove_started(&self, journal: &dyn Journal) {
+        for _ in 0..LOOKUP_BATCHES_MAX {
+            let oldest = lock(&self.state).ledger.oldest(LOOKUP_BATCH);
+            let started = join_all(oldest.iter().map(|entry| has_left_queue(journal, entry))).await;
+            if !started.contains(&true) {
+                return;
+            }
+            let mut state = lock(&self.state);
+            for (index, has_started) in started.into_iter().enumerate().rev() {
+                if has_started {
+                    state.ledger.remove(index);
+                }
+            }
+        }
+    }
+}
+
+/// Returns whether a principal may exceed a limit that others have used up. `own` is the number of its waiting
+/// executions, and `reserved` is the number that its workspace already has beyond the limit.
+fn is_within_reserve(limit: u64, own: u64, reserved: u64) -> bool {
+    let per_principal = (limit / 100).max(5).min(limit);
+    let per_workspace = (per_principal * 10).min(limit);
+    own < per_principal && reserved < per_workspace
+}
+
+/// Fails open if the size is unknown. If the broker cannot accept more events, the append reports it.
+async fn query_size(journal: &dyn Journal) -> u64 {
+    match timeout(QUERY_TIMEOUT, journal.backlog()).await {
+        Ok(Ok(waiting)) => waiting,
+        Ok(Err(error)) => {
+            tracing::warn!(
+                reason = format_error_chain(&error),
+                "failed to query the backlog size"
+            );
+            0
+        }
+        Err(_) => {
+            tracing::warn!("timed out querying the backlog size");
+            0
+        }
+    }
+}
+
+/// Like [`query_size`], fails open: an execution that was not stored or cannot be read is not counted.
+async fn has_left_queue(journal: &dyn Journal, entry: &Entry) -> bool {
+    let latest = journal
+        .latest(&entry.aggregate, 1)
+        .await
+        .unwrap_or_default();
+    !latest.last().is_some_and(|recorded| {
+        let event = recorded.subject.event;
+        matches!(event, EventName::IntentReceived | EventName::PlanCompiled)
+            || (event == EventName::PlanVerified && entry.start == Start::Auto)
+    })
+}

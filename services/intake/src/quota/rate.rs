@@ -1,0 +1,135 @@
+//! Request-rate quotas. Each allowance is stored as the time at which it is fully replenished.
+
+use std::{collections::BTreeMap, num::NonZeroU32, time::Duration};
+
+use contracts::{ids::WorkspaceId, problem::Problem};
+use tokio::time::Instant;
+
+use super::{Key, exceeded, file::Applicable};
+
+/// How much of its quota a caller may use at once. A principal that uses little of its workspace's quota may take the
+/// workspace to twice this amount, so that a busy colleague cannot shut it out.
+const BURST: Duration = Duration::from_secs(1);
+
+/// A principal is busy if it uses more than its workspace's quota divided by this number.
+const BUSY_DIVISOR: u32 = 4;
+
+/// The number of allowances tracked before replenished ones are evicted.
+const SWEEP_THRESHOLD_MIN: usize = 1024;
+
+#[derive(Default)]
+pub(super) struct Rates {
+    replenished_at: BTreeMap<Allowance, Instant>,
+    sweep_threshold: usize,
+}
+
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum Allowance {
+    Principal(Key),
+    Workspace(WorkspaceId),
+    /// The part of the workspace's quota that a principal can use without counting as busy.
+    Share(Key),
+}
+
+impl Rates {
+    /// Counts one request. A rejected request is not counted.
+    pub fn admit(&mut self, key: &Key, quotas: &Applicable, now: Instant) -> Result<(), Problem> {
+        let mut charges = Vec::new();
+        if let Some(rate) = quotas.principal.requests_per_second {
+            let own = Allowance::Principal(key.clone());
+            let used = self.used(&own, now) + interval(rate);
+            if used > BURST {
+                return Err(error(&key.to_string(), rate));
+            }
+            charges.push((own, used));
+        }
+        if let Some(rate) = quotas.workspace.requests_per_second {
+            let share = Allowance::Share(key.clone());
+            let share_used = self.used(&share, now);
+            let burst = if share_used < BURST { BURST * 2 } else { BURST };
+            let workspace = Allowance::Workspace(key.workspace.clone());
+            let used = self.used(&workspace, now) + interval(rate);
+            if used > burst {
+                return Err(error(&format!("workspace `{}`", key.workspace), rate));
+            }
+            let share_used = share_used + interval(rate) * BUSY_DIVISOR;
+            charges.extend([(workspace, used), (share, share_used.min(BURST * 2))]);
+        }
+        for (allowance, used) in charges {
+            self.replenished_at.insert(allowance, now + used);
+        }
+        if self.replenished_at.len() >= self.sweep_threshold.max(SWEEP_THRESHOLD_MIN) {
+            self.replenished_at.retain(|_, at| *at > now);
+            self.sweep_threshold = self.replenished_at.len() * 2;
+        }
+        Ok(())
+    }
+
+    fn used(&self, allowance: &Allowance, now: Instant) -> Duration {
+        let at = self.replenished_at.get(allowance);
+        at.map_or(Duration::ZERO, |at| at.saturating_duration_since(now))
+    }
+}
+
+fn interval(rate: NonZeroU32) -> Duration {
+    Duration::from_secs(1) / rate.get()
+}
+
+fn error(who: &str, rate: NonZeroU32) -> Problem {
+    exceeded(&format!(
+        "{who} reached its `requestsPerSecond` quota of {rate}"
+    ))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{super::key, *};
+
+    fn quotas(workspace: u32, principal: u32) -> Applicable {
+        let mut quotas = Applicable::default();
+        quotas.workspace.requests_per_second = NonZeroU32::new(workspace);
+        quotas.principal.requests_per_second = NonZeroU32::new(principal);
+        quotas
+    }
+
+    #[test]
+    fn a_principal_gets_a_burst_of_one_second_and_then_its_rate() {
+        let (mut rates, start) = (Rates::default(), Instant::now());
+        let mut admitted = |ms| {
+            let now = start + Duration::from_millis(ms);
+            let mut admit = || rates.admit(&key("acme", "bot"), &quotas(0, 10), now);
+            (0..100).filter(|_| admit().is_ok()).count()
+        };
+        assert_eq!(
+            [0, 99, 100, 600, 60_000].map(&mut admitted),
+            [10, 0, 1, 5, 10]
+        );
+    }
+
+    #[test]
+    fn a_busy_principal_leaves_workspace_quota_for_a_colleague() {
+        let (mut rates, start) = (Rates::default(), Instant::now());
+        let mut total = 0;
+        for ms in 0..10_000 {
+            let now = start + Duration::from_millis(ms);
+            let mut admit = |who| rates.admit(&key("acme", who), &quotas(20, 0), now);
+            total += usize::from(admit("bot").is_ok());
+            if ms % 250 == 249 {
+                admit("sam").unwrap();
+                total += 1;
+            }
+        }
+        assert!((200..=240).contains(&total), "{total}");
+    }
+
+    #[test]
+    fn idle_principals_are_evicted() {
+        let (mut rates, start) = (Rates::default(), Instant::now());
+        for number in 0..10_000 {
+            let now = start + Duration::from_millis(number * 100);
+            let caller = key("acme", &format!("agent-{number}"));
+            rates.admit(&caller, &quotas(100, 1), now).unwrap();
+        }
+        assert!(rates.replenished_at.len() <= SWEEP_THRESHOLD_MIN);
+    }
+}
