@@ -1,7 +1,12 @@
 //! Validates responses and stored events against the schemas in `schemas/` and the fields of the reference
 //! contract. A field that the schemas do not define is also an error.
 
-use std::{collections::BTreeMap, fs, path::Path, sync::LazyLock};
+use std::{
+    collections::BTreeMap,
+    fs,
+    path::Path,
+    sync::{LazyLock, OnceLock},
+};
 
 use contracts::{
     envelope::{Attributes, Headers},
@@ -16,13 +21,17 @@ use crate::reference::{Reference, Type, reference};
 
 static REFERENCE: LazyLock<Reference> = LazyLock::new(reference);
 
-static ANSWERS: LazyLock<BTreeMap<OperationName, Validator>> = LazyLock::new(|| {
-    let validator = |operation: OperationName| {
-        let file = format!("operations/{}.output.json", operation.entry().key);
-        (operation, closed(published(&file)))
-    };
-    OperationName::ALL.map(validator).into()
-});
+/// Returns the validator of an operation's output. It is built on first use, because most tests need only a few.
+fn answer_validator(operation: OperationName) -> &'static Validator {
+    static VALIDATORS: LazyLock<BTreeMap<OperationName, OnceLock<Validator>>> =
+        LazyLock::new(|| {
+            OperationName::ALL
+                .map(|name| (name, OnceLock::new()))
+                .into()
+        });
+    let file = format!("operations/{}.output.json", operation.entry().key);
+    VALIDATORS[&operation].get_or_init(|| closed(published(&file)))
+}
 
 static EVENTS: LazyLock<BTreeMap<EventName, Validator>> = LazyLock::new(|| {
     let validator = |event: EventName| {
@@ -80,7 +89,7 @@ fn close(schema: &mut Value) {
 #[track_caller]
 pub fn check_answer(operation: OperationName, answer: &Value) {
     let entry = operation.entry();
-    let mut faults = faults(&ANSWERS[&operation], answer);
+    let mut faults = faults(answer_validator(operation), answer);
     if entry.section == Section::Reference {
         let fields = REFERENCE.operations[entry.key].fields("output");
         model(answer, &fields, "", &mut faults);
@@ -202,7 +211,7 @@ fn unknown_and_missing_fields_are_reported_with_their_paths() {
     });
     check_answer(OperationName::ExecutionCancel, &answer);
     let found = |answer: &Value| {
-        let mut found = faults(&ANSWERS[&OperationName::ExecutionCancel], answer);
+        let mut found = faults(answer_validator(OperationName::ExecutionCancel), answer);
         let key = OperationName::ExecutionCancel.entry().key;
         let fields = REFERENCE.operations[key].fields("output");
         model(answer, &fields, "", &mut found);
@@ -228,7 +237,7 @@ fn unknown_and_missing_fields_are_reported_with_their_paths() {
         found(&other)
     );
     let record = json!({ "execution": { "executionId": "x", "invented": 1 } });
-    let nested = faults(&ANSWERS[&OperationName::ExecutionGet], &record).join("\n");
+    let nested = faults(answer_validator(OperationName::ExecutionGet), &record).join("\n");
     assert!(nested.contains("/execution: "), "{nested}");
     assert!(nested.contains("invented"), "{nested}");
 }
