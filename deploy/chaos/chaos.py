@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Injects real faults into real processes and checks every guarantee.
 
-Starts brokers, two instances of each service, and workers, as an operator would, and submits a mixed load. At times
+Starts brokers, PostgreSQL, two instances of each service, and workers, and submits a mixed load. At times
 derived from a seed, it kills, pauses and partitions processes, delays their traffic, fills their disks and steps their
 clocks. The faults then stop, and every execution must finish. Finally it compares the log, a ledger of the actual
 calls, and the responses that clients received. Exit code 0: all checks passed; 1: a check failed; 2: the test could not
@@ -34,6 +34,7 @@ import standing
 import verdict
 from chronicle import Chronicle
 from load import Load, Vote
+from postgres import Postgres
 
 HERE = Path(__file__).resolve().parent
 
@@ -109,6 +110,7 @@ class Run:
     """A run, with everything that must be cleaned up regardless of how it ends."""
 
     fleet: fleets.Fleet
+    postgres: Postgres
     relay: networks.Relay
     network: networks.Network
 
@@ -124,7 +126,7 @@ class Run:
 
     def close(self) -> None:
         # A run that fails early has only some of them.
-        for part in ("fleet", "relay", "network"):
+        for part in ("postgres", "fleet", "relay", "network"):
             if hasattr(self, part):
                 getattr(self, part).close()
 
@@ -151,6 +153,8 @@ class Run:
         fleet.start_brokers(fleets.nats_server(options.nats_server))
         clients = {name: ports["client"] for name, ports in fleet.brokers.items()}
         self.relay = networks.Relay(self.network, fleets.PLACES, clients)
+        self.postgres = Postgres(fleet)
+        self.postgres.start()
         fleet.start_services(self.relay)
         fleet.write_context()
         skills.install(fleet)
@@ -276,6 +280,7 @@ class Run:
         evidence.read_models = {f"projector-{host}": self.listed(turn) for turn, host in enumerate(fleets.HOSTS)}
         checks = verdict.judge(evidence) | standing.judge(export, executions, evidence.clocks_are_right)
         checks |= effects.judge(evidence.dispatched, self.load.book)
+        checks |= self.postgres.judge(export, executions)
         return {
             "holds": not any(checks.values()),
             "seed": self.options.seed,

@@ -73,7 +73,7 @@ class Kill(Fault):
         super().__init__(*given)
         self.role = role
 
-    def target(self) -> str:
+    def target(self) -> str | None:
         return self.rng.choice([process.name for process in self.fleet.of_role(self.role)])
 
     def begin(self, target: str) -> None:
@@ -85,6 +85,16 @@ class Kill(Fault):
 
 class KillBroker(Kill):
     of_broker = True
+
+
+class KillProjector(Kill):
+    """Kills the projector that writes to PostgreSQL."""
+
+    def target(self) -> str | None:
+        return None
+
+    def choose(self) -> str:
+        return self.fleet.postgres_writer()
 
 
 class Pause(Fault):
@@ -271,6 +281,8 @@ def kinds() -> dict[str, Callable[..., Fault]]:
     made = {f"kill-{service}": lambda *given, role=service: Kill(role, *given) for service in SERVICES}
     return {
         **made,
+        "kill-projector": lambda *given: KillProjector("projector", *given),
+        "kill-postgres": lambda *given: Kill("postgres", *given),
         "kill-worker": lambda *given: Kill("worker", *given),
         "kill-broker": lambda *given: KillBroker("broker", *given),
         "pause-executor": Pause,

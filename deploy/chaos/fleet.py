@@ -9,6 +9,7 @@ import hashlib
 import http.client
 import json
 import os
+import re
 import secrets
 import shutil
 import signal
@@ -74,8 +75,10 @@ class Process:
         env: dict[str, str],
         log: Path,
         chronicle: Chronicle,
+        user: int | None = None,
     ) -> None:
         self.name = name
+        self.user = user
         self.role = role
         self.place = place
         self.command = command
@@ -120,6 +123,7 @@ class Process:
             self.child = child = subprocess.Popen(
                 self.place.command(self.command), stdin=subprocess.DEVNULL, stdout=log, stderr=log,
                 env={**os.environ, **self.env}, start_new_session=True, preexec_fn=die_with_parent,
+                user=self.user, group=self.user,
             )  # fmt: skip
             life = {"pid": child.pid, "began": time.time(), "logFrom": log.tell()}
         self.lives.append(life)
@@ -190,6 +194,8 @@ class Fleet:
         self.passwords = root / "passwords"
         self.processes: dict[str, Process] = {}
         self.disks: dict[str, Disk] = {}
+        # Additional environment variables for the services.
+        self.settings: dict[str, str] = {}
         self.identities = {name: {"id": name, "token": secrets.token_hex(32)} for name in GRANTS}
         self.broker_names = [f"n{number}" for number in range(1, options.servers + 1)]
         for directory in ("logs", "run", "keys", "brokers", "ledger"):
@@ -318,7 +324,7 @@ class Fleet:
             "CONTROL_PLANE_PRINCIPALS_FILE": str(self.root / "principals.json"),
             "CONTROL_PLANE_DATABASE_URL": f"sqlite://{self.root / 'run' / name}.sqlite",
         }
-        self.add(name, service, place, [self.binary(service)], env)
+        self.add(name, service, place, [self.binary(service)], env | self.settings)
 
     def url_from(self, host: str) -> str:
         return ",".join(f"nats://{join(self.relay.route(host, name))}" for name in self.broker_names)
@@ -333,6 +339,15 @@ class Fleet:
 
     def is_ready(self, process: Process) -> bool:
         return get(*self.listens[process.name], "/readyz")[0] == 200
+
+    def postgres_writer(self) -> str:
+        """Returns the projector that writes to PostgreSQL, or the first one if none does."""
+        names = [process.name for process in self.of_role("projector")]
+        for name in names:
+            _, metrics = fetch(*self.listens[name], "/metrics")
+            if re.search(rb"^control_plane_postgres_writer\S* 1$", metrics, re.MULTILINE):
+                return name
+        return names[0]
 
     def write_context(self) -> None:
         listens = self.listens
@@ -400,14 +415,21 @@ def join(address: Address) -> str:
 
 
 def get(host: str, port: int, path: str, timeout: float = 2) -> tuple[int | None, Any]:
+    status, body = fetch(host, port, path, timeout)
+    try:
+        return status, json.loads(body) if body.startswith(b"{") else None
+    except ValueError:
+        return None, None
+
+
+def fetch(host: str, port: int, path: str, timeout: float = 2) -> tuple[int | None, bytes]:
     connection = http.client.HTTPConnection(host, port, timeout=timeout)
     try:
         connection.request("GET", path)
         answer = connection.getresponse()
-        body = answer.read()
-        return answer.status, json.loads(body) if body.startswith(b"{") else None
-    except (OSError, http.client.HTTPException, ValueError):
-        return None, None
+        return answer.status, answer.read()
+    except (OSError, http.client.HTTPException):
+        return None, b""
     finally:
         connection.close()
 
