@@ -136,7 +136,7 @@ impl Operation {
             Ok(credentials) => credentials.map_err(|error| error.failure()),
             Err(_) => Err(Failure::transient(
                 "CREDENTIALS_UNAVAILABLE",
-                "the token endpoint did not respond in time",
+                "the token endpoint did not respond within the step's `timeoutMs`",
             )),
         };
         credentials.map_err(|failure| {

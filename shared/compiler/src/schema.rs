@@ -104,7 +104,10 @@ pub fn check_with_dialect(
     let patterns = cost::count_patterns(schema, dialect).map_err(InvalidSchema)?;
     let uses_lookaround = dialect == SchemaDialect::Extended
         && lookaround::needs_backtracking(schema).map_err(InvalidSchema)?;
-    let mut error = "the manifest has too many patterns, or they are too large".to_owned();
+    let mut error = format!(
+        "the manifest has too many patterns, or they are too large: compiled patterns are limited to \
+         {PATTERNS_BYTES_MAX} bytes in one schema, and {remaining_bytes} bytes remain of the manifest's limit"
+    );
     for pattern_bytes in PATTERN_BYTES {
         let Some(left) = remaining_bytes
             .checked_sub(patterns * pattern_bytes)

@@ -31,7 +31,10 @@ impl From<Failure> for NoResponse {
 }
 
 pub fn timeout_failure() -> Failure {
-    Failure::in_doubt("TIMEOUT", "the API did not respond in time")
+    Failure::in_doubt(
+        "TIMEOUT",
+        "the API did not respond within the step's `timeoutMs`",
+    )
 }
 
 pub fn classify_error(error: &reqwest::Error, secrets: &Secrets) -> NoResponse {

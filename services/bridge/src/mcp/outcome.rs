@@ -157,9 +157,10 @@ fn no_response_failure(error: &ServiceError) -> Failure {
         return credentials_failure(error).unwrap_or_else(|| http_failure(error));
     }
     match error {
-        ServiceError::Timeout { .. } => {
-            Failure::in_doubt("TOOL_TIMEOUT", "the tool did not respond in time")
-        }
+        ServiceError::Timeout { .. } => Failure::in_doubt(
+            "TOOL_TIMEOUT",
+            "the tool did not respond within the step's `timeoutMs`",
+        ),
         ServiceError::ResponseTooLarge { max_line_length } => {
             too_large(&format!("more than {max_line_length}"))
         }

@@ -54,6 +54,18 @@ impl Size {
         self.is_within_tenths(10)
     }
 
+    /// Describes the limits of an installable manifest.
+    pub fn describe_limits() -> String {
+        let Self {
+            bytes,
+            values,
+            pattern_bytes,
+        } = LIMIT;
+        format!(
+            "{bytes} bytes, {values} JSON values and {pattern_bytes} bytes of compiled patterns"
+        )
+    }
+
     const fn is_within_tenths(self, tenths: usize) -> bool {
         self.bytes * 10 <= LIMIT.bytes * tenths
             && self.values * 10 <= LIMIT.values * tenths

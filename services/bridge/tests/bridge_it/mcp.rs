@@ -82,7 +82,10 @@ async fn a_hanging_tool_has_an_unknown_outcome_and_blocks_no_other_call() {
         served.call("works")
     );
     assert_eq!(worked, text("done"));
-    let expected = Failure::in_doubt("TOOL_TIMEOUT", "the tool did not respond in time");
+    let expected = Failure::in_doubt(
+        "TOOL_TIMEOUT",
+        "the tool did not respond within the step's `timeoutMs`",
+    );
     assert_eq!(failure(hung), expected);
     faulty.still_works(&["hangs", "works", "cancelled"]).await;
 }

@@ -157,7 +157,8 @@ impl Expansion<'_> {
         for (index, value) in items.iter().enumerate() {
             let Some(id) = item_id(&step.id, index) else {
                 let message = format!(
-                    "the step ID is too long once the item index is appended, as in `{}-{index}`",
+                    "the step ID is too long once the item index is appended, as in `{}-{index}`: the limit is 64 \
+                     characters",
                     step.id
                 );
                 self.findings

@@ -54,8 +54,10 @@ pub(super) fn evaluate<'a>(
     evaluation.boolean(expression).map_err(|error| match error {
         EvaluationError::Invalid(reason) => reason,
         EvaluationError::CostExceeded => {
-            "the evaluation cost limit was exceeded: process this many values in a step instead"
-                .to_owned()
+            format!(
+                "the evaluation cost limit was exceeded ({COST_MAX} units, about one for each value): process \
+                 this many values in a step instead"
+            )
         }
     })
 }

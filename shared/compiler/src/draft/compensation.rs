@@ -37,7 +37,8 @@ pub(super) fn read(
     }
     let Ok(id) = format!("{}-undo", step.id).parse() else {
         let message = format!(
-            "step ID `{}` is too long once the suffix `-undo` is appended for its compensation step",
+            "step ID `{}` is too long once the suffix `-undo` is appended for its compensation step: the \
+             limit is 64 characters",
             step.id
         );
         findings.add(format!("{}/id", step.path), "STEP_ID_INVALID", message);

@@ -101,8 +101,8 @@ fn analyze(part: &Expr) -> Result<PatternInfo, &'static str> {
             let once = analyze(child)?;
             if once.has_lookaround && *hi > 1 && once.chars > REPEATED_CHARS_MAX {
                 return Err(
-                    "repeats a lookaround over too many characters: shorten the repeated group, or move the \
-                     lookaround out of it",
+                    "repeats a lookaround over too many characters (the limit is 160): shorten the repeated group, \
+                     or move the lookaround out of it",
                 );
             }
             Ok(PatternInfo {

@@ -23,6 +23,9 @@ use super::{
 };
 pub use crate::execution::step::{CALL_LOST, FACTS_CHANGED};
 
+/// The message of a timeout. The event adds the step's limit to it.
+const TIMED_OUT: &str = "the step timed out waiting for a response";
+
 /// The result of an attempt.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Outcome {
@@ -233,7 +236,7 @@ impl Failure {
     pub fn timed_out() -> Self {
         Self {
             code: "TIMEOUT".to_owned(),
-            message: Some("the step timed out waiting for a response".to_owned()),
+            message: Some(TIMED_OUT.to_owned()),
             retryable: true,
             outcome: EffectOutcome::Unknown,
             unsent: false,
@@ -243,10 +246,12 @@ impl Failure {
     }
 
     /// Creates the failure for a signal that never arrived.
-    pub(super) fn no_signal() -> Self {
+    pub(super) fn no_signal(limit_ms: u64) -> Self {
         Self {
             code: "NO_SIGNAL".to_owned(),
-            message: Some("the step timed out waiting for its signal".to_owned()),
+            message: Some(format!(
+                "the step timed out waiting for its signal: the limit (`withinMs`) is {limit_ms} ms"
+            )),
             retryable: false,
             outcome: EffectOutcome::NotDone,
             unsent: false,
@@ -470,7 +475,13 @@ pub(super) fn failed(
         failed_at: now,
         attempt,
         error_code: failure.code.clone(),
-        error_message: failure.message.clone(),
+        error_message: match failure.message.as_deref() {
+            Some(TIMED_OUT) => Some(format!(
+                "{TIMED_OUT}: the limit (`timeoutMs`) is {} ms",
+                step.timeout_ms
+            )),
+            Some(_) | None => failure.message.clone(),
+        },
         retryable: failure.retryable,
         outcome: failure.outcome,
         next_attempt_at,

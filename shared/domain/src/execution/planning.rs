@@ -169,7 +169,10 @@ fn draft_timed_out(known: &ExecutionState, now: Timestamp) -> Event {
         execution_id: known.id,
         plan_id: None,
         rejected_at: now,
-        reasons: Some(vec!["no planner submitted a draft in time".to_owned()]),
+        reasons: Some(vec![format!(
+            "no planner submitted a draft within the limit of {} minutes",
+            DRAFT_EXPIRES_AFTER_MS / 60_000
+        )]),
         cause: RejectionCause::DraftTimeout,
         findings: Vec::new(),
         is_final: true,

@@ -51,9 +51,10 @@ pub fn drive(state: &Execution, context: &Context<'_>) -> Vec<Event> {
     let is_done = active_run(known).is_some_and(Run::is_done);
     if known.head.version >= known.rules.events_max() && !is_done {
         let message = format!(
-            "the history has {} events and has reached the limit for one execution: check which steps \
-             completed, and resubmit only the others",
-            known.head.version
+            "the history has {} events and has reached the limit of {} for one execution: check which \
+             steps completed, and resubmit only the others",
+            known.head.version,
+            known.rules.events_max()
         );
         let reason = StopReason::plan(FailureCode::HistoryFull, &message);
         return vec![stop(known, reason, context)];

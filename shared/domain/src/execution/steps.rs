@@ -173,7 +173,10 @@ fn check_approval_expiry(
     context: &Context<'_>,
 ) -> Option<StopReason> {
     (context.now >= block.opened.expires_at).then(|| {
-        let message = format!("step `{}` was not approved in time", step.id);
+        let message = format!(
+            "step `{}` was not approved in time: the request expired at {}",
+            step.id, block.opened.expires_at
+        );
         StopReason::of_step(FailureCode::ApprovalExpired, &step.id, message)
     })
 }
@@ -398,7 +401,7 @@ fn finish_wait(
             let Some(state) = run.steps.get(&step.id) else {
                 return Transition::Idle;
             };
-            let failure = Failure::no_signal();
+            let failure = Failure::no_signal(ends_at.since_ms(attempt.started_at));
             let (number, now) = (attempt.number, context.now);
             return Transition::Failed(attempt_outcome::failed(
                 known, run, step, state, number, &failure, now,

@@ -35,7 +35,7 @@ fn every_state_is_explained() {
             write!(page, "{name}\n{}", rendered(&world)).unwrap();
         }
     }
-    expect![[r"
+    expect![[r#"
         received
         - Working: The plan is being compiled.
         received, stopping
@@ -87,13 +87,13 @@ fn every_state_is_explained() {
         failed
         - Failed: Failed with `STEP_FAILED` at 2023-11-14T22:13:20.000Z: step `a` failed with `BROKEN`: no message. Fix the cause, then retry the execution. Completed steps are not repeated.
         failed, a has an unknown outcome
-        - Failed: Failed with `STEP_FAILED` at 2023-11-14T22:13:20.000Z: step `a` may already have taken effect: attempt 1 failed with `TIMEOUT`, and the outcome is unknown; step `a` failed with `TIMEOUT`: the step timed out waiting for a response. Check whether the step took effect, and resolve it. Unless you disable resuming, the plan then continues without repeating completed steps.
+        - Failed: Failed with `STEP_FAILED` at 2023-11-14T22:13:20.000Z: step `a` may already have taken effect: attempt 1 failed with `TIMEOUT`, and the outcome is unknown; step `a` failed with `TIMEOUT`: the step timed out waiting for a response: the limit (`timeoutMs`) is 30000 ms. Check whether the step took effect, and resolve it. Unless you disable resuming, the plan then continues without repeating completed steps.
         - InDoubt: Step `a` may already have taken effect: attempt 1 failed with `TIMEOUT`, and the outcome is unknown. Check whether the step took effect, and resolve it.
         cancelled
         - Failed: Failed with `CANCELLED` at 2023-11-14T22:13:20.000Z: cancelled by `sam`: no reason given. Completed and not compensated: `a`. The execution cannot be retried. A new intent would repeat the completed steps, so submit only the remaining work, or reverse them manually.
         retried
         - Working: The execution is about to start.
-    "]].assert_eq(&page);
+    "#]].assert_eq(&page);
 }
 
 #[test]

@@ -341,7 +341,10 @@ fn skip_uninstallable(found: &mut DiscoveredActions, names: &SkillIdentity) -> R
 /// Returns the reason why a manifest with these actions cannot be installed, if any.
 fn find_install_problem(manifest: &mut SkillManifest, actions: Value) -> Option<String> {
     if !Size::of(&actions).is_installable() {
-        return Some("its schemas are too large for a manifest".to_owned());
+        return Some(format!(
+            "its schemas are too large for a manifest, which is limited to {}",
+            Size::describe_limits()
+        ));
     }
     let request = json!({ "manifest": { "metadata": { "actions": actions } } });
     if let Err(error) = Reader::INPUT.value(request.to_string().as_bytes()) {
