@@ -77,8 +77,8 @@ fn evaluate_usage(usage: &StorageUsage) -> Finding {
     } else if usage.is_broker_limit {
         Finding::problem(
             format!(
-                "{text}: its limit (`max_file_store`) is {}",
-                format_size(usage.capacity)
+                "{text}: its limit (`max_file_store`) is {} bytes",
+                usage.capacity
             ),
             "add space or raise `max_file_store`, and restart nats-server; if that setting is absent, the limit \
              is 75% of the space that was available to the server when it started",

@@ -119,10 +119,7 @@ impl Acceptor {
     async fn accept(&mut self) -> TcpStream {
         loop {
             match self.listener.accept().await {
-                Ok((stream, _)) => {
-                    self.set_crowded(false);
-                    return stream;
-                }
+                Ok((stream, _)) => return stream,
                 Err(error) if is_connection_error(&error) => {}
                 // The process has probably run out of descriptors, so release one.
                 Err(_) if self.spare_files.pop().is_some() => {}
@@ -132,6 +129,7 @@ impl Acceptor {
                     }
                     self.set_crowded(true);
                     sleep(RETRY_DELAY).await;
+                    self.set_crowded(false);
                 }
             }
         }

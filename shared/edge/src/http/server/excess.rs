@@ -84,8 +84,8 @@ impl Excess {
             let chunks = request.into_body().into_data_stream();
             let _ = timeout(DISCARD_TIMEOUT, chunks.try_for_each(|_| future::ok(()))).await;
             let detail = format!(
-                "the server has reached its {} and did not process the request: close unused connections, and \
-                 retry after the delay in the `Retry-After` header",
+                "the request was not processed because the server has reached its {}: close unused connections, \
+                 and retry after the delay in the `Retry-After` header",
                 self.limit
             );
             let rejection = HttpRejection::from(Problem::new(Code::ServiceUnavailable, detail));
