@@ -314,6 +314,7 @@ async fn dispatch_query(
         OperationName::PrincipalGet => respond!(query::principal::get),
         OperationName::PrincipalList => respond!(query::principal::list),
         OperationName::ScheduleList => respond!(query::schedule::list),
+        OperationName::EventList => respond!(query::event::list),
         OperationName::EvidenceCheckpoint => respond!(query::evidence::checkpoint),
         OperationName::EvidenceGet => respond!(query::evidence::get),
         OperationName::SkillList => respond!(query::skill::list),
