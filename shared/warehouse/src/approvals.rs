@@ -47,6 +47,11 @@ impl Approvals {
             if let Some(block) = block {
                 request.observe_votes(block, recorded);
             }
+            if let Event::VoteLapsed(event) = &recorded.event
+                && event.block_id == *id
+            {
+                request.record_lapse(&event.voter, recorded.time());
+            }
             match block {
                 Some(block) if open.contains_key(&request.row.step_id) => {
                     request.row.status = ApprovalStatus::Pending;
@@ -100,14 +105,23 @@ impl Request {
         }
     }
 
-    /// Adds a vote that has started to count, and marks those that no longer count as lapsed.
+    /// Marks a vote as lapsed. If the request had been approved, it is cancelled, and a new one replaces it.
+    fn record_lapse(&mut self, voter: &PrincipalId, at: Timestamp) {
+        for vote in self
+            .votes
+            .iter_mut()
+            .filter(|it| it.approves && it.voter == *voter)
+        {
+            vote.lapsed_at.get_or_insert(at);
+        }
+        if self.row.status == ApprovalStatus::Approved {
+            self.close(ApprovalStatus::Cancelled, at);
+        }
+    }
+
+    /// Adds a vote that has started to count.
     fn observe_votes(&mut self, block: &Block, recorded: &RecordedEvent) {
         let counts = |vote: &VoteRow| vote.approves && vote.lapsed_at.is_none();
-        for vote in &mut self.votes {
-            if counts(vote) && !block.votes.contains_key(&vote.voter) {
-                vote.lapsed_at = Some(recorded.time());
-            }
-        }
         if let Event::ExecutionApproved(event) = &recorded.event {
             let voter = event.by.acting_principal();
             let is_new = !self.votes.iter().any(|it| counts(it) && it.voter == *voter);

@@ -3,8 +3,10 @@
 use std::collections::BTreeMap;
 
 use contracts::{
-    event::Event, facts::Actor, notice::NoticeRule, record::RecordedEvent, subject::AggregateId,
+    event::Event, facts::Actor, notice::NoticeRule, principal::Permissions, record::RecordedEvent,
+    subject::AggregateId,
 };
+use serde_json::json;
 
 use super::{Cells, RowSource, actor_cells, cell, period::Period};
 
@@ -95,11 +97,39 @@ impl Changes {
             Event::ScheduleDisabled(it) => {
                 Change::new(&it.schedule_id, Some(&it.by)).reason(it.reason.as_ref())
             }
+            Event::PrincipalAdded(it) => {
+                let (kind, source) = (json!(it.kind), it.source.as_str());
+                let kind = kind.as_str().unwrap_or_default();
+                let permissions = describe_permissions(&it.permissions);
+                Change::new(&it.principal_id, it.by.as_ref())
+                    .details(&format!("type: {kind}; source: {source}; {permissions}"))
+            }
+            Event::PrincipalChanged(it) => Change::new(&it.principal_id, it.by.as_ref())
+                .details(&describe_permissions(&it.permissions)),
+            Event::PrincipalTokensChanged(it) => {
+                let (issued, updated, revoked) =
+                    (it.issued.len(), it.updated.len(), it.revoked.len());
+                Change::new(&it.principal_id, it.by.as_ref()).details(&format!(
+                    "issued: {issued}; expiry changed: {updated}; revoked: {revoked}"
+                ))
+            }
+            Event::PrincipalRevoked(it) => {
+                Change::new(&it.principal_id, it.by.as_ref()).reason(it.reason.as_ref())
+            }
             Event::NoticesSet(it) => Change::new(&"notification rules", Some(&it.by))
                 .details(&join(it.notices.iter().map(describe_rule), "\n")),
             _ => return None,
         })
     }
+}
+
+fn describe_permissions(permissions: &Permissions) -> String {
+    let (roles, grants) = (permissions.roles.iter(), permissions.grants.iter());
+    format!(
+        "roles: {}; grants: {}",
+        join(roles, ", "),
+        join(grants, ", ")
+    )
 }
 
 impl Change {

@@ -209,14 +209,29 @@ impl Execution {
         reason = "the other events are not votes"
     )]
     fn vote_cells<'e>(&self, event: &'e Event, period: &Period) -> Option<(&'e StepId, Cells)> {
-        let (id, vote, by, note) = match event {
-            Event::ExecutionApproved(it) => (&it.step_id, "approved", &it.by, it.note.as_ref()),
-            Event::ExecutionRejected(it) => (&it.step_id, "rejected", &it.by, Some(&it.reason)),
+        let (id, vote, voter, note) = match event {
+            Event::ExecutionApproved(it) => (
+                &it.step_id,
+                "approved",
+                actor_cells(Some(&it.by)),
+                it.note.clone(),
+            ),
+            Event::ExecutionRejected(it) => (
+                &it.step_id,
+                "rejected",
+                actor_cells(Some(&it.by)),
+                Some(it.reason.clone()),
+            ),
+            Event::VoteLapsed(it) => {
+                let voter = [it.voter.to_string(), String::new(), String::new()];
+                let cause = format!("the approver {}", it.cause.describe());
+                (&it.step_id, "lapsed", voter, Some(cause))
+            }
             _ => return None,
         };
         let block = self.steps.get(id).and_then(|it| it.block.as_deref());
         let mut cells = vec![vote.to_owned()];
-        cells.extend(actor_cells(Some(by)));
+        cells.extend(voter);
         cells.extend([
             cell(note),
             cell(block.map(|it| it.approval.quorum)),

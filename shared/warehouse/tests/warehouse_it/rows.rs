@@ -134,30 +134,26 @@ async fn the_tables_describe_executions_without_their_payloads() {
 }
 
 #[test]
-fn a_vote_lapses_when_the_state_no_longer_counts_it() {
-    let world = given_blocked(assist()).approved("a", "ann");
+fn a_lapsed_vote_is_marked_and_cancels_the_approval_that_it_completed() {
+    let world = given_blocked(assist())
+        .approved("a", "ann")
+        .at(MINUTE)
+        .catalogue(|registry| registry.revoke("ann"))
+        .when_woken(1)
+        .when_timer(1)
+        .then(["a blocked"]);
     let (mut approvals, mut state) = (Approvals::default(), Execution::NeverReceived);
     for recorded in &world.log {
         state = state.evolve(recorded);
         approvals.observe(state.valid_state().unwrap(), recorded);
     }
-    let status =
-        |approvals: &Approvals| approvals.requests().map(|it| it.status).collect::<Vec<_>>();
-    assert_eq!(status(&approvals), [ApprovalStatus::Approved]);
-
-    let mut withdrawn = world.execution().clone();
-    let Stage::Running(run) = &mut withdrawn.stage else {
-        panic!("the execution is not running");
-    };
-    for step in run.steps.values_mut() {
-        step.block.as_mut().unwrap().votes.clear();
-    }
-    let later = kit::paused(world.clone().at(MINUTE));
-    approvals.observe(&withdrawn, later.log.last().unwrap());
-    assert_eq!(status(&approvals), [ApprovalStatus::Pending]);
-
-    approvals.observe(world.execution(), world.log.last().unwrap());
-    assert_eq!(status(&approvals), [ApprovalStatus::Approved]);
+    let mut requests: Vec<_> = approvals.requests().collect();
+    requests.sort_by_key(|it| it.requested_at);
+    let statuses: Vec<_> = requests.iter().map(|it| it.status).collect();
+    assert_eq!(
+        statuses,
+        [ApprovalStatus::Cancelled, ApprovalStatus::Pending]
+    );
     let lapsed: Vec<_> = approvals.votes().map(|vote| vote.lapsed_at).collect();
-    assert_eq!(lapsed, [Some(kit::at(MINUTE)), None]);
+    assert_eq!(lapsed, [Some(kit::at(MINUTE))]);
 }
