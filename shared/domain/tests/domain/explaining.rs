@@ -35,7 +35,7 @@ fn every_state_is_explained() {
             write!(page, "{name}\n{}", rendered(&world)).unwrap();
         }
     }
-    expect![[r#"
+    expect![[r"
         received
         - Working: The plan is being compiled.
         received, stopping
@@ -93,7 +93,7 @@ fn every_state_is_explained() {
         - Failed: Failed with `CANCELLED` at 2023-11-14T22:13:20.000Z: cancelled by `sam`: no reason given. Completed and not compensated: `a`. The execution cannot be retried. A new intent would repeat the completed steps, so submit only the remaining work, or reverse them manually.
         retried
         - Working: The execution is about to start.
-    "#]].assert_eq(&page);
+    "]].assert_eq(&page);
 }
 
 #[test]
