@@ -44,7 +44,8 @@ use crate::database::rows::StateAfterEvent;
 const HEARTBEAT: Duration = Duration::from_secs(15);
 
 /// The final SSE comment sent to a client that is disconnected for falling behind.
-const TOO_SLOW: &str = "too slow: reconnect with `Last-Event-ID`";
+const TOO_SLOW: &str = "too slow: reconnect with `Last-Event-ID` (a feed queues at most 1024 events or 8 MiB, and a \
+                        page must be read within 30 s)";
 
 /// The final SSE comment sent if stored events cannot be read.
 const UNREADABLE: &str = "events are temporarily unavailable: reconnect with `Last-Event-ID`";

@@ -334,8 +334,10 @@ impl Model {
             }
             let reason = format_error_chain(&error);
             tracing::warn!(reason, "failed to store a batch, will retry");
-            let unready_reason =
-                UnreadyReason::new("database writes are failing: see the process logs");
+            let unready_reason = UnreadyReason::new(
+                "database writes are failing: if the disk is full, free up space, and the projector resumes \
+                 automatically; see the process logs",
+            );
             self.host.health.unready("projection", unready_reason);
             tokio::select! {
                 () = tokio::time::sleep(RETRY_AFTER) => {}

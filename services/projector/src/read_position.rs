@@ -91,7 +91,12 @@ impl ReadPosition {
         }
         // The read model is lagging too far behind, or the projection has stopped.
         let reached = self.positions.borrow().clone();
-        Err(Problem::of(Code::PositionNotReached).with_position(reached))
+        let detail = format!(
+            "the read model did not reach the position within the limit of {} s: {}",
+            WAIT_TIMEOUT.as_secs(),
+            Code::PositionNotReached.advice()
+        );
+        Err(Problem::new(Code::PositionNotReached, detail).with_position(reached))
     }
 
     /// Waits briefly for events after `reached`, and returns the position of the read model. The caller does not

@@ -266,7 +266,8 @@ impl<'a> Feed<'a> {
             self.ready.extend(event);
         }
         if self.buffer.len() > BLOCK_BYTES_MAX {
-            return Err(read_error("an event exceeds the size limit"));
+            let cause = format!("an event exceeds the limit of {BLOCK_BYTES_MAX} bytes");
+            return Err(read_error(&cause));
         }
         Ok(())
     }

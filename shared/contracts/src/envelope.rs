@@ -77,7 +77,10 @@ pub enum InvalidHeaders {
     Value { name: String, value: String },
     #[error("more than {HEADERS_MAX} headers")]
     TooMany,
-    #[error("the name or value of header `{0}` is too long")]
+    #[error(
+        "header `{0}` is too long: the limits are {HEADER_NAME_BYTES_MAX} bytes for the name and \
+         {HEADER_VALUE_BYTES_MAX} for the value"
+    )]
     TooLong(String),
 }
 
