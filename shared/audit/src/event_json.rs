@@ -5,7 +5,7 @@ use domain::trace::{Payloads, cloud_event_json};
 use journal::{format_error_chain, stored::Entry};
 use serde_json::{Value, json};
 
-/// Returns the message as a CloudEvent, or the reason why it cannot be decoded.
+/// Returns the message as a `CloudEvent`, or the reason why it cannot be decoded.
 pub fn to_cloud_event(entry: &Entry, payloads: Payloads) -> Result<Value, String> {
     let recorded = entry.recorded.as_ref();
     let recorded = recorded.map_err(|error| format_error_chain(error))?;

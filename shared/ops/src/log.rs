@@ -22,8 +22,7 @@ pub async fn open(context: &Context) -> Result<Arc<dyn Journal>, Failure> {
 pub fn reader_options(context: &Context) -> Result<ConnectOptions, Failure> {
     if context.nats_url.is_empty() {
         return Err(Failure::Usage(
-            "this context has no broker URL: run the command on the control plane's host, or export the log \
-             there and use `replay --from`"
+            "this context has no broker URL: run the command on the control plane's host"
                 .to_owned(),
         ));
     }

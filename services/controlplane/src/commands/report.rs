@@ -69,7 +69,10 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
         table.finish().map(|()| rows)
     };
     let Some(path) = &args.output else {
-        return write(Box::new(io::stdout())).await.map(drop);
+        return match write(Box::new(io::stdout())).await {
+            Err(failure) if !is_broken_pipe(&failure) => Err(failure),
+            Ok(_) | Err(_) => Ok(()),
+        };
     };
     // Write to a temporary file, because an incomplete report would look like a complete one.
     let partial = path.with_added_extension("part");
@@ -82,6 +85,12 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
         format!("wrote {} to {}", count(rows, "row"), path.display())
     });
     Ok(())
+}
+
+/// Returns true if the reading process, such as `head`, has exited.
+fn is_broken_pipe(failure: &Failure) -> bool {
+    matches!(failure, Failure::Other(error)
+        if error.downcast_ref::<io::Error>().is_some_and(|it| it.kind() == io::ErrorKind::BrokenPipe))
 }
 
 fn cannot_write(path: &Path) -> String {

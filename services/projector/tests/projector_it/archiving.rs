@@ -25,8 +25,9 @@ use testkit::process::{Process, binary};
 use tokio::task::JoinSet;
 
 use super::{
-    broker::{Broker, terminate},
+    broker::{Broker, address, terminate},
     story::{Story, chained, echo, faulty},
+    world::{AUDITOR, Caller},
 };
 
 const WINDOW: u64 = 16;
@@ -48,6 +49,7 @@ struct World {
 #[derive(Debug, PartialEq)]
 struct Seen {
     list: Value,
+    stored: Value,
     replayed: Value,
     histories: Vec<Vec<Position>>,
 }
@@ -159,6 +161,10 @@ impl World {
         let list = caller
             .ok(&format!("/v1/executions?atLeast={end}&limit=100"))
             .await;
+        let auditor = Caller::new(address(projector).await, AUDITOR);
+        let stored = auditor.ok("/v1/event.list?limit=500").await;
+        let count = stored["items"].as_array().unwrap().len() as u64;
+        assert_eq!(count, end.iter().map(|it| it.sequence).sum::<u64>());
         let mut histories = Vec::new();
         for id in &self.all {
             let aggregate = self.story.aggregate(*id);
@@ -169,6 +175,7 @@ impl World {
         }
         Seen {
             list: list["items"].clone(),
+            stored,
             replayed: self.replayed().await,
             histories,
         }

@@ -51,7 +51,7 @@ impl<W: Write> Table<W> {
         let written = match self {
             Self::Csv(writer) => writer
                 .write_record(row.iter().map(|cell| neutralize(cell)))
-                .map_err(io::Error::from),
+                .map_err(into_io_error),
             Self::JsonLines(output, columns) => {
                 let names = columns.iter().map(|name| (*name).to_owned());
                 let cells = row.iter().map(|cell| Value::from(cell.as_str()));
@@ -72,6 +72,14 @@ impl<W: Write> Table<W> {
         };
         Ok(flushed.context(CANNOT_WRITE)?)
     }
+}
+
+/// Converts the error and keeps its kind, so that the caller can recognize a closed pipe.
+fn into_io_error(error: csv::Error) -> io::Error {
+    if let csv::ErrorKind::Io(cause) = error.kind() {
+        return io::Error::new(cause.kind(), error);
+    }
+    error.into()
 }
 
 const CANNOT_WRITE: &str = "cannot write the report";
