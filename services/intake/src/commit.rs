@@ -40,7 +40,8 @@ const ROUNDS_MAX: usize = 50;
 const LOG: &str = "log";
 
 const NO_RESPONSE: UnreadyReason = UnreadyReason::new(
-    "no usable response from the broker: see the process log; if the broker's disk was full, free up space and restart it",
+    "no usable response from the broker: see the process log; if the broker's disk was full, free up space \
+     and restart it",
 );
 
 /// The result of a decision.

@@ -17,6 +17,7 @@ use std::{
     fmt,
     path::PathBuf,
     sync::{Mutex, MutexGuard, PoisonError},
+    time::Duration,
 };
 
 use auth::principals::Principal;
@@ -39,8 +40,14 @@ use self::{
     rate::Rates,
 };
 
-/// The number of steps that count as one submission toward the flood rate. An execution's cost grows with its steps.
+/// The number of steps, or of bytes in a draft, that count as one submission toward the flood rate. An execution's cost
+/// grows with both.
 const STEPS_PER_SUBMISSION: usize = 5;
+const BYTES_PER_SUBMISSION: usize = 16 * 1024;
+
+/// How long a paced workspace's rejections are delayed. A client that retries at once would otherwise use the CPU time
+/// that pacing has freed.
+const REJECTION_DELAY: Duration = Duration::from_secs(1);
 
 pub(crate) struct Quotas {
     file: QuotaFile,
@@ -124,10 +131,7 @@ impl Quotas {
         let key = Key::of(caller);
         let quotas = self.file.applicable(&key);
         lock(&self.rates).admit(&key, &quotas, Instant::now())?;
-        let steps = execution
-            .draft
-            .and_then(|draft| draft.get("steps")?.as_array());
-        let weight = steps.map_or(0, Vec::len).div_ceil(STEPS_PER_SUBMISSION);
+        let weight = execution.draft.map_or(1, weight);
         self.pace(host, &key, &quotas, weight).await?;
         let is_shared = lock(&self.pacer).is_shared(&key.workspace, Instant::now());
         self.backlog.refresh(host.journal.as_ref()).await;
@@ -149,17 +153,42 @@ impl Quotas {
         weight: usize,
     ) -> Result<(), Problem> {
         let now = Instant::now();
-        let turn = lock(&self.pacer).schedule(key, quotas.flood_rate, weight, now)?;
-        if turn > now {
+        let turn = lock(&self.pacer).schedule(key, quotas.flood_rate, weight, now);
+        let until = *turn.as_ref().unwrap_or(&(now + REJECTION_DELAY));
+        if until > now {
             tokio::select! {
                 biased;
                 // Shutdown does not wait long for requests in flight.
                 () = host.shutdown.cancelled() => {}
-                () = sleep_until(turn) => {}
+                () = sleep_until(until) => {}
             }
         }
-        Ok(())
+        turn.map(drop)
     }
+}
+
+/// Returns the number of submissions that a draft counts as.
+fn weight(draft: &Map<String, Value>) -> usize {
+    let steps = draft.get("steps").and_then(Value::as_array);
+    let by_steps = steps.map_or(0, Vec::len).div_ceil(STEPS_PER_SUBMISSION);
+    let bytes: usize = draft.values().map(approximate_bytes).sum();
+    by_steps.max(bytes.div_ceil(BYTES_PER_SUBMISSION))
+}
+
+/// Estimates the size of a value without serializing it.
+fn approximate_bytes(value: &Value) -> usize {
+    let content = match value {
+        Value::String(text) => text.len(),
+        Value::Array(items) => items.iter().map(approximate_bytes).sum(),
+        Value::Object(fields) => {
+            let sizes = fields
+                .iter()
+                .map(|(name, value)| name.len() + approximate_bytes(value));
+            sizes.sum()
+        }
+        Value::Null | Value::Bool(_) | Value::Number(_) => 0,
+    };
+    content + 4
 }
 
 /// The principal that work is counted against: the owner of the credential, even if it acts for someone else.

@@ -2,6 +2,9 @@
 //!
 //! The broker reports only the total. It is queried at most once per second, and only while requests are arriving.
 //! Executions start in roughly the order of their admission, so the waiting ones are the newest in the [`Ledger`].
+//!
+//! The total omits what the services have already received, and a busy executor holds thousands of executions that it
+//! has not started. Where quotas apply, a sample of the older executions is therefore looked up in the log.
 
 use std::{sync::Mutex, time::Duration};
 
@@ -27,6 +30,9 @@ const QUERY_TIMEOUT: Duration = Duration::from_secs(1);
 /// arrives before a flood is paced.
 const SHARED_BACKLOG_DEFAULT: u64 = 1000;
 
+/// The number of executions that are looked up to estimate how many have started.
+const SAMPLE_SIZE: usize = 8;
+
 /// The number of executions that are looked up concurrently, and the number of such batches per refresh.
 const LOOKUP_BATCH: usize = 16;
 const LOOKUP_BATCHES_MAX: usize = 16;
@@ -44,6 +50,8 @@ struct State {
     waiting: u64,
     queried_at: Option<Instant>,
     ledger: Ledger,
+    /// Whether a workspace or principal has been subject to a backlog quota.
+    has_quotas: bool,
 }
 
 impl Backlog {
@@ -65,6 +73,9 @@ impl Backlog {
         execution: &NewExecution<'_>,
     ) -> Result<(), Problem> {
         let mut state = lock(&self.state);
+        let quota = quotas.workspace.backlog.map(|limit| u64::from(limit.get()));
+        let quota = quota.or(is_shared.then_some(SHARED_BACKLOG_DEFAULT));
+        state.has_quotas |= quota.is_some() || quotas.principal.backlog.is_some();
         let (ledger, workspace) = (&state.ledger, &key.workspace);
         let own = ledger.of_principal(&key);
         if let Some(limit) = quotas.principal.backlog
@@ -74,8 +85,6 @@ impl Backlog {
                 "{key} reached its `backlog` quota of {limit} executions waiting to start"
             )));
         }
-        let quota = quotas.workspace.backlog.map(|limit| u64::from(limit.get()));
-        let quota = quota.or(is_shared.then_some(SHARED_BACKLOG_DEFAULT));
         let reached_quota = quota.filter(|limit| ledger.of_workspace(workspace) >= *limit);
         let is_full = state.waiting >= self.max;
         let has_reserve = |limit| is_within_reserve(limit, own, ledger.reserved(workspace));
@@ -114,12 +123,15 @@ impl Backlog {
         let admitted_before = lock(&self.state).ledger.len();
         let waiting = query_size(journal).await;
         let size = usize::try_from(waiting).unwrap_or(usize::MAX);
+        let started = self
+            .count_started(journal, admitted_before.saturating_sub(size))
+            .await;
         {
             let mut state = lock(&self.state);
             let admitted_since = state.ledger.len().saturating_sub(admitted_before);
             state.waiting = waiting.saturating_add(admitted_since as u64);
             state.queried_at = Some(Instant::now());
-            for _ in size..admitted_before {
+            for _ in 0..started {
                 state.ledger.remove(0);
             }
         }
@@ -127,6 +139,25 @@ impl Backlog {
             // Other replicas contribute to the backlog, so its size does not reveal which of these executions have
             // started. After a timeout, the next refresh continues.
             let _ = timeout(QUERY_TIMEOUT, self.remove_started(journal)).await;
+        }
+    }
+
+    /// Estimates how many of the oldest executions have started, given that the services have received `delivered` of
+    /// them.
+    async fn count_started(&self, journal: &dyn Journal, delivered: usize) -> usize {
+        let sample = {
+            let state = lock(&self.state);
+            if !state.has_quotas {
+                return delivered;
+            }
+            state.ledger.sample(delivered, SAMPLE_SIZE)
+        };
+        let lookups = sample
+            .iter()
+            .map(async |(index, entry)| has_left_queue(journal, entry).await.then_some(index + 1));
+        match timeout(QUERY_TIMEOUT, join_all(lookups)).await {
+            Ok(counts) => counts.into_iter().flatten().max().unwrap_or(0),
+            Err(_) => delivered,
         }
     }
 

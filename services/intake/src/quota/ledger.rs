@@ -40,6 +40,14 @@ impl Ledger {
         self.reserved.get(workspace)
     }
 
+    /// Returns up to `count` evenly spaced entries among the `range` oldest, each with its index. The last of those
+    /// entries is always included.
+    pub fn sample(&self, range: usize, count: usize) -> Vec<(usize, Entry)> {
+        let indexes = (0..range).rev().step_by(range.div_ceil(count).max(1));
+        let entries = indexes.filter_map(|index| Some((index, self.entries.get(index)?.clone())));
+        entries.collect()
+    }
+
     pub fn oldest(&self, count: usize) -> Vec<Entry> {
         self.entries.iter().take(count).cloned().collect()
     }

@@ -3,8 +3,6 @@
 //! All workspaces share the services' queues and CPU time. A backlog quota alone would still leave thousands of
 //! executions ahead of a quiet workspace. Its latency stays low only if the flood is kept out of the services, so the
 //! flood waits here, before anything is stored, and is admitted at even intervals.
-//!
-//! Waiting also slows a client that ignores `Retry-After`, whose rejected requests would otherwise use the CPU.
 
 use std::{
     collections::{BTreeMap, VecDeque},

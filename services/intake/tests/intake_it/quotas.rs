@@ -1,4 +1,5 @@
-//! Quotas, with intake running as a process on a real broker. No planner takes the intents, so they stay in the backlog.
+//! Quotas, with intake running as a process on a real broker. No planner takes the intents, so they stay in the
+//! backlog.
 
 use std::time::Duration;
 
@@ -193,6 +194,40 @@ async fn another_replicas_backlog_is_not_counted_against_a_principal() {
     })
     .await;
     assert_eq!(world.fill("sam", "quota of 2 ").await, 0);
+}
+
+/// Without a consumer, the broker reports an empty backlog, as it does when a busy service has received everything.
+#[tokio::test]
+async fn executions_count_until_they_start_even_if_the_broker_reports_no_backlog() {
+    let mut world = World::alone_on_broker().await;
+    let _intake = world
+        .start_intake(&for_sam(&json!({ "backlog": 3 })), &[])
+        .await;
+    let execution = world.echo_as("sam").await.text("executionId");
+    assert_eq!(world.fill("sam", "quota of 3 ").await, 2);
+    world
+        .cancel("sam", &json!({ "executionId": execution }))
+        .await
+        .ok();
+    poll("admission", async || {
+        world.echo_as("sam").await.status == 201
+    })
+    .await;
+    assert_eq!(world.fill("sam", "quota of 3 ").await, 0);
+}
+
+#[tokio::test]
+async fn large_draft_counts_as_many_submissions() {
+    let mut world = World::stalled().await;
+    let _intake = world
+        .start_intake(&json!({ "defaults": { "floodRate": 1 } }), &[])
+        .await;
+    world.echo_as("eve").await.ok();
+    let mut large = intent(echo());
+    large["draft"]["steps"][0]["with"]["message"] = json!("x".repeat(200 * 1024));
+    let responses = join_all((0..4).map(|_| world.submit(&large))).await;
+    let rejected = responses.iter().find(|it| it.status != 201).unwrap();
+    rejected.is(Code::RateLimited).mentions("`floodRate` of 1 ");
 }
 
 #[tokio::test]
