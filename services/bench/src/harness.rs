@@ -9,16 +9,19 @@
 //! * [`conditions`]: the command-line options of a benchmark
 //! * [`load`]: submits executions at a fixed concurrency or rate and tracks each to completion
 //! * [`baseline`], [`worker`]: the baseline processes and the worker
+//! * [`flood`]: the latency of one workspace while another floods the system
 //! * [`cluster`]: a three-server broker
 
 mod baseline;
 mod cluster;
 mod conditions;
+mod flood;
 mod load;
 mod worker;
 
 use std::{
     collections::BTreeSet,
+    fmt::Display,
     fs,
     path::{Path, PathBuf},
 };
@@ -50,6 +53,7 @@ use terminal::{screen::Screen, session::GlobalArgs, stop::Stop};
 use self::{
     cluster::ServerCount,
     conditions::Conditions,
+    flood::FloodArgs,
     load::{Load, Pace},
 };
 use crate::{
@@ -62,6 +66,14 @@ use crate::{
     usage::Usage,
     worker::{self as worker_process, WorkerArgs},
 };
+
+const BUILD: &str = if cfg!(debug_assertions) {
+    "debug"
+} else {
+    "release"
+};
+
+const SUBMITTER_ROLES: &[Role] = &[Role::Submitter];
 
 #[derive(Debug, clap::Args)]
 #[command(args_conflicts_with_subcommands = true)]
@@ -76,6 +88,8 @@ pub struct Args {
 enum Command {
     /// Measure only the baseline: the same broker traffic without the services
     Floor(Box<FloorArgs>),
+    /// Measure the latency of a quiet workspace while another workspace floods the system
+    Flood(Box<FloodArgs>),
     /// Compare two reports written by `bench --json`
     Compare { before: PathBuf, after: PathBuf },
     /// Run one of the baseline processes; the benchmark starts these itself
@@ -123,7 +137,6 @@ impl Run {
     ) -> report::Conditions {
         let conditions = &self.conditions;
         let load = fs::read_to_string("/proc/loadavg").unwrap_or_default();
-        let is_debug = cfg!(debug_assertions);
         report::Conditions {
             executions: conditions.executions,
             concurrency: self.rate.is_none().then_some(conditions.concurrency),
@@ -142,7 +155,7 @@ impl Run {
             events_before: initial_size.events,
             cores: std::thread::available_parallelism().map_or(0, usize::from),
             machine_load: load.split(' ').next().unwrap_or_default().to_owned(),
-            build: if is_debug { "debug" } else { "release" }.to_owned(),
+            build: BUILD.to_owned(),
         }
     }
 }
@@ -169,18 +182,38 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
             },
             true,
         ),
+        Some(Command::Flood(flood)) => {
+            return run_in_environment(&flood.conditions, global, async |environment| {
+                environment.measure_flood(&flood, global.transport()).await
+            })
+            .await;
+        }
         Some(Command::Compare { before, after }) => {
             return compare::run(&before, &after, global.screen());
         }
         Some(Command::Part(args)) => return Ok(process::run(args).await?),
         Some(Command::Worker(args)) => return Ok(worker_process::run(args, WORKER).await?),
     };
+    run_in_environment(&run.conditions, global, async |environment| {
+        environment
+            .measure(&run, only_floor, global.transport())
+            .await
+    })
+    .await
+}
+
+/// Runs a measurement, stops its processes and prints its report.
+async fn run_in_environment<R: serde::Serialize + Display>(
+    conditions: &Conditions,
+    global: &GlobalArgs,
+    measure: impl AsyncFnOnce(&mut BenchEnvironment) -> Result<R, Failure>,
+) -> Result<(), Failure> {
     let stop = Stop::on_signals()?;
     // Always use a new temporary directory, so that the benchmark never touches the data of an existing control
     // plane.
     let mut temporary = tempfile::Builder::new();
     let temporary = temporary.prefix("control-plane-bench-");
-    let temporary = match &run.conditions.data {
+    let temporary = match &conditions.data {
         Some(data) => fs::create_dir_all(data).and_then(|()| temporary.tempdir_in(data)),
         None => temporary.tempdir(),
     };
@@ -193,7 +226,7 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
         services: Children::new(screen, stop.force_token()),
         baseline: Children::new(screen, stop.force_token()),
     };
-    let measuring = environment.measure(&run, only_floor, global.transport());
+    let measuring = measure(&mut environment);
     let measured = stop.run_until_stopped(Box::pin(measuring)).await;
     environment.finish().await;
     let report = measured?;
@@ -218,33 +251,10 @@ impl BenchEnvironment {
     ) -> Result<Report, Failure> {
         let conditions = &run.conditions;
         let screen = self.screen;
-        let submitters = self.submitters()?;
-        let plane = Box::pin(self.start_control_plane(conditions)).await?;
-        if conditions.through == StepRunner::Nats {
-            worker::start(&self.directory, &plane, &mut self.services).await?;
-        }
-        let context = direct_context(&plane);
-        let mut load = Load::new(
-            submitters
-                .iter()
-                .map(|identity| Api::for_identity(&context, identity, transport))
-                .collect::<Result<_, _>>()?,
-            JetStreamJournal::connect(&ops::log::reader_options(&plane.context)?)
-                .await
-                .map_err(ops::log::connection_error)?,
-            plan::body(
-                &context.workspace,
-                conditions.size,
-                conditions.plan,
-                conditions.through,
-            ),
-        )
-        .await?;
+        let [submitters] = self.create_principals([(&workspace()?, SUBMITTER_ROLES)])?;
+        let (_plane, load) = self.start_load(conditions, &submitters, transport).await?;
         let concurrent = Pace::Concurrent(conditions.concurrency as usize);
-        screen.note("warm-up", &format!("{} executions", conditions.warm_up));
-        let warm_up = conditions.warm_up.max(1) as usize;
-        load.run(warm_up, concurrent).await?;
-        self.prefill(&mut load, run.prefill).await?;
+        self.prefill(&load, run.prefill).await?;
         let stored = load.log_size().await?;
         let mut report = Report::new(run.report_conditions(transport, stored), stored);
         let mut generator = None;
@@ -253,6 +263,7 @@ impl BenchEnvironment {
             let started =
                 baseline::start(&self.directory, conditions, &pattern, &mut self.baseline);
             let generator = generator.insert(started.await?);
+            let warm_up = conditions.warm_up.max(1) as usize;
             generator.generate(warm_up, conditions.concurrency).await?;
             report.raw_appends_per_second = Some(generator.measure_append_rate().await?);
         }
@@ -280,6 +291,42 @@ impl BenchEnvironment {
         Ok(report)
     }
 
+    /// Starts the control plane and a load generator for it, and warms them up.
+    async fn start_load(
+        &mut self,
+        conditions: &Conditions,
+        submitters: &[Identity],
+        transport: ApiTransport,
+    ) -> Result<(LocalControlPlane, Load), Failure> {
+        let plane = Box::pin(self.start_control_plane(conditions)).await?;
+        if conditions.through == StepRunner::Nats {
+            worker::start(&self.directory, &plane, &mut self.services).await?;
+        }
+        let context = direct_context(&plane);
+        let load = Load::new(
+            submitters
+                .iter()
+                .map(|identity| Api::for_identity(&context, identity, transport))
+                .collect::<Result<_, _>>()?,
+            JetStreamJournal::connect(&ops::log::reader_options(&plane.context)?)
+                .await
+                .map_err(ops::log::connection_error)?,
+            plan::body(
+                &context.workspace,
+                conditions.size,
+                conditions.plan,
+                conditions.through,
+            ),
+        )
+        .await?;
+        let concurrent = Pace::Concurrent(conditions.concurrency as usize);
+        self.screen
+            .note("warm-up", &format!("{} executions", conditions.warm_up));
+        load.run(conditions.warm_up.max(1) as usize, concurrent)
+            .await?;
+        Ok((plane, load))
+    }
+
     async fn start_control_plane(
         &mut self,
         conditions: &Conditions,
@@ -297,7 +344,7 @@ impl BenchEnvironment {
     }
 
     /// Fills the log by running executions, which is the only way to get a consistent log.
-    async fn prefill(&self, load: &mut Load, events: u64) -> Result<(), Failure> {
+    async fn prefill(&self, load: &Load, events: u64) -> Result<(), Failure> {
         const CONCURRENCY: usize = 64;
         const SLICE: u64 = 30_000;
         let screen = self.screen;
@@ -315,36 +362,41 @@ impl BenchEnvironment {
         load.wait_for_read_model().await
     }
 
-    /// Creates several principals, because requests are rate-limited per principal.
-    fn submitters(&self) -> Result<Vec<Identity>, Failure> {
-        const SUBMITTERS: usize = 8;
-        let workspace = workspace()?;
+    /// Writes the principals file. Each workspace gets several principals with the given roles, because requests are
+    /// rate-limited per principal.
+    fn create_principals<const N: usize>(
+        &self,
+        workspaces: [(&WorkspaceId, &[Role]); N],
+    ) -> Result<[Vec<Identity>; N], Failure> {
+        const PER_WORKSPACE: usize = 8;
         let passwords = Passwords(self.directory.secrets());
         let mut document = Document::default();
-        let mut submitters = Vec::new();
-        for number in 1..=SUBMITTERS {
-            let id: PrincipalId = format!("bench-{number}")
-                .parse()
-                .map_err(anyhow::Error::new)?;
-            let token = random_secret();
-            document.principals.push(Credential {
-                id: id.clone(),
-                kind: ActorType::Service,
-                workspace: workspace.clone(),
-                roles: [Role::Submitter].into(),
-                grants: BTreeSet::new(),
-                token_hash: token_hash(&token),
-                not_after: None,
-            });
-            submitters.push(Identity {
-                broker: Some(up::broker_user(&caller_name(&workspace, &id), &passwords)),
-                id,
-                token,
-            });
+        let mut identities = [const { Vec::new() }; N];
+        for ((workspace, roles), identities) in workspaces.into_iter().zip(&mut identities) {
+            for number in 1..=PER_WORKSPACE {
+                let id: PrincipalId = format!("{workspace}-{number}")
+                    .parse()
+                    .map_err(anyhow::Error::new)?;
+                let token = random_secret();
+                document.principals.push(Credential {
+                    id: id.clone(),
+                    kind: ActorType::Service,
+                    workspace: workspace.clone(),
+                    roles: roles.iter().copied().collect(),
+                    grants: BTreeSet::new(),
+                    token_hash: token_hash(&token),
+                    not_after: None,
+                });
+                identities.push(Identity {
+                    broker: Some(up::broker_user(&caller_name(workspace, &id), &passwords)),
+                    id,
+                    token,
+                });
+            }
         }
         write_private_json(&self.directory.principals(), &document)
             .context("cannot write the principals file")?;
-        Ok(submitters)
+        Ok(identities)
     }
 
     async fn finish(self) {

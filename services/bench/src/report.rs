@@ -127,7 +127,7 @@ pub struct Measurement {
 }
 
 impl Percentiles {
-    fn compute(durations: &[Duration]) -> Option<Self> {
+    pub(crate) fn compute(durations: &[Duration]) -> Option<Self> {
         let mut sorted = durations.to_vec();
         sorted.sort_unstable();
         let at = |percent: usize| {

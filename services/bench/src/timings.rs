@@ -21,6 +21,15 @@ impl Timings {
         self.response_times.push(response_time);
         self.completion_times.push(completion_time);
     }
+
+    /// Adds the measurements of another batch.
+    pub fn extend(&mut self, other: Self) {
+        self.elapsed += other.elapsed;
+        self.completion_times.extend(other.completion_times);
+        self.response_times.extend(other.response_times);
+        self.rate_limited += other.rate_limited;
+        self.timed_out += other.timed_out;
+    }
 }
 
 /// The size of the log.

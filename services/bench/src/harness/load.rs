@@ -88,7 +88,7 @@ impl Load {
         })
     }
 
-    pub async fn run(&mut self, number: usize, pace: Pace) -> Result<Timings, Failure> {
+    pub async fn run(&self, number: usize, pace: Pace) -> Result<Timings, Failure> {
         let started = Instant::now();
         let mut timings = match pace {
             Pace::Concurrent(concurrency) => self.run_concurrently(number, concurrency).await?,
@@ -142,6 +142,11 @@ impl Load {
             }
         }
         Ok(timings)
+    }
+
+    /// Waits for the completion of an execution that another client submitted.
+    pub async fn wait_for(&self, id: ExecutionId) -> Result<Instant, Failure> {
+        self.completions.wait_for(id).await
     }
 
     fn submitter(&self, user: usize) -> Submitter {
@@ -266,17 +271,19 @@ impl Completions {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    async fn wait_for(&self, id: ExecutionId) -> Option<Instant> {
+    async fn wait_for(&self, id: ExecutionId) -> Result<Instant, Failure> {
         let receiver = {
             let mut waiting = self.lock();
             if let Some(end) = waiting.early.remove(&id) {
-                return Some(end);
+                return Ok(end);
             }
             let (sender, receiver) = oneshot::channel();
             waiting.awaited.insert(id, sender);
             receiver
         };
-        timeout(COMPLETION_TIMEOUT, receiver).await.ok()?.ok()
+        let completed = timeout(COMPLETION_TIMEOUT, receiver).await;
+        let completed = completed.ok().and_then(Result::ok);
+        completed.ok_or_else(|| Failure::Unsuccessful(format!("execution {id} did not complete")))
     }
 }
 
@@ -331,9 +338,7 @@ impl Submitter {
             .call(OperationName::IntentSubmit, self.body.as_ref())
             .await?;
         let response_time = started.elapsed();
-        let id = output.execution_id;
-        let timed_out = || Failure::Unsuccessful(format!("execution {id} did not complete"));
-        let at = self.completions.wait_for(id).await.ok_or_else(timed_out)?;
+        let at = self.completions.wait_for(output.execution_id).await?;
         Ok((response_time, at.duration_since(started)))
     }
 }

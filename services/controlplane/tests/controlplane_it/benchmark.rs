@@ -65,10 +65,36 @@ fn submissions_rejected_by_a_limit_are_counted_separately() {
     let report = run(&mut bench).exits(0).json();
     let [executed, refused] = ["/rounds/0/services/executions", "/refused"]
         .map(|figure| report.pointer(figure).and_then(Value::as_u64).unwrap());
-    // At most five executions may be waiting, and the count is read once per second.
+    // Five executions and a reserve of five may be waiting, and the count is read once per second.
     assert!(executed > 0 && refused > 0, "{report:#}");
     assert_eq!(executed + refused, 60, "{report:#}");
     assert_eq!(report["unanswered"], 0, "{report:#}");
+}
+
+#[test]
+fn a_flood_that_fills_the_backlog_causes_no_rejection_in_the_quiet_workspace() {
+    let mut bench = command(&["bench", "flood", "-n", "4", "-c", "48", "--json"]);
+    bench.args([
+        "--rate",
+        "4",
+        "--onset",
+        "0",
+        "--rounds",
+        "1",
+        "--warm-up",
+        "1",
+    ]);
+    bench.env("CONTROL_PLANE_WAITING_MAX", "10");
+    let report = run(&mut bench).exits(0).json();
+    for figure in [
+        "/aloneMs/p99",
+        "/p99Ratio",
+        "/floodExecutions",
+        "/floodRefused",
+    ] {
+        positive(&report, figure);
+    }
+    assert_eq!(report["quietRefused"], 0, "{report:#}");
 }
 
 #[test]
