@@ -7,6 +7,8 @@
     reason = "a test fails by panicking"
 )]
 
+#[path = "controlplane_it/access_log.rs"]
+mod access_log;
 #[path = "controlplane_it/agent.rs"]
 mod agent;
 #[path = "controlplane_it/agent_budgets.rs"]
@@ -101,5 +103,7 @@ mod typos;
 mod users;
 #[path = "controlplane_it/values.rs"]
 mod values;
+#[path = "controlplane_it/workspaces.rs"]
+mod workspaces;
 #[path = "controlplane_it/world.rs"]
 mod world;

@@ -5,11 +5,13 @@
 //! `Wake` is redelivered to another process, which takes over.
 //!
 //! * [`decision_context`], [`storing`]: decide and store the execution's next events
+//! * [`capacity`]: claims and releases the slots of concurrency limits
 //! * [`sending`]: dispatches the effect of a stored start event
 //! * [`failures`]: retries or postpones deliveries after a failure
 //! * [`rollback`]: raises the incident for a failed compensation
 //! * [`waiting`]: sets timers before the execution goes idle
 
+mod capacity;
 mod decision_context;
 mod failures;
 mod rollback;
@@ -91,6 +93,8 @@ pub async fn run(
 ) {
     let mut driver = Driver {
         host: fleet.host(),
+        slots: &fleet.slots,
+        capacity: capacity::Capacity::default(),
         execution: Tracked::unloaded(fleet.host()),
         speculative_state: None,
         aggregate: aggregate.clone(),
@@ -132,6 +136,8 @@ enum ExitReason {
 
 struct Driver<'a> {
     host: &'a Host,
+    slots: &'a crate::slots::SlotStore,
+    capacity: capacity::Capacity,
     aggregate: AggregateId,
     execution: Tracked<Execution>,
     /// The copy of the state that was last used to decide events ahead of storing them. Reusing it avoids copying
@@ -252,6 +258,7 @@ impl Driver<'_> {
     async fn settle(&mut self) -> Result<Option<ShortSleep>, ProcessingError> {
         self.refresh().await?;
         let initial_version = self.execution.state.version();
+        self.capacity.full.clear();
         if !self.is_traced {
             let state = self.execution.state.valid_state();
             let traceparent = state.and_then(|state| state.traceparent.clone());
@@ -271,6 +278,7 @@ impl Driver<'_> {
                 });
             }
             if self.store_outcome().await? {
+                self.capacity.full.clear();
                 continue;
             }
             self.held.expire(self.host.ack_wait);
@@ -287,6 +295,7 @@ impl Driver<'_> {
                 break;
             }
         }
+        self.settle_slots().await?;
         self.held.mark_considered();
         self.timers.clear();
         self.has_stored_outcome = false;
@@ -427,7 +436,9 @@ impl Driver<'_> {
         let is_start = |event: &&Event| matches!(event, Event::StepStarted(_));
         let is_wide = events.iter().filter(is_start).count() > BATCH_EVENTS_MAX;
         let decided = Instant::now();
-        if self.host.journal.supports_batches() && is_fresh(&facts) && !is_wide {
+        let needs_slot = |event| capacity::needed_slot(state, event, &facts.catalogue).is_some();
+        let is_limited = events.first().is_some_and(needs_slot);
+        if self.host.journal.supports_batches() && is_fresh(&facts) && !is_wide && !is_limited {
             if let (Some(cause), Some(first)) = (self.held.cause(), events.into_iter().next()) {
                 let first = (first, cause.parent);
                 let stored = self.store_batch(first, cause, &facts, now).await?;
@@ -443,6 +454,9 @@ impl Driver<'_> {
                 None
             };
             if started.is_some() {
+                if !self.claim_slot(&event, &catalogue).await? {
+                    break;
+                }
                 failpoint::reach("before-started-stored");
                 if confirmed_at.elapsed() > FACTS_AGE_MAX {
                     // Earlier appends took too long. Reevaluate the step against a newer catalog.

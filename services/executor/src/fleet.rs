@@ -37,6 +37,7 @@ use crate::{
     driver::{self, EFFECT_GRACE_PERIOD},
     held::{Deliveries, is_stale},
     lifting,
+    slots::{self, SlotStore},
     turns::WriterTurns,
     voters,
 };
@@ -74,6 +75,7 @@ struct DriverHandle {
 /// The running drivers, keyed by execution.
 pub struct Fleet {
     host: Arc<Host>,
+    pub slots: SlotStore,
     drivers: Mutex<BTreeMap<AggregateId, DriverHandle>>,
     /// Notified when a driver exits.
     driver_exited: Notify,
@@ -84,6 +86,7 @@ pub struct Fleet {
 pub async fn run(host: Arc<Host>, specs: [ConsumerSpec; 5]) -> Result<(), Unavailable> {
     let fleet = Arc::new(Fleet {
         host: Arc::clone(&host),
+        slots: SlotStore::new(),
         drivers: Mutex::new(BTreeMap::new()),
         driver_exited: Notify::new(),
         stopped: CancellationToken::new(),
@@ -209,7 +212,7 @@ impl Fleet {
             return;
         };
         if wake.aggregate.kind() != AggregateKind::Execution {
-            self.wake_affected(delivery, wake.aggregate);
+            self.wake_affected(delivery, wake);
             return;
         }
         let may_wait = match purpose {
@@ -235,13 +238,17 @@ impl Fleet {
         }
     }
 
-    /// Wakes the executions that a lifted hold or a change to a principal may affect.
-    fn wake_affected(&self, delivery: Delivery, changed: AggregateId) {
-        let host = Arc::clone(&self.host);
+    /// Wakes the executions that a lifted hold, a changed principal or a concurrency limit's timer may affect.
+    fn wake_affected(self: &Arc<Self>, delivery: Delivery, wake: Wake) {
+        let (fleet, host) = (Arc::clone(self), Arc::clone(&self.host));
         let span = logging::message_span(&delivery.message);
         let waking = async move {
-            let outcome = if changed.kind() == AggregateKind::Principal {
-                voters::wake_all(&host, &delivery, changed.workspace()).await
+            let workspace = wake.aggregate.workspace();
+            let outcome = if let Some(limit) = wake.timer.as_deref().and_then(slots::limit_of_timer)
+            {
+                fleet.slots.inspect(&host, workspace, limit).await
+            } else if wake.aggregate.kind() == AggregateKind::Principal {
+                voters::wake_all(&host, &delivery, workspace).await
             } else {
                 lifting::wake_all(&host, &delivery).await
             };

@@ -9,6 +9,8 @@
 //! * [`driver`]: drives one execution until it is idle
 //! * [`held`], [`calls`]: the driver's unacknowledged deliveries and its in-flight attempts
 //! * [`lifting`]: resumes executions when a hold is lifted
+//! * [`voters`]: wakes executions whose votes may have lapsed
+//! * [`slots`]: enforces concurrency limits
 //! * [`turns`]: pauses that let other processes write
 //! * [`dispatch`]: one attempt, from its stored start event to its outcome
 
@@ -18,6 +20,7 @@ mod driver;
 mod fleet;
 mod held;
 mod lifting;
+mod slots;
 mod turns;
 mod voters;
 

@@ -561,8 +561,11 @@ fn activity(output: &GetOutput) -> Activity {
         return Activity::Finished;
     }
     let is_slow_wait = |kind| {
-        use Standing::{Approval, Completion, Draft, Held, Paused, Start, Worker};
-        [Paused, Held, Approval, Draft, Start, Worker, Completion].contains(&kind)
+        use Standing::{Approval, Capacity, Completion, Draft, Held, Paused, Start, Worker};
+        [
+            Paused, Held, Approval, Draft, Start, Worker, Capacity, Completion,
+        ]
+        .contains(&kind)
     };
     let mut steps = record.steps.iter().flatten();
     let is_delayed = |reason: &Explained| {

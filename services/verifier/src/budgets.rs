@@ -16,6 +16,7 @@ use contracts::{
 use domain::{budget::Budget, catalogue::Catalogue, execution::Execution};
 use futures::future::{try_join, try_join_all};
 use host::{
+    aggregate_cache::AggregateCache,
     engine::Decide,
     failpoint,
     process::Host,
@@ -29,8 +30,6 @@ use policy::{
 };
 use telemetry::trace::event_span::Parent;
 use tokio::sync::OwnedMutexGuard;
-
-use crate::aggregate_cache::AggregateCache;
 
 /// The maximum number of budgets cached between decisions.
 const CACHED_BUDGETS_MAX: usize = 1024;

@@ -3,7 +3,6 @@
 //! Decisions are made in `policy::verifier`, which replay also uses. This crate determines which messages trigger
 //! the verifier, and reads and stores budgets (`budgets`).
 
-mod aggregate_cache;
 mod budgets;
 
 use std::sync::Arc;
@@ -13,6 +12,7 @@ use contracts::{event::Service, subject::AggregateKind};
 use domain::{execution::Execution, policy::Policy, skill::Skill};
 use edge::{config::Config, serve::Work};
 use host::{
+    aggregate_cache::AggregateCache,
     engine::{self, MessageHandler},
     process::Host,
     processing_error::ProcessingError,
@@ -23,7 +23,7 @@ use journal::delivery::{ConsumerSpec, Purpose};
 use policy::verifier::PolicyEvaluator;
 use tokio::time::Instant;
 
-use crate::{aggregate_cache::AggregateCache, budgets::BudgetEvaluator};
+use crate::budgets::BudgetEvaluator;
 
 /// The version from which an execution's state is cached between messages, and the number of executions in that
 /// cache. A `forEach` step proposes each of its items separately, so reloading the history for each item would take

@@ -35,6 +35,10 @@ pub struct Bundle {
     /// Budgets: counts and sums over a time window. Policies read them as `context.limits.<name>`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub limits: BTreeMap<String, Limit>,
+    /// The maximum number of simultaneous calls, by `skill.key` or `skill.key/action`. An action with its own entry
+    /// does not count toward its skill's limit.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub concurrency: BTreeMap<String, u32>,
     /// The time zone for `context.time` and budgets, such as `Europe/Berlin`. Defaults to UTC.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub time_zone: Option<String>,

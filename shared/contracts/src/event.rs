@@ -245,6 +245,7 @@ events! {
     StepProposed(executor::StepProposed) = "execution.step.proposed", Execution, [Executor];
     StepBlocked(executor::StepBlocked) = "execution.step.blocked", Execution, [Executor];
     VoteLapsed(executor::VoteLapsed) = "execution.vote.lapsed", Execution, [Executor];
+    StepQueued(executor::StepQueued) = "execution.step.queued", Execution, [Executor];
     StepStarted(executor::StepStarted) = "execution.step.started", Execution, [Executor];
     StepAccepted(executor::StepAccepted) = "execution.step.accepted", Execution, [Executor];
     StepCompleted(executor::StepCompleted) = "execution.step.completed", Execution, [Executor];
@@ -254,6 +255,7 @@ events! {
     ExecutionStopping(executor::ExecutionStopping) = "execution.stopping", Execution, [Executor];
     ExecutionCompleted(executor::ExecutionCompleted) = "execution.completed", Execution, [Executor];
     ExecutionFailed(executor::ExecutionFailed) = "execution.failed", Execution, [Executor];
+    SlotsUpdated(executor::SlotsUpdated) = "budget.slots.updated", Budget, [Executor];
 
     NoticesReported(notifier::NoticesReported) = "policy.notices.reported", Policy, [Notifier];
 
@@ -283,6 +285,7 @@ impl Event {
             Self::StepJudged(event) => Some(event.catalogue),
             Self::StepBlocked(event) => Some(event.catalogue),
             Self::VoteLapsed(event) => Some(event.catalogue),
+            Self::StepQueued(event) => Some(event.catalogue),
             Self::StepStarted(event) => Some(event.catalogue),
             Self::StepSkipped(event) => event.catalogue,
             Self::ExecutionStopping(event) => event.catalogue,

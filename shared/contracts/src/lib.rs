@@ -18,6 +18,7 @@
 
 pub mod bundle;
 pub mod canonical;
+pub mod concurrency;
 pub mod draft;
 pub mod envelope;
 pub mod event;

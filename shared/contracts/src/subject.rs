@@ -176,6 +176,14 @@ impl AggregateId {
         Self::new(workspace, AggregateKind::Budget, id.to_string())
     }
 
+    /// Returns the aggregate for the slots of the concurrency limit on the skill or action `of`.
+    pub fn slots(workspace: WorkspaceId, of: &str) -> Self {
+        Self::budget(
+            workspace,
+            &Digest::of_parts([b"slots".as_slice(), of.as_bytes()]),
+        )
+    }
+
     pub fn skill(workspace: WorkspaceId, key: &SkillKey) -> Self {
         Self::new(workspace, AggregateKind::Skill, key.as_str().to_owned())
     }

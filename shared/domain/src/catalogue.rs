@@ -246,6 +246,8 @@ impl Catalogue {
             | Event::StepProposed(_)
             | Event::StepBlocked(_)
             | Event::VoteLapsed(_)
+            | Event::StepQueued(_)
+            | Event::SlotsUpdated(_)
             | Event::StepStarted(_)
             | Event::StepAccepted(_)
             | Event::StepCompleted(_)

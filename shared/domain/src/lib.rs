@@ -6,7 +6,7 @@
 //! * [`catalogue`]: skills and the active policy, which decisions read in addition to their aggregate
 //! * [`skill`], [`policy`], [`notices`], [`hold`], [`schedule`], [`principal`]: the catalog's aggregates
 //! * [`execution`]: the execution and its deciders, one module per writer
-//! * [`budget`]: budget totals
+//! * [`budget`]: budget totals; [`slots`]: the holders of a concurrency limit
 //! * [`diff`]: the differences between two values
 //! * [`incident`]: errors that need an operator's attention
 //! * [`record`], [`trace`]: read views of an execution and its history
@@ -25,4 +25,5 @@ pub mod principal;
 pub mod record;
 pub mod schedule;
 pub mod skill;
+pub mod slots;
 pub mod trace;

@@ -390,6 +390,7 @@ fn summarize_planned_step(
         corrected: None,
         output_deviations: None,
         awaits_tool: None,
+        queued: None,
         completed_read: None,
         repeated_after_unknown: None,
         awaited_signal: None,
@@ -412,6 +413,9 @@ fn summarize_step(known: &ExecutionState, plan_step: &PlanStep) -> StepSummary {
     summary.corrected = step.corrected.as_deref().map(summarize_correction);
     summary.earlier_effects = Some(step.earlier_effects.clone()).filter(|it| !it.is_empty());
     summary.inputs_digest = inputs_digest(step);
+    let is_paused = known.stop.is_none() && known.run().is_some_and(|run| run.paused);
+    let is_active = !known.is_finished() && !is_paused && known.may_progress(step);
+    summary.queued = step.awaited_slot().filter(|_| is_active).cloned();
     summary.approval =
         review::block_awaiting_votes(known, step).map(|block| approval(known, block));
     match &step.state {

@@ -152,6 +152,8 @@ const fn unmasked_fields(event: EventName) -> &'static [&'static str] {
         EventName::PrincipalChanged => &["principalId", "permissions"],
         EventName::PrincipalTokensChanged | EventName::PrincipalRevoked => &["principalId"],
         EventName::VoteLapsed => &["runId", "blockId", "voter", "cause", "catalogue"],
+        EventName::StepQueued => &["runId", "limit", "catalogue"],
+        EventName::SlotsUpdated => &["limit", "holders"],
         EventName::NoticeTestRequested => &["destination"],
         EventName::NoticesReported => &["answers"],
         EventName::BudgetUpdated => &["updatedAt"],
@@ -287,6 +289,7 @@ pub fn actor(event: &Event) -> Option<&Actor> {
         | Event::SkillInstalled(_)
         | Event::SkillRejected(_)
         | Event::BudgetUpdated(_)
+        | Event::SlotsUpdated(_)
         | Event::PolicyActivated(_)
         | Event::PolicyRefused(_)
         | Event::NoticesReported(_)
@@ -295,6 +298,7 @@ pub fn actor(event: &Event) -> Option<&Actor> {
         | Event::StepProposed(_)
         | Event::StepBlocked(_)
         | Event::VoteLapsed(_)
+        | Event::StepQueued(_)
         | Event::StepStarted(_)
         | Event::StepAccepted(_)
         | Event::StepCompleted(_)
@@ -321,6 +325,7 @@ pub fn step_of(event: &Event) -> Option<&StepId> {
         Event::StepProposed(event) => Some(&event.step_id),
         Event::StepBlocked(event) => Some(&event.step_id),
         Event::VoteLapsed(event) => Some(&event.step_id),
+        Event::StepQueued(event) => Some(&event.step_id),
         Event::StepStarted(event) => Some(&event.step_id),
         Event::StepAccepted(event) => Some(&event.step_id),
         Event::StepCompleted(event) => Some(&event.step_id),
@@ -361,6 +366,7 @@ pub fn step_of(event: &Event) -> Option<&StepId> {
         | Event::SkillInstalled(_)
         | Event::SkillRejected(_)
         | Event::BudgetUpdated(_)
+        | Event::SlotsUpdated(_)
         | Event::PolicyActivated(_)
         | Event::PolicyRefused(_)
         | Event::ExecutionStarted(_)

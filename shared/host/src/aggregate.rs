@@ -141,6 +141,22 @@ impl Aggregate for Budget {
     }
 }
 
+impl Aggregate for domain::slots::Slots {
+    const RESTORED_FROM_LAST: Option<usize> = Some(1);
+
+    fn empty() -> Self {
+        Self::default()
+    }
+
+    fn evolve(self, recorded: &RecordedEvent) -> Self {
+        Self::evolve(self, recorded)
+    }
+
+    fn head(&self) -> Option<&Head> {
+        self.head.as_ref()
+    }
+}
+
 impl Aggregate for Holds {
     fn empty() -> Self {
         Self::default()

@@ -4,7 +4,7 @@
 //!
 //! * [`process`]: state shared by the tasks of a running service
 //! * [`engine`]: the loop of the planner and verifier
-//! * [`tracked`]: caches the state of one aggregate and appends events to it
+//! * [`tracked`]: caches the state of one aggregate and appends events to it; [`aggregate_cache`]: many of these
 //! * [`freshness`]: how old a state may be when events are appended to it
 //! * [`aggregate`], [`write`]: folding an aggregate and writing its next events
 //! * [`catalogue`]: an in-memory catalog, kept up to date with the stream leader
@@ -15,6 +15,7 @@
 //! * [`failpoint`]: points at which a test can kill the process
 
 pub mod aggregate;
+pub mod aggregate_cache;
 pub mod catalogue;
 pub mod clock;
 pub mod engine;

@@ -268,6 +268,17 @@ impl Timers for JetStreamJournal {
         }
     }
 
+    async fn first_armed(
+        &self,
+        service: Service,
+        workspace: &WorkspaceId,
+        key: &str,
+        count: usize,
+    ) -> Result<Vec<AggregateId>, Unavailable> {
+        self.first_executions_with_timer(service, workspace, key, count)
+            .await
+    }
+
     async fn armed(
         &self,
         service: Service,

@@ -239,6 +239,15 @@ pub trait Timers: Send + Sync {
         workspace: &WorkspaceId,
         key: &str,
     ) -> Result<Vec<AggregateId>, Unavailable>;
+
+    /// Like [`Self::armed`], but returns only the `count` executions whose timers were scheduled first, in that order.
+    async fn first_armed(
+        &self,
+        service: Service,
+        workspace: &WorkspaceId,
+        key: &str,
+        count: usize,
+    ) -> Result<Vec<AggregateId>, Unavailable>;
 }
 
 /// Stores payloads that are too large for an event.

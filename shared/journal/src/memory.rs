@@ -441,6 +441,18 @@ impl Timers for MemoryJournal {
         Ok(())
     }
 
+    async fn first_armed(
+        &self,
+        service: Service,
+        workspace: &WorkspaceId,
+        key: &str,
+        count: usize,
+    ) -> Result<Vec<AggregateId>, Unavailable> {
+        let mut armed = self.shared.lock().armed(service, workspace, key);
+        armed.truncate(count);
+        Ok(armed)
+    }
+
     async fn armed(
         &self,
         service: Service,

@@ -160,6 +160,10 @@ pub fn for_service(
             streams.map(move |id| format!("$JS.API.CONSUMER.INFO.{}.{consumer}", id.name()))
         }));
     }
+    if service == Service::Executor {
+        // The order of timers is the queue of a concurrency limit.
+        publish.push(format!("$JS.API.STREAM.MSG.GET.{TIMERS}"));
+    }
     if service == Service::Intake {
         // Intake checks the backlog before accepting more work.
         let driving = execution_consumers().filter(|(_, purpose, _)| *purpose == Purpose::Drive);
@@ -398,8 +402,8 @@ fn read_subjects(streams: StreamCount) -> Vec<String> {
             format!("$JS.API.DIRECT.GET.{stream}"),
         ]);
     }
-    // Every process verifies the settings of these streams when it connects. Only consumers may read their
-    // messages.
+    // Every process verifies the settings of these streams when it connects. This does not permit reading
+    // their messages.
     publish.extend(
         [TIMERS, REJECTED, LEGACY_BUDGETS].map(|stream| format!("$JS.API.STREAM.INFO.{stream}")),
     );

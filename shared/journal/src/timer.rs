@@ -106,13 +106,15 @@ impl Timer {
         EventId::of(uuid_v5(&NAMESPACE, name.as_bytes()))
     }
 
-    /// Returns a subject filter for the timers scheduled under `key` for the executions of one shard.
+    /// Returns a subject filter for the timers scheduled under `key` for the executions of one shard, or of all
+    /// shards.
     pub(crate) fn armed_filter(
         service: Service,
         workspace: &WorkspaceId,
-        shard: Shard,
+        shard: Option<Shard>,
         key: &str,
     ) -> String {
+        let shard = shard.map_or_else(|| "*".to_owned(), |shard| shard.to_string());
         let (kind, key) = (AggregateKind::Execution.as_str(), encode_token(key));
         format!("{ARMED}.{service}.{workspace}.{kind}.{shard}.*.{key}")
     }

@@ -109,6 +109,11 @@ pub enum BundleError {
     )]
     LimitScopeInvalid { of: String },
     #[error(
+        "invalid concurrency limit {max}: use a number from 1 to {}, or place a hold to stop all calls",
+        contracts::concurrency::CALLS_MAX
+    )]
+    ConcurrencyRange { max: u32 },
+    #[error(
         "cannot count by `{by}`; use `actor`, `skill`, `currency`, or an input declared in the bundle's `inputs`"
     )]
     LimitKeyInvalid { by: String },
@@ -169,6 +174,7 @@ impl BundleError {
             Self::InputName { .. } => "INPUT_NAME",
             Self::LimitName { .. } => "LIMIT_NAME",
             Self::LimitScopeEmpty | Self::LimitScopeInvalid { .. } => "LIMIT_OF",
+            Self::ConcurrencyRange { .. } => "CONCURRENCY_RANGE",
             Self::LimitKeyInvalid { .. } => "LIMIT_BY",
             Self::LimitUnused { .. } => "LIMIT_UNREAD",
             Self::TooManyPolicies { .. } => "TOO_MANY_POLICIES",

@@ -51,6 +51,7 @@ pub fn build_engine(bundle: &Bundle) -> Result<Engine, Vec<BundleFinding>> {
     }
     let mut findings = check_thresholds(bundle);
     findings.extend(check::findings(bundle, is_identifier));
+    findings.extend(check::concurrency_findings(bundle));
     findings.extend(trust::findings(&bundle.trust));
     let schema = load_schema(bundle)
         .map_err(|finding| findings.push(finding))

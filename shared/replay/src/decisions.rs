@@ -49,6 +49,7 @@ pub fn derive(
         | Event::StepProposed(_)
         | Event::StepBlocked(_)
         | Event::VoteLapsed(_)
+        | Event::StepQueued(_)
         | Event::StepStarted(_)
         | Event::StepSkipped(_)
         | Event::StepCompensated(_)
@@ -88,6 +89,10 @@ fn derive_verdict(
 
 /// Derives a budget's new total from the previous one.
 pub fn derive_budget(state: &Budget, recorded: &RecordedEvent) -> Derivation {
+    if let Event::SlotsUpdated(_) = &recorded.event {
+        // The order in which executors claim slots is an input, not a decision.
+        return Derivation::Unvalidated;
+    }
     let Event::BudgetUpdated(event) = &recorded.event else {
         return Derivation::no_decision();
     };

@@ -57,6 +57,7 @@ fn recorded_catalogue(event: &Event) -> Option<u64> {
         Event::StepProposed(event) => Some(event.catalogue),
         Event::StepBlocked(event) => Some(event.catalogue),
         Event::VoteLapsed(event) => Some(event.catalogue),
+        Event::StepQueued(event) => Some(event.catalogue),
         Event::StepStarted(event) => Some(event.catalogue),
         Event::StepSkipped(event) => event.catalogue,
         Event::ExecutionStopping(event) => event.catalogue,
@@ -81,6 +82,7 @@ fn candidate_events(
             // An overdue attempt is finished in the same way as a lost one, which `candidate_inputs` already
             // covers.
             overdue: &|_, _| false,
+            has_capacity: &|step, _| matches!(&recorded.event, Event::StepStarted(it) if it.step_id == *step),
             catalogue,
             token_hash: &|_, _| inputs.token_hash,
         };

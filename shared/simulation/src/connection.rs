@@ -259,6 +259,17 @@ impl Timers for FaultyJournal {
         Ok(())
     }
 
+    async fn first_armed(
+        &self,
+        service: Service,
+        workspace: &WorkspaceId,
+        key: &str,
+        count: usize,
+    ) -> Result<Vec<AggregateId>, Unavailable> {
+        let armed = self.memory.first_armed(service, workspace, key, count);
+        self.read_from_leader("list timers", armed).await
+    }
+
     async fn armed(
         &self,
         service: Service,

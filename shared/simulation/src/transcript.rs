@@ -193,6 +193,13 @@ fn describe_payload(event: &Event) -> String {
         Event::PrincipalTokensChanged(e) => format!("the tokens of {} change", e.principal_id),
         Event::PrincipalRevoked(e) => format!("{} is revoked", e.principal_id),
         Event::VoteLapsed(e) => format!("the vote of {} on `{}` lapses", e.voter, e.step_id),
+        Event::StepQueued(e) => format!("`{}` is queued for {}", e.step_id, e.limit.of),
+        Event::SlotsUpdated(e) => format!(
+            "{} of {} slots of {} are taken",
+            e.holders.len(),
+            e.limit.max,
+            e.limit.of
+        ),
         Event::ScheduleCreated(e) => by(&e.by, format!("creates the schedule {}", e.schedule_id)),
         Event::ScheduleDisabled(e) => by(&e.by, format!("disables the schedule {}", e.schedule_id)),
         Event::BudgetUpdated(e) => format!("budget `{}`: {} reserved", e.name, e.reserved.count),

@@ -135,7 +135,9 @@ impl BenchEnvironment {
             concurrency: conditions.concurrency as usize,
         };
         let reader = ops::log::reader_options(&plane.context)?;
-        let bundle = ops::log::active_policy(&plane.context, &reader).await?;
+        let catalogue = ops::log::catalogue(&reader).await?;
+        let active = catalogue.active_policy(&plane.context.workspace);
+        let bundle = active.map(|it| it.bundle.as_ref().clone());
         let admin = flood.clients.first().context("the flood has no client")?;
         calls::activate_policy(admin, bundle.context("no policy is active")?).await?;
 

@@ -41,7 +41,10 @@ fn unchecked_warnings(bundle: &Bundle) -> Vec<String> {
             .next()
             .is_some()
     });
-    let has_names = names_any || !bundle.limits.is_empty() || !bundle.inputs.is_empty();
+    let has_names = names_any
+        || !bundle.concurrency.is_empty()
+        || !bundle.limits.is_empty()
+        || !bundle.inputs.is_empty();
     let warning = "skill, action and input names were not checked, because the installed skills could not be listed";
     has_names.then(|| warning.to_owned()).into_iter().collect()
 }
@@ -90,7 +93,9 @@ async fn unmatched_rule_warnings(api: &Api, bundle: &Bundle) -> Vec<String> {
             .iter()
             .map(move |name| (format!("limit `{id}`"), name.clone()))
     });
-    let named: BTreeSet<_> = by_policies.chain(by_limits).collect();
+    let limited = bundle.concurrency.keys();
+    let by_concurrency = limited.map(|name| ("`concurrency`".to_owned(), name.clone()));
+    let named: BTreeSet<_> = by_policies.chain(by_limits).chain(by_concurrency).collect();
     if named.is_empty()
         && bundle.inputs.is_empty()
         && engine.compared_with("name").next().is_none()

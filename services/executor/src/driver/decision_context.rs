@@ -26,6 +26,8 @@ pub(super) struct DecisionContext<'a> {
     /// The timers that have fired since the last decision.
     pub timers: &'a BTreeSet<String>,
     pub calls: &'a Calls,
+    /// The concurrency limits that are known to have no free slot.
+    pub full_limits: &'a BTreeSet<String>,
     /// The secret that completion tokens are derived from.
     pub token_secret: &'a [u8; 32],
 }
@@ -45,6 +47,7 @@ impl DecisionContext<'_> {
             fresh_triggers: &self.held.fresh(),
             in_flight: &in_flight,
             overdue: &overdue,
+            has_capacity: &|_, limit| !self.full_limits.contains(limit),
             catalogue,
             token_hash: &token_hash,
         };

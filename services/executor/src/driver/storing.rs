@@ -113,6 +113,9 @@ impl Driver<'_> {
                 .into_iter()
                 .next()
                 .filter(|_| sealed.len() < BATCH_EVENTS_MAX)
+                .filter(|event| {
+                    super::capacity::needed_slot(&state, event, &facts.catalogue).is_none()
+                })
                 .map(|event| (event, causing_wake.parent));
         }
         let is_small = sealed.iter().all(|it| it.bytes() <= DUPLICATED_BYTES_MAX);
@@ -131,6 +134,7 @@ impl Driver<'_> {
             held: &self.held,
             timers: &self.timers,
             calls: &self.calls,
+            full_limits: &self.capacity.full,
             token_secret: &self.token_secret,
         }
     }

@@ -508,6 +508,7 @@ impl MessageHandler for Other {
                         in_flight: &|_, _| true,
                         overdue: &|_, _| false,
                         catalogue,
+                        has_capacity: &|_, _| true,
                         token_hash: &|step, _| Digest::of(step.as_str().as_bytes()),
                     };
                     running::drive(state, &context)

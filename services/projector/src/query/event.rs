@@ -257,7 +257,7 @@ fn omitted_runs(range: SequenceRange, hashes: &[Digest], rows: &[StoredRow]) -> 
         let leaf = tree::leaf(hash.bytes());
         match runs.last_mut() {
             Some(run) if run.sequence + run.leaves.len() as u64 == sequence => {
-                run.leaves.push(leaf)
+                run.leaves.push(leaf);
             }
             Some(_) | None => runs.push(OmittedEvents {
                 stream: range.stream.name(),

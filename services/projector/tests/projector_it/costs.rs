@@ -184,6 +184,18 @@ impl Timers for Counted {
         self.journal.arm(timer).await
     }
 
+    async fn first_armed(
+        &self,
+        service: Service,
+        workspace: &WorkspaceId,
+        key: &str,
+        count: usize,
+    ) -> Result<Vec<AggregateId>, Unavailable> {
+        self.journal
+            .first_armed(service, workspace, key, count)
+            .await
+    }
+
     async fn armed(
         &self,
         service: Service,

@@ -400,6 +400,7 @@ fn next(
         in_flight: &|_, _| true,
         overdue: &|_, _| false,
         catalogue,
+        has_capacity: &|_, _| true,
         token_hash: &|step, attempt| Digest::of(format!("{step}{attempt}").as_bytes()),
     };
     let driven = running::drive(state, &context);

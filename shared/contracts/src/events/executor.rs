@@ -6,6 +6,7 @@ use serde_json::{Map, Value};
 
 use crate::{
     canonical::Digest,
+    concurrency::{ConcurrencyLimit, SlotHolder},
     facts::ApprovalRule,
     hold::HeldSteps,
     ids::{BlockId, ExecutionId, Incarnation, Pin, PlanId, PrincipalId, RunId, StepId},
@@ -77,6 +78,24 @@ payload! {
         catalogue: u64,
         #[serde(rename = "factsdigest")]
         facts_digest: Digest,
+    }
+
+    /// A step is allowed to start, but must wait for a free slot of a concurrency limit.
+    StepQueued {
+        execution_id: ExecutionId,
+        run_id: RunId,
+        step_id: StepId,
+        limit: ConcurrencyLimit,
+        queued_at: Timestamp,
+        catalogue: u64,
+    }
+
+    /// The slots of a concurrency limit changed hands. A slot is taken before the step's start event is stored.
+    SlotsUpdated {
+        limit: ConcurrencyLimit,
+        /// All current holders.
+        holders: Vec<SlotHolder>,
+        updated_at: Timestamp,
     }
 
     /// A step attempt started. This is a write-ahead record: the request is dispatched only after the event is

@@ -61,6 +61,8 @@ pub enum Standing {
     Start,
     /// No worker is connected for a step's skill.
     Worker,
+    /// A step is waiting for a free slot of a concurrency limit.
+    Capacity,
     /// The execution is waiting for the result of an asynchronous step.
     Completion,
     /// A step will be retried later.

@@ -137,6 +137,7 @@ impl Stage {
             | EventName::StepResolved
             | EventName::StepCorrected
             | EventName::StepReopened
+            | EventName::StepQueued
             | EventName::StepStarted
             | EventName::StepAccepted
             | EventName::StepCompleted
@@ -161,6 +162,7 @@ impl Stage {
             | EventName::NoticesSet
             | EventName::NoticeTestRequested
             | EventName::BudgetUpdated
+            | EventName::SlotsUpdated
             | EventName::NoticesReported => Self::Catalogue,
             EventName::IncidentRaised | EventName::IncidentResolved => Self::Incident,
         }

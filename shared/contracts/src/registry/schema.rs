@@ -88,6 +88,8 @@ fn required_by_reference(event: EventName) -> Option<&'static [&'static str]> {
         | EventName::PrincipalTokensChanged
         | EventName::PrincipalRevoked
         | EventName::VoteLapsed
+        | EventName::StepQueued
+        | EventName::SlotsUpdated
         | EventName::NoticesSet
         | EventName::NoticeTestRequested
         | EventName::NoticesReported

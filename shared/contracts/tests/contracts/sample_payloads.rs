@@ -91,6 +91,14 @@ fn fields(event: EventName) -> Value {
         | EventName::PrincipalChanged
         | EventName::PrincipalTokensChanged
         | EventName::PrincipalRevoked => principals(event),
+        EventName::StepQueued => of_step(json!({
+            "limit": { "of": "support.desk", "max": 2 }, "queuedAt": AT, "catalogue": 17,
+        })),
+        EventName::SlotsUpdated => json!({
+            "limit": { "of": "support.desk", "max": 2 },
+            "holders": [{ "executionId": EXECUTION, "call": { "stepId": "refund", "version": 7 }, "since": AT }],
+            "updatedAt": AT,
+        }),
         EventName::VoteLapsed => of_step(json!({
             "blockId": BLOCK, "voter": "grace@example.org", "cause": "revoked", "lapsedAt": AT, "catalogue": 17,
         })),

@@ -29,6 +29,9 @@ pub struct Context<'a> {
     /// Returns whether the timer for another process's attempt of a step ([`super::waits::remote_attempts`]) has
     /// fired. If so, that process is presumed dead, because it would otherwise have finished the attempt.
     pub overdue: &'a dyn Fn(&StepId, u32) -> bool,
+    /// Returns whether a step may be given a slot of the concurrency limit with this name. The caller must claim the
+    /// slot before it stores the step's start event.
+    pub has_capacity: &'a dyn Fn(&StepId, &str) -> bool,
     pub catalogue: &'a Catalogue,
     /// Returns the hash of the completion token for an attempt of a step.
     pub token_hash: &'a dyn Fn(&StepId, u32) -> Digest,

@@ -146,6 +146,7 @@ fn apply(known: &mut ExecutionState, recorded: &RecordedEvent) -> FoldResult {
         Event::ExecutionApproved(event) => steps::approved(known, recorded, event),
         Event::ExecutionRejected(event) => steps::rejected(known, recorded, event),
         Event::VoteLapsed(event) => steps::vote_lapsed(known, event),
+        Event::StepQueued(event) => steps::queued(known, event),
         Event::StepStarted(event) => steps::started(known, recorded, event),
         Event::StepAccepted(event) => steps::accepted(known, event),
         Event::StepReported(event) => steps::reported(known, event),
@@ -192,6 +193,7 @@ fn apply(known: &mut ExecutionState, recorded: &RecordedEvent) -> FoldResult {
         | Event::NoticeTestRequested(_)
         | Event::NoticesReported(_)
         | Event::BudgetUpdated(_)
+        | Event::SlotsUpdated(_)
         | Event::IncidentRaised(_)
         | Event::IncidentResolved(_) => {
             Err("the event belongs to a different kind of aggregate".to_owned())

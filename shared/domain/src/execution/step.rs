@@ -5,6 +5,7 @@ use std::{collections::BTreeMap, sync::Arc};
 use compiler::binding::StepResult;
 use contracts::{
     canonical::Digest,
+    concurrency::Queued,
     events::{
         executor::{EffectOutcome, StepBlocked, StepFailed, VoteLapsed},
         intake::{ReportedOutcome, Resolution, StepCorrected, StepReported, StepResolved},
@@ -101,6 +102,8 @@ pub struct Step {
     pub awaits_worker_since: Option<Timestamp>,
     /// The hold that blocked the step at the executor's last check.
     pub held: Option<Arc<Hold>>,
+    /// Set if the step had to wait for a concurrency limit at the executor's last check.
+    pub queued: Option<Queued>,
     /// The last resolution of the step.
     pub resolved: Option<Arc<StepResolved>>,
     /// Set if `resolved` was recorded during a rollback.
@@ -297,6 +300,7 @@ impl Step {
             failure: None,
             awaits_worker_since: None,
             held: None,
+            queued: None,
             resolved: None,
             resolved_during: None,
         }
@@ -319,6 +323,21 @@ impl Step {
     /// Returns the hold that blocks the step.
     pub fn awaited_hold(&self) -> Option<&Arc<Hold>> {
         self.held.as_ref().filter(|_| self.is_waiting_to_start())
+    }
+
+    /// Returns the concurrency limit that the step is waiting for.
+    pub fn awaited_slot(&self) -> Option<&Queued> {
+        self.queued.as_ref().filter(|_| self.is_waiting_to_start())
+    }
+
+    /// Returns whether the step is waiting for a hold or a slot, in which case its own retry time has passed.
+    pub fn is_delayed(&self) -> bool {
+        self.held.is_some() || self.queued.is_some()
+    }
+
+    /// Forgets the hold or limit that the step was waiting for.
+    pub(super) fn clear_delay(&mut self) {
+        (self.held, self.queued) = (None, None);
     }
 
     /// Returns whether the step is waiting for its first or next attempt, and not for a verdict.

@@ -2,11 +2,13 @@
 //!
 //! * [`permission`]: whether policy and approvers allow the step to start
 //! * [`lapsing`]: whether a vote no longer counts
+//! * [`queueing`]: whether the step waits for a concurrency limit
 //! * [`skipping`]: whether the step is skipped
 //! * [`warnings`]: the warnings shown to its approvers
 
 mod lapsing;
 mod permission;
+mod queueing;
 mod skipping;
 mod warnings;
 
@@ -60,8 +62,8 @@ pub use crate::execution::step::idempotency_key;
 /// The next transition of a step.
 pub(super) enum Transition {
     Idle,
-    /// The step starts, is taken over from another process, is proposed for a verdict, opens an approval request, or
-    /// loses a vote.
+    /// The step starts, is taken over from another process, is proposed for a verdict, opens an approval request,
+    /// loses a vote, or is queued.
     Advance(Event),
     /// The step is ready but must wait until the hold is lifted.
     Held(Arc<Hold>),
@@ -203,18 +205,7 @@ fn try_start(
     }
     let inputs = match known.effective_for(step).inputs_with_rules(known.rules) {
         Ok(inputs) => inputs,
-        Err(unresolved) => {
-            let message: Vec<String> = unresolved.iter().map(ToString::to_string).collect();
-            return Transition::Stop(StopReason::of_step(
-                FailureCode::StepFailed,
-                &step.id,
-                format!(
-                    "cannot resolve the inputs of step `{}`: {}",
-                    step.id,
-                    message.join("; ")
-                ),
-            ));
-        }
+        Err(unresolved) => return Transition::Stop(unresolved_inputs(step, &unresolved)),
     };
     let skill = catalogue.skill(&known.workspace, &step.uses);
     let read = CatalogueReadSet {
@@ -257,7 +248,21 @@ fn try_start(
             rules: RULES_VERSION,
         }
         .into(),
-        Permission::Granted => started(known, run, step, state, inputs_digest, &read, context),
+        Permission::Granted => {
+            return queueing::wait_for_slot(known, run, step, state, context).unwrap_or_else(
+                || {
+                    Transition::Advance(started(
+                        known,
+                        run,
+                        step,
+                        state,
+                        inputs_digest,
+                        &read,
+                        context,
+                    ))
+                },
+            );
+        }
         Permission::NeedsApproval { rule, reason } => StepBlocked {
             execution_id: known.id,
             run_id,
@@ -289,6 +294,13 @@ fn try_start(
         }
     };
     Transition::Advance(event)
+}
+
+fn unresolved_inputs(step: &PlanStep, unresolved: &[impl ToString]) -> StopReason {
+    let causes: Vec<String> = unresolved.iter().map(ToString::to_string).collect();
+    let (id, causes) = (&step.id, causes.join("; "));
+    let message = format!("cannot resolve the inputs of step `{id}`: {causes}");
+    StopReason::of_step(FailureCode::StepFailed, id, message)
 }
 
 /// Validates the fully resolved inputs against the action's schema, and returns a stop reason if they are invalid.

@@ -141,9 +141,9 @@ fn run_timers(known: &ExecutionState, run: &Run, catalogue: &Catalogue) -> Vec<W
             });
         }
         match &step.state {
-            // A paused or held step needs no retry timer, because the event that resumes the run or lifts the hold
-            // triggers the executor.
-            StepState::RetryWait { at } if !is_paused && step.held.is_none() => waits.push(Wait {
+            // A paused, held or queued step needs no retry timer, because whatever ends that wait triggers the
+            // executor.
+            StepState::RetryWait { at } if !is_paused && !step.is_delayed() => waits.push(Wait {
                 due: *at,
                 kind: WaitKind::Retry(plan_step.id.clone()),
             }),

@@ -38,7 +38,9 @@ pub fn explain_execution(record: &ExecutionRecord) -> Vec<Explained> {
         Status::Stopping => {
             all.push(explain_stopping(record));
             all.extend(record.held.iter().flatten().map(explain_hold));
-            all.extend(steps().filter_map(|step| explain_step_wait(record, step)));
+            all.extend(steps().filter_map(|step| {
+                explain_queue(step).or_else(|| explain_step_wait(record, step))
+            }));
         }
         Status::Received
         | Status::AwaitingDraft
@@ -51,7 +53,9 @@ pub fn explain_execution(record: &ExecutionRecord) -> Vec<Explained> {
             all.extend(record.paused.as_ref().map(explain_pause));
             all.extend(record.held.iter().flatten().map(explain_hold));
             all.extend(explain_execution_wait(record));
-            all.extend(steps().filter_map(|step| explain_step_wait(record, step)));
+            all.extend(steps().filter_map(|step| {
+                explain_queue(step).or_else(|| explain_step_wait(record, step))
+            }));
             if all.iter().all(|it| it.kind == Standing::InDoubt) {
                 all.push(explain_next_action(record));
             }
@@ -231,6 +235,21 @@ fn explain_execution_wait(record: &ExecutionRecord) -> Option<Explained> {
     } else {
         None
     }
+}
+
+fn explain_queue(step: &StepSummary) -> Option<Explained> {
+    let queued = step.queued.as_ref()?;
+    let (of, max) = (sanitize_text(&queued.limit.of), queued.limit.max);
+    let description = format!("has been queued for `{of}` (concurrency limit: {max})");
+    let explained = explain_step(
+        Standing::Capacity,
+        step,
+        &description,
+        Some(queued.since),
+        None,
+    );
+    let next = "Wait for the earlier calls to finish, or raise the limit in the policy bundle's `concurrency` field.";
+    Some(with_next_action(explained, next, []))
 }
 
 /// Explains what a step is waiting for.

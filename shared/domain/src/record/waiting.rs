@@ -50,8 +50,11 @@ fn run_waiting_for(known: &ExecutionState, run: &Run) -> BTreeSet<WaitingFor> {
     let plan = run.evaluated.compiled.plan.steps.iter();
     let steps = plan.filter_map(|it| Some((it, run.steps.get(&it.id)?)));
     for (planned, step) in steps.filter(|(_, step)| known.may_progress(step)) {
+        if step.awaited_slot().is_some() && !is_paused {
+            waits.insert(WaitingFor::Capacity);
+        }
         match &step.state {
-            StepState::RetryWait { .. } if step.held.is_some() => false,
+            StepState::RetryWait { .. } if step.is_delayed() => false,
             StepState::RetryWait { .. } => waits.insert(WaitingFor::Retry),
             StepState::Accepted { .. } => waits.insert(WaitingFor::Completion),
             StepState::Started(_) if steps::awaits_signal(planned) => {

@@ -71,6 +71,8 @@ pub enum Input {
 
 #[derive(Clone)]
 pub struct World {
+    /// Whether every concurrency limit has no free slot.
+    pub limits_are_full: bool,
     pub registry: Registry,
     pub verifier: fake_verifier::FakeVerifier,
     pub now: i64,
@@ -165,6 +167,7 @@ pub fn submitted(submission: Submission) -> World {
 impl World {
     pub fn empty() -> Self {
         Self {
+            limits_are_full: false,
             registry: Registry::standard(),
             verifier: fake_verifier::FakeVerifier::default(),
             now: 0,
@@ -460,6 +463,7 @@ impl World {
                 in_flight: &|_, _| !self.attempts_lost,
                 overdue: &|_, _| self.overdue,
                 catalogue: &self.registry.catalogue,
+                has_capacity: &|_, _| !self.limits_are_full,
                 token_hash: &|step, attempt| token_hash(step.as_str(), attempt),
             },
         )

@@ -244,9 +244,9 @@ impl RejectionReader {
 
 /// A stored message, with its headers and payload in base64.
 #[derive(Deserialize)]
-struct Base64Message {
-    seq: u64,
-    subject: String,
+pub(super) struct Base64Message {
+    pub seq: u64,
+    pub subject: String,
     #[serde(default)]
     hdrs: String,
     #[serde(default)]
@@ -272,7 +272,7 @@ impl Base64Message {
     }
 }
 
-async fn fetch_message(
+pub(super) async fn fetch_message(
     link: &Link,
     stream: &str,
     request: Value,

@@ -12,6 +12,7 @@ use serde_json::json;
 
 use super::{
     call::{CallError, READ_TIMEOUT},
+    inbox::fetch_message,
     journal::JetStreamJournal,
 };
 use crate::{Unavailable, layout::TIMERS, timer::Timer};
@@ -40,12 +41,37 @@ impl JetStreamJournal {
     ) -> Result<Vec<AggregateId>, Unavailable> {
         let mut executions = Vec::new();
         for shard in Shard::all() {
-            let filter = Timer::armed_filter(service, workspace, shard, key);
+            let filter = Timer::armed_filter(service, workspace, Some(shard), key);
             let listed = self.timers(&filter).await;
             let subjects = listed.map_err(|error| {
                 Unavailable::new(format!("list timers with key `{key}`"), error)
             })?;
             executions.extend(subjects.iter().filter_map(|it| Timer::armed_for(it)));
+        }
+        Ok(executions)
+    }
+
+    /// Lists the first `count` executions that have this timer, in the order of the stream.
+    pub(super) async fn first_executions_with_timer(
+        &self,
+        service: Service,
+        workspace: &WorkspaceId,
+        key: &str,
+        count: usize,
+    ) -> Result<Vec<AggregateId>, Unavailable> {
+        let filter = Timer::armed_filter(service, workspace, None, key);
+        let (mut executions, mut next) = (Vec::new(), 1);
+        for _ in 0..count {
+            let request = json!({ "seq": next, "next_by_subj": filter });
+            let found = fetch_message(&self.link, TIMERS, request).await;
+            let found = found.map_err(|error| {
+                Unavailable::new(format!("read timers with key `{key}`"), error)
+            })?;
+            let Some(found) = found else { break };
+            next = found.seq + 1;
+            // A timer that is replaced during the listing appears twice.
+            let execution = Timer::armed_for(&found.subject).filter(|it| !executions.contains(it));
+            executions.extend(execution);
         }
         Ok(executions)
     }

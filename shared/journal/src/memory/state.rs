@@ -55,6 +55,7 @@ pub(super) struct State {
     /// Fired but unacknowledged timers, numbered in firing order.
     fired: BTreeMap<u64, Timer>,
     timers_fired: u64,
+    timers_armed: u64,
     consumers: BTreeMap<String, Consumer>,
     pub servers: Vec<Server>,
     pub listeners: Vec<Listener>,
@@ -110,6 +111,8 @@ impl StreamMessage {
 }
 
 struct ScheduledTimer {
+    /// Higher than that of every timer that was scheduled earlier.
+    order: u64,
     fires_at: Timestamp,
     timer: Timer,
 }
@@ -156,6 +159,7 @@ impl State {
             armed: BTreeMap::new(),
             fired: BTreeMap::new(),
             timers_fired: 0,
+            timers_armed: 0,
             consumers: BTreeMap::new(),
             listeners: Vec::new(),
             servers: Vec::new(),
@@ -367,13 +371,24 @@ impl State {
             return;
         }
         let fires_at = self.now.plus_ms(timer.after_ms);
-        self.armed.insert(slot, ScheduledTimer { fires_at, timer });
+        self.timers_armed += 1;
+        let order = self.timers_armed;
+        self.armed.insert(
+            slot,
+            ScheduledTimer {
+                order,
+                fires_at,
+                timer,
+            },
+        );
         self.fire();
     }
 
-    /// Lists the executions that have a timer scheduled for `service` under `key`.
+    /// Lists the executions that have a timer scheduled for `service` under `key`, oldest first.
     pub fn armed(&self, service: Service, workspace: &WorkspaceId, key: &str) -> Vec<AggregateId> {
-        let timers = self.armed.values().map(|armed| &armed.timer);
+        let mut timers: Vec<_> = self.armed.values().collect();
+        timers.sort_by_key(|armed| armed.order);
+        let timers = timers.into_iter().map(|armed| &armed.timer);
         let named = timers.filter(|timer| timer.service == service && timer.key == key);
         let executions = named.map(|timer| &timer.aggregate).filter(|aggregate| {
             aggregate.kind() == AggregateKind::Execution && aggregate.workspace() == workspace

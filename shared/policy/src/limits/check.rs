@@ -134,3 +134,19 @@ fn is_skill_or_action(text: &str) -> bool {
         Some((key, action)) => is_skill(key) && action.parse::<ActionName>().is_ok(),
     }
 }
+
+/// Validates a bundle's concurrency limits.
+pub fn concurrency_findings(bundle: &Bundle) -> Vec<BundleFinding> {
+    let check = |(of, max): (&String, &u32)| {
+        let error = if !is_skill_or_action(of) {
+            let of = of.chars().take(200).collect();
+            BundleError::LimitScopeInvalid { of }
+        } else if !(1..=contracts::concurrency::CALLS_MAX).contains(max) {
+            BundleError::ConcurrencyRange { max: *max }
+        } else {
+            return None;
+        };
+        Some(error.finding_at(json_pointer("concurrency", of)))
+    };
+    bundle.concurrency.iter().filter_map(check).collect()
+}

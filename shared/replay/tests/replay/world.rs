@@ -447,6 +447,7 @@ impl World {
             overdue: &|_, _| false,
             in_flight: &|step, attempt| self.is_dispatched(state, step, attempt),
             catalogue: &self.catalogue,
+            has_capacity: &|_, _| true,
             token_hash: &token_hash,
         };
         running::drive(state, &context)

@@ -235,6 +235,8 @@ impl Execution {
             | Event::PrincipalTokensChanged(_)
             | Event::PrincipalRevoked(_)
             | Event::VoteLapsed(_)
+            | Event::StepQueued(_)
+            | Event::SlotsUpdated(_)
             | Event::NoticesSet(_)
             | Event::NoticeTestRequested(_)
             | Event::NoticesReported(_)

@@ -1,7 +1,7 @@
 //! The contents of the tables.
 
 use contracts::plan::Status;
-use domain::execution::{Execution, Stage, attempt_outcome::Outcome, intake::Submission};
+use domain::execution::{Execution, attempt_outcome::Outcome, intake::Submission};
 use serde_json::json;
 use testkit::postgres::Postgres;
 use warehouse::{approvals::Approvals, rows::ApprovalStatus};

@@ -47,7 +47,8 @@ pub struct Filter {
     /// Filter by the schedule that submitted the execution
     #[arg(long, value_name = "SCHEDULE")]
     schedule: Option<ScheduleId>,
-    /// Filter by what the execution is waiting for: draft, start, approval, resume, retry, completion, time, hold
+    /// Filter by what the execution is waiting for: draft, start, approval, resume, retry, completion, time, hold,
+    /// capacity
     /// or signal; may be repeated
     #[arg(long, value_name = "WHAT", value_delimiter = ',', value_parser = parse_waiting_for)]
     waiting_for: Vec<WaitingFor>,

@@ -130,6 +130,7 @@ fn write_to(directory: &Path, bundle: &Bundle) -> std::io::Result<()> {
         trust,
         inputs,
         limits,
+        concurrency,
         time_zone,
     } = bundle;
     let settings = Settings {
@@ -138,6 +139,7 @@ fn write_to(directory: &Path, bundle: &Bundle) -> std::io::Result<()> {
         trust,
         inputs,
         limits,
+        concurrency,
         time_zone: time_zone.as_deref(),
     };
     let text = serde_json::to_string_pretty(&settings)?;
@@ -156,6 +158,8 @@ struct Settings<'a> {
     inputs: &'a BTreeMap<String, InputType>,
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     limits: &'a BTreeMap<String, Limit>,
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    concurrency: &'a BTreeMap<String, u32>,
     #[serde(skip_serializing_if = "Option::is_none")]
     time_zone: Option<&'a str>,
 }

@@ -177,6 +177,8 @@ message! {
         output_deviations: u32,
         /// Present while the step is waiting for a tool that is unreachable or rate-limited.
         awaits_tool: bool,
+        /// Present while the step is waiting for a free slot of a concurrency limit.
+        queued: crate::concurrency::Queued,
         /// Present if the step is a completed read, which has no side effects.
         completed_read: bool,
         /// Present if the step completed after another attempt had an unknown outcome. That attempt may have taken
@@ -290,10 +292,12 @@ pub enum WaitingFor {
     Hold,
     /// An external signal.
     Signal,
+    /// A free slot of a concurrency limit.
+    Capacity,
 }
 
 impl WaitingFor {
-    pub const ALL: [Self; 9] = [
+    pub const ALL: [Self; 10] = [
         Self::Draft,
         Self::Start,
         Self::Approval,
@@ -303,6 +307,7 @@ impl WaitingFor {
         Self::Time,
         Self::Hold,
         Self::Signal,
+        Self::Capacity,
     ];
 
     pub const fn as_str(self) -> &'static str {
@@ -316,6 +321,7 @@ impl WaitingFor {
             Self::Time => "time",
             Self::Hold => "hold",
             Self::Signal => "signal",
+            Self::Capacity => "capacity",
         }
     }
 }

@@ -9,10 +9,12 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use compiler::{binding::memory_size, rules::Rules};
 use contracts::{
+    concurrency::Queued,
     events::{
         executor::{
             EffectOutcome, ExecutionHeld, FailureCode, StepAccepted, StepBlocked, StepCompensated,
-            StepCompleted, StepFailed, StepProposed, StepSkipped, StepStarted, VoteLapsed,
+            StepCompleted, StepFailed, StepProposed, StepQueued, StepSkipped, StepStarted,
+            VoteLapsed,
         },
         intake::{ExecutionApproved, ExecutionRejected, ReportedOutcome, StepReported},
         verifier::StepJudged,
@@ -96,11 +98,25 @@ pub(super) fn held(known: &mut ExecutionState, event: &ExecutionHeld) -> FoldRes
             match step.state {
                 StepState::Pending | StepState::RetryWait { .. } if step.open_block().is_none() => {
                     step.held = Some(Arc::clone(&hold));
+                    step.queued = None;
                 }
                 _ => return Err("the step is not waiting to start".to_owned()),
             }
         }
     }
+    Ok(())
+}
+
+pub(super) fn queued(known: &mut ExecutionState, event: &StepQueued) -> FoldResult {
+    let step = runnable_step(known, event.run_id, &event.step_id)?;
+    if !step.is_waiting_to_start() || step.open_block().is_some() {
+        return Err("the step is not waiting to start".to_owned());
+    }
+    step.held = None;
+    step.queued = Some(Queued {
+        limit: event.limit.clone(),
+        since: event.queued_at,
+    });
     Ok(())
 }
 
@@ -112,7 +128,7 @@ pub(super) fn proposed(
     let step = runnable_step(known, event.run_id, &event.step_id)?;
     match step.state {
         StepState::Pending | StepState::RetryWait { .. } if step.open_block().is_none() => {
-            step.held = None;
+            step.clear_delay();
             let may_have_happened = !step.unknown_outcomes.is_empty();
             step.reservations
                 .replace_inputs(event.inputs_digest, may_have_happened);
@@ -170,7 +186,7 @@ pub(super) fn blocked(known: &mut ExecutionState, event: &Arc<StepBlocked>) -> F
             step.state = StepState::Pending;
             step.blocks += 1;
             step.lapse = None;
-            step.held = None;
+            step.clear_delay();
             step.block = Some(Block {
                 opened: Arc::clone(event),
                 tier,
@@ -327,7 +343,7 @@ pub(super) fn started(
         step.unknown_outcomes
             .insert(abandoned.number, unknown_outcome);
     }
-    step.held = None;
+    step.clear_delay();
     step.attempts = event.attempt;
     step.reservations.record_attempt();
     step.tokens.insert(event.attempt, event.token_hash);

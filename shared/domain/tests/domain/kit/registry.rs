@@ -185,8 +185,11 @@ impl Registry {
 
     /// Activates the named bundle.
     pub fn activate(&mut self, name: &str) {
-        let bundle = bundle(name);
-        let hash = policy(name);
+        self.activate_bundle(bundle(name));
+    }
+
+    pub fn activate_bundle(&mut self, bundle: Bundle) {
+        let hash = bundle.hash().unwrap();
         let aggregate = AggregateId::policy(workspace());
         let requested = PolicyActivationRequested {
             hash,

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use contracts::{
     canonical::Digest,
+    concurrency::ConcurrencyLimit,
     event::{Event, EventName},
     events::principal,
     events::{RULES_VERSION, executor, host, intake, notifier, planner, verifier},
@@ -308,6 +309,29 @@ pub fn sample(name: EventName, world: &World) -> Event {
             reason: None,
             by: None,
             revoked_at: time,
+            rules,
+        }
+        .into(),
+        EventName::StepQueued => executor::StepQueued {
+            execution_id,
+            run_id,
+            step_id,
+            limit: ConcurrencyLimit {
+                of: "ops".to_owned(),
+                max: 1,
+            },
+            queued_at: time,
+            catalogue: 0,
+            rules,
+        }
+        .into(),
+        EventName::SlotsUpdated => executor::SlotsUpdated {
+            limit: ConcurrencyLimit {
+                of: "ops".to_owned(),
+                max: 1,
+            },
+            holders: Vec::new(),
+            updated_at: time,
             rules,
         }
         .into(),

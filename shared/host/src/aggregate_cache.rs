@@ -7,8 +7,9 @@ use std::{
 };
 
 use contracts::subject::AggregateId;
-use host::{aggregate::Aggregate, process::Host, tracked::Tracked};
 use tokio::sync::{Mutex as AsyncMutex, OwnedMutexGuard};
+
+use crate::{aggregate::Aggregate, process::Host, tracked::Tracked};
 
 pub struct AggregateCache<A> {
     /// The number of idle aggregates to keep.

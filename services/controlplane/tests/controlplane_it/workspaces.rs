@@ -1,0 +1,1 @@
+//! Creating workspaces while the control plane is running.

@@ -1,0 +1,290 @@
+//! Enforces concurrency limits across executions and executors. See [`domain::slots`] for the rules.
+//!
+//! An execution joins a limit's queue by setting a timer, so the queue is the order of those timers on the broker.
+//! Whoever finds a free slot reserves it for the first execution in the queue, and fires that execution's timer.
+//!
+//! While a limit has a queue, it also has one timer of its own. That timer applies changes to the limit, and repairs
+//! what a crash or a corrupt execution has left behind.
+
+use contracts::{
+    concurrency::{CALLS_MAX, ConcurrencyLimit, SlotCall, SlotHolder},
+    event::Service,
+    ids::{ExecutionId, WorkspaceId},
+    record::Cause,
+    subject::AggregateId,
+};
+use domain::{
+    catalogue::Catalogue,
+    execution::Execution,
+    slots::{self, Slots},
+};
+use host::{
+    aggregate,
+    aggregate_cache::AggregateCache,
+    failpoint,
+    process::Host,
+    processing_error::ProcessingError,
+    write::{WriteError, Writer},
+};
+use journal::{history::LoadError, timer::Timer};
+use telemetry::trace::event_span::Parent;
+use tokio::time::Instant;
+
+/// The maximum number of limits cached between uses.
+const CACHED_MAX: usize = 1024;
+
+/// The maximum number of write conflicts with other executors, before the message is retried later.
+const ATTEMPTS_MAX: u32 = 50;
+
+/// The prefix of the key of a limit's timers, which is followed by the limit's skill or action.
+const TIMER_PREFIX: &str = "slot:";
+
+/// The delay of a queued execution's timer. Every timer needs one, but this one is meant to be fired early.
+const QUEUE_TIMER_MS: u64 = 30 * 24 * 60 * 60 * 1000;
+
+/// The interval of a limit's own timer.
+const INSPECTION_INTERVAL_MS: u64 = 15_000;
+
+/// The age at which a slot is released although its start event was never stored. No process appends an event that
+/// was decided this long ago: see [`host::freshness::FOLD_AGE_MAX`].
+const UNSTARTED_MS_MAX: u64 = 10 * 60 * 1000;
+
+/// A limit in a workspace.
+pub struct Limit<'a> {
+    pub workspace: &'a WorkspaceId,
+    pub limit: ConcurrencyLimit,
+}
+
+impl<'a> Limit<'a> {
+    /// Looks up the limit on `of`. A limit that has been removed lets its queue drain at the highest rate.
+    pub fn current(workspace: &'a WorkspaceId, of: &str, catalogue: &Catalogue) -> Self {
+        let policy = catalogue.active_policy(workspace);
+        let max = policy.and_then(|it| it.bundle.concurrency.get(of).copied());
+        let limit = ConcurrencyLimit {
+            of: of.to_owned(),
+            max: max.unwrap_or(CALLS_MAX),
+        };
+        Self { workspace, limit }
+    }
+
+    /// Adds an execution to the end of the queue, unless it is already queued.
+    pub async fn enqueue(
+        &self,
+        host: &Host,
+        execution: ExecutionId,
+    ) -> Result<(), ProcessingError> {
+        let queued = self.timer(host, self.execution(execution), QUEUE_TIMER_MS);
+        let inspection = self.timer(host, self.aggregate(), INSPECTION_INTERVAL_MS);
+        for timer in [queued, inspection] {
+            let keep_existing = true;
+            host.journal
+                .arm(&Timer {
+                    keep_existing,
+                    ..timer
+                })
+                .await?;
+        }
+        Ok(())
+    }
+
+    async fn queue(&self, host: &Host, count: usize) -> Result<Vec<ExecutionId>, ProcessingError> {
+        let key = self.timer_key();
+        let first = host
+            .journal
+            .first_armed(Service::Executor, self.workspace, &key, count);
+        Ok(first
+            .await?
+            .iter()
+            .filter_map(AggregateId::execution_id)
+            .collect())
+    }
+
+    /// Wakes executions, which also removes them from the queue.
+    async fn wake(&self, host: &Host, executions: Vec<ExecutionId>) -> Result<(), ProcessingError> {
+        for id in executions {
+            host.journal
+                .arm(&self.timer(host, self.execution(id), 0))
+                .await?;
+        }
+        Ok(())
+    }
+
+    fn aggregate(&self) -> AggregateId {
+        AggregateId::slots(self.workspace.clone(), &self.limit.of)
+    }
+
+    fn execution(&self, id: ExecutionId) -> AggregateId {
+        AggregateId::execution(self.workspace.clone(), id)
+    }
+
+    fn timer_key(&self) -> String {
+        format!("{TIMER_PREFIX}{}", self.limit.of)
+    }
+
+    fn timer(&self, host: &Host, aggregate: AggregateId, after_ms: u64) -> Timer {
+        Timer {
+            service: Service::Executor,
+            aggregate,
+            key: self.timer_key(),
+            version: 0,
+            due: host.now().plus_ms(after_ms),
+            after_ms,
+            wake: None,
+            keep_existing: false,
+        }
+    }
+}
+
+/// Returns the skill or action whose limit a timer belongs to.
+pub fn limit_of_timer(key: &str) -> Option<&str> {
+    key.strip_prefix(TIMER_PREFIX)
+}
+
+/// What to do with a limit's slots in one append.
+pub struct Change<'a> {
+    /// Selects the slots to release.
+    pub release: &'a (dyn Fn(&SlotHolder) -> bool + Sync),
+    /// The call that needs a slot.
+    pub claim: Option<(ExecutionId, SlotCall)>,
+    /// Whether to offer free slots to the queue even if this change releases none.
+    pub serves_queue: bool,
+}
+
+/// This process's access to the slots of all limits.
+pub struct SlotStore(AggregateCache<Slots>);
+
+impl SlotStore {
+    pub const fn new() -> Self {
+        Self(AggregateCache::new(CACHED_MAX))
+    }
+
+    /// Applies a change. Queued executions get free slots before the claim does. Returns whether the claim succeeded.
+    pub async fn apply(
+        &self,
+        host: &Host,
+        of: &Limit<'_>,
+        change: Change<'_>,
+    ) -> Result<bool, ProcessingError> {
+        let (aggregate, limit) = (of.aggregate(), &of.limit);
+        let mut tracked = self.0.lock(host, &aggregate).await;
+        for _ in 0..ATTEMPTS_MAX {
+            tracked
+                .catch_up(host, &aggregate)
+                .await
+                .map_err(unreadable)?;
+            let mut slots = tracked.state.clone();
+            slots.holders.retain(|holder| !(change.release)(holder));
+            let free = slots.free(limit);
+            let queue = if free > 0 && (change.serves_queue || slots != tracked.state) {
+                of.queue(host, free + slots.reserved().count()).await?
+            } else {
+                Vec::new()
+            };
+            let now = tracked.decision_timestamp(host.now(), None);
+            let reserved = slots.reserve(limit, &queue, now);
+            let claim = change.claim.as_ref();
+            let is_claimed = claim.is_some_and(|(id, call)| slots.claim(limit, *id, call, now));
+            if slots != tracked.state {
+                let writer = Writer {
+                    host,
+                    aggregate: &aggregate,
+                    cause: &Cause::default(),
+                    parent: Parent::Trace,
+                    now,
+                };
+                match tracked.append(&writer, slots.to_event(limit, now)).await {
+                    Ok(_) => failpoint::reach("after-slots-stored"),
+                    Err(WriteError::Conflict { .. }) => continue,
+                    Err(error) => return Err(error.into()),
+                }
+            }
+            of.wake(host, reserved).await?;
+            return Ok(is_claimed);
+        }
+        let reason = format!(
+            "repeated conflicts with other executors over the slots of `{}`",
+            limit.of
+        );
+        Err(ProcessingError::Transient(reason))
+    }
+
+    /// Handles the timer of the limit on the skill or action `name`.
+    pub async fn inspect(
+        &self,
+        host: &Host,
+        workspace: &WorkspaceId,
+        name: &str,
+    ) -> Result<(), ProcessingError> {
+        let catalogue = host.catalogue.catalogue_since(Instant::now()).await?;
+        let of = Limit::current(workspace, name, &catalogue);
+        let mut abandoned = Vec::new();
+        for holder in self.read(host, &of).await?.holders {
+            if is_abandoned(host, &of, &holder).await? {
+                abandoned.push(holder);
+            }
+        }
+        let change = Change {
+            release: &|holder| abandoned.contains(holder),
+            claim: None,
+            serves_queue: true,
+        };
+        self.apply(host, &of, change).await?;
+        // The process that reserved a slot may have crashed before it woke the execution.
+        let reserved: Vec<_> = self.read(host, &of).await?.reserved().collect();
+        if !reserved.is_empty() || !of.queue(host, 1).await?.is_empty() {
+            of.wake(host, reserved).await?;
+            let next = of.timer(host, of.aggregate(), INSPECTION_INTERVAL_MS);
+            host.journal.arm(&next).await?;
+        }
+        Ok(())
+    }
+
+    async fn read(&self, host: &Host, of: &Limit<'_>) -> Result<Slots, ProcessingError> {
+        let aggregate = of.aggregate();
+        let mut tracked = self.0.lock(host, &aggregate).await;
+        tracked
+            .catch_up(host, &aggregate)
+            .await
+            .map_err(unreadable)?;
+        Ok(tracked.state.clone())
+    }
+}
+
+/// Returns whether a slot should be released although its own execution has not done so.
+async fn is_abandoned(
+    host: &Host,
+    of: &Limit<'_>,
+    holder: &SlotHolder,
+) -> Result<bool, ProcessingError> {
+    let aggregate = of.execution(holder.execution_id);
+    let execution =
+        match aggregate::load_confirmed::<Execution>(host.journal.as_ref(), &aggregate).await {
+            Ok(execution) => execution,
+            // A corrupt execution causes no further effects.
+            Err(LoadError::Corrupt { .. } | LoadError::Unreadable { .. }) => return Ok(true),
+            Err(error @ (LoadError::Newer { .. } | LoadError::Unavailable(_))) => {
+                return Err(error.into());
+            }
+        };
+    Ok(match (execution.valid_state(), &holder.call) {
+        (None, _) => true,
+        (Some(_), None) => false,
+        (Some(state), Some(call)) if state.head.version < call.version => {
+            host.now().since_ms(holder.since) > UNSTARTED_MS_MAX
+        }
+        (Some(state), Some(call)) => slots::is_finished(call, state),
+    })
+}
+
+/// Unreadable slots do not make an execution corrupt. It waits until they are repaired.
+fn unreadable(error: LoadError) -> ProcessingError {
+    match ProcessingError::from(error) {
+        ProcessingError::Poison { cause, .. } => ProcessingError::Stuck(format!(
+            "{cause}: restore the log from a backup, or remove the concurrency limit"
+        )),
+        other @ (ProcessingError::Transient(_)
+        | ProcessingError::Newer(_)
+        | ProcessingError::Stuck(_)
+        | ProcessingError::Fatal(_)) => other,
+    }
+}

@@ -1,0 +1,163 @@
+//! The slots of a concurrency limit: who holds them, and who gets the next one.
+//!
+//! An executor stores its claim on a slot before it stores the step's start event. The optimistic concurrency check
+//! on that append serializes the claims of all executors. Every event lists all holders, so the state can be restored
+//! from the last event.
+//!
+//! A slot is never released on a timeout while its call may be running. The holder's own history shows when the call
+//! has ended: see [`is_finished`].
+
+use contracts::{
+    concurrency::{ConcurrencyLimit, SlotCall, SlotHolder},
+    event::Event,
+    events::{RULES_VERSION, executor::SlotsUpdated},
+    ids::ExecutionId,
+    plan::PlanStep,
+    record::{Head, RecordedEvent},
+    time::Timestamp,
+};
+
+use crate::{
+    catalogue::Catalogue,
+    execution::{ExecutionState, Run, StepState, steps::is_wait_only},
+    skill,
+};
+
+#[derive(Debug, Clone, PartialEq, Default)]
+pub struct Slots {
+    pub head: Option<Head>,
+    pub holders: Vec<SlotHolder>,
+}
+
+impl Slots {
+    #[must_use]
+    pub fn evolve(mut self, recorded: &RecordedEvent) -> Self {
+        if let Event::SlotsUpdated(event) = &recorded.event {
+            self.holders.clone_from(&event.holders);
+        }
+        self.head = Some(recorded.head());
+        self
+    }
+
+    /// Returns the number of free slots.
+    pub fn free(&self, limit: &ConcurrencyLimit) -> usize {
+        (limit.max as usize).saturating_sub(self.holders.len())
+    }
+
+    /// Returns the executions for which a slot is reserved.
+    pub fn reserved(&self) -> impl Iterator<Item = ExecutionId> {
+        let reservations = self.holders.iter().filter(|it| it.call.is_none());
+        reservations.map(|it| it.execution_id)
+    }
+
+    /// Reserves the free slots for the first executions of `queue`, one each. Returns those executions.
+    pub fn reserve(
+        &mut self,
+        limit: &ConcurrencyLimit,
+        queue: &[ExecutionId],
+        now: Timestamp,
+    ) -> Vec<ExecutionId> {
+        let waiting = queue
+            .iter()
+            .filter(|id| self.reserved().all(|it| it != **id));
+        let chosen: Vec<ExecutionId> = waiting.take(self.free(limit)).copied().collect();
+        self.holders.extend(chosen.iter().map(|id| SlotHolder {
+            execution_id: *id,
+            call: None,
+            since: now,
+        }));
+        chosen
+    }
+
+    /// Takes the execution's reserved slot, or else a free one. Returns `false` if there is neither.
+    pub fn claim(
+        &mut self,
+        limit: &ConcurrencyLimit,
+        execution_id: ExecutionId,
+        call: &SlotCall,
+        now: Timestamp,
+    ) -> bool {
+        let mut own = self
+            .holders
+            .iter()
+            .filter(|it| it.execution_id == execution_id);
+        // If the slot has a later version, the caller's state is stale, and its start event will not be stored.
+        let covers = |held: &SlotCall| held.step_id == call.step_id && held.version >= call.version;
+        if own.any(|it| it.call.as_ref().is_some_and(covers)) {
+            return true;
+        }
+        self.holders
+            .retain(|it| it.execution_id != execution_id || it.call.is_some());
+        let is_free = self.free(limit) > 0;
+        if is_free {
+            self.holders.push(SlotHolder {
+                execution_id,
+                call: Some(call.clone()),
+                since: now,
+            });
+        }
+        is_free
+    }
+
+    /// Returns the event that records the current holders.
+    pub fn to_event(&self, limit: &ConcurrencyLimit, now: Timestamp) -> Event {
+        SlotsUpdated {
+            limit: limit.clone(),
+            holders: self.holders.clone(),
+            updated_at: now,
+            rules: RULES_VERSION,
+        }
+        .into()
+    }
+}
+
+/// Returns whether a call has ended or can no longer start. That is certain only once the history has reached the
+/// version of its start event, because until then another process may be about to store that event.
+pub fn is_finished(call: &SlotCall, holder: &ExecutionState) -> bool {
+    let step = holder.steps().and_then(|steps| steps.get(&call.step_id));
+    let is_running = !holder.is_finished() && step.is_some_and(|step| step.attempt().is_some());
+    holder.head.version >= call.version && !is_running
+}
+
+/// Returns whether an execution keeps its reserved slot although no step can use it yet. A verdict can expire while
+/// its step is queued. Without this, the step would lose its turn each time that it is evaluated again.
+pub fn awaits_verdict(known: &ExecutionState, of: &str, catalogue: &Catalogue) -> bool {
+    let run = known.run().filter(|_| !known.is_finished());
+    let mut steps = run.into_iter().flat_map(Run::steps_with_state);
+    steps.any(|(planned, step)| {
+        matches!(step.state, StepState::Proposed { .. })
+            && known.may_progress(step)
+            && limit_of(known, planned, catalogue).is_some_and(|limit| limit.of == of)
+    })
+}
+
+/// Returns the limit that applies to a step under the active policy: its action's, or else its skill's. A skill's
+/// limit includes the parts that it was split into.
+pub fn limit_of(
+    known: &ExecutionState,
+    step: &PlanStep,
+    catalogue: &Catalogue,
+) -> Option<ConcurrencyLimit> {
+    let limits = &catalogue
+        .active_policy(&known.workspace)?
+        .bundle
+        .concurrency;
+    if limits.is_empty() || is_wait_only(step) {
+        return None;
+    }
+    let key = step.uses.key.as_str();
+    let whole = key
+        .rsplit_once("-part")
+        .and_then(|(whole, _)| whole.parse().ok());
+    let whole = whole.filter(|whole| skill::part_number(whole, key).is_some());
+    let keys = [Some(key.to_owned()), whole.map(|it| it.to_string())];
+    let actions = keys
+        .iter()
+        .flatten()
+        .map(|key| format!("{key}/{}", step.action));
+    let mut names = actions.chain(keys.iter().flatten().cloned());
+    names.find_map(|of| {
+        let max = *limits.get(&of)?;
+        Some(ConcurrencyLimit { of, max })
+    })
+}
