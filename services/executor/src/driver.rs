@@ -153,8 +153,8 @@ struct Driver<'a> {
     /// The timers that this driver has set since the last delivery, plus all timers that keep their original due
     /// time.
     armed: BTreeMap<String, ArmedTimer>,
-    /// When this driver set the `HOLD_LIFTED` or `VOTER_CHANGED` timer. An earlier change may not have notified this
-    /// execution, so the catalog must be confirmed after it.
+    /// When this driver set the `HOLD_LIFTED` or `VOTER_CHANGED` timer, or received a vote. An earlier change may
+    /// not have notified this execution, so the catalog must be confirmed after it.
     awaits_change_since: Option<Instant>,
     /// True if this process has stored an outcome since its last decision on the execution.
     has_stored_outcome: bool,
@@ -231,6 +231,14 @@ impl Driver<'_> {
         if let Some(timer) = wake.timer {
             self.armed.remove(&timer);
             self.timers.insert(timer);
+        }
+        if wake
+            .event
+            .as_ref()
+            .is_some_and(|it| matches!(it.event, Event::ExecutionApproved(_)))
+        {
+            // The approver may have regained a grant just before voting.
+            self.awaits_change_since = self.awaits_change_since.max(Some(received));
         }
         match wake.event {
             Some(event) => self

@@ -45,10 +45,6 @@ const QUEUE_TIMER_MS: u64 = 30 * 24 * 60 * 60 * 1000;
 /// The interval of a limit's own timer.
 const INSPECTION_INTERVAL_MS: u64 = 15_000;
 
-/// The age at which a slot is released although its start event was never stored. No process appends an event that
-/// was decided this long ago: see [`host::freshness::FOLD_AGE_MAX`].
-const UNSTARTED_MS_MAX: u64 = 10 * 60 * 1000;
-
 /// A limit in a workspace.
 pub struct Limit<'a> {
     pub workspace: &'a WorkspaceId,
@@ -269,10 +265,8 @@ async fn is_abandoned(
     Ok(match (execution.valid_state(), &holder.call) {
         (None, _) => true,
         (Some(_), None) => false,
-        (Some(state), Some(call)) if state.head.version < call.version => {
-            host.now().since_ms(holder.since) > UNSTARTED_MS_MAX
-        }
-        (Some(state), Some(call)) => slots::is_finished(call, state),
+        // After a power failure, an execution can finish without ever reaching the version of its claim.
+        (Some(state), Some(call)) => state.is_finished() || slots::is_finished(call, state),
     })
 }
 

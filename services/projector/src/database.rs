@@ -272,6 +272,11 @@ fn migrations() -> Migrator {
             "deputies",
             include_str!("../migrations/0014_deputies.sql"),
         ),
+        migration(
+            15,
+            "reused names",
+            include_str!("../migrations/0015_reused_names.sql"),
+        ),
     ])
 }
 

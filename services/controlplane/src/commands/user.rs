@@ -292,6 +292,11 @@ async fn rotate(args: RotateArgs, global: &GlobalArgs) -> Result<(), Failure> {
                 )));
             }
             let (token, overlap_ms) = (random_secret(), u64::from(args.overlap) * 60_000);
+            let own = location
+                .credentials()?
+                .into_iter()
+                .filter(|it| it.id == *id);
+            let earlier: Vec<_> = own.map(|it| it.token_hash).collect();
             location.rotate(id, &token, (overlap_ms, args.expires), System.now())?;
             let advice = format!(
                 "\nthe broker password is unchanged: to change it, delete `{}` and regenerate the broker \
@@ -299,7 +304,8 @@ async fn rotate(args: RotateArgs, global: &GlobalArgs) -> Result<(), Failure> {
                 password_file(&location.workspace, id)
             );
             print_token(screen, id, &token, &advice);
-            if file::update_stored_token(&location, global, id, &token)? && !screen.is_json() {
+            if file::update_stored_token(&location, global, &earlier, &token)? && !screen.is_json()
+            {
                 screen.line("the current context now uses the new token");
             }
         }

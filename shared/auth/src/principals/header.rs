@@ -57,6 +57,7 @@ impl Unauthenticated {
 impl From<Unauthenticated> for Problem {
     fn from(error: Unauthenticated) -> Self {
         let code = match error.retry_after() {
+            Some(_) if error == Unauthenticated::LogUnavailable => Code::LogUnavailable,
             Some(_) => Code::TokenUnverifiable,
             None => Code::Unauthenticated,
         };

@@ -1,14 +1,14 @@
 //! This process's copy of the principals that the log records.
 //!
-//! The copy is confirmed with the broker when a request finds it too old. While the broker is unreachable, the last
-//! copy stays in use, so that operators can still read the status of the services. No command can be stored then.
+//! The copy is confirmed with the broker when a request finds it too old. If that fails, intake rejects the request.
+//! The projector uses its last copy, so that operators can still read the status of the services.
 
 use std::{
     sync::{Arc, Mutex, MutexGuard, PoisonError},
     time::Duration,
 };
 
-use contracts::hold::PROPAGATION_DELAY_MAX;
+use contracts::{event::Service, hold::PROPAGATION_DELAY_MAX};
 use domain::{catalogue::Catalogue, principal::directory::Directory};
 use host::{catalogue::FollowError, process::Host};
 use journal::format_error_chain;
@@ -17,7 +17,7 @@ use tokio::time::{Instant, timeout};
 /// The maximum age of the copy.
 pub(super) const AGE_MAX: Duration = PROPAGATION_DELAY_MAX.checked_div(2).expect("2 is not 0");
 
-/// How long a request waits for the broker, and how long the broker is left alone after a failure.
+/// How long a query waits for the broker, and how long the broker is left alone after a failure.
 const PATIENCE: Duration = Duration::from_secs(1);
 
 pub(super) struct Recorded {
@@ -43,20 +43,23 @@ impl Recorded {
         }
     }
 
-    /// Returns the directory, confirmed at most `age_max` ago if the broker responds. Returns `None` if the log has
-    /// never been read.
+    /// Returns the directory, confirmed at most `age_max` ago if the broker responds. Returns `None` if there is no
+    /// usable copy.
     pub async fn directory(&self, age_max: Duration) -> Option<Arc<Directory>> {
         let now = Instant::now();
         let earliest = now.checked_sub(age_max).unwrap_or(now);
-        let is_due = {
-            let state = self.state();
-            state.confirmed_at.is_none_or(|at| at <= earliest)
-                && state.failed_at.is_none_or(|at| at.elapsed() >= PATIENCE)
-        };
-        if is_due {
-            self.confirm(earliest).await;
-        }
-        self.cached()
+        let is_current = || self.state().confirmed_at.is_some_and(|at| at > earliest);
+        let has_just_failed = self
+            .state()
+            .failed_at
+            .is_some_and(|at| at.elapsed() < PATIENCE);
+        let may_be_stale = self.may_fall_back() && has_just_failed;
+        let is_usable = is_current() || may_be_stale || self.confirm(earliest).await;
+        self.cached().filter(|_| is_usable || self.may_fall_back())
+    }
+
+    fn may_fall_back(&self) -> bool {
+        self.host.service == Service::Projector
     }
 
     /// Returns the directory without confirming it.
@@ -70,11 +73,12 @@ impl Recorded {
         self.state().first_sequence
     }
 
-    async fn confirm(&self, earliest: Instant) {
+    /// Updates the copy. Returns `false` if the broker did not confirm it.
+    async fn confirm(&self, earliest: Instant) -> bool {
         let follower = &self.host.catalogue;
         let confirming = follower.confirm_since(earliest, 0);
         // Without a copy there is nothing to fall back on, and reading a long catalog takes time.
-        let outcome = if self.cached().is_some() {
+        let outcome = if self.may_fall_back() && self.cached().is_some() {
             timeout(PATIENCE, confirming).await
         } else {
             Ok(confirming.await)
@@ -85,13 +89,14 @@ impl Recorded {
                 state.update(&confirmed.catalogue);
                 state.confirmed_at = state.confirmed_at.max(Some(confirmed.started));
                 state.failed_at = None;
-                return;
+                return true;
             }
             Ok(Err(error)) => {
                 if let FollowError::Newer(_) | FollowError::Unreadable { .. } = error {
                     // No step starts while the catalog is unreadable. Use the part that is readable.
                     let readable = follower.unconfirmed().await;
                     self.state().update(&readable);
+                    return true;
                 }
                 format_error_chain(&error)
             }
@@ -100,6 +105,7 @@ impl Recorded {
         if self.state().failed_at.replace(Instant::now()).is_none() {
             tracing::warn!(reason, "cannot check the log for changes to principals");
         }
+        false
     }
 
     fn state(&self) -> MutexGuard<'_, State> {

@@ -11,6 +11,7 @@ use anyhow::Context as _;
 use auth::principals::{Credential, Document, token_hash};
 use client::{context::Identity, failure::Failure, secrets::write_private};
 use contracts::{
+    canonical::Digest,
     ids::{PrincipalId, WorkspaceId},
     time::Timestamp,
 };
@@ -121,12 +122,12 @@ impl Location {
     }
 }
 
-/// Replaces the principal's token in the context and in the credentials file from which `up` regenerates the
+/// Replaces a token with one of the `earlier` hashes in the context and in the credentials file from which `up` regenerates the
 /// context. Returns true if there was a token to replace.
 pub fn update_stored_token(
     location: &Location,
     global: &GlobalArgs,
-    id: &PrincipalId,
+    earlier: &[Digest],
     token: &str,
 ) -> Result<bool, Failure> {
     if !location.belongs_to_context(global) {
@@ -136,7 +137,7 @@ pub fn update_stored_token(
         let mut renewed = false;
         for identity in identities
             .values_mut()
-            .filter(|identity| identity.id == *id)
+            .filter(|identity| earlier.contains(&token_hash(&identity.token)))
         {
             token.clone_into(&mut identity.token);
             renewed = true;
