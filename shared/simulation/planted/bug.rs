@@ -84,10 +84,17 @@ pub enum Bug {
     RefundsAsPlanned,
     /// JSON numbers are divided as doubles. Rules version 2 had this bug.
     DividesAsIntegers,
+    /// The unused vote of a revoked approver lapses (`shared/docs/operations/users.md`, "Revoke a principal").
+    RevokedVoteCounts,
+    /// An agent can cancel only its own executions, also in bulk (`shared/docs/operations/users.md`, "Limit agents to
+    /// their own work").
+    BulkIgnoresOwner,
+    /// A step starts only after its claim on a slot of the concurrency limit is stored.
+    SlotConflictIgnored,
 }
 
 impl Bug {
-    pub const ALL: [Self; 36] = [
+    pub const ALL: [Self; 39] = [
         Self::AckBeforeRest,
         Self::LostTimer,
         Self::ForeignWakeUp,
@@ -124,6 +131,9 @@ impl Bug {
         Self::RepetitionIsFree,
         Self::RefundsAsPlanned,
         Self::DividesAsIntegers,
+        Self::RevokedVoteCounts,
+        Self::BulkIgnoresOwner,
+        Self::SlotConflictIgnored,
     ];
 
     pub const fn as_str(self) -> &'static str {
@@ -164,6 +174,9 @@ impl Bug {
             Self::RepetitionIsFree => "repetition-is-free",
             Self::RefundsAsPlanned => "refunds-as-planned",
             Self::DividesAsIntegers => "divides-as-integers",
+            Self::RevokedVoteCounts => "revoked-vote-counts",
+            Self::BulkIgnoresOwner => "bulk-ignores-owner",
+            Self::SlotConflictIgnored => "slot-conflict-ignored",
         }
     }
 }

@@ -13,6 +13,8 @@
 //! * [`planning`], [`proposals`], [`votes`], [`starts`], [`step_outcomes`], [`resolution`], [`termination`]: the
 //!   preconditions of each event
 //! * [`holds`]: holds at each position, and the steps that wait for them
+//! * [`principals`]: tokens, revocations and ownership
+//! * [`concurrency`]: concurrency limits, and the steps that wait for them
 //! * [`lists`]: the steps that `forEach` expands to
 //! * [`schedules`]: the runs of each schedule
 //! * [`compensation`]: the rollback of a stopping run
@@ -23,6 +25,7 @@ mod auditor;
 mod catalogue;
 mod chains;
 mod compensation;
+mod concurrency;
 mod confirmation;
 mod decision_time;
 mod dispatches;
@@ -32,6 +35,7 @@ mod holds;
 mod idle;
 mod lists;
 mod planning;
+mod principals;
 mod proposals;
 mod resolution;
 mod rule;

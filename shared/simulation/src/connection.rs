@@ -14,7 +14,7 @@ use bytes::Bytes;
 use contracts::{
     canonical::Digest,
     envelope::Envelope,
-    event::Service,
+    event::{EventName, Service},
     ids::WorkspaceId,
     position::{Position, Positions, StreamId},
     record::{Head, RecordedEvent},
@@ -164,6 +164,9 @@ impl Aggregates for FaultyJournal {
             let (link, aggregate) = (&self.link, &envelope.subject.aggregate);
             link.network
                 .record_race(link.instance, aggregate, stored.is_ok());
+        }
+        if stored.is_ok() && envelope.subject.event == EventName::SlotsUpdated {
+            self.link.crash_if_armed(CrashSite::AfterSlotsStored);
         }
         let call = if stored.is_ok() {
             CallKind::Append

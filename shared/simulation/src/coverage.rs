@@ -221,7 +221,8 @@ const COMMANDS: [&str; 14] = [
 ];
 
 /// Events that no service emits yet, or that the simulation never causes.
-const UNREACHABLE_EVENTS: [EventName; 4] = [
+const UNREACHABLE_EVENTS: [EventName; 5] = [
+    EventName::WorkspaceCreated,
     EventName::NoticesSet,
     EventName::NoticeTestRequested,
     EventName::NoticesReported,

@@ -4,9 +4,13 @@
 //! * [`rare`]: holds, budgets, and requests in short-lived states
 //! * [`schedules`]: schedules, and faults at their scheduled times
 //! * [`combined`]: executions that use many features at once
+//! * [`principals`]: revocations, and agents that send commands to other principals' executions
+//! * [`concurrency`]: concurrency limits
 
 mod combined;
+mod concurrency;
 mod faults;
+mod principals;
 mod rare;
 mod schedules;
 
@@ -141,12 +145,32 @@ pub fn script(seed: u64) -> Script {
     if schedule_rng.percent(12) {
         actions.extend(scheduled(&mut schedule_rng));
     }
-    let mut combined_rng = rng_for("combined");
-    if combined_rng.percent(15) {
-        actions.extend(combined::combined(executions + 8, &mut combined_rng));
-    }
+    actions.extend(additional_executions(seed, executions));
     actions.sort_by_key(|timed| timed.when);
     with_environment(seed, actions, &mut rng)
+}
+
+/// Generates the features that bring their own executions, which are numbered after the first `executions`.
+fn additional_executions(seed: u64, executions: u64) -> Vec<TimedAction> {
+    let chosen = |label, percent| {
+        let mut rng = SeededRng::at(seed, [hash_label(label)]);
+        rng.percent(percent).then_some(rng)
+    };
+    let mut actions = Vec::new();
+    if let Some(mut rng) = chosen("combined", 15) {
+        actions.extend(combined::combined(executions + 8, &mut rng));
+    }
+    if let Some(mut rng) = chosen("changing approver", 6) {
+        let name = execution_name(executions + 10);
+        actions.extend(principals::changing_approver(name, &mut rng));
+    }
+    if let Some(mut rng) = chosen("agent", 6) {
+        actions.extend(principals::agent(executions + 11, executions, &mut rng));
+    }
+    if let Some(mut rng) = chosen("concurrency", 6) {
+        actions.extend(concurrency::contention(executions + 13, &mut rng));
+    }
+    actions
 }
 
 /// Builds the script from `actions`, with randomly chosen latency, worker behavior and stream count.

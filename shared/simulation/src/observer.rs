@@ -292,6 +292,11 @@ impl Observer {
         }
     }
 
+    /// Returns whether the script has caused an event of this type.
+    pub fn has_stored(&self, event: EventName) -> bool {
+        self.records().coverage.events.contains_key(event.as_str())
+    }
+
     fn has_event(&self, name: ExecutionName, event: EventName) -> bool {
         self.id(name)
             .is_some_and(|id| self.records().seen_events.contains(&(id, event)))

@@ -139,6 +139,7 @@ impl Processes {
         let routes = match process.service {
             Service::Intake => {
                 let principals = Principals::of(SHOP_FIXTURE.principals.clone());
+                let principals = principals.with_log(Arc::clone(&host)).await;
                 let authenticator =
                     Authenticator::new(principals, Limits::default(), Arc::clone(&host.ambient));
                 let (routes, schedules) = intake::with_schedules(

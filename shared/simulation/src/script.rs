@@ -4,6 +4,7 @@
 //! preceded by its time in seconds, or by the event that it waits for and the delay in seconds after that event.
 
 mod text;
+mod words;
 
 pub use text::InvalidScript;
 
@@ -118,6 +119,8 @@ pub enum ExecutionRequest {
     Resolve(Person, SubmittedResolution),
     /// Sends a signal, comment, caller report or correction.
     Message(MessageKind),
+    /// A command by the agent Kit, whoever requested the execution.
+    Agent(AgentCommand),
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -133,6 +136,38 @@ pub enum CatalogueRequest {
         skips: bool,
     },
     Unschedule,
+    Principal(PrincipalRequest, Person),
+}
+
+/// A request about a principal that is managed through the API.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum PrincipalRequest {
+    Add,
+    /// Replaces the principal's role with `viewer`.
+    Demote,
+    /// Restores the principal's role.
+    Promote,
+    /// Issues a new token, and revokes the earlier ones at once.
+    Rotate,
+    Revoke,
+    /// Lifts the hold that a revocation placed.
+    LiftHold,
+    /// Sends a request with every token that was ever issued under the name.
+    TryTokens,
+}
+
+/// The commands that the role `agent` allows on one's own executions.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum AgentCommand {
+    GetPlan,
+    Verify,
+    Start,
+    Cancel,
+    CancelMany,
+    Abort,
+    Shutdown,
+    Signal,
+    Comment,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -234,6 +269,8 @@ pub enum CrashSite {
     BeforeArm,
     AfterArm,
     BeforeAck,
+    /// After a change to the slots of a concurrency limit, and before the event or timer that follows from it.
+    AfterSlotsStored,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -246,7 +283,7 @@ pub enum Person {
     Heidi,
     /// Can only submit drafts.
     Pat,
-    /// Operates runs, policies and skills.
+    /// Operates runs, policies, skills and principals.
     Root,
     /// An agent that submits intents and starts executions.
     Bot,
@@ -254,6 +291,10 @@ pub enum Person {
     Walt,
     /// Places holds on all workspaces.
     Olga,
+    /// An approver who is added through the API.
+    Ivy,
+    /// An agent with the role `agent`, which is added through the API.
+    Kit,
 }
 
 /// The work that an intent requests.
@@ -331,6 +372,10 @@ pub enum Bundle {
     Budgeted,
     /// Combines the budget of `Budgeted` with the approvers of `Deputies`.
     BudgetedDeputies,
+    /// Allows one call to the `shop` skill at a time.
+    Serial,
+    /// Allows one call to `shop/note` at a time, and two to the rest of the skill.
+    Throttled,
     /// A bundle that fails validation.
     Broken,
 }
@@ -361,7 +406,7 @@ pub enum HoldTarget {
 
 impl Action {
     /// The keyword that starts each action in a script's text form.
-    pub const VERBS: [&str; 36] = [
+    pub const VERBS: [&str; 44] = [
         "submit",
         "repeat",
         "offer-draft",
@@ -378,6 +423,7 @@ impl Action {
         "abort-run",
         "tell",
         "resolve",
+        "agent",
         "activate",
         "install",
         "disable",
@@ -385,6 +431,13 @@ impl Action {
         "lift",
         "schedule",
         "unschedule",
+        "add",
+        "demote",
+        "promote",
+        "rotate",
+        "revoke",
+        "lift-revoked",
+        "try-tokens",
         "crash",
         "pause",
         "hesitate",
@@ -423,6 +476,20 @@ impl When {
     pub const fn after(of: ExecutionName, event: EventName, ms: u64) -> Self {
         Self::After { of, event, ms }
     }
+}
+
+impl CrashSite {
+    /// The points that a process reaches under any policy.
+    pub const COMMON: &[Self] = &[
+        Self::Now,
+        Self::BeforeAppend,
+        Self::AfterAppend,
+        Self::BeforeDispatch,
+        Self::AfterDispatch,
+        Self::BeforeArm,
+        Self::AfterArm,
+        Self::BeforeAck,
+    ];
 }
 
 impl Bundle {

@@ -62,7 +62,7 @@ impl Shop {
         reason = "the documents are constants, so a failure is a bug in the simulation"
     )]
     fn build() -> Self {
-        let principals = Person::ALL.iter().map(|person| credential(*person));
+        let principals = Person::ALL.iter().filter_map(|person| credential(*person));
         let bundles = Bundle::ALL.iter().map(|kind| {
             let document =
                 serde_json::to_value(bundle(*kind)).expect("a bundle serializes to JSON");
@@ -94,16 +94,16 @@ impl Shop {
     }
 }
 
-/// Returns a person's token. It is not random, because it protects nothing.
-pub fn token_of(person: Person) -> String {
+/// Returns a person's token, unless the API issues it. It is not random, because it protects nothing.
+pub fn token_of(person: Person) -> Option<String> {
     let mut bytes = [0; 32];
     for (byte, letter) in bytes.iter_mut().zip(person.as_str().bytes().cycle()) {
         *byte = letter;
     }
-    token(bytes)
+    (!matches!(person, Person::Ivy | Person::Kit)).then(|| token(bytes))
 }
 
-fn credential(person: Person) -> Credential {
+fn credential(person: Person) -> Option<Credential> {
     let (kind, grants): (_, &[&str]) = match person {
         Person::Ada => (
             ActorType::User,
@@ -151,21 +151,23 @@ fn credential(person: Person) -> Credential {
                 "policy.activate",
                 "skill.install",
                 "skill.disable",
+                "principal.manage",
             ],
         ),
         Person::Bot => (ActorType::Agent, &["intent.submit", "execution.start"]),
         Person::Olga => (ActorType::User, &["hold.set"]),
         Person::Walt => (ActorType::Service, &["step.report"]),
+        Person::Ivy | Person::Kit => return None,
     };
-    Credential {
+    Some(Credential {
         id: principal(person),
         kind,
         workspace: workspace_of(person),
         roles: BTreeSet::new(),
         grants: grants.iter().map(ToString::to_string).collect(),
-        token_hash: token_hash(&token_of(person)),
+        token_hash: token_hash(&token_of(person)?),
         not_after: None,
-    }
+    })
 }
 
 #[expect(
@@ -211,16 +213,25 @@ fn bundle(kind: Bundle) -> bundle::Bundle {
                 "@approvers(\"grant:execution.approve\")",
                 DEPUTY_ANNOTATIONS,
             ),
-            Bundle::Base | Bundle::Closed | Bundle::Limited | Bundle::Budgeted | Bundle::Broken => {
-                text
-            }
+            Bundle::Base
+            | Bundle::Closed
+            | Bundle::Limited
+            | Bundle::Budgeted
+            | Bundle::Serial
+            | Bundle::Throttled
+            | Bundle::Broken => text,
         };
         (name, text)
     });
     let mut policies: BTreeMap<String, String> = policies.collect();
     let mut limits = BTreeMap::new();
+    let mut concurrency = BTreeMap::new();
     match kind {
         Bundle::Base | Bundle::Strict | Bundle::Deputies => {}
+        Bundle::Serial => concurrency.extend([(SHOP.to_owned(), 1)]),
+        Bundle::Throttled => {
+            concurrency.extend([(SHOP.to_owned(), 2), ("shop/note".to_owned(), 1)])
+        }
         Bundle::Closed => {
             policies.insert("closed.cedar".to_owned(), CLOSED_POLICY.to_owned());
         }
@@ -252,6 +263,7 @@ fn bundle(kind: Bundle) -> bundle::Bundle {
         policies,
         thresholds: BTreeMap::from([("large_amount_minor".to_owned(), large)]),
         limits,
+        concurrency,
         trust: Trust {
             publishers: vec![TrustedPublisher {
                 id: "acme".to_owned(),

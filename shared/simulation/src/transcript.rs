@@ -57,6 +57,9 @@ pub fn describe_fault(fault: Fault) -> String {
 }
 
 fn describe_crash_site(at: CrashSite) -> String {
+    if at == CrashSite::AfterSlotsStored {
+        return "after its next change to slots".to_owned();
+    }
     at.as_str().replace('-', " its next ")
 }
 
@@ -183,6 +186,7 @@ fn describe_payload(event: &Event) -> String {
         Event::PolicyActivationRequested(e) => by(&e.by, "submits a policy"),
         Event::PolicyActivated(_) => "the policy is activated".to_owned(),
         Event::PolicyRefused(_) => "the policy is rejected".to_owned(),
+        Event::WorkspaceCreated(e) => by(&e.by, "creates the workspace"),
         Event::NoticesSet(e) => by(&e.by, "configures notifications"),
         Event::NoticeTestRequested(e) => by(&e.by, format!("tests `{}`", e.destination)),
         Event::NoticesReported(_) => "the notifier reports its destinations".to_owned(),

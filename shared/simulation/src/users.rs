@@ -2,11 +2,16 @@
 //!
 //! * [`catalogue`]: policies, skills, holds and schedules
 //! * [`interventions`]: corrections and resolutions
+//! * [`principals`]: changes to principals, and an agent's commands
 
 pub mod catalogue;
 mod interventions;
+mod principals;
 
-use std::sync::Arc;
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, Mutex},
+};
 
 use axum::{
     body::Body,
@@ -56,6 +61,8 @@ pub struct SimulatedUsers {
     pub processes: Arc<Processes>,
     pub memory: MemoryJournal,
     pub observer: Arc<Observer>,
+    /// The tokens that the API has issued under each name, oldest first.
+    pub tokens: Mutex<BTreeMap<Person, Vec<String>>>,
 }
 
 /// The result of a call, as a worker reports it.
@@ -110,7 +117,7 @@ fn response_code(response: Option<&Response>) -> String {
 impl SimulatedUsers {
     async fn call(
         &self,
-        by: Person,
+        token: &str,
         via: u8,
         operation: &str,
         body: &Value,
@@ -118,7 +125,7 @@ impl SimulatedUsers {
     ) -> Option<Response> {
         let routes = self.processes.routes(via)?;
         let mut request = Request::post(format!("/v1/{operation}"))
-            .header("authorization", format!("Bearer {}", shop::token_of(by)))
+            .header("authorization", format!("Bearer {token}"))
             .header("content-type", "application/json");
         if let Some(key) = key {
             request = request.header("idempotency-key", key);
@@ -134,14 +141,17 @@ impl SimulatedUsers {
                 body: serde_json::from_slice(&bytes).unwrap_or(Value::Null),
             })
         };
-        timeout(RESPONSE_TIMEOUT, exchange).await.ok()?
+        let sent_at = self.observer.now();
+        let response = timeout(RESPONSE_TIMEOUT, exchange).await.ok()??;
+        self.check_authentication(token, sent_at, &response);
+        Some(response)
     }
 
     /// Sends a request to intake instance `via` (1 or 2). While the outcome is unknown, retries it, alternating
     /// between the two instances.
     async fn call_with_retries(
         &self,
-        by: Person,
+        token: &str,
         via: u8,
         operation: &str,
         body: &Value,
@@ -150,7 +160,7 @@ impl SimulatedUsers {
         let mut last = None;
         for attempt in 0..TRIES {
             let via = if attempt % 2 == 0 { via } else { 3 - via };
-            last = self.call(by, via, operation, body, key).await;
+            last = self.call(token, via, operation, body, key).await;
             match &last {
                 Some(reply) if !reply.is_outcome_unknown() => return last,
                 Some(_) | None => sleep(Duration::from_millis(700)).await,
@@ -170,7 +180,8 @@ impl SimulatedUsers {
         body: Value,
     ) -> Option<Response> {
         let path = operation.split(' ').next().unwrap_or(operation);
-        let reply = self.call_with_retries(by, via, path, &body, None).await;
+        let token = self.token_of(by)?;
+        let reply = self.call_with_retries(&token, via, path, &body, None).await;
         let code = response_code(reply.as_ref());
         let phase = execution.map_or("-", |(_, phase)| phase);
         self.observer.count_command(operation, phase, &code);
@@ -209,6 +220,9 @@ impl SimulatedUsers {
             (Request::OfferDraft(plan), Some(target)) => {
                 return self.offer_draft(target, plan).await;
             }
+            (Request::Agent(command), Some(target)) => {
+                return self.send_as_agent(target, command).await;
+            }
             (Request::GetPlan, Some(target)) => self.request_plan(target).await,
             (Request::Vote(vote), Some(target)) => self.vote(target, vote).await,
             (Request::Cancel(by), Some(target)) => self.cancel(target, by).await,
@@ -231,6 +245,9 @@ impl SimulatedUsers {
 
     async fn submit(&self, name: ExecutionName, submit: Submit, via: u8) {
         let (by, salt) = (submit.by, name.to_string());
+        let Some(token) = self.token_of(by) else {
+            return;
+        };
         let mut body = shop::intent(&SHOP_FIXTURE.workspace, submit.plan, &salt);
         if submit.manual_start {
             body.insert("start".to_owned(), json!("manual"));
@@ -247,12 +264,13 @@ impl SimulatedUsers {
             .record_submission(name, by, body.clone(), key.clone());
         let (operation, body, key) = ("intent.submit", Value::Object(body), key.as_deref());
         let reply = if key.is_some() {
-            self.call_with_retries(by, via, operation, &body, key).await
+            self.call_with_retries(&token, via, operation, &body, key)
+                .await
         } else {
             // Sent only once, because without an idempotency key a retry would create another execution.
-            self.call(by, via, operation, &body, None).await
+            self.call(&token, via, operation, &body, None).await
         };
-        self.record_submission(name, "nothing", reply);
+        self.record_submission(name, &token, "nothing", reply);
     }
 
     async fn repeat(&self, name: ExecutionName, other_body: bool, via: u8) {
@@ -267,13 +285,15 @@ impl SimulatedUsers {
             Some(id) => phase(&self.state(id).await),
             None => phase(&Execution::NeverReceived),
         };
-        if key.is_none() {
+        let Some(token) = key.and_then(|_| self.token_of(by)) else {
             return;
-        }
+        };
         let (operation, body) = ("intent.submit", Value::Object(body));
-        let reply = self.call_with_retries(by, via, operation, &body, key).await;
+        let reply = self
+            .call_with_retries(&token, via, operation, &body, key)
+            .await;
         if !other_body {
-            return self.record_submission(name, phase, reply);
+            return self.record_submission(name, &token, phase, reply);
         }
         let code = response_code(reply.as_ref());
         self.observer
@@ -285,7 +305,13 @@ impl SimulatedUsers {
         }
     }
 
-    fn record_submission(&self, name: ExecutionName, phase: &str, reply: Option<Response>) {
+    fn record_submission(
+        &self,
+        name: ExecutionName,
+        token: &str,
+        phase: &str,
+        reply: Option<Response>,
+    ) {
         let code = response_code(reply.as_ref());
         self.observer.count_command("intent.submit", phase, &code);
         self.observer
@@ -295,6 +321,7 @@ impl SimulatedUsers {
             self.observer.bind_name(name, id);
             self.observer.record_accepted_body(name, false);
             self.confirm(id, ExecutionChange::Submitted);
+            self.check_reach(token, id, true);
         }
     }
 

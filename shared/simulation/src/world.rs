@@ -1,7 +1,7 @@
 //! One simulation, with two processes of every service on one log. It runs a script, and then continues without
 //! faults until every execution has finished.
 
-use std::sync::{Arc, LazyLock};
+use std::sync::{Arc, LazyLock, Mutex};
 
 use contracts::{event::EventName, position::StreamId, subject::AggregateId, time::Timestamp};
 use domain::execution::Execution;
@@ -37,6 +37,9 @@ use crate::{
 /// The maximum time from the last fault until everything has finished, in milliseconds. Skipped idle time does not
 /// count.
 const SETTLE_TIMEOUT_MS: u64 = 240_000;
+
+/// The same limit if steps were queued. Calls that would otherwise overlap may then time out one after another.
+const SETTLE_TIMEOUT_MS_QUEUED: u64 = 3 * SETTLE_TIMEOUT_MS;
 
 /// The longest timer that the simulation waits for: ten days. Only an execution that waits for a hold has a later
 /// timer, and it must resume without that timer.
@@ -164,6 +167,7 @@ async fn simulate(
         processes: Arc::clone(&processes),
         memory: memory.clone(),
         observer: Arc::clone(&observer),
+        tokens: Mutex::default(),
     });
     workers::serve(&memory, script, &users).await;
     processes.start_all().await;
@@ -350,7 +354,12 @@ impl World {
             if open.is_empty() && is_quiet {
                 break;
             }
-            if active_ms > SETTLE_TIMEOUT_MS {
+            let timeout_ms = if self.observer.has_stored(EventName::StepQueued) {
+                SETTLE_TIMEOUT_MS_QUEUED
+            } else {
+                SETTLE_TIMEOUT_MS
+            };
+            if active_ms > timeout_ms {
                 self.observer
                     .report_stuck(&open, &self.memory.unacknowledged());
                 return;

@@ -15,9 +15,11 @@ use contracts::{
 use super::{
     catalogue::Catalogue,
     chains::Chains,
+    concurrency::Limits,
     dispatches::Dispatch,
     execution::Execution,
     holds::Holds,
+    principals::Principals,
     rule::{Check, CheckFailure, Rule, Violation, ensure, require},
     schedules::Schedules,
     shared_state::SharedState,
@@ -41,6 +43,8 @@ impl Auditor {
                 now: Timestamp::from_millis(0),
                 catalogue: Catalogue::default(),
                 holds: Holds::default(),
+                limits: Limits::default(),
+                principals: Principals::default(),
                 schedules: Schedules::default(),
                 keys: BTreeMap::new(),
                 deliveries: BTreeSet::new(),
@@ -157,18 +161,19 @@ impl Auditor {
             AggregateKind::Execution => self.check_execution(recorded),
             AggregateKind::Incident => self.check_incident(recorded),
             // Budgets are checked elsewhere: the oracle checks which steps they allow, and replay checks their
-            // totals.
+            // totals. The slots of concurrency limits are checked by counting the running attempts.
             AggregateKind::Budget => Ok(()),
             AggregateKind::Skill
             | AggregateKind::Policy
             | AggregateKind::Hold
             | AggregateKind::Schedule
             | AggregateKind::Principal => {
-                self.shared.holds.apply(position.sequence, recorded);
+                let (now, sequence) = (self.shared.now, position.sequence);
+                self.shared.holds.apply(sequence, recorded);
+                self.shared.limits.apply(sequence, &recorded.event);
+                self.shared.principals.apply(now, sequence, &recorded.event);
                 self.shared.schedules.apply(recorded);
-                self.shared
-                    .catalogue
-                    .apply(self.shared.now, position.sequence, recorded)
+                self.shared.catalogue.apply(now, sequence, recorded)
             }
         }
     }
@@ -178,6 +183,9 @@ impl Auditor {
         let id = require(aggregate.execution_id(), Rule::WrongState, || {
             format!("`{aggregate}` has no execution ID")
         })?;
+        if let Event::StepStarted(event) = &recorded.event {
+            self.check_slot(event)?;
+        }
         if let Some(execution) = self.executions.get_mut(&id) {
             return execution.apply(recorded, &mut self.shared);
         }

@@ -240,6 +240,8 @@ fn steps_of(event: &Event) -> Vec<&StepId> {
         Event::StepProposed(event) => vec![&event.step_id],
         Event::StepJudged(event) => vec![&event.step_id],
         Event::StepBlocked(event) => vec![&event.step_id],
+        Event::VoteLapsed(event) => vec![&event.step_id],
+        Event::StepQueued(event) => vec![&event.step_id],
         Event::StepStarted(event) => vec![&event.step_id],
         Event::StepSkipped(event) => vec![&event.step_id],
         Event::ExecutionApproved(event) => vec![&event.step_id],

@@ -157,6 +157,7 @@ impl Execution {
         self.check_event_allowed(recorded)?;
         self.check_catalogue_monotonic(recorded)?;
         self.check_not_held(recorded, shared)?;
+        self.check_owner(recorded, &shared.principals)?;
         match &recorded.event {
             Event::DraftRequested(event) => self.on_draft_requested(event),
             Event::PlanDrafted(event) => self.on_drafted(recorded, event, shared),
@@ -172,6 +173,8 @@ impl Execution {
             Event::StepProposed(event) => self.on_step_proposed(recorded.version(), event, shared),
             Event::StepJudged(event) => self.on_step_evaluated(event, shared),
             Event::StepBlocked(event) => self.on_step_blocked(event, shared),
+            Event::VoteLapsed(event) => self.on_vote_lapsed(event, shared),
+            Event::StepQueued(event) => self.on_step_queued(event, shared),
             Event::StepStarted(event) => self.on_step_started(recorded, event, shared),
             Event::StepAccepted(event) => self.on_step_accepted(event),
             Event::StepReported(event) => self.on_step_reported(event),
@@ -234,11 +237,10 @@ impl Execution {
             | Event::PrincipalChanged(_)
             | Event::PrincipalTokensChanged(_)
             | Event::PrincipalRevoked(_)
-            | Event::VoteLapsed(_)
-            | Event::StepQueued(_)
             | Event::SlotsUpdated(_)
             | Event::NoticesSet(_)
             | Event::NoticeTestRequested(_)
+            | Event::WorkspaceCreated(_)
             | Event::NoticesReported(_)
             | Event::BudgetUpdated(_)
             | Event::IncidentRaised(_)
@@ -295,6 +297,7 @@ impl Execution {
                 | Event::StepStarted(_)
                 | Event::StepProposed(_)
                 | Event::StepBlocked(_)
+                | Event::StepQueued(_)
         );
         let advances = advances_step || matches!(event, Event::ExecutionStarted(_));
         let in_time = self.deadline.is_none_or(|at| recorded.time() < at);
@@ -478,6 +481,8 @@ fn run_of(event: &Event) -> Option<RunId> {
         Event::StepProposed(event) => Some(event.run_id),
         Event::StepJudged(event) => Some(event.run_id),
         Event::StepBlocked(event) => Some(event.run_id),
+        Event::VoteLapsed(event) => Some(event.run_id),
+        Event::StepQueued(event) => Some(event.run_id),
         Event::StepStarted(event) => Some(event.run_id),
         Event::StepAccepted(event) => Some(event.run_id),
         Event::StepReported(event) => Some(event.run_id),

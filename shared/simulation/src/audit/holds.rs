@@ -40,7 +40,7 @@ impl PlacedHold {
 impl Holds {
     #[expect(
         clippy::wildcard_enum_match_arm,
-        reason = "only holds and the publishers of skills matter here"
+        reason = "only holds, revocations and the publishers of skills matter here"
     )]
     pub fn apply(&mut self, sequence: u64, recorded: &RecordedEvent) {
         let workspace = recorded.subject.aggregate.workspace();
@@ -52,11 +52,18 @@ impl Holds {
                 until: None,
             }),
             Event::HoldLifted(event) => {
-                let mut placed = self.placed.iter_mut();
-                if let Some(last) = placed.rfind(|it| it.is(workspace, &event.scope)) {
-                    last.until.get_or_insert(sequence);
+                // A name that was revoked repeatedly has several holds, which are lifted together.
+                let placed = self.placed.iter_mut();
+                for hold in placed.filter(|it| it.is(workspace, &event.scope)) {
+                    hold.until.get_or_insert(sequence);
                 }
             }
+            Event::PrincipalRevoked(event) => self.placed.push(PlacedHold {
+                workspace: workspace.clone(),
+                scope: HoldScope::Revoked(event.principal_id.clone()),
+                from: sequence,
+                until: None,
+            }),
             Event::SkillInstallRequested(event) => {
                 let publisher = event.manifest.publisher.id.clone();
                 self.publishers.insert(event.skill_key.clone(), publisher);
@@ -82,14 +89,15 @@ impl Holds {
         uses: &Pin,
         sequence: u64,
     ) -> Vec<&HoldScope> {
-        let covers = |scope: &HoldScope| match scope {
+        let covers = |hold: &PlacedHold| match &hold.scope {
             HoldScope::All => true,
             HoldScope::Actor(id) => {
                 [Some(&requester.id), requester.via.as_ref()].contains(&Some(id))
             }
             HoldScope::Publisher(id) => self.publishers.get(&uses.key) == Some(id),
             HoldScope::Skill(key) => *key == uses.key,
-            HoldScope::Revoked(_) => false,
+            // The hold does not cover a principal that received the name afterward.
+            HoldScope::Revoked(id) => requester.id == *id && requester.name_since < Some(hold.from),
         };
         let placed = self.placed.iter().filter(|it| {
             let is_lifted = it.until.is_some_and(|until| until <= sequence);
@@ -97,8 +105,7 @@ impl Holds {
                 && it.from <= sequence
                 && !is_lifted
         });
-        let scopes = placed.map(|it| &it.scope);
-        scopes.filter(|scope| covers(scope)).collect()
+        placed.filter(|it| covers(it)).map(|it| &it.scope).collect()
     }
 }
 
@@ -110,8 +117,8 @@ impl Execution {
         covering.unwrap_or_default()
     }
 
-    /// Checks that a step is not proposed, blocked or started while a hold covers it. A running attempt may still
-    /// be taken over.
+    /// Checks that a step is not proposed, blocked, queued or started while a hold covers it. A running attempt may
+    /// still be taken over.
     pub(super) fn check_not_held(
         &mut self,
         recorded: &RecordedEvent,
@@ -124,6 +131,7 @@ impl Execution {
         let (id, sequence) = match &recorded.event {
             Event::StepProposed(event) => (&event.step_id, event.catalogue),
             Event::StepBlocked(event) => (&event.step_id, event.catalogue),
+            Event::StepQueued(event) => (&event.step_id, event.catalogue),
             Event::StepStarted(event) if !event.takeover => (&event.step_id, event.catalogue),
             _ => return Ok(()),
         };
@@ -134,7 +142,8 @@ impl Execution {
                 "`{name}` on step `{id}` was decided at position {sequence}, under the hold {scope:?}"
             )
         })?;
-        self.step(id)?.is_held = false;
+        let step = self.step(id)?;
+        (step.is_held, step.queued_for) = (false, None);
         Ok(())
     }
 
@@ -152,7 +161,8 @@ impl Execution {
                         "step `{id}` waits for `{scope}`, which does not cover it at {sequence}"
                     )
                 })?;
-                self.step(id)?.is_held = true;
+                let step = self.step(id)?;
+                (step.is_held, step.queued_for) = (true, None);
             }
         }
         Ok(())

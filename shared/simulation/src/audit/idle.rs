@@ -103,6 +103,10 @@ impl Execution {
                 Rule::Parked,
                 format!("no message is pending and step `{id}` is waiting for its verdict"),
             ),
+            // This timer is the execution's place in the limit's queue.
+            State::Waiting if step.queued_for.is_some() && self.are_dependencies_done(step) => {
+                Ok(step.queued_for.as_ref().map(|of| format!("slot:{of}")))
+            }
             State::Waiting if step.not_before.is_some() => Ok(Some(format!("retry-{id}"))),
             State::Waiting if self.are_dependencies_done(step) => violated(
                 Rule::Parked,

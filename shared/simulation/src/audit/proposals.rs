@@ -1,6 +1,6 @@
 //! Checks for the policy evaluation and the approval request that precede a step's start.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
 use contracts::{
     events::{
@@ -142,7 +142,7 @@ impl Execution {
             inputs_digest: event.inputs_digest,
             tier,
             expires_at: event.expires_at,
-            approved: BTreeSet::new(),
+            approved: BTreeMap::new(),
         });
         Ok(())
     }

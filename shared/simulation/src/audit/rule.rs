@@ -40,9 +40,23 @@ pub enum Rule {
     #[error("a paused run must not start new work")]
     WhilePaused,
     /// While a hold covers a step, the step is not started, proposed for evaluation or submitted for approval.
-    /// Other steps do not wait for the hold.
+    /// Other steps do not wait for the hold. A revocation places a hold on the principal's executions.
     #[error("a step must wait for a hold if and only if the hold covers it")]
     WhileHeld,
+    /// `shared/docs/operations/users.md`: a revocation takes effect on every replica within a second.
+    #[error("a token must be accepted until it is revoked, and rejected a second later")]
+    TokenValidity,
+    /// `shared/docs/operations/users.md`, "Revoke a principal".
+    #[error("an unused vote must lapse if and only if its approver was revoked or lost the grant")]
+    VoteLapse,
+    /// `shared/docs/operations/users.md`, "Limit agents to their own work" and "Reuse a name".
+    #[error("an agent must reach its own executions, and no others")]
+    Ownership,
+    /// Only attempts that started under a limit count toward it, until they finish or a worker accepts them.
+    #[error("the running attempts of a skill or action must stay within its concurrency limit")]
+    OverConcurrency,
+    #[error("a step may be queued only for the concurrency limit that applies to it")]
+    QueuedWithoutLimit,
     /// `shared/docs/guides/budgets.md`, "Set budgets".
     #[error("the effects of workers must stay within their budget")]
     OverBudget,

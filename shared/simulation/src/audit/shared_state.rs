@@ -11,7 +11,9 @@ use contracts::{
 
 use super::{
     catalogue::Catalogue,
+    concurrency::Limits,
     holds::Holds,
+    principals::Principals,
     rule::{Check, Rule, ensure},
     schedules::Schedules,
 };
@@ -21,6 +23,8 @@ pub(super) struct SharedState {
     pub now: Timestamp,
     pub catalogue: Catalogue,
     pub holds: Holds,
+    pub limits: Limits,
+    pub principals: Principals,
     pub schedules: Schedules,
     /// The step to which each idempotency key belongs.
     pub keys: BTreeMap<Digest, (ExecutionId, StepId)>,

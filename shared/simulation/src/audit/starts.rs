@@ -56,6 +56,7 @@ impl Execution {
             self.check_ready(step, event)?;
             self.check_evaluated(id, event.inputs_digest, event.catalogue, shared)?;
             self.check_permitted(step, event)?;
+            step.check_no_lapsed_vote(event, shared)?;
         }
         let trigger = recorded.attributes.causation;
         let has_trigger = shared.has_received(event.owner, trigger);

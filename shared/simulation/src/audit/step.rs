@@ -4,8 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use contracts::{
     canonical::Digest,
+    concurrency::ConcurrencyLimit,
     events::executor::{EffectOutcome, StepStarted},
-    facts::{ApprovalRule, StepVerdict},
+    facts::{Actor, ApprovalRule, StepVerdict},
     ids::{ActionName, BlockId, EventId, Incarnation, Pin, PrincipalId, StepId},
     plan::{Condition, PlanStep, RetryPolicy, RiskTier},
     time::Timestamp,
@@ -78,6 +79,10 @@ pub(super) struct Step {
     pub was_rejected: bool,
     /// True if the step is waiting for a hold to be lifted.
     pub is_held: bool,
+    /// The skill or action whose concurrency limit the step is waiting for.
+    pub queued_for: Option<String>,
+    /// The concurrency limit that the last attempt counts toward, with the highest value that can have admitted it.
+    pub slot: Option<ConcurrencyLimit>,
     /// The earliest time for the next try, as recorded by the last failure.
     pub not_before: Option<Timestamp>,
     /// The numbers of the runs after which a person resolved the step.
@@ -153,7 +158,7 @@ pub(super) struct Block {
     pub tier: RiskTier,
     pub expires_at: Timestamp,
     /// The approvers whose votes count.
-    pub approved: BTreeSet<PrincipalId>,
+    pub approved: BTreeMap<PrincipalId, Actor>,
 }
 
 impl Step {
@@ -196,6 +201,8 @@ impl Step {
             voters: BTreeSet::new(),
             was_rejected: false,
             is_held: false,
+            queued_for: None,
+            slot: None,
             not_before: None,
             resolved_after: BTreeSet::new(),
             is_resolved_as_done: false,

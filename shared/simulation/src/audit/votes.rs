@@ -4,7 +4,7 @@
 use contracts::{
     canonical::Digest,
     events::{
-        executor::FailureCode,
+        executor::{FailureCode, StepStarted, VoteLapsed},
         intake::{ExecutionApproved, ExecutionRejected},
     },
     facts::{Actor, ActorType, Eligible},
@@ -15,8 +15,9 @@ use contracts::{
 
 use super::{
     execution::Execution,
-    rule::{Check, Rule, ensure, violated},
-    step::{Block, State},
+    rule::{Check, Rule, ensure, require, violated},
+    shared_state::SharedState,
+    step::{Block, State, Step},
 };
 
 /// An approval or a rejection.
@@ -28,6 +29,18 @@ struct Vote<'a> {
     inputs_digest: Option<Digest>,
     /// The recorded time of the vote, which determines whether the approval request had expired.
     at: Timestamp,
+}
+
+impl Step {
+    pub(super) fn check_no_lapsed_vote(&self, event: &StepStarted, shared: &SharedState) -> Check {
+        let mut voters = self.block.iter().flat_map(|it| it.approved.values());
+        let cause = |by| shared.principals.lapse_cause(by, event.catalogue);
+        let lapsed = voters.find_map(|by| Some((&by.id, cause(by)?)));
+        ensure(lapsed.is_none(), Rule::VoteLapse, || {
+            let (id, sequence) = (&event.step_id, event.catalogue);
+            format!("step `{id}` was started at position {sequence} on the vote of {lapsed:?}")
+        })
+    }
 }
 
 impl Execution {
@@ -52,13 +65,13 @@ impl Execution {
             )
         })?;
         let person = event.by.acting_principal();
-        let is_first = !block.approved.contains(person);
+        let is_first = !block.approved.contains_key(person);
         ensure(is_first, Rule::InvalidVote, || {
             format!("`{person}` had already approved step `{}`", event.step_id)
         })?;
         let step = self.step(&event.step_id)?;
         if let Some(block) = &mut step.block {
-            block.approved.insert(person.clone());
+            block.approved.insert(person.clone(), event.by.clone());
         }
         step.voters.insert(person.clone());
         step.voters.insert(event.by.id.clone());
@@ -87,6 +100,35 @@ impl Execution {
             return Ok(());
         }
         self.stop = Some(FailureCode::ApprovalRejected);
+        Ok(())
+    }
+
+    /// Checks that an unused vote lapses only because its approver was revoked or lost the role.
+    pub(super) fn on_vote_lapsed(&mut self, event: &VoteLapsed, shared: &SharedState) -> Check {
+        let (id, voter, sequence) = (&event.step_id, &event.voter, event.catalogue);
+        self.check_fresh_decision(sequence, shared, || format!("the lapse on step `{id}`"))?;
+        let step = self.step(id)?;
+        let is_unused = step.state == State::Waiting;
+        let block = (step.block.as_mut()).filter(|it| is_unused && it.id == event.block_id);
+        let block = require(block, Rule::VoteLapse, || {
+            format!(
+                "block {} of step `{id}` has no unused votes",
+                event.block_id
+            )
+        })?;
+        let had_quorum = block.has_quorum();
+        let by = block.approved.remove(voter);
+        let cause = by.and_then(|by| shared.principals.lapse_cause(&by, sequence));
+        ensure(cause == Some(event.cause), Rule::VoteLapse, || {
+            format!(
+                "the vote of `{voter}` lapsed as {:?} at position {sequence}, expected {cause:?}",
+                event.cause
+            )
+        })?;
+        if had_quorum {
+            // The approval request was already closed, so the step needs a new one.
+            (step.block, step.keeps_approval) = (None, true);
+        }
         Ok(())
     }
 

@@ -27,7 +27,7 @@ pub fn fault(when: When, rng: &mut SeededRng) -> Vec<TimedAction> {
     let fault = match rng.below(100) {
         0..34 => Fault::Crash {
             process,
-            at: rng.pick(CrashSite::ALL),
+            at: rng.pick(CrashSite::COMMON),
         },
         34..46 => Fault::Pause {
             process,

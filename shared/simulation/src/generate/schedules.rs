@@ -32,7 +32,7 @@ pub fn scheduled(rng: &mut SeededRng) -> Vec<TimedAction> {
         let fault = match rng.below(10) {
             0..7 => Fault::Crash {
                 process,
-                at: rng.pick(CrashSite::ALL),
+                at: rng.pick(CrashSite::COMMON),
             },
             7 | 8 => Fault::Pause {
                 process,

@@ -196,6 +196,7 @@ fn is_approval_event(event: &Event) -> bool {
         EventName::StepBlocked,
         EventName::ExecutionApproved,
         EventName::ExecutionRejected,
+        EventName::VoteLapsed,
         EventName::CancelRequested,
         EventName::ExecutionStopping,
         EventName::ExecutionFailed,
@@ -298,8 +299,8 @@ fn unknown_outcome_bit(execution: &ExecutionState) -> i64 {
 }
 
 /// Returns the bits of the `waits` column that show what an execution is waiting for. From bit 0 upward: a draft, a
-/// manual start, approval, a resume, a retry, an asynchronous result, a `core.wait` timer, a hold to be lifted, and
-/// a signal.
+/// manual start, approval, a resume, a retry, an asynchronous result, a `core.wait` timer, a hold to be lifted, a
+/// signal, and a slot of a concurrency limit.
 fn wait_bits(execution: &ExecutionState, votes: bool) -> i64 {
     let is_stopping = execution.stop.is_some();
     if is_stopping && !matches!(execution.stage, Stage::Running(_)) {
@@ -321,6 +322,9 @@ fn wait_bits(execution: &ExecutionState, votes: bool) -> i64 {
             let step_bits = runnable.map(|(id, step)| match &step.state {
                 StepState::Pending | StepState::RetryWait { .. } if step.held.is_some() => {
                     i64::from(is_stopping || !run.paused) << 7
+                }
+                StepState::Pending | StepState::RetryWait { .. } if step.queued.is_some() => {
+                    i64::from(is_stopping || !run.paused) << 9
                 }
                 StepState::RetryWait { .. } => 1 << 4,
                 StepState::Accepted { .. } => 1 << 5,

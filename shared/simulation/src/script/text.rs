@@ -8,10 +8,8 @@ use contracts::{
 };
 
 use super::{
-    Action, Bundle, CatalogueRequest, Control, CrashSite, EndingBehavior, ExecutionName,
-    ExecutionRequest, Fault, HoldTarget, INSTANCES, Instance, LatencyProfile, MessageKind, Person,
-    Plan, RedeliveryScope, ReviewedContent, Script, Skill, Submit, SubmittedResolution,
-    TimedAction, Vote, When, Workers,
+    Action, CatalogueRequest, ExecutionName, ExecutionRequest, Fault, INSTANCES, Instance, Script,
+    Submit, TimedAction, Vote, When,
 };
 
 /// A line that cannot be parsed.
@@ -20,115 +18,6 @@ use super::{
 pub struct InvalidScript {
     line: usize,
     reason: String,
-}
-
-/// Assigns a keyword to each variant of an enum, for formatting and parsing.
-macro_rules! words {
-    ($($type:ident { $($word:literal = $value:ident),+ $(,)? })+) => {$(
-        impl $type {
-            pub const ALL: &[Self] = &[$(Self::$value),+];
-
-            pub const fn as_str(self) -> &'static str {
-                match self { $(Self::$value => $word),+ }
-            }
-        }
-
-        impl fmt::Display for $type {
-            fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                f.write_str(self.as_str())
-            }
-        }
-
-        impl FromStr for $type {
-            type Err = String;
-
-            fn from_str(text: &str) -> Result<Self, String> {
-                match text {
-                    $($word => Ok(Self::$value),)+
-                    _ => Err(format!("invalid value `{text}`: expected one of {}", [$($word),+].join(", "))),
-                }
-            }
-        }
-    )+};
-}
-
-words! {
-    LatencyProfile { "prompt" = Prompt, "noisy" = Noisy }
-    Workers { "honest" = Honest, "moody" = Moody }
-    RedeliveryScope { "held" = Held, "everything" = Everything }
-    EndingBehavior { "answered" = Responsive, "silence" = Silence }
-    ReviewedContent {
-        "everything" = Everything,
-        "nothing" = Nothing,
-        "other-plan" = OtherPlan,
-        "other-inputs" = OtherInputs,
-        "other-block" = OtherBlock,
-    }
-    SubmittedResolution { "done" = Done, "misfit" = Misfit, "not-done" = NotDone, "again" = Again }
-    CrashSite {
-        "now" = Now,
-        "before-append" = BeforeAppend,
-        "after-append" = AfterAppend,
-        "before-dispatch" = BeforeDispatch,
-        "after-dispatch" = AfterDispatch,
-        "before-arm" = BeforeArm,
-        "after-arm" = AfterArm,
-        "before-ack" = BeforeAck,
-    }
-    Person {
-        "ada" = Ada,
-        "bob" = Bob,
-        "grace" = Grace,
-        "heidi" = Heidi,
-        "pat" = Pat,
-        "root" = Root,
-        "bot" = Bot,
-        "walt" = Walt,
-        "olga" = Olga,
-    }
-    Plan {
-        "echo" = Echo,
-        "chain" = Chain,
-        "pair" = Pair,
-        "change" = Change,
-        "pay" = Pay,
-        "erase" = Erase,
-        "wait" = Wait,
-        "retry" = Retry,
-        "wide" = Wide,
-        "mail" = Mail,
-        "later" = Later,
-        "forbidden" = Forbidden,
-        "broken" = Broken,
-        "playbook" = Playbook,
-        "absent" = Absent,
-        "quick" = Quick,
-        "choice" = Choice,
-        "undo" = Undo,
-        "gate" = Gate,
-        "saga" = Saga,
-        "payout" = Payout,
-    }
-    MessageKind { "signal" = Signal, "other" = Other, "comment" = Comment, "caller" = Caller, "correction" = Correction }
-    Control {
-        "pause-run" = Pause,
-        "resume-run" = Resume,
-        "retry-run" = Retry,
-        "redo-run" = Again,
-        "abort-run" = Abort,
-    }
-    Bundle {
-        "base" = Base,
-        "strict" = Strict,
-        "closed" = Closed,
-        "limited" = Limited,
-        "deputies" = Deputies,
-        "budgeted" = Budgeted,
-        "budgeted-deputies" = BudgetedDeputies,
-        "broken" = Broken,
-    }
-    HoldTarget { "everywhere" = Everywhere, "all" = All, "shop" = Shop, "publisher" = Publisher, "ada" = Ada }
-    Skill { "shop" = Shop, "shop-2" = Shop2, "mail" = Mail, "forged" = Forged }
 }
 
 impl fmt::Display for ExecutionName {
@@ -281,6 +170,7 @@ fn write_request(
         ExecutionRequest::Control(kind) => write!(f, "{kind} {of}"),
         ExecutionRequest::Resolve(by, kind) => write!(f, "resolve {of} by={by} said={kind}"),
         ExecutionRequest::Message(kind) => write!(f, "tell {of} what={kind}"),
+        ExecutionRequest::Agent(command) => write!(f, "agent {of} command={command}"),
     }?;
     write!(f, " via={via}")
 }
@@ -298,6 +188,7 @@ impl fmt::Display for CatalogueRequest {
                 write!(f, "schedule plan={plan} overlap={overlap}")
             }
             Self::Unschedule => f.write_str("unschedule"),
+            Self::Principal(request, person) => write!(f, "{request} {person}"),
         }
     }
 }
@@ -481,6 +372,7 @@ fn parse_execution_request(words: &mut Words<'_>) -> Result<Option<ExecutionRequ
         }),
         "cancel" => ExecutionRequest::Cancel(words.word("by")?),
         "tell" => ExecutionRequest::Message(words.word("what")?),
+        "agent" => ExecutionRequest::Agent(words.word("command")?),
         "start" => ExecutionRequest::Start(words.mode()?),
         "verify" => ExecutionRequest::Verify,
         "resolve" => ExecutionRequest::Resolve(words.word("by")?, words.word("said")?),
@@ -501,7 +393,10 @@ fn parse_catalogue_request(words: &mut Words<'_>) -> Result<Option<CatalogueRequ
             skips: words.text("overlap")? == "skip",
         },
         "unschedule" => CatalogueRequest::Unschedule,
-        _ => return Ok(None),
+        verb => match verb.parse() {
+            Ok(request) => CatalogueRequest::Principal(request, words.object()?),
+            Err(_) => return Ok(None),
+        },
     }))
 }
 

@@ -27,6 +27,7 @@ impl SimulatedUsers {
                 self.lift(&shop::scope(target), everywhere, via).await;
             }
             CatalogueRequest::Schedule { plan, skips } => self.schedule(plan, skips, via).await,
+            CatalogueRequest::Principal(request, person) => self.manage(request, person, via).await,
             CatalogueRequest::Unschedule => {
                 let body = json!({ "scheduleId": SCHEDULE });
                 self.send_command(None, Person::Bob, via, "schedule.disable", body)

@@ -3,7 +3,7 @@
 # again.
 
     0.100  the broker has no leader for 7.000 s
-    1.500  e1 v1: ada submits: wide for e1
+    0.100  e1 v1: ada submits: wide for e1
     2.200  the faults stop
     2.200  e1 is submitted: 200
     2.300  e2 v1: ada submits: chain for e2
@@ -22,43 +22,43 @@
     2.306  the worker performs `note`
     2.308  e2 v10: `note` completes, attempt 1
     2.308  e2 v11: the execution completes
-   16.500  e1 v2: a plan of 7 steps is compiled from the intent's draft
-   16.500  e1 v3: plan verdict: Assist, risk Medium
-   16.500  e1 v4: run 1 starts
-   16.500  e1 v5: `a` starts, attempt 1
-   16.500  the worker receives `a`, attempt 1
-   16.500  e1 v6: `b` starts, attempt 1
-   16.500  the worker receives `b`, attempt 1
-   16.500  e1 v7: `c` waits for approval
-   16.500  e1 v8: `d` waits for approval
-   16.500  e1 v9: `f` starts, attempt 1
-   16.500  the worker receives `f`, attempt 1
-   16.502  the worker performs `a`
-   16.502  the worker performs `b`
-   16.502  the worker performs `f`
-   16.504  e1 v10: `f` completes, attempt 1
-   16.504  e1 v11: `e` needs a new verdict: InputsKnown
-   16.504  e1 v12: `b` completes, attempt 1
-   16.504  e1 v13: `a` completes, attempt 1
-   16.504  e1 v14: `e` is evaluated: Autonomous
-   16.504  e1 v15: `e` starts, attempt 1
-   16.504  the worker receives `e`, attempt 1
-   16.506  the worker performs `e`
-   16.508  e1 v16: `e` completes, attempt 1
-   16.600  e1 v17: grace approves `c`
-   16.600  grace calls execution.approve on e1: 200
-   16.600  e1 v18: `c` starts, attempt 1
-   16.600  the worker receives `c`, attempt 1
-   16.602  the worker performs `c`
-   16.604  e1 v19: `c` completes, attempt 1
-   17.000  e1 v20: grace approves `d`
-   17.000  grace calls execution.approve on e1: 200
-   17.000  e1 v21: `d` starts, attempt 1
-   17.000  the worker receives `d`, attempt 1
-   17.002  the worker performs `d`
-   17.004  e1 v22: `d` completes, attempt 1
-   17.004  e1 v23: `last` starts, attempt 1
-   17.004  the worker receives `last`, attempt 1
-   17.006  the worker performs `last`
-   17.008  e1 v24: `last` completes, attempt 1
-   17.008  e1 v25: the execution completes
+   15.100  e1 v2: a plan of 7 steps is compiled from the intent's draft
+   15.100  e1 v3: plan verdict: Assist, risk Medium
+   15.100  e1 v4: run 1 starts
+   15.100  e1 v5: `a` starts, attempt 1
+   15.100  the worker receives `a`, attempt 1
+   15.100  e1 v6: `b` starts, attempt 1
+   15.100  the worker receives `b`, attempt 1
+   15.100  e1 v7: `c` waits for approval
+   15.100  e1 v8: `d` waits for approval
+   15.100  e1 v9: `f` starts, attempt 1
+   15.100  the worker receives `f`, attempt 1
+   15.102  the worker performs `a`
+   15.102  the worker performs `b`
+   15.102  the worker performs `f`
+   15.104  e1 v10: `f` completes, attempt 1
+   15.104  e1 v11: `e` needs a new verdict: InputsKnown
+   15.104  e1 v12: `b` completes, attempt 1
+   15.104  e1 v13: `a` completes, attempt 1
+   15.104  e1 v14: `e` is evaluated: Autonomous
+   15.104  e1 v15: `e` starts, attempt 1
+   15.104  the worker receives `e`, attempt 1
+   15.106  the worker performs `e`
+   15.108  e1 v16: `e` completes, attempt 1
+   15.400  e1 v17: grace approves `c`
+   15.400  grace calls execution.approve on e1: 200
+   15.400  e1 v18: `c` starts, attempt 1
+   15.400  the worker receives `c`, attempt 1
+   15.402  the worker performs `c`
+   15.404  e1 v19: `c` completes, attempt 1
+   15.800  e1 v20: grace approves `d`
+   15.800  grace calls execution.approve on e1: 200
+   15.800  e1 v21: `d` starts, attempt 1
+   15.800  the worker receives `d`, attempt 1
+   15.802  the worker performs `d`
+   15.804  e1 v22: `d` completes, attempt 1
+   15.804  e1 v23: `last` starts, attempt 1
+   15.804  the worker receives `last`, attempt 1
+   15.806  the worker performs `last`
+   15.808  e1 v24: `last` completes, attempt 1
+   15.808  e1 v25: the execution completes

@@ -70,24 +70,24 @@
     3.000  e3 v9: `note` waits for approval
     3.020  e3 v10: grace approves `note`
     3.020  grace calls execution.approve on e3: 200
-    3.020  e3 v11: `note` needs a new verdict: AboutToStart
     3.020  e2 v10: grace approves `note`
     3.020  grace calls execution.approve on e2: 200
-    3.020  e2 v11: `note` needs a new verdict: AboutToStart
+    3.020  e3 v11: `note` needs a new verdict: AboutToStart
     3.020  e1 v10: grace approves `note`
     3.020  grace calls execution.approve on e1: 200
+    3.020  e2 v11: `note` needs a new verdict: AboutToStart
     3.020  budget efc87814d9d8ed7ecb4a7cff031e7e0797f738cbf3d4657193b2e4fb5928f762 v3: budget `notes`: 3 reserved
-    3.020  e1 v11: `note` needs a new verdict: AboutToStart
     3.020  e3 v12: `note` is evaluated: Assist
+    3.020  e1 v11: `note` needs a new verdict: AboutToStart
     3.020  budget efc87814d9d8ed7ecb4a7cff031e7e0797f738cbf3d4657193b2e4fb5928f762 v4: budget `notes`: 4 reserved
     3.020  e3 v13: `note` starts, attempt 1
     3.020  e2 v12: `note` is evaluated: Assist
     3.020  the worker receives `note`, attempt 1
     3.020  budget efc87814d9d8ed7ecb4a7cff031e7e0797f738cbf3d4657193b2e4fb5928f762 v5: budget `notes`: 5 reserved
-    3.020  e2 v13: `note` starts, attempt 1
-    3.020  the worker receives `note`, attempt 1
     3.020  e1 v12: `note` is evaluated: Assist
+    3.020  e2 v13: `note` starts, attempt 1
     3.020  e1 v13: `note` starts, attempt 1
+    3.020  the worker receives `note`, attempt 1
     3.020  the worker receives `note`, attempt 1
     3.022  the worker performs `note`
     3.022  the worker performs `note`

@@ -57,9 +57,9 @@
    10.020  the faults stop
    10.420  e3 v21: grace approves `each-0`
    10.420  grace calls execution.approve on e3: 200
-   10.420  e3 v22: `each-0` starts, attempt 1
    10.420  e1 v19: grace approves `each-0`
    10.420  grace calls execution.approve on e1: 200
+   10.420  e3 v22: `each-0` starts, attempt 1
    10.420  the worker receives `each-0`, attempt 1
    10.420  e1 v20: `each-0` starts, attempt 1
    10.420  the worker receives `each-0`, attempt 1

@@ -29,11 +29,11 @@
    14.827  e1 v19: `later` is reported as failed
    14.827  walt calls execution.step.report on e1: 200
    14.827  e1 v20: `later` fails, attempt 2, with NOT_DONE: not performed, will not be retried
-   14.827  walt calls execution.step.report on e1: 200
    14.827  e1 v21: the execution fails: STEP_FAILED
+   14.827  walt calls execution.step.report on e1: 200
    20.908  the worker performs `later`
    20.908  e1 v22: `later` is reported as completed
    20.908  walt calls execution.step.report on e1: 200
-   20.908  walt calls execution.step.report on e1: 200
    20.908  e1 v23: `later` completes, attempt 1
+   20.908  walt calls execution.step.report on e1: 200
    21.879  the faults stop

@@ -2,33 +2,33 @@
 # acknowledged. That executor processes a vote, and arms a timer for the step. The step times out
 # and is retried.
 
-    5.712  e1 v1: bob submits: playbook for e1
-    5.712  e1 is submitted: 201
-    5.712  e1 v2: a plan of 2 steps is compiled from a playbook
-    5.721  e1 v3: plan verdict: Assist, risk Low
-    5.721  executor-2 is paused for 9.000 s
+    5.710  e1 v1: bob submits: playbook for e1
+    5.710  e1 is submitted: 201
+    5.710  e1 v2: a plan of 2 steps is compiled from a playbook
+    5.719  e1 v3: plan verdict: Assist, risk Low
+    5.719  executor-2 is paused for 9.000 s
     5.724  executor-1 is restarted
-    7.277  e3 v1: bob submits: change for e3
+    7.278  e3 v1: bob submits: change for e3
     7.278  e3 is submitted: 201
-    7.283  e3 v2: a plan of 2 steps is compiled from the intent's draft
-    7.286  executor-2 will crash after its next dispatch
-    7.647  e3 v3: plan verdict: Assist, risk Medium
-    8.143  e3 v4: root starts the execution manually
-    8.143  the broker has no leader for 0.400 s
-    8.673  execution 019cad98-c6c1-73cc-b78b-3ef7ac84b9ab v1: bot submits: playbook for e2
-    8.673  e2 is submitted: 201
-    8.673  e2 v2: a plan of 2 steps is compiled from a playbook
-    8.937  e2 v3: plan verdict: Autonomous, risk Low
-    9.254  e2 v4: run 1 starts
-    9.254  e2 v5: `look` starts, attempt 1
-    9.254  the worker receives `look`, attempt 1
-    9.256  the worker performs `look`
-    9.296  e2 v6: `look` completes, attempt 1
-    9.297  e2 v7: `note` needs a new verdict: InputsKnown
-    9.351  e2 v8: `note` is evaluated: Autonomous
-   13.655  policy active v3: root submits a policy
-   13.709  policy active v4: the policy is activated
-   13.709  root calls policy.activate: 200
+    7.284  e3 v2: a plan of 2 steps is compiled from the intent's draft
+    7.287  executor-2 will crash after its next dispatch
+    7.648  e3 v3: plan verdict: Assist, risk Medium
+    8.150  e3 v4: root starts the execution manually
+    8.150  the broker has no leader for 0.400 s
+    8.694  execution 019cad98-c6c1-73cc-b78b-3ef7ac84b9ab v1: bot submits: playbook for e2
+    8.694  e2 is submitted: 201
+    8.694  e2 v2: a plan of 2 steps is compiled from a playbook
+    8.958  e2 v3: plan verdict: Autonomous, risk Low
+    9.275  e2 v4: run 1 starts
+    9.275  e2 v5: `look` starts, attempt 1
+    9.275  the worker receives `look`, attempt 1
+    9.277  the worker performs `look`
+    9.317  e2 v6: `look` completes, attempt 1
+    9.318  e2 v7: `note` needs a new verdict: InputsKnown
+    9.372  e2 v8: `note` is evaluated: Autonomous
+   13.688  policy active v3: root submits a policy
+   13.742  policy active v4: the policy is activated
+   13.742  root calls policy.activate: 200
    14.480  the broker redelivers unacknowledged messages to any process
    14.524  e1 v4: run 1 starts
    14.524  e3 v5: run 1 starts
@@ -47,11 +47,11 @@
    14.537  e1 v7: `look` waits for approval
    14.589  e2 v12: `note` completes, attempt 1
    14.589  e2 v13: the execution completes
-   14.764  e3 v10: `change` waits for approval
-   14.764  e3 v11: `look` starts, attempt 1
-   14.764  executor-2 crashes after its next dispatch
-   14.764  the worker receives `look`, attempt 1
-   14.766  the worker performs `look`
+   14.762  e3 v10: `change` waits for approval
+   14.762  e3 v11: `look` starts, attempt 1
+   14.762  executor-2 crashes after its next dispatch
+   14.762  the worker receives `look`, attempt 1
+   14.764  the worker performs `look`
    16.480  the faults stop
    16.880  e3 v12: grace approves `change`
    16.880  grace calls execution.approve on e3: 200

@@ -22,8 +22,8 @@
    12.104  the worker performs `later`
    12.104  e1 v9: `later` is reported as completed
    12.104  walt calls execution.step.report on e1: 200
-   12.104  walt calls execution.step.report on e1: 200
    12.104  e1 v10: `later` completes, attempt 1
+   12.104  walt calls execution.step.report on e1: 200
    12.104  e1 v11: `then` starts, attempt 1
    12.104  the worker receives `then`, attempt 1
    12.106  the worker performs `then`

@@ -19,14 +19,18 @@
     5.104  the worker performs `later`
     5.104  e1 v10: `later` is reported as completed
     5.104  walt calls execution.step.report on e1: 200
-    5.104  walt calls execution.step.report on e1: 200
     5.104  e1 v11: `later` completes, attempt 1
+    5.104  walt calls execution.step.report on e1: 200
     8.104  e1 v12: root resumes the run
     8.104  root calls execution.resume on e1: 200
-    8.104  e1 v13: root cancels the execution
+    8.104  e1 v13: `then` starts, attempt 1
+    8.104  the worker receives `then`, attempt 1
+    8.104  e1 v14: root cancels the execution
     8.104  root calls execution.abort on e1: 200
-    8.104  e1 v14: the execution fails: CANCELLED
-    9.104  root calls execution.retry on e1: RETRY_NOT_PERMITTED
+    8.106  the worker performs `then`
+    8.108  e1 v15: `then` completes, attempt 1
+    8.108  e1 v16: the execution fails: CANCELLED
+    9.108  root calls execution.retry on e1: RETRY_NOT_PERMITTED
    20.000  e2 v1: bob submits: echo for e2
    20.000  e2 is submitted: 201
    20.000  e2 v2: a plan of 2 steps is compiled from the intent's draft

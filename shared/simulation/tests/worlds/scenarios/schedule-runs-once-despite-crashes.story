@@ -9,7 +9,7 @@
    11.900  intake-1 will crash after its next append
    11.900  intake-2 will crash after its next append
    12.000  execution be0cc516-f149-529c-9a17-7d593c8e358f v1: bob submits: echo for minutely
-   12.000  intake-2 crashes after its next append
+   12.000  intake-1 crashes after its next append
    12.000  execution be0cc516-f149-529c-9a17-7d593c8e358f v2: a plan of 2 steps is compiled from the intent's draft
    12.000  execution be0cc516-f149-529c-9a17-7d593c8e358f v3: plan verdict: Autonomous, risk Low
    12.000  execution be0cc516-f149-529c-9a17-7d593c8e358f v4: run 1 starts
@@ -19,7 +19,7 @@
    72.000  execution df9c1fdd-7ef8-595b-9539-02a929a4bc81 v2: bob cancels the execution
    72.000  execution df9c1fdd-7ef8-595b-9539-02a929a4bc81 v3: the execution fails: CANCELLED
    75.000  hold all v2: root lifts the hold on all
-   75.000  root calls hold.lift: 200
+   75.000  intake-2 crashes after its next append
    75.000  execution be0cc516-f149-529c-9a17-7d593c8e358f v6: `echo` starts, attempt 1
    75.000  execution be0cc516-f149-529c-9a17-7d593c8e358f v7: `echo` completes, attempt 1
    75.000  execution be0cc516-f149-529c-9a17-7d593c8e358f v8: `note` needs a new verdict: InputsKnown
@@ -30,5 +30,6 @@
    75.004  execution be0cc516-f149-529c-9a17-7d593c8e358f v11: `note` completes, attempt 1
    75.004  execution be0cc516-f149-529c-9a17-7d593c8e358f v12: the execution completes
    75.300  the faults stop
-   75.700  schedule minutely v2: bob disables the schedule minutely
-   75.700  bob calls schedule.disable: 200
+   87.700  root calls hold.lift: HOLD_NOT_FOUND
+   88.100  schedule minutely v2: bob disables the schedule minutely
+   88.100  bob calls schedule.disable: 200

@@ -34,8 +34,8 @@
    28.243  the worker performs `later`
    28.243  e1 v16: `later` is reported as completed
    28.243  walt calls execution.step.report on e1: 200
-   28.243  walt calls execution.step.report on e1: 200
    28.243  e1 v17: `later` completes, attempt 2
+   28.243  walt calls execution.step.report on e1: STEP_NOT_IN_FLIGHT
    28.243  e1 v18: `then` needs a new verdict: PolicyChanged
    28.243  e1 v19: `then` is evaluated: Assist
    28.243  e1 v20: `then` waits for approval
