@@ -44,6 +44,30 @@ pub async fn activate_policy(api: &Api, bundle: Bundle) -> Result<policy::Activa
     api.call(OperationName::PolicyActivate, &input).await
 }
 
+/// Lists the installed skills that the active policy no longer trusts. Returns `None` if the control plane did not
+/// check them.
+pub async fn untrusted_skills(api: &Api) -> Result<Option<Vec<skill::UntrustedSkill>>, Failure> {
+    let mut untrusted = Vec::new();
+    let mut input = skill::ListInput {
+        include_disabled: None,
+        limit: None,
+        offset: None,
+        cursor: None,
+        at_least: None,
+    };
+    loop {
+        let page: skill::ListOutput = api.call(OperationName::SkillList, &input).await?;
+        let Some(found) = page.untrusted else {
+            return Ok(None);
+        };
+        untrusted.extend(found);
+        input.cursor = page.next_cursor;
+        if input.cursor.is_none() {
+            return Ok(Some(untrusted));
+        }
+    }
+}
+
 pub fn skill_identity(manifest: &SkillManifest) -> Result<(SkillKey, SkillVersion), Failure> {
     let malformed = |error| {
         Failure::Usage(format!(

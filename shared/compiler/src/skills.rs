@@ -4,7 +4,11 @@ pub mod builtins;
 
 use std::{fmt, str::FromStr};
 
-use contracts::{ids::Pin, manifest::SkillMetadata, time::Timestamp};
+use contracts::{
+    ids::Pin,
+    manifest::{ManifestSignature, SkillMetadata},
+    time::Timestamp,
+};
 
 #[derive(Debug, Clone, PartialEq)]
 pub struct InstalledSkill {
@@ -12,6 +16,8 @@ pub struct InstalledSkill {
     pub entry_point: EntryPoint,
     pub publisher: String,
     pub provenance: String,
+    /// The signature that was verified at installation, or `None` for a built-in skill.
+    pub signature: Option<ManifestSignature>,
     pub metadata: SkillMetadata,
     pub enabled: bool,
     pub installed_at: Option<Timestamp>,

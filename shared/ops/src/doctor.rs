@@ -10,6 +10,7 @@
 //! * [`clocks`]: clock skew
 //! * [`access`]: tokens, and the approvers that policies require
 //! * [`agents`]: agents that can reach the work of others
+//! * [`publishers`]: whether installed skills are still trusted
 //! * [`workers`]: whether a worker is connected for each skill
 //! * [`notices`]: whether notifications reach their destinations
 //! * [`incidents`]: open incidents
@@ -25,5 +26,6 @@ pub mod finding;
 pub mod incidents;
 pub mod notices;
 pub mod permissions;
+pub mod publishers;
 pub mod setup;
 pub mod workers;

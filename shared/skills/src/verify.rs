@@ -12,7 +12,7 @@ use contracts::{
     time::Timestamp,
 };
 
-pub use self::compatibility::Runtime;
+pub use self::{compatibility::Runtime, trust::Origin};
 use crate::{
     canonical,
     manifest_error::{Code, ManifestError},
@@ -65,7 +65,7 @@ pub fn run_checks(
     content::artifact_digest(request, &mut errors);
     trust::signature(manifest, signed.as_deref(), &mut errors);
     trust::signature_timestamps(manifest, trust, now, &mut errors);
-    trust::publisher(manifest, trust, now, &mut errors);
+    errors.extend(Origin::of(manifest).trust_errors(trust, now));
     compatibility::ranges(manifest, &mut errors);
     compatibility::contracts_spec(manifest, runtime, &mut errors);
     compatibility::control_plane(manifest, runtime, &mut errors);

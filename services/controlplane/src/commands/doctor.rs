@@ -6,7 +6,7 @@ use client::failure::Failure;
 use ops::doctor::{
     access, addresses, broker, certificates, clocks, disk,
     finding::{Finding, State},
-    incidents, notices, permissions,
+    incidents, notices, permissions, publishers,
     setup::{Args, Setup},
     workers,
 };
@@ -71,6 +71,10 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<ExitCode, Failure> {
             Group {
                 about: "agents",
                 findings: ops::doctor::agents::check(&setup).await,
+            },
+            Group {
+                about: "publishers",
+                findings: publishers::check(&setup).await,
             },
             Group {
                 about: "workers",

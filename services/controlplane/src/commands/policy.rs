@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 
 use client::{
     api::Api,
-    calls::{activate_policy, policy},
+    calls::{activate_policy, policy, untrusted_skills},
     failure::Failure,
 };
 use contracts::{
@@ -103,6 +103,10 @@ pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
             screen.print_result(&output, || {
                 format!("{}  {}", screen.success("activated"), output.hash)
             });
+            // Ignore errors: the bundle is already active, even if this identity cannot list skills.
+            if let Ok(Some(untrusted)) = untrusted_skills(&session.api).await {
+                super::skill::warn_about_untrusted(screen, &untrusted);
+            }
             Ok(())
         }
         Command::Simulate(args) => simulate::run(args, global).await,

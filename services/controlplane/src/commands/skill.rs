@@ -17,7 +17,7 @@ use contracts::{
     manifest::SkillManifest,
     operations::skill::{
         DisableInput, DisableOutput, InstallOutput, ListInput, ListOutput, SkillStatus,
-        SkillSummary, VerifyInput, VerifyOutput,
+        SkillSummary, UntrustedSkill, VerifyInput, VerifyOutput,
     },
     plan::Finding,
     position::Positions,
@@ -256,6 +256,7 @@ async fn list(global: &GlobalArgs, input: &ListInput) -> Result<(), Failure> {
     let session = global.session("admin")?;
     let output: ListOutput = session.api.call(OperationName::SkillList, input).await?;
     let screen = session.screen;
+    let untrusted = output.untrusted.as_deref().unwrap_or_default();
     screen.print_result(&output, || {
         let rows: Vec<_> = output
             .items
@@ -264,7 +265,7 @@ async fn list(global: &GlobalArgs, input: &ListInput) -> Result<(), Failure> {
                 vec![
                     item.skill_key.to_string(),
                     item.version.to_string(),
-                    item.status.as_str().to_owned(),
+                    status_text(item, untrusted).to_owned(),
                     item.publisher.clone().unwrap_or_default(),
                     item.provenance.clone().unwrap_or_default(),
                     item.installed_at
@@ -287,7 +288,30 @@ async fn list(global: &GlobalArgs, input: &ListInput) -> Result<(), Failure> {
             screen.faint(&format!("{} of {}", rows.len(), output.total))
         )
     });
+    if !screen.is_json() {
+        warn_about_untrusted(screen, untrusted);
+    }
     Ok(())
+}
+
+fn status_text(item: &SkillSummary, untrusted: &[UntrustedSkill]) -> &'static str {
+    let found = untrusted.iter().find(|it| {
+        item.status == SkillStatus::Installed && item.manifest_digest == Some(it.manifest_digest)
+    });
+    match found {
+        Some(skill) if skill.is_denied => "installed, denied",
+        Some(_) => "installed, untrusted",
+        None => item.status.as_str(),
+    }
+}
+
+/// Prints a warning and a fix for each skill, to standard error.
+pub fn warn_about_untrusted(screen: Screen, untrusted: &[UntrustedSkill]) {
+    let screen = screen.with_notes_to_stderr();
+    for skill in untrusted {
+        screen.note("warning", &skill.describe());
+        screen.note("fix", &skill.advice);
+    }
 }
 
 /// Fetches every version of every skill, including disabled ones.

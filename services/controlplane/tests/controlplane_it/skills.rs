@@ -1,11 +1,12 @@
-//! The lifecycle of a skill in real services: rejected, installed, pinned and disabled.
+//! The lifecycle of a skill in real services: rejected, installed, pinned, untrusted and disabled.
 
 use std::fs;
 
 use serde_json::{Value, json};
 
 use crate::{
-    cli::{assert_contains, edit_json},
+    cli::{assert_contains, edit_json, read_json},
+    users::as_user,
     world::World,
 };
 
@@ -132,4 +133,136 @@ async fn a_plan_pins_skill_content_and_stops_before_a_step_whose_skill_is_disabl
         ["wait"],
         "the step of the disabled skill never starts"
     );
+}
+
+const WEATHER: &str = r#"{"steps":[{"id":"weather","uses":"acme.weather/read","with":{}}]}"#;
+
+/// Returns the untrusted skills in `skill list`, as `[code, isShared, isDenied]`.
+fn untrusted(world: &World) -> Value {
+    let list = world.ask(&["skill", "list"]);
+    let skills = list["untrusted"].as_array().unwrap().iter();
+    skills
+        .map(|it| json!([it["code"], it["isShared"], it["isDenied"]]))
+        .collect()
+}
+
+async fn assert_step_starts(world: &World) {
+    let id = world.submit(&["How is the weather?", "--draft", WEATHER]);
+    world.wait_until(&id, "execution.step.started").await;
+}
+
+fn assert_step_is_denied(world: &World) {
+    let id = world.submit(&["How is the weather?", "--draft", WEATHER]);
+    world.watch(&id).exits(1).stdout_has("not trusted");
+}
+
+#[tokio::test]
+async fn a_skill_that_is_no_longer_trusted_is_reported_with_the_effect_on_its_steps() {
+    let world = World::up().await;
+    let (manifest, trusted) = foreign();
+    trust(&world, &trusted);
+    let file = world.write("manifest.json", &manifest);
+    world.ask(&["skill", "install", &file]);
+    assert_eq!(untrusted(&world), json!([]));
+
+    let key = &manifest["signature"]["publicKey"];
+    let expired = json!([{ "publicKey": key, "notAfter": "2020-01-01T00:00:00Z" }]);
+    for (field, value, code) in [
+        ("keys", json!([]), "KEY_UNTRUSTED"),
+        ("keys", expired, "KEY_UNTRUSTED"),
+        ("provenances", json!(["ci:other"]), "PROVENANCE_UNTRUSTED"),
+    ] {
+        let mut changed = trusted.clone();
+        changed["publishers"][0][field] = value;
+        trust(&world, &changed);
+        assert_eq!(untrusted(&world), json!([[code, false, false]]));
+        assert_step_starts(&world).await;
+    }
+    let list = world.type_in(&["skill", "list"]);
+    list.stdout_has("installed, untrusted")
+        .stderr_has("its steps can still run");
+
+    let bundle = world.scratch("bundle");
+    edit_json(format!("{bundle}/bundle.json"), |it| {
+        it["trust"] = json!({})
+    });
+    let denied = "`acme.weather@2.1.0` is not trusted";
+    world
+        .type_in(&["policy", "activate", &bundle])
+        .exits(0)
+        .stderr_has(denied)
+        .stderr_has("its steps are denied");
+    assert_eq!(
+        untrusted(&world),
+        json!([["PUBLISHER_UNTRUSTED", false, true]])
+    );
+    assert_step_is_denied(&world);
+    world.type_in(&["doctor"]).exits(1).stdout_has(denied);
+
+    world.ask(&["skill", "disable", "acme.weather", "--only", "2.1.0"]);
+    let all = world.ask(&["ask", "skill.list", r#"{"includeDisabled":true}"#]);
+    assert_eq!(all["untrusted"], json!([]));
+}
+
+#[tokio::test]
+async fn a_key_rotation_is_complete_once_the_skill_is_signed_and_installed_again() {
+    let world = World::up().await;
+    let (mut manifest, mut trusted) = foreign();
+    trust(&world, &trusted);
+    let file = world.write("manifest.json", &manifest);
+    world.ask(&["skill", "install", &file]);
+
+    let (key, signed) = (world.scratch("new.pem"), world.scratch("signed.json"));
+    world.ask(&["skill", "keygen", "--out", &key]);
+    world.ask(&["skill", "sign", &file, "--key", &key, "--out", &signed]);
+    manifest = read_json(&signed);
+    trusted["publishers"][0]["keys"] = json!([{ "publicKey": manifest["signature"]["publicKey"] }]);
+    trust(&world, &trusted);
+    assert_eq!(untrusted(&world), json!([["KEY_UNTRUSTED", false, false]]));
+    world.ask(&["skill", "install", &signed]);
+    assert_eq!(untrusted(&world), json!([]));
+}
+
+#[tokio::test]
+async fn a_shared_skill_needs_its_publisher_in_the_workspace_and_its_key_in_global() {
+    let world = World::up().await;
+    let (manifest, trusted) = foreign();
+    let added = world.ask(&[
+        "user",
+        "add",
+        "gail",
+        "--role",
+        "admin",
+        "--workspace",
+        "global",
+    ]);
+    let in_global = |words: &[&str]| {
+        as_user(&world, "gail", added["token"].as_str().unwrap(), words).exits(0);
+    };
+    let trust_in_global = |trust: &Value| {
+        let bundle = world.write_default_bundle();
+        edit_json(bundle.join("bundle.json"), |it| it["trust"] = trust.clone());
+        in_global(&["policy", "activate", bundle.to_str().unwrap()]);
+    };
+    trust_in_global(&trusted);
+    in_global(&["skill", "install", &world.write("manifest.json", &manifest)]);
+    let without_keys = json!({ "publishers": [{ "id": "acme", "provenances": [], "keys": [] }] });
+    trust(&world, &without_keys);
+    assert_step_starts(&world).await;
+    assert_eq!(untrusted(&world), json!([]));
+
+    trust_in_global(&json!({}));
+    assert_eq!(
+        untrusted(&world),
+        json!([["PUBLISHER_UNTRUSTED", true, false]])
+    );
+    assert_step_starts(&world).await;
+
+    trust_in_global(&trusted);
+    trust(&world, &json!({}));
+    assert_eq!(
+        untrusted(&world),
+        json!([["PUBLISHER_UNTRUSTED", true, true]])
+    );
+    assert_step_is_denied(&world);
 }

@@ -1,5 +1,7 @@
 //! `controlPlane.skill.list` and `.verify`
 
+mod trust;
+
 use std::cmp::Reverse;
 
 use auth::principals::Principal;
@@ -58,7 +60,13 @@ pub async fn list(
     let mut following = skills.into_iter().skip(offset);
     let items: Vec<_> = following.by_ref().take(limit).collect();
     let last = items.last().filter(|_| following.next().is_some());
+    // The list comes from the read model, so it remains available when the log is not.
+    let untrusted = log::catalogue(&api.host).await.ok().map(|catalogue| {
+        let check = |listed| trust::check(&catalogue, &principal.workspace, listed, api.host.now());
+        items.iter().filter_map(check).collect()
+    });
     Ok(ListOutput {
+        untrusted,
         next_cursor: last.map(|last| list_id.cursor_after(&key(last))),
         items: items.into_iter().map(|listed| listed.skill).collect(),
         total,

@@ -87,6 +87,7 @@ pub fn builtins() -> BTreeMap<SkillKey, Arc<InstalledSkill>> {
             entry_point: EntryPoint::Builtin(builtin),
             publisher: "core".to_owned(),
             provenance: "builtin".to_owned(),
+            signature: None,
             metadata: serde_json::from_value(metadata).ok()?,
             enabled: true,
             installed_at: None,

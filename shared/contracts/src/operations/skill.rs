@@ -88,7 +88,28 @@ message! {
     }, optional {
         /// The cursor for the next page. Omitted on the last page.
         next_cursor: String,
+        /// The installed skills on this page that the active policy no longer trusts. Omitted if trust could not be
+        /// checked, because the event log is unavailable.
+        untrusted: Vec<UntrustedSkill>,
         position: Positions,
+    }
+
+    /// An installed skill whose publisher, signing key or provenance is not trusted.
+    output UntrustedSkill {
+        skill_key: SkillKey,
+        version: SkillVersion,
+        manifest_digest: Digest,
+        /// Whether the skill was installed in the workspace `global`, for all workspaces.
+        is_shared: bool,
+        /// Whether the skill's steps are denied in the caller's workspace. Steps are denied only if the workspace's
+        /// bundle does not list the publisher. Keys and provenance are enforced only at installation.
+        is_denied: bool,
+        /// `PUBLISHER_UNTRUSTED`, `KEY_UNTRUSTED` or `PROVENANCE_UNTRUSTED`.
+        code: String,
+        /// The cause, and its effect on the skill's steps.
+        message: String,
+        /// The suggested fix.
+        advice: String,
     }
 
     output SkillSummary {
@@ -123,6 +144,19 @@ message! {
         issues: Vec<VerificationIssue>,
         reason: String,
         position: Positions,
+    }
+}
+
+impl UntrustedSkill {
+    /// Returns a sentence that names the skill and explains why it is not trusted.
+    pub fn describe(&self) -> String {
+        let kind = if self.is_shared {
+            "shared skill"
+        } else {
+            "skill"
+        };
+        let (key, version, message) = (&self.skill_key, &self.version, &self.message);
+        format!("{kind} `{key}@{version}` is not trusted: {message}")
     }
 }
 

@@ -49,8 +49,8 @@ pub(super) fn signature_timestamps(
     {
         errors.push(ManifestError::SignedInFuture { issued_at, now });
     }
-    let allowed =
-        publisher_of(manifest, trust).is_some_and(|publisher| publisher.allow_expired_signatures);
+    let allowed = find_publisher(&manifest.publisher.id, trust)
+        .is_some_and(|publisher| publisher.allow_expired_signatures);
     if let Some(expires_at) = manifest_signature.expires_at
         && expires_at <= now
         && !allowed
@@ -59,40 +59,51 @@ pub(super) fn signature_timestamps(
     }
 }
 
-pub(super) fn publisher(
-    manifest: &SkillManifest,
-    trust: &Trust,
-    now: Timestamp,
-    errors: &mut Vec<ManifestError>,
-) {
-    let Some(trusted) = publisher_of(manifest, trust) else {
-        let id = &manifest.publisher.id;
-        errors.push(ManifestError::UntrustedPublisher(
-            id.chars().take(200).collect(),
-        ));
-        return;
-    };
-    // Skip the key check if the signature is missing or its key is invalid. That error has already been reported.
-    if let Some(signature) = &manifest.signature
-        && let Ok(signer) = signature::key_of(signature)
-    {
-        key(trusted, signature, &signer, now, errors);
+/// The publisher, provenance and signature of a skill, which a trust document must accept.
+#[derive(Debug, Clone, Copy)]
+pub struct Origin<'a> {
+    pub publisher: &'a str,
+    pub provenance: &'a str,
+    pub signature: Option<&'a ManifestSignature>,
+}
+
+impl<'a> Origin<'a> {
+    pub(super) fn of(manifest: &'a SkillManifest) -> Self {
+        Self {
+            publisher: &manifest.publisher.id,
+            provenance: &manifest.publisher.provenance,
+            signature: manifest.signature.as_ref(),
+        }
     }
-    let provenance = &manifest.publisher.provenance;
-    let mut prefixes = trusted.provenance_prefixes.iter();
-    if !trusted.provenances.contains(provenance)
-        && !prefixes.any(|prefix| provenance.starts_with(prefix.as_str()))
-    {
-        errors.push(ManifestError::Provenance {
-            provenance: provenance.chars().take(200).collect(),
-            publisher: trusted.id.clone(),
-        });
+
+    /// Checks the publisher, the signing key and the provenance. Does not verify the signature itself.
+    pub fn trust_errors(&self, trust: &Trust, now: Timestamp) -> Vec<ManifestError> {
+        let Some(trusted) = find_publisher(self.publisher, trust) else {
+            let id = self.publisher.chars().take(200).collect();
+            return vec![ManifestError::UntrustedPublisher(id)];
+        };
+        let mut errors = Vec::new();
+        // Skip the key check if the signature is missing or its key is invalid. That error is reported elsewhere.
+        if let Some(signature) = self.signature
+            && let Ok(signer) = signature::key_of(signature)
+        {
+            key(trusted, signature, &signer, now, &mut errors);
+        }
+        let mut prefixes = trusted.provenance_prefixes.iter();
+        if !trusted.provenances.contains(self.provenance)
+            && !prefixes.any(|prefix| self.provenance.starts_with(prefix.as_str()))
+        {
+            errors.push(ManifestError::Provenance {
+                provenance: self.provenance.chars().take(200).collect(),
+                publisher: trusted.id.clone(),
+            });
+        }
+        errors
     }
 }
 
-fn publisher_of<'a>(manifest: &SkillManifest, trust: &'a Trust) -> Option<&'a TrustedPublisher> {
-    let id = &manifest.publisher.id;
-    trust.publishers.iter().find(|known| known.id == *id)
+fn find_publisher<'a>(id: &str, trust: &'a Trust) -> Option<&'a TrustedPublisher> {
+    trust.publishers.iter().find(|known| known.id == id)
 }
 
 /// Checks that the signer's key is trusted and currently valid. Validity is checked against the control plane's
