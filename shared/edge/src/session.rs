@@ -3,12 +3,14 @@
 //! can serve any session.
 //!
 //! * [`oidc`]: sign-in through an identity provider
+//! * [`workspaces`]: sessions in several workspaces
 //! * [`csrf`]: cross-site request forgery (CSRF) protection
 //! * [`codes`]: single-use sign-in codes
 
 pub mod codes;
 pub mod csrf;
 mod oidc;
+mod workspaces;
 
 use std::sync::Arc;
 
@@ -20,17 +22,20 @@ use axum::{
         HeaderMap, HeaderValue, StatusCode,
         header::{AUTHORIZATION, CACHE_CONTROL, SET_COOKIE},
     },
-    response::{IntoResponse as _, Response},
+    response::{IntoResponse, Response},
     routing::get,
 };
 use compiler::{
     input::{invalid, one_finding, parse_with_schema},
     schema::findings::INVALID_VALUE,
 };
-use contracts::registry::routing::{SESSION, SIGN_IN, SIGN_IN_CALLBACK};
+use contracts::{
+    ids::WorkspaceId,
+    registry::routing::{SESSION, SIGN_IN, SIGN_IN_CALLBACK},
+};
 use schemars::{JsonSchema, schema_for};
-use serde::Deserialize;
-use serde_json::{Value, json};
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
 
 use crate::{
     config::Config,
@@ -77,6 +82,20 @@ struct SignIn {
     token: String,
 }
 
+/// The response to `GET /session`.
+#[derive(Serialize)]
+struct SessionOptions {
+    methods: &'static [&'static str],
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    providers: Vec<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    failure: Option<String>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    workspaces: Vec<WorkspaceId>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    latest: Option<WorkspaceId>,
+}
+
 struct Sessions {
     authenticator: Arc<Authenticator>,
     encryption: Encryption,
@@ -84,19 +103,11 @@ struct Sessions {
 
 /// Returns the sign-in and sign-out routes.
 pub fn routes(shared_authenticator: Arc<Authenticator>, encryption: Encryption) -> Router {
-    let methods = async |State(sessions): State<Arc<Sessions>>, headers: HeaderMap| {
-        let providers = oidc::sign_in_providers(sessions.authenticator.principals());
-        let body = match cookie::SIGN_IN_FAILURE.value(&headers) {
-            _ if providers.is_empty() => json!({ "methods": ["token"] }),
-            Some(failure) => {
-                json!({ "methods": ["token", "oidc"], "providers": providers, "failure": failure })
-            }
-            None => json!({ "methods": ["token", "oidc"], "providers": providers }),
-        };
-        ([(CACHE_CONTROL, "no-store")], Json(body))
-    };
     let others = async || HttpRejection::method_not_allowed("GET, POST, DELETE");
-    let handlers = get(methods).post(sign_in).delete(sign_out).fallback(others);
+    let handlers = get(describe)
+        .post(sign_in)
+        .delete(sign_out)
+        .fallback(others);
     Router::new()
         .route(SESSION, handlers)
         .route(SIGN_IN, get(oidc::start).fallback(only_get))
@@ -109,6 +120,29 @@ pub fn routes(shared_authenticator: Arc<Authenticator>, encryption: Encryption) 
 
 async fn only_get() -> HttpRejection {
     HttpRejection::method_not_allowed("GET")
+}
+
+/// Lists the sign-in methods, and the workspaces that the browser is signed in to.
+async fn describe(
+    State(sessions): State<Arc<Sessions>>,
+    request: Request,
+) -> Result<Response, HttpRejection> {
+    let (parts, _) = request.into_parts();
+    let providers = oidc::sign_in_providers(sessions.authenticator.principals());
+    let failure = cookie::SIGN_IN_FAILURE.value(&parts.headers);
+    let signed_in = workspaces::list(&sessions, parts).await?;
+    let options = SessionOptions {
+        methods: if providers.is_empty() {
+            &["token"]
+        } else {
+            &["token", "oidc"]
+        },
+        failure: failure.filter(|_| !providers.is_empty()),
+        providers,
+        workspaces: signed_in.workspaces,
+        latest: signed_in.latest,
+    };
+    Ok(with_cookies(Json(options), signed_in.cookies))
 }
 
 /// Authenticates a token as for any other request and sets the session cookie.
@@ -131,7 +165,7 @@ async fn sign_in(
     let session = sessions.authenticator.create_session(token).await?;
     let cookie = cookie::session_header(&session, sessions.encryption.is_encrypted(&parts.headers));
     let cookie = cookie.map_err(|error| one_finding("/token", INVALID_VALUE, error.to_string()))?;
-    Ok(set_cookies_response([cookie]))
+    Ok(with_cookies(StatusCode::NO_CONTENT, [cookie]))
 }
 
 async fn sign_out(
@@ -139,13 +173,16 @@ async fn sign_out(
     request: Request,
 ) -> Result<Response, HttpRejection> {
     csrf::check(request.method(), request.headers())?;
-    Ok(set_cookies_response(cookie::SESSION.removal_headers(
-        sessions.encryption.is_encrypted(request.headers()),
-    )))
+    let is_encrypted = sessions.encryption.is_encrypted(request.headers());
+    let removals = workspaces::removals(request.headers(), request.uri().query(), is_encrypted)?;
+    Ok(with_cookies(StatusCode::NO_CONTENT, removals))
 }
 
-fn set_cookies_response(cookies: impl IntoIterator<Item = HeaderValue>) -> Response {
-    let mut response = StatusCode::NO_CONTENT.into_response();
+fn with_cookies(
+    response: impl IntoResponse,
+    cookies: impl IntoIterator<Item = HeaderValue>,
+) -> Response {
+    let mut response = response.into_response();
     let headers = response.headers_mut();
     headers.insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
     for cookie in cookies {

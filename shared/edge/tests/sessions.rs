@@ -61,6 +61,29 @@ fn the_host_only_cookie_takes_precedence_over_one_that_another_host_could_set() 
 }
 
 #[test]
+fn a_request_that_selects_a_workspace_never_uses_another_session() {
+    let cookies = "control-plane=latest; control-plane.finance=f; control-plane.hr=theirs; __Host-control-plane.hr=h";
+    let selecting = |workspace| {
+        headers(&[
+            ("cookie", cookies),
+            ("x-control-plane-workspace", workspace),
+        ])
+    };
+    assert_eq!(cookie::token(&selecting("finance")).unwrap(), "f");
+    assert_eq!(cookie::token(&selecting("hr")).unwrap(), "h");
+    for workspace in ["demo", "", "Not a workspace"] {
+        assert_eq!(cookie::token(&selecting(workspace)), None, "{workspace}");
+    }
+    assert_eq!(cookie::workspaces(&selecting("hr")).len(), 2);
+}
+
+#[test]
+fn a_workspace_session_needs_csrf_protection() {
+    let headers = headers(&[("cookie", "control-plane.finance=token")]);
+    assert!(csrf::check(&Method::DELETE, &headers).is_err());
+}
+
+#[test]
 fn a_sealed_value_opens_only_with_its_key_and_for_its_purpose() {
     let key = |text: &str| Seal::parse(&Secret::new(text));
     let (old, new) = (

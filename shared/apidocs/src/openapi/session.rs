@@ -16,6 +16,8 @@ pub(super) fn add(paths: &mut Map<String, Value>) {
             "methods": { "type": "array", "items": { "type": "string" } },
             "providers": { "type": "array", "items": { "type": "string" } },
             "failure": { "type": "string", "description": "The reason this browser's last sign-in with an identity provider failed." },
+            "workspaces": { "type": "array", "items": { "type": "string" }, "description": "The workspaces that this browser has signed in to. A request selects one with the header `X-Control-Plane-Workspace`." },
+            "latest": { "type": "string", "description": "The workspace of the latest sign-in, whose session applies to requests without that header." },
         },
         "required": ["methods"],
     });
@@ -51,19 +53,21 @@ pub(super) fn add(paths: &mut Map<String, Value>) {
         json!({
             "get": describe_operation(
                 "service.session.ways",
-                "Lists the sign-in methods that the console offers.",
+                "Lists the sign-in methods and the workspaces that the browser is signed in to. Also copies the \
+                 latest session to a cookie for its workspace, so that it survives a sign-in to another one.",
                 json!({ "200": {
                     "description": "The method names (`token` and `oidc`) and the identity providers for `oidc`.",
                     "content": { JSON: { "schema": methods } },
                 } }),
-                &[],
+                &[Code::InvalidInput, Code::RateLimited, Code::TokenUnverifiable],
             ),
             "post": sign_in,
             "delete": describe_operation(
                 "service.session.end",
-                "Signs a browser out by clearing the session cookie. The token remains valid.",
+                "Signs a browser out of all workspaces by clearing its session cookies, or out of one with \
+                 `?workspace=<id>`. The tokens remain valid.",
                 json!({ "204": { "description": "Signed out.", "headers": cookie() } }),
-                &[Code::ForgedRequest],
+                &[Code::InvalidInput, Code::ForgedRequest],
             ),
         }),
     );

@@ -21,7 +21,7 @@ const FETCH_SITE_HEADER: &str = "sec-fetch-site";
 
 /// Rejects a state-changing request that is authenticated only by a session cookie and may come from another site.
 pub fn check(method: &Method, headers: &HeaderMap) -> Result<(), Problem> {
-    if method.is_safe() || headers.contains_key(AUTHORIZATION) || cookie::token(headers).is_none() {
+    if method.is_safe() || headers.contains_key(AUTHORIZATION) || !cookie::has_session(headers) {
         return Ok(());
     }
     if single_header(headers, CONSOLE_HEADER).is_none_or(|value| value != "1") {
