@@ -1,5 +1,6 @@
 //! Defines the command line and dispatches each command to its module.
 
+pub mod access;
 pub mod approvals;
 pub mod ask;
 pub mod backup;
@@ -26,6 +27,7 @@ pub mod skill;
 pub mod trace;
 pub mod up;
 pub mod user;
+pub mod workspace;
 
 use std::process::ExitCode;
 
@@ -85,6 +87,8 @@ enum Command {
     /// Read stored events and follow new ones
     #[command(subcommand)]
     Events(events::Events),
+    /// List denied requests, failed sign-ins, payload reads, exports and restores
+    AccessLog(access::Args),
     /// Manage incidents that need an operator's attention
     #[command(subcommand)]
     Incident(incident::Command),
@@ -116,6 +120,9 @@ enum Command {
     /// Manage users and their permissions
     #[command(subcommand)]
     User(user::Command),
+    /// Create and list workspaces
+    #[command(subcommand)]
+    Workspace(workspace::Command),
     /// Save a control plane's address and token as a named context
     Login(login::Login),
     /// Manage the contexts saved by `login`
@@ -187,6 +194,7 @@ async fn dispatch(command: Command, global: &GlobalArgs) -> Result<ExitCode, Fai
         Command::Report(args) => report::run(args, global).await?,
         Command::Evidence(command) => return evidence::run(command, global).await,
         Command::Events(command) => events::events(command, global).await?,
+        Command::AccessLog(args) => access::run(args, global).await?,
         Command::Incident(command) => incident::run(command, global).await?,
         Command::Hold(command) => hold::run(command, global).await?,
         Command::Schedule(command) => schedule::run(command, global).await?,
@@ -204,6 +212,7 @@ async fn dispatch(command: Command, global: &GlobalArgs) -> Result<ExitCode, Fai
         Command::Login(args) => login::login(args, global).await?,
         Command::Context(command) => login::run(command, global)?,
         Command::User(command) => user::run(command, global).await?,
+        Command::Workspace(command) => workspace::run(command, global).await?,
         Command::Install(args) => install::run(args, global).await?,
         Command::BrokerConfig(args) => install::broker_config(&args)?,
         Command::Doctor(args) => return doctor::run(*args, global).await,

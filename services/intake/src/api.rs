@@ -33,7 +33,7 @@ use crate::{
     call::Call,
     command_response::{created, execution_path, respond_ok},
     correct, event, execution, hold, incident, intent, many, message, notice, plan, policy,
-    principal, quota, repeat, resolve, run, schedule, size, skill, step,
+    principal, quota, repeat, resolve, run, schedule, size, skill, step, workspace,
 };
 
 pub(crate) fn routes(intake: Arc<Intake>) -> Router {
@@ -212,6 +212,7 @@ async fn dispatch_command(
         OperationName::PrincipalRotate => execute(call, input, principal::rotate).await,
         OperationName::PrincipalRevoke => execute(call, input, principal::revoke).await,
         OperationName::PrincipalReinstate => execute(call, input, principal::reinstate).await,
+        OperationName::WorkspaceCreate => execute(call, input, workspace::create).await,
         OperationName::ScheduleCreate => execute(call, input, schedule::create).await,
         OperationName::ScheduleDisable => execute(call, input, schedule::disable).await,
         OperationName::NoticeSet => execute(call, input, notice::set).await,

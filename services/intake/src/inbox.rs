@@ -272,6 +272,7 @@ async fn store_rejection(
         code = %problem.code,
         "inbox message rejected"
     );
+    edge::access::record_inbox_rejection(&intake.host, sender(&raw.subject), &problem);
     let rejection = InboxRejection::new(sequence, raw, problem, intake.host.now());
     inbox.store_rejection(&rejection).await
 }

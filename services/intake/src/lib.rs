@@ -17,7 +17,7 @@
 //! * [`outcome`]: waits for events that another service will append
 //! * [`event`], [`cloud_event`]: intents sent as `CloudEvents`; [`inbox`]: those queued on the broker
 //! * [`intent`], [`plan`], [`execution`], [`run`], [`resolve`], [`correct`], [`message`], [`many`], [`step`],
-//!   [`skill`], [`policy`], [`incident`], [`notice`], [`hold`], [`schedule`], [`principal`]: the commands
+//!   [`skill`], [`policy`], [`incident`], [`notice`], [`hold`], [`schedule`], [`principal`], [`workspace`]: the commands
 //! * [`error_response`]: converts rejections and failures to responses
 
 mod api;
@@ -50,6 +50,7 @@ mod schedule;
 mod size;
 mod skill;
 mod step;
+mod workspace;
 
 use std::{sync::Arc, time::Duration};
 

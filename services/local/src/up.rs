@@ -10,6 +10,7 @@
 //! * [`child`]: process supervision; [`readiness`]: readiness checks; [`services`]: starts the services
 //! * [`bridges`]: workers that call external tools
 //! * [`gateway`]: a single address for commands and queries
+//! * [`tenants`]: updates the broker's users when workspaces and principals change
 //! * [`bootstrap`]: the initial policy and its trusted publishers
 
 pub mod addresses;
@@ -26,9 +27,10 @@ pub mod readiness;
 pub mod services;
 pub mod setup;
 pub mod staging;
+pub mod tenants;
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr},
 };
 
@@ -53,8 +55,12 @@ use ops::{
 use terminal::screen::Screen;
 
 use self::{
-    broker::Broker, child::Children, directory::Directory, services::ServiceAddresses,
+    broker::Broker,
+    child::Children,
+    directory::Directory,
+    services::ServiceAddresses,
     setup::LocalSetup,
+    tenants::{Tenants, Updater},
 };
 pub use terminal::listener::TlsArgs;
 
@@ -90,6 +96,7 @@ pub async fn start(
             replicas: None,
             is_managed: false,
             staging: None,
+            live_config: None,
         },
         None => broker::start(&setup, children).await?,
     };
@@ -99,7 +106,47 @@ pub async fn start(
 /// Like [`start`], on a broker that is already running.
 pub async fn start_on(
     setup: LocalSetup<'_>,
+    mut broker: Broker,
+    children: &mut Children,
+) -> Result<LocalControlPlane, Failure> {
+    let updater = match (broker.live_config.take(), &broker.passwords) {
+        (Some(live), Some(passwords)) => Some(Updater {
+            live,
+            applied: Tenants::at_startup(&setup, passwords),
+            settings: setup.settings.clone(),
+            passwords: passwords.clone(),
+            installer: options(
+                &broker.url,
+                INSTALLER,
+                setup.settings.stream_count()?,
+                Some(passwords),
+            )?,
+        }),
+        (_, _) => None,
+    };
+    let inboxes = match &updater {
+        Some(updater) => updater.applied.workspaces.clone(),
+        None => setup.principals.workspaces(),
+    };
+    let directory = setup.directory;
+    let plane = start_services(setup, broker, inboxes, children).await?;
+    if let Some(updater) = updater {
+        updater
+            .start(&ops::log::reader_options(&plane.context)?, children)
+            .await?;
+    }
+    plane
+        .context
+        .write(&directory.context())
+        .context("cannot write the context")?;
+    children.enable_restarts()?;
+    Ok(plane)
+}
+
+async fn start_services(
+    setup: LocalSetup<'_>,
     broker: Broker,
+    inboxes: BTreeSet<WorkspaceId>,
     children: &mut Children,
 ) -> Result<LocalControlPlane, Failure> {
     let LocalSetup {
@@ -111,7 +158,7 @@ pub async fn start_on(
         tls: encryption,
         listener,
         mut identities,
-        principals,
+        principals: _,
     } = setup;
     let Broker {
         url: nats_url,
@@ -119,6 +166,7 @@ pub async fn start_on(
         replicas,
         is_managed,
         staging,
+        live_config: _,
     } = broker;
     let (streams, tls) = (settings.stream_count()?, nats_tls.options()?);
     let installer = options(&nats_url, INSTALLER, streams, passwords.as_ref())?.tls(tls.clone());
@@ -127,7 +175,7 @@ pub async fn start_on(
     let install_options = InstallOptions {
         replicas,
         republish: own.or_else(|| args.republish.map(Switch::is_on)),
-        inboxes: principals.workspaces(),
+        inboxes,
         ..InstallOptions::new(streams)
     };
     let log = ops::install::install(&installer, install_options).await?;
@@ -191,10 +239,6 @@ pub async fn start_on(
     };
     let reader = options(&context.nats_url, OPERATOR, streams, passwords.as_ref())?.tls(tls);
     bootstrap::policy(directory, &context, &reader, &args.trust, screen).await?;
-    context
-        .write(&directory.context())
-        .context("cannot write the context")?;
-    children.enable_restarts()?;
     let approver = context.identities.get(Role::Approver.as_str());
     Ok(LocalControlPlane {
         sign_in: approver.map(|it| gateway::sign_in_link(&codes, &context.url, &it.token)),

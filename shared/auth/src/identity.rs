@@ -113,6 +113,15 @@ impl Providers {
             .any(|trusted| prefix == Some(trusted.provider.name.as_str()))
     }
 
+    /// Returns whether a provider's configuration specifies this workspace by name.
+    pub fn names_workspace(&self, name: &contracts::ids::WorkspaceId) -> bool {
+        self.current().iter().any(|trusted| {
+            let workspace = &trusted.provider.workspace;
+            workspace.constant.as_ref() == Some(name)
+                || workspace.among.iter().any(|it| it == name.as_str())
+        })
+    }
+
     /// Loads the file, which must exist.
     pub fn load(path: &Path) -> Result<Self, ProvidersError> {
         let paths = vec![path.to_owned()];

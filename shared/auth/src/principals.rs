@@ -74,6 +74,19 @@ impl Principal {
         }
     }
 
+    /// Checks that the principal belongs to the workspace `global`, as operations on all workspaces require.
+    pub fn require_global(&self) -> Result<(), Problem> {
+        if self.workspace.is_global() {
+            return Ok(());
+        }
+        let detail = format!(
+            "the credential belongs to workspace `{}`: use a principal of the workspace `global` with the role \
+             `workspace-admin`",
+            self.workspace
+        );
+        Err(Problem::new(Code::Forbidden, detail))
+    }
+
     /// Checks that the principal may call `operation` with this input.
     pub fn authorize(
         &self,
@@ -193,6 +206,17 @@ impl Principals {
             }
             (Err(error), _) => Err(error),
         }
+    }
+
+    /// Returns the local principal that the request's token was issued to, even if the token is no longer valid.
+    pub fn token_owner(&self, headers: &HeaderMap) -> Option<(WorkspaceId, PrincipalId)> {
+        let hash = token_hash(&header::request_token(headers).ok()?);
+        let directory = self.recorded.as_ref().and_then(Recorded::cached);
+        let issued = directory.and_then(|directory| directory.token_owner(&hash).cloned());
+        issued.or_else(|| {
+            let file = self.file();
+            roster::find(&file.credentials, &hash).map(|it| (it.workspace.clone(), it.id.clone()))
+        })
     }
 
     pub fn providers(&self) -> Option<&Providers> {

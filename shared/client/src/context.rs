@@ -82,6 +82,47 @@ pub struct BrokerUser {
     pub password_file: PathBuf,
 }
 
+/// The credentials for an additional workspace of a local control plane. All other settings come from the context of
+/// that control plane, so they follow it when its addresses change.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct WorkspaceCredentials {
+    pub identities: BTreeMap<String, Identity>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub worker: Option<BrokerUser>,
+}
+
+impl WorkspaceCredentials {
+    /// Returns the path of a workspace's credentials in the directory of a context file.
+    pub fn file(directory: &Path, workspace: &WorkspaceId) -> PathBuf {
+        directory
+            .join("workspaces")
+            .join(format!("{workspace}.json"))
+    }
+
+    /// Returns `None` if the file does not exist.
+    pub fn read(file: &Path) -> Result<Option<Self>, Failure> {
+        let invalid = |error: &dyn std::error::Error| {
+            Failure::Usage(format!("cannot read `{}`: {error}", file.display()))
+        };
+        match std::fs::read(file) {
+            Ok(bytes) => serde_json::from_slice(&bytes).map_err(|error| invalid(&error)),
+            Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(None),
+            Err(error) => Err(invalid(&error)),
+        }
+    }
+
+    /// Returns the context for `workspace` on the control plane of `context`.
+    pub fn into_context(self, context: &Context, workspace: &WorkspaceId) -> Context {
+        Context {
+            workspace: workspace.clone(),
+            identities: self.identities,
+            worker: self.worker,
+            ..context.clone()
+        }
+    }
+}
+
 /// PEM files for TLS connections to the broker.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, clap::Args)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]

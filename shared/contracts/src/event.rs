@@ -218,6 +218,7 @@ events! {
     PolicyActivationRequested(intake::PolicyActivationRequested) = "policy.activation.requested", Policy, [Intake];
     NoticesSet(intake::NoticesSet) = "policy.notices.set", Policy, [Intake];
     NoticeTestRequested(intake::NoticeTestRequested) = "policy.notices.test.requested", Policy, [Intake];
+    WorkspaceCreated(crate::events::workspace::WorkspaceCreated) = "policy.workspace.created", Policy, [Intake];
     HoldPlaced(intake::HoldPlaced) = "hold.placed", Hold, [Intake];
     HoldLifted(intake::HoldLifted) = "hold.lifted", Hold, [Intake];
     ScheduleCreated(intake::ScheduleCreated) = "schedule.created", Schedule, [Intake];

@@ -30,3 +30,4 @@ pub mod notifier;
 pub mod planner;
 pub mod principal;
 pub mod verifier;
+pub mod workspace;

@@ -35,6 +35,7 @@ macro_rules! message {
     };
 }
 
+pub mod access;
 pub mod action;
 pub mod approval;
 pub mod bounds;
@@ -56,3 +57,4 @@ pub mod several;
 pub mod skill;
 pub mod step;
 pub mod trace;
+pub mod workspace;

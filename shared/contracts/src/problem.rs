@@ -239,6 +239,8 @@ codes! {
         "choose a different `principalId`, or issue a new token with `principal.rotate`";
     PrincipalUnchangeable = "PRINCIPAL_UNCHANGEABLE", 409, "the change to the principal is not possible",
         "follow the advice in `detail`, such as editing the principals file instead";
+    WorkspaceExists = "WORKSPACE_EXISTS", 409, "workspace already exists",
+        "choose a different `name`, or request access from a user administrator of that workspace";
     ScheduleExists = "SCHEDULE_EXISTS", 409, "schedule already exists",
         "choose a different `scheduleId`, or set `replace` to overwrite the existing schedule";
     TooManySchedules = "TOO_MANY_SCHEDULES", 409, "too many schedules",

@@ -45,6 +45,9 @@ pub const PROGRESS_ROOT: &str = "cp.progress";
 /// The ID of the aggregate returned by [`AggregateId::notices`].
 const NOTICES: &str = "notices";
 
+/// The ID of the aggregate returned by [`AggregateId::workspace_creation`].
+const WORKSPACE_CREATION: &str = "workspace";
+
 /// A kind of aggregate. Each ID of a kind has its own history.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum AggregateKind {
@@ -199,6 +202,16 @@ impl AggregateId {
         Self::new(workspace, AggregateKind::Policy, NOTICES.to_owned())
     }
 
+    /// Returns the aggregate that records a workspace's creation. It uses the kind `Policy` for the same reason as
+    /// [`Self::notices`].
+    pub fn workspace_creation(workspace: WorkspaceId) -> Self {
+        Self::new(
+            workspace,
+            AggregateKind::Policy,
+            WORKSPACE_CREATION.to_owned(),
+        )
+    }
+
     /// Returns the aggregate for a hold. Placing the hold again after it was lifted continues the same history.
     pub fn hold(workspace: WorkspaceId, scope: &HoldScope) -> Self {
         Self::new(workspace, AggregateKind::Hold, scope.to_string())
@@ -215,8 +228,9 @@ impl AggregateId {
         Self::new(workspace, AggregateKind::Principal, id.to_string())
     }
 
-    pub fn is_notices(&self) -> bool {
-        self.kind() == AggregateKind::Policy && self.id() == NOTICES
+    /// Returns whether the aggregate has the kind `Policy` but contains no policy, so that no decision depends on it.
+    pub fn is_workspace_setting(&self) -> bool {
+        self.kind() == AggregateKind::Policy && matches!(self.id(), NOTICES | WORKSPACE_CREATION)
     }
 
     pub fn workspace(&self) -> &WorkspaceId {

@@ -15,6 +15,7 @@ use contracts::{
     bundle::Bundle,
     canonical::Digest,
     event::Event,
+    events::workspace::WorkspaceCreated,
     facts::Actor,
     hold::{Hold, HoldScope},
     ids::{ActionName, InstallationId, Pin, ScheduleId, SkillKey, SkillVersion, WorkspaceId},
@@ -41,7 +42,11 @@ pub struct Catalogue {
     principals: Arc<Directory>,
     /// The IDs of enabled schedules. Deciders do not need to know what a schedule submits.
     schedules: BTreeMap<WorkspaceId, BTreeSet<ScheduleId>>,
+    workspaces: Workspaces,
 }
+
+/// Every workspace that has an event in the catalog, with the record of its creation if there is one.
+pub type Workspaces = BTreeMap<WorkspaceId, Option<Arc<WorkspaceCreated>>>;
 
 type Versions = BTreeMap<Version, Arc<InstalledSkill>>;
 
@@ -115,6 +120,7 @@ impl Catalogue {
             notices: BTreeMap::new(),
             principals: Arc::default(),
             schedules: BTreeMap::new(),
+            workspaces: BTreeMap::new(),
         }
     }
 
@@ -133,7 +139,9 @@ impl Catalogue {
     pub fn apply(&mut self, sequence: u64, recorded: &RecordedEvent) {
         self.advance_to(sequence);
         let workspace = recorded.subject.aggregate.workspace();
+        let creation = self.workspaces.entry(workspace.clone()).or_default();
         match &recorded.event {
+            Event::WorkspaceCreated(event) => *creation = Some(Arc::clone(event)),
             Event::SkillInstallRequested(event) => {
                 self.pending_installations.insert(
                     (workspace.clone(), event.installation_id),
@@ -294,6 +302,10 @@ impl Catalogue {
                 Arc::make_mut(skill).enabled = false;
             }
         }
+    }
+
+    pub fn workspaces(&self) -> &Workspaces {
+        &self.workspaces
     }
 
     pub fn principals(&self) -> &Arc<Directory> {
@@ -493,6 +505,7 @@ fn build_installed_skill(
         entry_point: manifest.skill.entry_point.parse().ok()?,
         publisher: manifest.publisher.id.clone(),
         provenance: manifest.publisher.provenance.clone(),
+        signature: manifest.signature.clone(),
         metadata: manifest.skill_metadata().ok()?,
         enabled: true,
         installed_at: Some(at),

@@ -4,7 +4,7 @@
 //! catalog, verdicts, results).
 //!
 //! * [`catalogue`]: skills and the active policy, which decisions read in addition to their aggregate
-//! * [`skill`], [`policy`], [`notices`], [`hold`], [`schedule`], [`principal`]: the catalog's aggregates
+//! * [`skill`], [`policy`], [`notices`], [`hold`], [`schedule`], [`principal`], [`workspace`]: the catalog's aggregates
 //! * [`execution`]: the execution and its deciders, one module per writer
 //! * [`budget`]: budget totals; [`slots`]: the holders of a concurrency limit
 //! * [`diff`]: the differences between two values
@@ -27,3 +27,4 @@ pub mod schedule;
 pub mod skill;
 pub mod slots;
 pub mod trace;
+pub mod workspace;

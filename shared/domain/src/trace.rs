@@ -155,6 +155,7 @@ const fn unmasked_fields(event: EventName) -> &'static [&'static str] {
         EventName::StepQueued => &["runId", "limit", "catalogue"],
         EventName::SlotsUpdated => &["limit", "holders"],
         EventName::NoticeTestRequested => &["destination"],
+        EventName::WorkspaceCreated => &["adminId"],
         EventName::NoticesReported => &["answers"],
         EventName::BudgetUpdated => &["updatedAt"],
         EventName::IncidentRaised => &["code", "about", "eventId", "service"],
@@ -269,6 +270,7 @@ pub fn actor(event: &Event) -> Option<&Actor> {
         Event::PolicyActivationRequested(event) => Some(&event.by),
         Event::NoticesSet(event) => Some(&event.by),
         Event::NoticeTestRequested(event) => Some(&event.by),
+        Event::WorkspaceCreated(event) => Some(&event.by),
         Event::HoldPlaced(event) => Some(&event.by),
         Event::HoldLifted(event) => Some(&event.by),
         Event::ScheduleCreated(event) => Some(&event.by),
@@ -357,6 +359,7 @@ pub fn step_of(event: &Event) -> Option<&StepId> {
         | Event::PrincipalRevoked(_)
         | Event::NoticesSet(_)
         | Event::NoticeTestRequested(_)
+        | Event::WorkspaceCreated(_)
         | Event::NoticesReported(_)
         | Event::IncidentResolved(_)
         | Event::DraftRequested(_)

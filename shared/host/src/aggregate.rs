@@ -185,6 +185,20 @@ impl Aggregate for domain::principal::PrincipalHistory {
     }
 }
 
+impl Aggregate for domain::workspace::WorkspaceCreation {
+    fn empty() -> Self {
+        Self::default()
+    }
+
+    fn evolve(self, recorded: &RecordedEvent) -> Self {
+        Self::evolve(self, recorded)
+    }
+
+    fn head(&self) -> Option<&Head> {
+        self.head.as_ref()
+    }
+}
+
 impl Aggregate for Schedule {
     fn empty() -> Self {
         Self::default()

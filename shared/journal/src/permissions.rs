@@ -47,11 +47,13 @@ use std::collections::BTreeSet;
 use contracts::{
     event::{EventName, Service},
     ids::{PrincipalId, WorkspaceId},
+    operations::access::AccessKind,
     position::StreamId,
-    subject::{API_ROOT, PROGRESS_ROOT, REPUBLISHED_ROOT, encode_token},
+    subject::{API_ROOT, PROGRESS_ROOT, REPUBLISHED_ROOT, SKILL_ROOT, encode_token},
 };
 
 use crate::{
+    access,
     archive::{PARTS_ROOT, SEALS_ROOT},
     delivery::{Purpose, execution_consumers, log_consumers, name, name_for, triggering_events},
     inbox::inbox_subject,
@@ -207,6 +209,7 @@ pub fn for_service(
         }
         Service::Projector | Service::Notifier => {}
     }
+    publish.extend(access::service_subjects(service));
     Permissions {
         publish,
         deny_publish: denied,
@@ -287,14 +290,42 @@ pub fn worker<'a>(
     let progress = names
         .iter()
         .map(|name| format!("{PROGRESS_ROOT}.{workspace}.{name}"));
+    worker_of_subjects(user, skills.collect(), progress.collect())
+}
+
+/// Like [`worker`], for every skill of a workspace, including skills that are installed later.
+pub fn workspace_worker(user: &str, workspace: &WorkspaceId) -> Permissions {
+    let all = |root| vec![format!("{root}.{workspace}.>")];
+    worker_of_subjects(user, all(SKILL_ROOT), all(PROGRESS_ROOT))
+}
+
+fn worker_of_subjects(user: &str, skills: Vec<String>, progress: Vec<String>) -> Permissions {
+    let any_call = format!("{}.*.*", inbox_prefix(Service::Executor.as_str()));
+    let mut publish = progress;
+    publish.push(ACCOUNT_QUERY.to_owned());
+    publish.extend(
+        skills
+            .iter()
+            .map(|skill| skill_reply_subject(&any_call, skill)),
+    );
+    let mut subscribe = skills;
+    subscribe.push(format!("{}.>", inbox_prefix(user)));
     Permissions {
-        publish: progress.chain([ACCOUNT_QUERY.to_owned()]).collect(),
-        subscribe: skills
-            .chain([format!("{}.>", inbox_prefix(user))])
-            .collect(),
+        publish,
+        subscribe,
+        // The executor of an earlier release uses other reply subjects.
         allow_responses: true,
         ..Permissions::default()
     }
+}
+
+/// Returns the reply subject of a call to `skill`, given a subject that is unique to the call.
+///
+/// A configuration reload makes the broker forget which requests a user may respond to, so `allow_responses` would
+/// lose the results of all running calls. Ending in the skill's subject lets a worker have a permanent permission for
+/// its own replies only. The result has more tokens than any other reply subject, so it never matches one.
+pub(crate) fn skill_reply_subject(call: &str, skill: &str) -> String {
+    format!("{call}.reply.to.{skill}")
 }
 
 /// Returns the permissions of the installer: create, update and restore streams. It cannot append events.
@@ -315,6 +346,7 @@ pub fn installer(user: &str) -> Permissions {
             "$JS.API.CONSUMER.RESET.*.*".to_owned(),
             // Needed to replace the legacy shared inbox with one per workspace.
             format!("$JS.API.STREAM.DELETE.{INBOX}"),
+            access::command_subject(AccessKind::Restore),
         ],
         subscribe: vec![format!("{}.>", inbox_prefix(user))],
         ..Permissions::default()
@@ -332,7 +364,11 @@ pub fn backup(user: &str) -> Permissions {
         ACCOUNT_QUERY,
     ];
     Permissions {
-        publish: publish.map(str::to_owned).to_vec(),
+        publish: publish
+            .map(str::to_owned)
+            .into_iter()
+            .chain([access::command_subject(AccessKind::Backup)])
+            .collect(),
         subscribe: vec![format!("{}.>", inbox_prefix(user))],
         ..Permissions::default()
     }
@@ -344,6 +380,7 @@ pub fn reader(streams: StreamCount) -> Permissions {
     publish.extend(follow_subjects(streams));
     publish.push("$SRV.>".to_owned());
     publish.push(format!("$JS.API.STREAM.MSG.GET.{REJECTED}"));
+    publish.push(access::command_subject(AccessKind::Export));
     Permissions {
         publish,
         deny_publish: denied_consumer_subjects(None),
@@ -353,7 +390,7 @@ pub fn reader(streams: StreamCount) -> Permissions {
 }
 
 /// Returns the permissions of the archiver: read the log, write to the archive, check consumer progress, and purge.
-/// No other user may purge.
+/// No other user may purge the log.
 pub fn archiver(user: &str, streams: StreamCount) -> Permissions {
     let mut publish = read_subjects(streams);
     publish.extend(follow_subjects(streams));

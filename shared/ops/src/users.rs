@@ -1,11 +1,19 @@
 //! The broker's users, with their permissions and passwords.
 
-use std::{collections::BTreeMap, fs, path::PathBuf};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fs,
+    path::PathBuf,
+};
 
 use anyhow::Context as _;
 use auth::principals::Document;
 use client::secrets::{random_secret, write_private};
-use contracts::{canonical::Digest, event::Service, ids::WorkspaceId};
+use contracts::{
+    canonical::Digest,
+    event::Service,
+    ids::{PrincipalId, WorkspaceId},
+};
 use edge::config::archive;
 use journal::{
     broker::User,
@@ -19,8 +27,15 @@ pub const INSTALLER: &str = "installer";
 /// The broker user that writes backups.
 pub const BACKUP: &str = "backup";
 
-/// The broker user of a workspace's workers.
+/// The broker user of the first workspace's workers.
 pub const WORKER: &str = "worker";
+
+const WORKER_PREFIX: &str = "worker-";
+
+/// Returns the broker user of an additional workspace's workers. Unlike a principal's user, it contains no dot.
+pub fn worker_name(workspace: &WorkspaceId) -> String {
+    format!("{WORKER_PREFIX}{workspace}")
+}
 
 /// The broker user that subscribes to republished events.
 pub const EVENTS_READER: &str = "events-reader";
@@ -47,6 +62,19 @@ pub struct Passwords(pub PathBuf);
 impl Passwords {
     pub fn file(&self, user: &str) -> PathBuf {
         self.0.join(password_file(user))
+    }
+
+    /// Returns the additional workspaces whose workers have a password.
+    pub fn worker_workspaces(&self) -> BTreeSet<WorkspaceId> {
+        let workspace = |entry: fs::DirEntry| {
+            let file = entry.file_name().into_string().ok()?;
+            let name = file
+                .strip_prefix(WORKER_PREFIX)?
+                .strip_suffix(".password")?;
+            name.parse().ok()
+        };
+        let entries = fs::read_dir(&self.0).into_iter().flatten().flatten();
+        entries.filter_map(workspace).collect()
     }
 
     /// Reads a user's password, generating one if it is missing.
@@ -99,27 +127,35 @@ impl EventScope {
 /// The inputs that determine the broker's users.
 pub struct UserInputs<'a> {
     pub streams: StreamCount,
-    pub principals: &'a Document,
-    /// The workspace whose skills the workers serve, at the entry points in `entry_points`.
+    /// The workspaces that have an inbox.
+    pub inboxes: BTreeSet<WorkspaceId>,
+    /// The workspace whose skills the user `worker` serves.
     pub workspace: &'a WorkspaceId,
-    pub entry_points: &'a [String],
+    /// The entry points that the user `worker` serves. If `None`, it serves every skill of its workspace.
+    pub entry_points: Option<&'a [String]>,
+    /// The workspaces that need workers. Each gets a user that serves all its skills, except for `workspace` and for
+    /// `global`, whose shared skills are served in the workspaces that call them.
+    pub workers: BTreeSet<WorkspaceId>,
     /// The events that the `events-reader` user may subscribe to. If `None`, that user does not exist.
     pub events_reader: Option<EventScope>,
 }
 
-/// Returns the permissions of the broker users: one user for each service, one for a workspace's workers, and one
+/// Returns the permissions of the broker users: one user for each service, one for each workspace's workers, and one
 /// each for installing, archiving, backups and reading.
 pub fn user_permissions(inputs: &UserInputs<'_>) -> BTreeMap<String, Permissions> {
     let streams = inputs.streams;
-    let serves = inputs.entry_points.iter().map(String::as_str);
-    let worker = permissions::worker(WORKER, inputs.workspace, serves);
-    let inboxes = inputs.principals.workspaces();
+    let worker = match inputs.entry_points {
+        Some(names) => {
+            permissions::worker(WORKER, inputs.workspace, names.iter().map(String::as_str))
+        }
+        None => permissions::workspace_worker(WORKER, inputs.workspace),
+    };
     let mut allowed: BTreeMap<String, Permissions> = Service::ALL
         .into_iter()
         .map(|service| {
             (
                 service.to_string(),
-                permissions::for_service(service, streams, &inboxes),
+                permissions::for_service(service, streams, &inputs.inboxes),
             )
         })
         .collect();
@@ -127,6 +163,15 @@ pub fn user_permissions(inputs: &UserInputs<'_>) -> BTreeMap<String, Permissions
     allowed.insert(BACKUP.to_owned(), permissions::backup(BACKUP));
     allowed.insert(OPERATOR.to_owned(), permissions::reader(streams));
     allowed.insert(WORKER.to_owned(), worker);
+    for workspace in inputs
+        .workers
+        .iter()
+        .filter(|it| *it != inputs.workspace && !it.is_global())
+    {
+        let name = worker_name(workspace);
+        let worker = permissions::workspace_worker(&name, workspace);
+        allowed.insert(name, worker);
+    }
     let archiver = permissions::archiver(archive::USER, streams);
     allowed.insert(archive::USER.to_owned(), archiver);
     if let Some(scope) = &inputs.events_reader {
@@ -150,17 +195,21 @@ pub fn users(passwords: &Passwords, inputs: &UserInputs<'_>) -> anyhow::Result<V
         .collect()
 }
 
+/// The principals that have a broker user.
+pub type Callers = BTreeSet<(WorkspaceId, PrincipalId)>;
+
+pub fn callers(principals: &Document) -> Callers {
+    let credentials = principals.principals.iter();
+    credentials
+        .map(|it| (it.workspace.clone(), it.id.clone()))
+        .collect()
+}
+
 /// Returns a broker user for each principal, each in a separate account.
-pub fn principal_users(passwords: &Passwords, principals: &Document) -> anyhow::Result<Vec<User>> {
-    let mut named: BTreeMap<String, User> = BTreeMap::new();
-    // A principal may have several credentials, so deduplicate by user name.
-    for credential in &principals.principals {
-        let name = caller_name(&credential.workspace, &credential.id);
-        let password = passwords.read_or_generate(&name)?;
-        named.insert(
-            name,
-            User::caller(&credential.workspace, &credential.id, password),
-        );
-    }
-    Ok(named.into_values().collect())
+pub fn principal_users(passwords: &Passwords, callers: &Callers) -> anyhow::Result<Vec<User>> {
+    let user = |(workspace, id): &(WorkspaceId, PrincipalId)| {
+        let password = passwords.read_or_generate(&caller_name(workspace, id))?;
+        Ok(User::caller(workspace, id, password))
+    };
+    callers.iter().map(user).collect()
 }

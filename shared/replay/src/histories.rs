@@ -172,7 +172,7 @@ impl History {
 impl Fold {
     fn of(aggregate: &AggregateId) -> Self {
         match aggregate.kind() {
-            AggregateKind::Policy if aggregate.is_notices() => Self::Unfolded,
+            AggregateKind::Policy if aggregate.is_workspace_setting() => Self::Unfolded,
             AggregateKind::Execution => Self::Execution(Execution::NeverReceived),
             AggregateKind::Skill => Self::Skill(Skill::default()),
             AggregateKind::Policy => Self::Policy(Policy::default()),

@@ -60,6 +60,7 @@ pub fn requested_at(event: &Event) -> Option<Timestamp> {
         Event::PolicyActivationRequested(event) => event.requested_at,
         Event::NoticesSet(event) => event.set_at,
         Event::NoticeTestRequested(event) => event.requested_at,
+        Event::WorkspaceCreated(event) => event.created_at,
         Event::HoldPlaced(event) => event.placed_at,
         Event::HoldLifted(event) => event.lifted_at,
         Event::ScheduleCreated(event) => event.created_at,

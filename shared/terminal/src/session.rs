@@ -7,7 +7,7 @@ use clap::{Args, builder::FalseyValueParser};
 use client::{
     api::{Api, ApiTransport},
     context::{
-        Context, DEFAULT_FILE, has_local_control_plane,
+        Context, DEFAULT_FILE, WorkspaceCredentials, has_local_control_plane,
         store::{ContextStore, is_valid_name},
     },
     failure::Failure,
@@ -94,6 +94,10 @@ impl GlobalArgs {
         context: &Context,
         wanted: &WorkspaceId,
     ) -> Result<Context, Failure> {
+        let file = WorkspaceCredentials::file(&self.context_sibling(""), wanted);
+        if let Some(credentials) = WorkspaceCredentials::read(&file)? {
+            return Ok(credentials.into_context(context, wanted));
+        }
         let all = self.context_store()?.all().into_iter();
         let mut found = all
             .map(|(_, other)| other)
@@ -156,6 +160,11 @@ impl GlobalArgs {
         self.context_file().with_file_name(name)
     }
 
+    /// Returns true if `--as` was specified.
+    pub fn has_explicit_identity(&self) -> bool {
+        self.identity.is_some()
+    }
+
     /// Opens a session as the specified identity, or as the command's default identity.
     pub fn session(&self, default_identity: &str) -> Result<Session, Failure> {
         let context = self.context()?;
@@ -169,7 +178,11 @@ impl GlobalArgs {
 
     /// Returns the command prefix that addresses the same control plane, for use in suggestions.
     pub fn command_prefix(&self) -> String {
-        self.command_prefix_for(&self.context_file())
+        let prefix = self.command_prefix_for(&self.context_file());
+        match &self.in_workspace {
+            Some(workspace) => format!("{prefix} -w {workspace}"),
+            None => prefix,
+        }
     }
 
     pub fn command_prefix_for(&self, context: &Path) -> String {

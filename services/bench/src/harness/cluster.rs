@@ -56,6 +56,7 @@ pub async fn start(setup: &LocalSetup<'_>, children: &mut Children) -> Result<Br
         replicas: Some(ServerCount::Three.number()),
         is_managed: true,
         staging: None,
+        live_config: None,
     })
 }
 

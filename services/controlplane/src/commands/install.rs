@@ -17,7 +17,7 @@ use journal::{
 };
 use ops::{
     install::{DurabilityLevel, Switch, describe_changes, install, parse_stream_count},
-    users::{EventScope, INSTALLER, Passwords, UserInputs, principal_users, users},
+    users::{EventScope, INSTALLER, Passwords, UserInputs, callers, principal_users, users},
 };
 use serde_json::json;
 use terminal::{
@@ -115,10 +115,11 @@ pub struct BrokerConfigArgs {
     streams: StreamCount,
     #[arg(long, value_enum, default_value_t = DurabilityLevel::Disk)]
     durability: DurabilityLevel,
-    /// Workspace whose skills the worker serves
-    #[arg(long, default_value = "demo")]
-    workspace: WorkspaceId,
-    /// Entry point that the worker serves, as in `entryPoint: nats:<name>`; may be repeated
+    /// Workspace whose skills the user `worker` serves. Each further `--workspace`, and each other workspace in the
+    /// principals file, gets a user `worker-<workspace>` that serves all of its skills
+    #[arg(long = "workspace", default_value = "demo", value_name = "WORKSPACE")]
+    workspaces: Vec<WorkspaceId>,
+    /// Entry point that the user `worker` serves, as in `entryPoint: nats:<name>`; may be repeated
     #[arg(long, value_name = "NAME")]
     serves: Vec<String>,
     /// Principals file that intake and the projector read; each principal in it can connect over NATS
@@ -152,11 +153,14 @@ pub fn broker_config(args: &BrokerConfigArgs) -> Result<(), Failure> {
         .with_context(|| format!("cannot create `{}`", args.passwords.display()))?;
     let passwords = Passwords(args.passwords.clone());
     let principals = read_principals(args.principals.as_deref())?;
+    let mut workers = principals.workspaces();
+    workers.extend(args.workspaces.iter().cloned());
     let inputs = UserInputs {
-        principals: &principals,
+        inboxes: principals.workspaces(),
         streams: args.streams,
-        workspace: &args.workspace,
-        entry_points: &args.serves,
+        workspace: args.workspaces.first().context("specify `--workspace`")?,
+        entry_points: Some(&args.serves),
+        workers,
         events_reader: args.events_reader.clone(),
     };
     let config = ServerConfig {
@@ -173,7 +177,7 @@ pub fn broker_config(args: &BrokerConfigArgs) -> Result<(), Failure> {
                 client_ca_file: args.tls_client_ca.clone(),
             }),
         users: users(&passwords, &inputs)?,
-        callers: principal_users(&passwords, &principals)?,
+        callers: principal_users(&passwords, &callers(&principals))?,
     };
     print_line(config.render().trim_end());
     Ok(())

@@ -70,6 +70,17 @@ pub async fn policy(
     Ok(())
 }
 
+/// Returns the first policy of an additional workspace: the default bundle, which also trusts the development key if
+/// the directory `keys` contains one.
+pub fn initial_bundle(keys: Option<&std::path::Path>) -> Result<Bundle, Failure> {
+    let mut bundle = policy::defaults::default_bundle();
+    let key = keys.map(|keys| keys.join(format!("{PUBLISHER}.pem")));
+    if let Some(key) = key.filter(|key| key.exists()) {
+        add_trusted_key(&mut bundle, PUBLISHER, &key)?;
+    }
+    Ok(bundle)
+}
+
 /// Adds a publisher's key to the keys that the bundle trusts. Returns true if the bundle changed.
 fn add_trusted_key(
     bundle: &mut Bundle,

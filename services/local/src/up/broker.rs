@@ -11,22 +11,18 @@ use std::{
 
 use anyhow::Context as _;
 use client::{failure::Failure, secrets::write_private};
-use contracts::subject::{PROGRESS_ROOT, SKILL_ROOT};
 use journal::broker::{ACCOUNT, ServerConfig};
-use ops::{
-    doctor::disk::disk_usage,
-    install::DurabilityLevel,
-    users::{EventScope, Passwords, UserInputs, WORKER, principal_users, users},
-};
+use ops::{doctor::disk::disk_usage, install::DurabilityLevel, users::Passwords};
 use terminal::screen::Screen;
 use tokio::{io::AsyncWriteExt as _, process::Command, time::timeout};
 
 use super::{
     addresses::{self, Component},
-    child::{ChildSpec, Children, die_with_parent},
+    child::{ChildSpec, Children, Reloader, die_with_parent},
     readiness::{ReadinessCheck, address, broker_address},
     setup::LocalSetup,
     staging::Staging,
+    tenants::Tenants,
 };
 
 /// The oldest supported nats-server version.
@@ -55,6 +51,9 @@ const MEMORY_LIMIT: &str = "2GiB";
 /// Collections take longer as the number of subjects grows. With a million subjects, the default of 100 spends a
 /// fifth of the server's time on garbage collection.
 const GC_PERCENT: &str = "200";
+
+/// The start of the configuration line that contains the storage limit.
+const STORE_LIMIT: &str = "  max_file_store: ";
 
 /// Finds nats-server: the specified binary, the one on PATH if it is recent enough, or a downloaded one.
 pub async fn find(named: Option<&Path>, screen: Screen) -> Result<PathBuf, Failure> {
@@ -96,6 +95,8 @@ pub struct Broker {
     pub is_managed: bool,
     /// The directories in which the broker stages atomic batches. Present if they should be moved to memory.
     pub staging: Option<Staging>,
+    /// Present if this process can change the broker's users.
+    pub live_config: Option<LiveConfig>,
 }
 
 /// Starts the broker on its previous address or a free port.
@@ -133,6 +134,7 @@ pub async fn start(setup: &LocalSetup<'_>, children: &mut Children) -> Result<Br
         .context("cannot write the broker's configuration")?;
     let run = directory.run();
     let readiness = ReadinessCheck::Broker { run: run.clone() };
+    let file = config_file.clone();
     let command = move || {
         // If this fails, the previous limit still applies.
         let _ = update_store_limit(&config_file, &store);
@@ -142,7 +144,9 @@ pub async fn start(setup: &LocalSetup<'_>, children: &mut Children) -> Result<Br
         store: Some(directory.broker()),
         ..ChildSpec::new(directory, "nats-server", readiness, command)
     };
-    children.start_broker(spec).ready().await?;
+    let child = children.start_broker(spec);
+    child.ready().await?;
+    let reloader = child.reloader();
     let url = broker_address(&directory.run())?;
     let (streams, durability) = (settings.streams, settings.durability.as_str());
     let text = format!("{url}, streams {streams}, durability {durability}");
@@ -153,6 +157,11 @@ pub async fn start(setup: &LocalSetup<'_>, children: &mut Children) -> Result<Br
         replicas: Some(1),
         is_managed: true,
         staging: (settings.durability == DurabilityLevel::Disk).then_some(staging),
+        live_config: Some(LiveConfig {
+            config,
+            file,
+            reloader,
+        }),
     })
 }
 
@@ -162,14 +171,44 @@ fn store_limit(store: &Path) -> Option<u64> {
     disk_usage(store).map(|usage| usage.capacity)
 }
 
+/// The configuration of the running broker.
+pub struct LiveConfig {
+    pub config: ServerConfig,
+    file: PathBuf,
+    reloader: Reloader,
+}
+
+impl LiveConfig {
+    /// Writes the configuration. Returns false if the file already had this content.
+    pub fn write(&self) -> anyhow::Result<bool> {
+        let current =
+            fs::read_to_string(&self.file).context("cannot read the broker's configuration")?;
+        // Keep the storage limit, which only a restart may change.
+        let limit = current
+            .lines()
+            .find_map(|line| line.strip_prefix(STORE_LIMIT)?.parse().ok());
+        let text = self.config.render_with_store_limit(limit);
+        if text != current {
+            write_private(&self.file, text.as_bytes())
+                .context("cannot write the broker's configuration")?;
+        }
+        Ok(text != current)
+    }
+
+    pub async fn reload(&self) -> anyhow::Result<()> {
+        // Requests from a new account get responses only after the second reload.
+        self.reloader.reload().await?;
+        self.reloader.reload().await
+    }
+}
+
 /// Updates the storage limit in the configuration file if the disk was resized.
 fn update_store_limit(config_file: &Path, store: &Path) -> io::Result<()> {
-    const SETTING: &str = "  max_file_store: ";
     let text = fs::read_to_string(config_file)?;
-    let current = text.lines().find(|line| line.starts_with(SETTING));
+    let current = text.lines().find(|line| line.starts_with(STORE_LIMIT));
     match (
         current,
-        store_limit(store).map(|bytes| format!("{SETTING}{bytes}")),
+        store_limit(store).map(|bytes| format!("{STORE_LIMIT}{bytes}")),
     ) {
         (Some(current), Some(wanted)) if current != wanted => {
             write_private(config_file, text.replacen(current, &wanted, 1).as_bytes())
@@ -184,34 +223,17 @@ pub fn config(
     passwords: &Passwords,
     store: &Path,
 ) -> Result<ServerConfig, Failure> {
-    let (settings, principals) = (&setup.settings, &setup.principals);
-    let event_scope = || EventScope::Workspace(settings.workspace.clone());
-    let inputs = UserInputs {
-        streams: settings.stream_count()?,
-        principals,
-        workspace: &settings.workspace,
-        entry_points: &[],
-        events_reader: settings.republish.then(event_scope),
-    };
-    let mut users = users(passwords, &inputs)?;
-    // Allow the worker user to serve every skill in the workspace, including skills that are installed later.
-    // Otherwise, a worker that subscribed before its skill was installed would be denied and would have to
-    // reconnect.
-    for worker in users.iter_mut().filter(|user| user.name == WORKER) {
-        let skills = format!("{SKILL_ROOT}.{}.>", settings.workspace);
-        worker.permissions.subscribe.push(skills);
-        let progress = format!("{PROGRESS_ROOT}.{}.>", settings.workspace);
-        worker.permissions.publish.push(progress);
-    }
-    Ok(ServerConfig {
+    let mut config = ServerConfig {
         listen: "127.0.0.1:-1".to_owned(),
         data_directory: store.display().to_string(),
-        durability: settings.durability.durability(),
+        durability: setup.settings.durability.durability(),
         // The broker listens only on the loopback interface.
         tls: None,
-        users,
-        callers: principal_users(passwords, principals)?,
-    })
+        users: Vec::new(),
+        callers: Vec::new(),
+    };
+    Tenants::at_startup(setup, passwords).set_users(&mut config, &setup.settings, passwords)?;
+    Ok(config)
 }
 
 pub fn command(binary: &Path, config_file: &Path, run: &Path) -> Command {

@@ -1,20 +1,28 @@
 //! Supervises child processes: restarts them when they exit, and ensures that they never outlive this process.
 
 mod broker_output;
+mod reloader;
 mod supervisor;
 
 use std::{
     env, fs, io,
     path::{Path, PathBuf},
+    sync::Arc,
     time::Duration,
 };
 
 use anyhow::Context as _;
 use client::failure::Failure;
 use terminal::screen::Screen;
-use tokio::{process::Command, sync::watch, task::JoinHandle, time::sleep};
+use tokio::{
+    process::Command,
+    sync::{Notify, watch},
+    task::JoinHandle,
+    time::sleep,
+};
 use tokio_util::sync::CancellationToken;
 
+pub use self::reloader::Reloader;
 use self::supervisor::Supervisor;
 use super::{
     directory::Directory,
@@ -84,6 +92,7 @@ pub struct Child {
     state: watch::Receiver<RunState>,
     stop: CancellationToken,
     task: JoinHandle<()>,
+    reload_requests: Arc<Notify>,
 }
 
 /// The state of a child's current or most recent run.
@@ -193,12 +202,14 @@ impl Children {
             log_offset: 0,
         });
         let stop = CancellationToken::new();
+        let reload_requests = Arc::new(Notify::new());
         let watcher = Supervisor {
             screen: self.screen,
             stop: stop.clone(),
             force_stop: self.force_stop.clone(),
             startup_complete: self.startup_complete.clone(),
             state_sender: sender,
+            reload_requests: Arc::clone(&reload_requests),
         };
         Child {
             name: spec.name.clone(),
@@ -207,11 +218,19 @@ impl Children {
             state: run_state,
             stop,
             task: tokio::spawn(watcher.supervise(spec)),
+            reload_requests,
         }
     }
 }
 
 impl Child {
+    pub fn reloader(&self) -> Reloader {
+        Reloader {
+            requests: Arc::clone(&self.reload_requests),
+            log: self.log.clone(),
+        }
+    }
+
     pub fn watch_restarts(&self) -> RestartWatcher {
         let mut run_state = self.state.clone();
         run_state.mark_unchanged();

@@ -11,10 +11,10 @@ use std::{
 };
 
 use anyhow::Context as _;
-use client::{failure::Failure, secrets::write_private_json};
+use client::{context::Context, failure::Failure, secrets::write_private_json};
 use contracts::ids::WorkspaceId;
 use journal::layout::StreamCount;
-use ops::install::DurabilityLevel;
+use ops::{install::DurabilityLevel, users::Passwords};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
 use super::{args::Args, disk};
@@ -28,6 +28,7 @@ const EXAMPLE: &str = r#"{
 "#;
 
 const LOCK: &str = "lock";
+const SECRETS: &str = "secrets";
 const SETTINGS: &str = "settings.json";
 
 /// The directory format version. Increment it for any change that older releases would misread.
@@ -36,10 +37,13 @@ const FORMAT: u32 = 1;
 /// The file with the identities that `up` created and their tokens.
 pub const CREDENTIALS: &str = "credentials.json";
 
+/// The principals file that the services read.
+pub const PRINCIPALS: &str = "principals.json";
+
 /// Files that an interrupted first start may leave before the settings are written.
 const BEFORE_SETTINGS: [&str; 9] = [
     LOCK,
-    "secrets",
+    SECRETS,
     "keys",
     "logs",
     "broker",
@@ -132,7 +136,7 @@ impl Directory {
 
     /// Returns the directory of broker passwords.
     pub fn secrets(&self) -> PathBuf {
-        self.root.join("secrets")
+        self.root.join(SECRETS)
     }
 
     /// Returns the path of the key that signs log checkpoints.
@@ -174,7 +178,7 @@ impl Directory {
     }
 
     pub fn principals(&self) -> PathBuf {
-        self.root.join("principals.json")
+        self.root.join(PRINCIPALS)
     }
 
     pub fn credentials(&self) -> PathBuf {
@@ -261,6 +265,13 @@ impl Settings {
     pub fn stream_count(&self) -> Result<StreamCount, Failure> {
         StreamCount::try_new(self.streams).map_err(|error| Failure::Usage(error.to_string()))
     }
+}
+
+/// Returns the passwords of the broker in `context`, if the `up` whose data directory is `data` manages that broker.
+pub fn managed_passwords(data: &Path, context: &Context) -> Option<Passwords> {
+    let secrets = data.join(SECRETS).canonicalize().ok()?;
+    let is_managed = context.reader.as_ref()?.password_file.starts_with(&secrets);
+    is_managed.then_some(Passwords(secrets))
 }
 
 /// Reads a JSON file. Returns `None` if it is missing or unreadable.

@@ -1,7 +1,7 @@
 //! The principals that a new control plane creates on its first start. The services see only the hashes of their
 //! tokens.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, fs::File, path::Path};
 
 use anyhow::Context as _;
 use auth::principals::{Credential, Document, token_hash};
@@ -13,7 +13,7 @@ use client::{
 use contracts::{facts::ActorType, ids::WorkspaceId, principal::PrincipalSource, registry::Role};
 use domain::principal::directory::Directory as Recorded;
 
-use super::directory::{Directory, read_json};
+use super::directory::{Directory, PRINCIPALS, read_json};
 
 /// The identity that `controlplane mcp` uses by default.
 pub const DESKTOP_AGENT: &str = "desktop-agent";
@@ -76,7 +76,7 @@ fn write_principals(
         })
     };
     let generated: Vec<_> = DEFAULTS.into_iter().filter_map(credential).collect();
-    edit_principals(directory, |principals| {
+    edit_principals(&directory.principals(), |principals| {
         principals.retain(|it| !contains(&generated, it));
         principals.extend(generated);
     })
@@ -103,7 +103,7 @@ pub fn restore_principals(directory: &Directory, recorded: &Recorded) -> Result<
             }));
         }
     }
-    edit_principals(directory, |principals| {
+    edit_principals(&directory.principals(), |principals| {
         restored.retain(|it| !contains(principals, it));
         principals.extend(restored);
     })
@@ -114,14 +114,57 @@ fn contains(credentials: &[Credential], other: &Credential) -> bool {
     credentials.any(|it| it.belongs_to(&other.workspace, &other.id))
 }
 
-fn edit_principals(
-    directory: &Directory,
-    edit: impl FnOnce(&mut Vec<Credential>),
-) -> Result<(), Failure> {
-    let mut document =
-        Document::read_unexpanded(&directory.principals()).map_err(anyhow::Error::new)?;
+/// Returns the identity that creates workspaces in the control plane whose data directory is `data`. It is added to
+/// the principals file on first use, and again if its token was lost.
+pub fn workspace_admin(data: &Path) -> Result<Identity, Failure> {
+    let role = Role::WorkspaceAdmin;
+    let file = data.join(format!("{role}.json"));
+    let mut identity = Identity {
+        id: role.as_str().parse().map_err(anyhow::Error::new)?,
+        token: random_secret(),
+        broker: None,
+    };
+    let _lock = lock_principals(&data.join(PRINCIPALS))?;
+    match read_json(&file)? {
+        Some(saved) => identity = saved,
+        None => write_private_json(&file, &identity)
+            .with_context(|| format!("cannot write `{}`", file.display()))?,
+    }
+    let credential = Credential {
+        id: identity.id.clone(),
+        kind: ActorType::User,
+        workspace: WorkspaceId::global(),
+        roles: [role].into(),
+        grants: [].into(),
+        token_hash: token_hash(&identity.token),
+        not_after: None,
+    };
+    edit_principals(&data.join(PRINCIPALS), |principals| {
+        if principals
+            .iter()
+            .all(|it| it.token_hash != credential.token_hash)
+        {
+            principals.retain(|it| !it.belongs_to(&credential.workspace, &credential.id));
+            principals.push(credential);
+        }
+    })?;
+    Ok(identity)
+}
+
+/// Waits for the lock that the `user` commands hold while they edit the file.
+fn lock_principals(file: &Path) -> anyhow::Result<File> {
+    let path = file.with_extension("lock");
+    let lock = File::options().create(true).append(true).open(&path);
+    let locked = lock.and_then(|lock| lock.lock().map(|()| lock));
+    locked.with_context(|| format!("cannot lock `{}`", path.display()))
+}
+
+fn edit_principals(file: &Path, edit: impl FnOnce(&mut Vec<Credential>)) -> Result<(), Failure> {
+    let before = Document::read_unexpanded(file).map_err(anyhow::Error::new)?;
+    let mut document = before.clone();
     edit(&mut document.principals);
-    write_private_json(&directory.principals(), &document)
-        .context("cannot write the principals file")?;
+    if document != before {
+        write_private_json(file, &document).context("cannot write the principals file")?;
+    }
     Ok(())
 }

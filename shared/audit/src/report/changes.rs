@@ -116,6 +116,10 @@ impl Changes {
             Event::PrincipalRevoked(it) => {
                 Change::new(&it.principal_id, it.by.as_ref()).reason(it.reason.as_ref())
             }
+            Event::WorkspaceCreated(it) => {
+                Change::new(recorded.subject.aggregate.workspace(), Some(&it.by))
+                    .details(&format!("first administrator: {}", it.admin_id))
+            }
             Event::NoticesSet(it) => Change::new(&"notification rules", Some(&it.by))
                 .details(&join(it.notices.iter().map(describe_rule), "\n")),
             _ => return None,

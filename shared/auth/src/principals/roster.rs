@@ -144,7 +144,7 @@ fn credential(
 }
 
 /// Finds the credential with this hash in constant time, by comparing against every credential even after a match.
-fn find<'a>(credentials: &'a [Credential], hash: &Digest) -> Option<&'a Credential> {
+pub(super) fn find<'a>(credentials: &'a [Credential], hash: &Digest) -> Option<&'a Credential> {
     let mut index = 0_u64;
     let mut found = Choice::from(0);
     for (at, credential) in (0_u64..).zip(credentials) {

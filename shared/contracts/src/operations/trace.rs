@@ -161,6 +161,7 @@ impl Stage {
             | EventName::PrincipalRevoked
             | EventName::NoticesSet
             | EventName::NoticeTestRequested
+            | EventName::WorkspaceCreated
             | EventName::BudgetUpdated
             | EventName::SlotsUpdated
             | EventName::NoticesReported => Self::Catalogue,

@@ -61,6 +61,8 @@ grants! {
     TracePayloads = "trace.payloads";
     /// Permits reading complete histories exactly as stored, including all the facts behind their decisions.
     EvidenceRead = "evidence.read";
+    /// Permits reading the access log.
+    AccessRead = "access.read";
     /// Permits reading the status of the services.
     HealthRead = "health.read";
     /// Permits resolving incidents.
@@ -77,6 +79,10 @@ grants! {
     PrincipalRead = "principal.read";
     /// Permits adding, changing and revoking principals, and issuing their tokens.
     PrincipalManage = "principal.manage";
+    /// Permits creating workspaces. It has an effect only in the workspace `global`.
+    WorkspaceCreate = "workspace.create";
+    /// Permits listing all workspaces. It has an effect only in the workspace `global`.
+    WorkspaceList = "workspace.list";
     /// Permits acting on behalf of another principal.
     ActAs = "act-as";
     PlanCompileOwn = "plan.compile.own";
@@ -91,13 +97,16 @@ grants! {
 }
 
 impl Grant {
-    /// Returns whether this type of actor may hold the grant. An agent can never vote, resolve a step or manage
-    /// principals, regardless of its credential.
+    /// Returns whether this type of actor may hold the grant. An agent can never vote, resolve a step, manage
+    /// principals or create workspaces, regardless of its credential.
     pub const fn may_be_held_by(self, kind: ActorType) -> bool {
         !matches!(
             (self, kind),
             (
-                Self::ExecutionApprove | Self::ExecutionResolve | Self::PrincipalManage,
+                Self::ExecutionApprove
+                    | Self::ExecutionResolve
+                    | Self::PrincipalManage
+                    | Self::WorkspaceCreate,
                 ActorType::Agent
             )
         )

@@ -71,15 +71,19 @@ roles! {
     ];
     Auditor = "auditor", "reviews the audit trail and exports evidence" [
         ExecutionRead TraceRead TracePayloads EvidenceRead PolicyRead SkillRead ScheduleList PrincipalRead
+        AccessRead
     ];
     Admin = "admin", "manages policies, skills and notifications" [
         PlanVerify ExecutionStart ExecutionCancel ExecutionPause ExecutionRetry ExecutionResolve HoldSet
         ExecutionSignal ExecutionRead TraceRead TracePayloads EvidenceRead PolicyRead SkillRead
         HealthRead IncidentResolve PolicyActivate SkillInstall SkillDisable NoticeSet NoticeRead
-        ScheduleList ScheduleDisable PrincipalRead
+        ScheduleList ScheduleDisable PrincipalRead AccessRead
     ];
     UserAdmin = "user-admin", "adds, changes and revokes principals" [
         PrincipalRead PrincipalManage
+    ];
+    WorkspaceAdmin = "workspace-admin", "creates and lists workspaces, if it belongs to the workspace `global`" [
+        WorkspaceCreate WorkspaceList
     ];
 }
 

@@ -92,6 +92,7 @@ fn required_by_reference(event: EventName) -> Option<&'static [&'static str]> {
         | EventName::SlotsUpdated
         | EventName::NoticesSet
         | EventName::NoticeTestRequested
+        | EventName::WorkspaceCreated
         | EventName::NoticesReported
         | EventName::IncidentResolved
         | EventName::DraftRequested

@@ -82,6 +82,9 @@ fn fields(event: EventName) -> Value {
         | EventName::HoldLifted
         | EventName::IncidentRaised
         | EventName::IncidentResolved => catalogue(event),
+        EventName::WorkspaceCreated => json!({
+            "adminId": "ada", "adminTokenHash": "5e".repeat(32), "by": ada(), "createdAt": AT,
+        }),
         EventName::NoticesSet | EventName::NoticeTestRequested | EventName::NoticesReported => {
             notices(event)
         }

@@ -75,8 +75,7 @@ impl EvidencePart {
                     owner == workspace && aggregate.execution_id() == Some(execution);
                 is_same_execution.then_some(Self::Execution)
             }
-            // No decision depends on notification rules.
-            AggregateKind::Policy if aggregate.is_notices() => None,
+            AggregateKind::Policy if aggregate.is_workspace_setting() => None,
             AggregateKind::Skill | AggregateKind::Policy | AggregateKind::Hold => {
                 (owner == workspace || owner.is_global()).then_some(Self::Catalogue)
             }

@@ -191,6 +191,7 @@ fn apply(known: &mut ExecutionState, recorded: &RecordedEvent) -> FoldResult {
         | Event::PrincipalRevoked(_)
         | Event::NoticesSet(_)
         | Event::NoticeTestRequested(_)
+        | Event::WorkspaceCreated(_)
         | Event::NoticesReported(_)
         | Event::BudgetUpdated(_)
         | Event::SlotsUpdated(_)

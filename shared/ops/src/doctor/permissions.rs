@@ -10,7 +10,7 @@ use journal::{
 };
 
 use super::{broker::Broker, finding::Finding, setup::Setup};
-use crate::users::{UserInputs, user_permissions};
+use crate::users::{Passwords, UserInputs, user_permissions};
 
 /// A broker user, with its required permissions and those that the broker reports.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -37,10 +37,16 @@ pub async fn check(setup: &Setup, broker: &Broker) -> Result<Vec<Finding>, Failu
     let principals = principals.transpose().map_err(anyhow::Error::new)?;
     let inputs = UserInputs {
         streams: broker_info.streams,
-        principals: &principals.unwrap_or_default(),
+        inboxes: principals.unwrap_or_default().workspaces(),
         // Any workspace will do: it affects only the worker's permissions for skills, which are not checked here.
         workspace: &WorkspaceId::global(),
-        entry_points: &[],
+        entry_points: Some(&[]),
+        workers: setup
+            .broker
+            .passwords
+            .as_ref()
+            .map(Passwords::worker_workspaces)
+            .unwrap_or_default(),
         events_reader: None,
     };
     let mut users = Vec::new();

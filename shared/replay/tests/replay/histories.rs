@@ -48,6 +48,7 @@ async fn the_histories_contain_every_event_that_has_a_decider() {
         EventName::CallerReported,
         EventName::NoticesSet,
         EventName::NoticeTestRequested,
+        EventName::WorkspaceCreated,
         EventName::IncidentResolved,
         EventName::BudgetUpdated,
         EventName::SkillRejected,

@@ -7,12 +7,13 @@ use std::{
     io,
     os::unix::fs::OpenOptionsExt as _,
     process::{ExitStatus, Stdio},
+    sync::Arc,
     time::Duration,
 };
 
 use terminal::screen::Screen;
 use tokio::{
-    sync::watch,
+    sync::{Notify, watch},
     time::{Instant, sleep, timeout},
 };
 use tokio_util::sync::CancellationToken;
@@ -40,6 +41,7 @@ pub(super) struct Supervisor {
     pub force_stop: CancellationToken,
     pub startup_complete: CancellationToken,
     pub state_sender: watch::Sender<RunState>,
+    pub reload_requests: Arc<Notify>,
 }
 
 impl Supervisor {
@@ -96,9 +98,15 @@ impl Supervisor {
             Ok(spawned) => spawned,
             Err(error) => return Some(format!("failed to start: {error}")),
         };
+        let pid = process.id();
+        let serve = async {
+            self.report_when_ready(spec, log_from, down_since).await;
+            // Until it is ready, the child may have no handler for the signal.
+            self.forward_reload_requests(pid).await
+        };
         let end = tokio::select! {
             end = process.wait() => Some(describe_exit(end)),
-            never = self.report_when_ready(spec, log_from, down_since) => match never {},
+            never = serve => match never {},
             () = self.restart_needed(spec, output.as_mut()) => {
                 // Do not let the broker save its in-memory state after a failed write. It recovers from its files,
                 // as after any crash.
@@ -128,13 +136,13 @@ impl Supervisor {
         wait_for_space(store, self.screen).await;
     }
 
-    /// Polls the readiness check, marks the child as ready once the check passes, and then waits forever.
+    /// Polls the readiness check, and marks the child as ready once the check passes.
     async fn report_when_ready(
         &self,
         spec: &ChildSpec,
         log_from: u64,
         down_since: &mut Option<Instant>,
-    ) -> Infallible {
+    ) {
         let mut wait = POLL_INTERVAL_MIN;
         while !spec.readiness.is_ready(&spec.log, log_from).await {
             sleep(wait).await;
@@ -147,11 +155,17 @@ impl Supervisor {
             let text = format!("`{name}` is ready again, {elapsed} ms after it exited");
             self.screen.note("ready", &text);
         }
-        pending().await
+    }
+
+    async fn forward_reload_requests(&self, pid: Option<u32>) -> Infallible {
+        loop {
+            self.reload_requests.notified().await;
+            signal(pid, libc::SIGHUP);
+        }
     }
 
     async fn terminate(&self, process: &mut tokio::process::Child) {
-        signal(process, libc::SIGTERM);
+        signal(process.id(), libc::SIGTERM);
         let ended = tokio::select! {
             ended = timeout(STOP_TIMEOUT, process.wait()) => ended.is_ok(),
             () = self.force_stop.cancelled() => false,
@@ -193,10 +207,10 @@ fn spawn(spec: &ChildSpec) -> io::Result<(tokio::process::Child, Option<BrokerOu
 }
 
 #[expect(unsafe_code, reason = "tokio can only send SIGKILL")]
-fn signal(process: &tokio::process::Child, signal: libc::c_int) {
-    let pid = process.id().and_then(|pid| libc::pid_t::try_from(pid).ok());
+fn signal(pid: Option<u32>, signal: libc::c_int) {
+    let pid = pid.and_then(|pid| libc::pid_t::try_from(pid).ok());
     if let Some(pid) = pid {
-        // SAFETY: `id()` returns a pid only until the child is reaped, so the pid cannot have been reused.
+        // SAFETY: the callers stop using a pid when its child is reaped, so the pid cannot have been reused.
         unsafe { libc::kill(pid, signal) };
     }
 }

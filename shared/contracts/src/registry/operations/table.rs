@@ -8,8 +8,8 @@ use super::{Grant, GrantVariation, InputVisitor, Kind, Operation, Section, error
 use crate::{
     event::EventName,
     operations::{
-        action, approval, event, evidence, execution, health, hold, incident, intent, many, notice,
-        plan, policy, principal, schedule, skill, step, trace,
+        access, action, approval, event, evidence, execution, health, hold, incident, intent, many,
+        notice, plan, policy, principal, schedule, skill, step, trace, workspace,
     },
     problem::Code,
     registry::{
@@ -727,6 +727,19 @@ operations! {
             section: Section::Extension,
             example: || json!({ "includeRevoked": true, "limit": 20 }),
         }
+    WorkspaceCreate = "controlPlane.workspace.create", workspace::CreateInput => workspace::CreateOutput,
+        command(Grant::WorkspaceCreate) {
+            section: Section::Extension,
+            idempotent: true,
+            errors: &[Code::WorkspaceExists],
+            emits: &[EventName::WorkspaceCreated, EventName::PrincipalAdded],
+            example: || json!({ "name": "sales", "adminId": "ada", "adminToken": "5e".repeat(32) }),
+        }
+    WorkspaceList = "controlPlane.workspace.list", workspace::ListInput => workspace::ListOutput,
+        query(Grant::WorkspaceList) {
+            section: Section::Extension,
+            example: || json!({ "limit": 20 }),
+        }
     ScheduleCreate = "controlPlane.schedule.create",
         schedule::CreateInput => schedule::CreateOutput,
         command(Grant::ScheduleCreate) {
@@ -764,6 +777,11 @@ operations! {
             output_pii: &["items/*/text"],
             errors: &[Code::PositionNotReached],
             example: || json!({ "includeDisabled": true, "limit": 20 }),
+        }
+    AccessList = "controlPlane.access.list", access::ListInput => access::ListOutput,
+        query(Grant::AccessRead) {
+            section: Section::Extension,
+            example: || json!({ "kind": "denied", "limit": 20 }),
         }
     EventList = "controlPlane.event.list", event::ListInput => event::ListOutput,
         query(Grant::EvidenceRead) {

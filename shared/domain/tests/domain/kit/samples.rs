@@ -219,6 +219,14 @@ pub fn sample(name: EventName, world: &World) -> Event {
             rules,
         }
         .into(),
+        EventName::WorkspaceCreated => contracts::events::workspace::WorkspaceCreated {
+            admin_id: "ada".parse().unwrap(),
+            admin_token_hash: contracts::canonical::Digest::of(b"token"),
+            by,
+            created_at: time,
+            rules,
+        }
+        .into(),
         EventName::NoticeTestRequested => intake::NoticeTestRequested {
             destination: "approvers".parse().unwrap(),
             by,
