@@ -127,6 +127,7 @@ class Check:
         self.install_bank()
         self.run("npm", "run", "e2e", "--", "--link", links[0], "--submitter", tokens["submitter"],
                  "--operator", tokens["admin"], "--projector", str(child(up.pid, "projector")),
+                 "--context", str(self.root / ".control-plane" / "context.json"),
                  "--payment", "walk.bank/pay", "--out", str(self.pictures))  # fmt: skip
 
 

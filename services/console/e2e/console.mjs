@@ -7,7 +7,8 @@
 // of a user who can retry, and `--projector` is the ID of a process to kill once. If the server has an identity
 // provider, it must be `provider.mjs`. Screenshots of every page are written to `--out`. `chromium` must be on
 // PATH. `--payment` is an installed action that moves money. `--dist DIR` serves the scripts and styles of a local
-// build instead of those embedded in the server.
+// build instead of those embedded in the server. `--context` is the control plane's context file, with which
+// `controlplane` on PATH adds users. `--only` selects steps by a regular expression.
 
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
@@ -15,6 +16,7 @@ import { mkdirSync, readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { parseArgs } from 'node:util';
 import { chromium } from 'playwright-core';
+import { identitySteps } from './identity.mjs';
 import { paymentSteps } from './payments.mjs';
 
 const { values: options } = parseArgs({
@@ -26,6 +28,8 @@ const { values: options } = parseArgs({
     operator: { type: 'string' },
     projector: { type: 'string' },
     payment: { type: 'string' },
+    context: { type: 'string' },
+    only: { type: 'string', default: '' },
     dist: { type: 'string' },
     out: { type: 'string', default: 'pictures' },
   },
@@ -58,14 +62,17 @@ const own = await context.newPage();
 const page = own;
 page.setDefaultTimeout(20_000);
 const browserErrors = [];
-for (const kind of ['console', 'pageerror']) {
-  page.on(kind, (message) => {
-    const text = kind === 'console' ? message.text() : message.message;
-    // Browsers log every error response, and some of those are expected.
-    if (kind === 'console' && (message.type() !== 'error' || text.startsWith('Failed to load resource')))
-      return;
-    browserErrors.push(text);
-  });
+watchErrors(page);
+function watchErrors(page) {
+  for (const kind of ['console', 'pageerror']) {
+    page.on(kind, (message) => {
+      const text = kind === 'console' ? message.text() : message.message;
+      // Browsers log every error response, and some of those are expected.
+      if (kind === 'console' && (message.type() !== 'error' || text.startsWith('Failed to load resource')))
+        return;
+      browserErrors.push(text);
+    });
+  }
 }
 
 const GREETING = [
@@ -485,10 +492,13 @@ const scenarios = {
     await page.waitForURL('**/sign-in');
     assert.equal((await context.request.get(`${base}/v1/me`)).status(), 401);
   },
+
+  ...identitySteps({ base, run, contextFile: options.context, newContext, watchErrors, checkPage }),
 };
 
 try {
   for (const [name, scenario] of Object.entries(scenarios)) {
+    if (!new RegExp(options.only).test(name)) continue;
     const skipReason = await scenario();
     console.log(skipReason ? `--  ${name}: ${skipReason}` : `ok  ${name}`);
   }

@@ -1,7 +1,8 @@
 import { render } from 'preact';
 import { useEffect } from 'preact/hooks';
 import './style.css';
-import { errorMessage, get, me } from './api/client';
+import { errorMessage, me } from './api/client';
+import { resumeSession } from './api/session';
 import { Approvals } from './pages/approvals';
 import { Execution } from './pages/execution';
 import { Executions } from './pages/executions';
@@ -15,6 +16,7 @@ import { SignIn } from './pages/sign-in';
 import { Skills } from './pages/skills';
 import { ErrorBoundary } from './parts/error-boundary';
 import { EmptyState, ErrorState, useLoad } from './parts/load';
+import { mayOpen, NoAccess, pageAt } from './parts/pages';
 import { Shell } from './parts/shell';
 import { applyTheme } from './parts/theme';
 import { followLinks, go, useLocation } from './router';
@@ -25,7 +27,7 @@ function Console() {
   const who = useStore(me);
   const isSignIn = url.pathname === '/sign-in';
   const { error, reload } = useLoad(isSignIn ? 'sign-in' : 'me', async () => {
-    if (!isSignIn && !me.value) me.set(await get<'service.me'>('/v1/me'));
+    if (!isSignIn && !me.value) await resumeSession();
   });
   useEffect(() => {
     if (who !== null || isSignIn) return;
@@ -47,9 +49,10 @@ function Console() {
 }
 
 function page(url: URL) {
-  const [, name, id] = url.pathname.split('/');
-  switch (name) {
-    case '':
+  const current = pageAt(url.pathname);
+  if (current ? !mayOpen(current) : url.pathname === '/') return <NoAccess page={current} />;
+  const id = url.pathname.split('/')[2];
+  switch (current?.path.slice(1)) {
     case 'executions':
       return id ? <Execution key={id} id={id} /> : <Executions />;
     case 'approvals':
@@ -69,13 +72,15 @@ function page(url: URL) {
     default:
       return (
         <EmptyState title="Page not found">
-          <a href="/executions">View executions</a>
+          <a href="/">Go to the home page</a>
         </EmptyState>
       );
   }
 }
 
 window.addEventListener('unhandledrejection', ({ reason }) => console.error(errorMessage(reason)));
+// The Back button can restore a page from before a switch or a sign-out, with all of its data.
+window.addEventListener('pageshow', ({ persisted }) => persisted && location.reload());
 applyTheme();
 followLinks();
 render(<Console />, document.getElementById('console') as HTMLElement);

@@ -43,7 +43,8 @@ export function followLinks() {
     if (!anchor || anchor.target || anchor.hasAttribute('download')) return;
     const url = new URL(anchor.href);
     if (url.origin !== location.origin || /^\/(?:v1|session)(?:\/|$)/.test(url.pathname)) return;
-    if (url.hash) return;
+    // A link to another workspace must load a new page.
+    if (url.hash || url.searchParams.has('workspace')) return;
     event.preventDefault();
     go(url.pathname + url.search);
   });

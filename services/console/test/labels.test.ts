@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import type { JsonObject } from '../src/api/json';
 import { axisOf } from '../src/model/axis';
 import { type HistoryEvent, stateAt, statusAfter } from '../src/model/history';
-import { describeApprovers, sentence, stateLabel, stepLabel } from '../src/model/labels';
+import { describeApprovers, describeEvent, sentence, stateLabel, stepLabel } from '../src/model/labels';
 import { age, duration } from '../src/model/time';
 
 /** A refund that waits for approval, is approved, fails once, and then completes. */
@@ -171,4 +171,67 @@ test('applies a manual resolution to a step', () => {
     output: { id: 7 },
     resolved: { by: 'grace', resolution: 'done', reason: 'the bank says so' },
   });
+});
+
+/** Continues the refund from its approval request. Each entry is an event, its data and its actor. */
+function afterRequest(quorum: number, ...more: [string, JsonObject, string?][]): HistoryEvent[] {
+  const history = refund().slice(0, 4);
+  const request = {
+    reason: 'it moves money',
+    approval: { eligible: [{ grant: 'execution.approve' }], quorum },
+  };
+  for (const [event, data, actorId] of [['execution.step.blocked', request] as const, ...more]) {
+    history.push({
+      version: history.length + 1,
+      at: 40,
+      event,
+      data,
+      actorId,
+      stepId: 'refund',
+      status: 'running',
+    });
+  }
+  return history;
+}
+
+const refundStep = (history: HistoryEvent[]) => stateAt(history).steps.get('refund');
+
+test('a lapsed vote does not count toward the quorum', () => {
+  const history = afterRequest(
+    2,
+    ['execution.approved', { by: { id: 'ann', via: 'portal' } }, 'ann'],
+    ['execution.vote.lapsed', { voter: 'portal', cause: 'revoked' }],
+    ['execution.approved', {}, 'bob'],
+  );
+  expect(refundStep(history)).toMatchObject({ status: 'blocked', castVotes: [{ by: 'bob' }] });
+});
+
+test('a step is no longer permitted when a vote lapses after the quorum', () => {
+  const history = afterRequest(
+    1,
+    ['execution.approved', {}, 'ann'],
+    ['execution.vote.lapsed', { voter: 'ann' }],
+  );
+  expect(refundStep(history)).toMatchObject({ status: 'pending', castVotes: [], block: undefined });
+});
+
+test('a step is queued until it starts or is held', () => {
+  const hold = { scope: 'revoked:bot', placedBy: 'root', placedAt: '1970-01-01T00:00:00Z' };
+  const queued: [string, JsonObject] = ['execution.step.queued', { limit: { of: 'shop', max: 2 } }];
+  const history = afterRequest(
+    1,
+    ['execution.approved', {}, 'ann'],
+    queued,
+    ['execution.held', { held: [{ hold, steps: ['refund'] }] }],
+    queued,
+    ['execution.step.started', { attempt: 1 }],
+  );
+  const labels = [7, 8, 9, 10].map((version) => stateLabel(stateAt(history, version)).label);
+  expect(labels).toEqual(['Queued', 'On hold', 'Queued', 'Running']);
+  expect(sentence(stateAt(history, 7), 40)).toBe(
+    'Medium risk: queued for shop, which has a concurrency limit of 2.',
+  );
+  expect(sentence(stateAt(history, 8), 40)).toBe('Medium risk: held because bot was revoked.');
+  expect(history.map(describeEvent)).toContain('Queued for shop (concurrency limit: 2)');
+  expect(refundStep(history)?.queuedFor).toBeUndefined();
 });

@@ -1,6 +1,7 @@
 import { Store } from '../store';
 import { type Json, parseJson } from './json';
 import type { Finding, Me, Operation, Output } from './types';
+import { workspaceHeader } from './workspace';
 
 /** A request that was rejected or got no response. `code` is stable; `UNREACHABLE` means no response. */
 export class ApiError extends Error {
@@ -25,6 +26,9 @@ export const clockSkew = new Store(0);
 export const me = new Store<Me | null | undefined>(undefined);
 
 export const may = (grant: string) => me.value?.grants.includes(grant) ?? false;
+
+/** Whether the user has a grant, at least for their own executions and schedules. */
+export const mayOwn = (grant: string) => may(grant) || may(`${grant}.own`);
 
 /** The longest `Retry-After` delay that the client waits for. */
 const MAX_RETRY_AFTER_SECONDS = 30;
@@ -95,7 +99,7 @@ async function requestText(
   signal?: AbortSignal,
   key?: string,
 ): Promise<string> {
-  const headers: Record<string, string> = { Accept: 'application/json' };
+  const headers: Record<string, string> = { Accept: 'application/json', ...workspaceHeader() };
   if (method !== 'GET') headers['X-Control-Plane-Console'] = '1';
   if (body) headers['Content-Type'] = 'application/json';
   if (key) headers['Idempotency-Key'] = key;

@@ -1,6 +1,7 @@
 import { clockSkew, me, reachable } from './client';
 import { parseJson } from './json';
 import type { FeedEvent } from './types';
+import { workspaceHeader } from './workspace';
 
 /** The connection state of a live feed. `since` is when it entered that state. */
 export interface ConnectionState {
@@ -107,9 +108,15 @@ export function follow(path: string, { after, onEvents, begin, onStateChange }: 
     };
     try {
       resetTimeout();
-      const headers: Record<string, string> = { Accept: 'text/event-stream' };
+      const headers: Record<string, string> = { Accept: 'text/event-stream', ...workspaceHeader() };
       if (position) headers['Last-Event-ID'] = position;
-      const response = await fetch(path, { headers, signal: current.signal, credentials: 'same-origin' });
+      // Bypass the HTTP cache, because the feeds of all workspaces have the same URL.
+      const response = await fetch(path, {
+        headers,
+        signal: current.signal,
+        credentials: 'same-origin',
+        cache: 'no-store',
+      });
       if (response.status === 401) {
         me.set(null);
         return;

@@ -30,6 +30,7 @@ export type Bundle = Parsed<Api.Bundle>;
 export type BundleSummary = Parsed<Api.BundleSummary>;
 export type ChangedVerdict = Parsed<Api.ChangedVerdict>;
 export type Comment = Parsed<Api.Comment>;
+export type ConcurrencyLimit = Parsed<Api.ConcurrencyLimit>;
 export type DeclaredRisk = Parsed<Api.DeclaredRisk>;
 export type DeputyPeriod = Parsed<Api.DeputyPeriod>;
 export type EarlierEffect = Parsed<Api.EarlierEffect>;
@@ -58,6 +59,7 @@ export type StepStatus = Parsed<Api.StepStatus>;
 export type StepSummary = Parsed<Api.StepSummary>;
 export type StepVerdict = Parsed<Api.StepVerdict>;
 export type TraceEntry = Parsed<Api.TraceEntry>;
+export type UntrustedSkill = Parsed<Api.UntrustedSkill>;
 export type Verdict = Parsed<Api.Verdict>;
 
 // The OpenAPI document has no named schema for the following types.
@@ -70,13 +72,17 @@ export interface Me {
   grants: string[];
 }
 
-/** The available sign-in methods. */
+/** The available sign-in methods and the browser's sessions. */
 export interface SignInOptions {
   methods: string[];
   /** The names of identity providers. */
   providers?: string[];
   /** Why the last sign-in at a provider failed. */
   failure?: string;
+  /** The workspaces that this browser is signed in to. */
+  workspaces?: string[];
+  /** The workspace of the latest sign-in. */
+  latest?: string;
 }
 
 /** An event of a live feed. */

@@ -27,7 +27,7 @@ export function permissions({ approval, mayVote, actorId }: ApprovalSummary, vie
   };
 }
 
-const COMMENT_GRANTS = ['execution.comment', 'execution.signal', 'execution.approve'];
+const COMMENT_GRANTS = ['execution.comment', 'execution.signal', 'execution.signal.own', 'execution.approve'];
 
 export const canComment = (viewer: Viewer) => COMMENT_GRANTS.some((grant) => viewer?.grants.includes(grant));
 

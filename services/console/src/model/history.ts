@@ -4,6 +4,7 @@
  */
 import { type Json, type JsonObject, printJson } from '../api/json';
 import type {
+  ConcurrencyLimit,
   Eligible,
   ExecutionRecord,
   FeedEvent,
@@ -35,6 +36,8 @@ export interface HistoryEvent {
 
 export interface CastVote {
   by: string;
+  /** The principal that cast the vote, if it acted on behalf of `by`. */
+  via?: string | undefined;
   at: number;
   isApproval: boolean;
   note?: string | undefined;
@@ -107,6 +110,8 @@ export interface StepState {
   awaitedSignal?: string | undefined;
   /** The hold that blocks this step. */
   hold?: Hold | undefined;
+  /** The concurrency limit whose slots are all taken. */
+  queuedFor?: ConcurrencyLimit | undefined;
   resolved?: StepResolution | undefined;
   /** The latest correction of the inputs. */
   corrected?: { by: string; at: number; reason?: string | undefined } | undefined;
@@ -351,7 +356,7 @@ function applyToStep(state: State, step: StepState, entry: HistoryEvent) {
   const { data, at } = entry;
   switch (entry.event) {
     case 'execution.step.proposed':
-      step.hold = undefined;
+      clearDelay(step);
       step.status = 'proposed';
       if (data.inputs !== undefined) {
         step.inputs = data.inputs;
@@ -366,7 +371,7 @@ function applyToStep(state: State, step: StepState, entry: HistoryEvent) {
     case 'execution.step.blocked': {
       const rule = asObject(data.approval);
       endSpan(step, at);
-      step.hold = undefined;
+      clearDelay(step);
       step.status = 'blocked';
       step.castVotes = [];
       step.block = {
@@ -387,6 +392,7 @@ function applyToStep(state: State, step: StepState, entry: HistoryEvent) {
       const isApproval = entry.event === 'execution.approved';
       step.castVotes.push({
         by: entry.actorId ?? text(asObject(data.by).id) ?? '',
+        via: text(asObject(data.by).via),
         at,
         isApproval,
         note: text(data.note) ?? text(data.reason),
@@ -401,9 +407,18 @@ function applyToStep(state: State, step: StepState, entry: HistoryEvent) {
       step.block = undefined;
       return;
     }
+    case 'execution.vote.lapsed':
+      step.castVotes = step.castVotes.filter((vote) => (vote.via ?? vote.by) !== data.voter);
+      // If the quorum had been reached, a new approval request follows.
+      if (step.status === 'permitted') step.status = 'pending';
+      return;
+    case 'execution.step.queued':
+      step.hold = undefined;
+      step.queuedFor = data.limit as unknown as ConcurrencyLimit;
+      return;
     case 'execution.step.started':
       endSpan(step, at);
-      step.hold = undefined;
+      clearDelay(step);
       step.status = 'started';
       step.attempts = Number(data.attempt ?? step.attempts + 1);
       step.error = undefined;
@@ -417,6 +432,7 @@ function applyToStep(state: State, step: StepState, entry: HistoryEvent) {
       step.spans.push({ kind: 'worker', from: at, attempt: step.attempts });
       return;
     case 'execution.step.completed':
+      clearDelay(step);
       endSpan(step, at);
       step.status = 'completed';
       step.hasUnknownOutcome = false;
@@ -425,6 +441,7 @@ function applyToStep(state: State, step: StepState, entry: HistoryEvent) {
       step.deviations = deviationsOf(data.deviations);
       return;
     case 'execution.step.corrected':
+      clearDelay(step);
       endSpan(step, at);
       step.status = 'pending';
       step.block = undefined;
@@ -445,6 +462,7 @@ function applyToStep(state: State, step: StepState, entry: HistoryEvent) {
       step.resolved = { by: entry.actorId ?? '', at, resolution, reason: text(data.reason) };
       if (resolution !== 'retry') step.hasUnknownOutcome = false;
       if (resolution === 'done') {
+        clearDelay(step);
         step.status = 'completed';
         step.error = undefined;
         step.native = undefined;
@@ -453,6 +471,7 @@ function applyToStep(state: State, step: StepState, entry: HistoryEvent) {
       return;
     }
     case 'execution.step.failed': {
+      clearDelay(step);
       const last = step.spans.at(-1);
       if (last && last.to === undefined) last.isFailed = true;
       endSpan(step, at);
@@ -465,6 +484,7 @@ function applyToStep(state: State, step: StepState, entry: HistoryEvent) {
       return;
     }
     case 'execution.step.skipped':
+      clearDelay(step);
       step.status = 'skipped';
       step.skippedBecause = text(data.reason);
       return;
@@ -533,8 +553,14 @@ function highestTier({ steps }: State): RiskTier | undefined {
 function hold(state: State, held: readonly HeldSteps[]) {
   for (const step of state.steps.values()) step.hold = undefined;
   for (const { hold, steps } of held) {
-    for (const id of steps) stepOf(state, id).hold = hold;
+    for (const id of steps) Object.assign(stepOf(state, id), { hold, queuedFor: undefined });
   }
+}
+
+/** Forgets the hold or concurrency limit that the step was waiting for. */
+function clearDelay(step: StepState) {
+  step.hold = undefined;
+  step.queuedFor = undefined;
 }
 
 function endSpan(step: StepState, at: number) {
@@ -543,7 +569,7 @@ function endSpan(step: StepState, at: number) {
 }
 
 function reset(step: StepState) {
-  step.hold = undefined;
+  clearDelay(step);
   step.status = 'pending';
   step.error = undefined;
   step.block = undefined;
@@ -556,7 +582,7 @@ function close(state: State, at: number, isEnd: boolean) {
     if (isRunning && !isEnd) continue;
     endSpan(step, at);
     step.block = undefined;
-    step.hold = undefined;
+    clearDelay(step);
     if (
       (isEnd || step.status === 'blocked') &&
       !['completed', 'failed', 'compensated'].includes(step.status)
@@ -603,6 +629,7 @@ export function stateOfRecord(record: ExecutionRecord): State {
     Object.assign(step, {
       status: summary.status,
       attempts: summary.attempts,
+      queuedFor: summary.queued?.limit,
       error: summary.errorCode
         ? { code: summary.errorCode, message: summary.errorMessage ?? undefined }
         : undefined,

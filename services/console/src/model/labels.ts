@@ -1,6 +1,7 @@
 /**
  * Display text and tones for statuses. A tone is a color and a shape, and has the same meaning everywhere.
  */
+import type { Json, JsonObject } from '../api/json';
 import type { Eligible, ExecutionSummary, Resolution, RiskTier, StepStatus } from '../api/types';
 import { budgetChange } from './budget';
 import { type CastVote, type HistoryEvent, isVisibleStep, type State, type StepState } from './history';
@@ -29,6 +30,8 @@ const FAILURE_LABELS: Record<string, StatusLabel> = {
   POLICY_BLOCKED: { tone: 'refused', label: 'Blocked by policy' },
 };
 
+const QUEUED: StatusLabel = { tone: 'held', label: 'Queued' };
+
 export function statusLabel(
   execution: Pick<ExecutionSummary, 'status' | 'waitingFor' | 'errorCode' | 'mode'>,
 ): StatusLabel {
@@ -50,6 +53,7 @@ export function statusLabel(
     case 'running':
       if (waitsFor.includes('approval')) return { tone: 'person', label: 'Awaiting approval' };
       if (waitsFor.includes('hold')) return { tone: 'held', label: 'On hold' };
+      if (waitsFor.includes('capacity')) return QUEUED;
       if (waitsFor.includes('signal')) return { tone: 'active', label: 'Awaiting signal' };
       if (waitsFor.includes('retry')) return { tone: 'held', label: 'Retry scheduled' };
       if (waitsFor.includes('completion')) return { tone: 'active', label: 'Awaiting worker' };
@@ -90,12 +94,13 @@ const STEPS: Record<StepStatus, StatusLabel> = {
 };
 
 export function stepLabel(
-  step: Pick<StepState, 'status'> & {
+  step: Pick<StepState, 'status' | 'queuedFor'> & {
     skippedBecause?: string | null | undefined;
     castVotes?: CastVote[];
     awaitedSignal?: string | null | undefined;
   },
 ): StatusLabel {
+  if (step.queuedFor) return QUEUED;
   if (step.awaitedSignal && step.status === 'waiting') return { tone: 'active', label: 'Awaiting signal' };
   if (step.status === 'skipped' && step.skippedBecause) return { tone: 'idle', label: 'Skipped' };
   if (step.status === 'failed' && step.castVotes?.some((vote) => !vote.isApproval)) {
@@ -111,6 +116,7 @@ export function stateLabel(state: State): StatusLabel {
   if (steps.some((step) => step.status === 'blocked')) waitingFor.push('approval');
   else if (steps.some((step) => step.status === 'started')) waitingFor.length = 0;
   else if (steps.some((step) => step.hold)) waitingFor.push('hold');
+  else if (steps.some((step) => step.queuedFor)) waitingFor.push('capacity');
   else if (steps.some((step) => step.status === 'retry_wait')) waitingFor.push('retry');
   else if (steps.some((step) => step.awaitedSignal)) waitingFor.push('signal');
   else if (steps.some((step) => step.status === 'waiting')) waitingFor.push('completion');
@@ -247,8 +253,12 @@ function running(steps: StepState[], now: number, elapsed: (at: number, prefix?:
   const hold = steps.find((step) => step.hold)?.hold;
   if (hold) {
     const why = hold.reason ? `: “${shorten(hold.reason)}”` : '';
+    if (hold.scope.startsWith('revoked:'))
+      return `Held because ${hold.scope.slice('revoked:'.length)} was revoked`;
     return `Held by ${hold.placedBy}${elapsed(Date.parse(hold.placedAt), ' for ')}${why}`;
   }
+  const limit = steps.find((step) => step.queuedFor)?.queuedFor;
+  if (limit) return `Queued for ${limit.of}, which has a concurrency limit of ${limit.max}`;
   const retry = steps.find((step) => step.status === 'retry_wait');
   if (retry) {
     const soon =
@@ -290,6 +300,7 @@ export function describeHoldScope(scope: string): string {
   if (kind === 'skill') return `Skill ${name}`;
   if (kind === 'publisher') return `All skills published by ${name}`;
   if (kind === 'actor') return `All requests from ${name}`;
+  if (kind === 'revoked') return `Unfinished work of the revoked principal ${name}`;
   return 'All new work';
 }
 
@@ -317,8 +328,15 @@ export const RESOLUTIONS: Record<Resolution, string> = {
   retry: 'needing a retry',
 };
 
+function describeLimit(limit: Json | undefined): string {
+  const { of, max } = (limit ?? {}) as JsonObject;
+  return `${String(of)} (concurrency limit: ${String(max)})`;
+}
+
 /** Returns a short description of an event. The actor and the step are displayed next to it. */
-export function describeEvent({ event, data }: HistoryEvent): string {
+export function describeEvent({ event, data, actorId }: HistoryEvent): string {
+  // Changes that come from the principals file have no actor.
+  const byActor = (active: string, passive: string) => (actorId ? active : passive);
   const attempt = data.attempt ? `attempt ${data.attempt}` : 'an attempt';
   switch (event) {
     case 'intent.received':
@@ -361,6 +379,10 @@ export function describeEvent({ event, data }: HistoryEvent): string {
       return 'approved';
     case 'execution.rejected':
       return 'rejected';
+    case 'execution.vote.lapsed':
+      return `The vote of ${String(data.voter)} lapsed: ${data.cause === 'revoked' ? 'approver revoked' : 'no longer eligible'}`;
+    case 'execution.step.queued':
+      return `Queued for ${describeLimit(data.limit)}`;
     case 'execution.step.started':
       return data.takeover ? `Taken over, ${attempt}` : `Started, ${attempt}`;
     case 'execution.step.accepted':
@@ -407,10 +429,22 @@ export function describeEvent({ event, data }: HistoryEvent): string {
       return 'requested a policy activation';
     case 'policy.activated':
       return 'Policy activated';
+    case 'policy.workspace.created':
+      return 'created the workspace';
     case 'policy.refused':
       return 'Policy rejected';
     case 'budget.updated':
       return budgetChange(data);
+    case 'budget.slots.updated':
+      return `Slots in use: ${Array.isArray(data.holders) ? data.holders.length : 0} for ${describeLimit(data.limit)}`;
+    case 'principal.added':
+      return byActor('added a principal', 'Principal added');
+    case 'principal.changed':
+      return byActor('changed permissions', 'Permissions changed');
+    case 'principal.tokens.changed':
+      return byActor('changed tokens', 'Tokens changed');
+    case 'principal.revoked':
+      return byActor('revoked a principal', 'Principal revoked');
     case 'hold.placed':
       return `placed a hold: ${describeHoldScope(String(data.scope))}`;
     case 'hold.lifted':
@@ -438,7 +472,9 @@ export function eventTone({ event, data }: HistoryEvent): Tone {
   if (event === 'execution.step.failed' || event === 'incident.raised') return 'failed';
   if (event === 'skill.rejected' || event === 'policy.refused') return 'refused';
   if (/^(?:skill\.installed|policy\.activated|incident\.resolved)$/.test(event)) return 'done';
-  if (event === 'execution.held' || event === 'hold.placed') return 'held';
+  if (event === 'execution.vote.lapsed' || event === 'principal.revoked') return 'refused';
+  if (event === 'execution.step.queued' || event === 'execution.held' || event === 'hold.placed')
+    return 'held';
   if (event === 'execution.paused' || event === 'execution.cancel.requested') return 'held';
   if (event === 'execution.step.started' || event === 'execution.started') return 'active';
   return 'idle';

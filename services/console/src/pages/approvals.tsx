@@ -18,7 +18,7 @@ const PAGE_MAX = 500;
 
 /** The events that open or close an approval, or change its details. */
 const DECIDING =
-  /\.execution\.(?:step\.(?:blocked|corrected)|approved|rejected|commented|caller\.reported|cancel\.requested|stopping|failed)$/;
+  /\.execution\.(?:step\.(?:blocked|corrected)|approved|rejected|vote\.lapsed|commented|caller\.reported|cancel\.requested|stopping|failed)$/;
 
 export function Approvals() {
   const url = useLocation();
@@ -81,10 +81,17 @@ export function Approvals() {
   useEffect(() => {
     if (value) refresh();
   }, [periodKey, waiting]);
+  const onLapse = ({ correlationid, data }: FeedEvent) => {
+    decisions.current.delete(`${correlationid} ${String(data.stepId)}`);
+    if (data.voter !== me.value?.id) return;
+    const message = 'Your vote no longer counts, because your permissions have changed.';
+    recordOutcome(String(data.blockId), { kind: 'elsewhere', message });
+  };
   useFeed({
     onEvents: (events) => {
       const deciding = events.filter(({ type }) => DECIDING.test(type));
       for (const event of deciding) {
+        if (event.type.endsWith('.vote.lapsed')) onLapse(event);
         const decided = decision(event);
         if (decided) decisions.current.set(decided.about, decided.message);
       }

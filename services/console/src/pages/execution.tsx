@@ -1,6 +1,7 @@
 import { useCallback, useEffect, useMemo, useState } from 'preact/hooks';
-import { ApiError, download, get, may } from '../api/client';
+import { ApiError, download, get, may, me } from '../api/client';
 import { feedPosition } from '../api/shared-feed';
+import { inWorkspace } from '../api/workspace';
 import { type HistoryEvent, hasEnded, type State, stateAt, stateOfRecord } from '../model/history';
 import { describeEvent, sentence, stateLabel } from '../model/labels';
 import { withRecord } from '../model/record';
@@ -19,6 +20,7 @@ import { StepPanel } from '../parts/step-panel';
 import { Timestamp, useNow } from '../parts/time';
 import { Message, UntrustedText } from '../parts/untrusted-text';
 import { useHistory } from '../parts/use-history';
+import { OtherWorkspaces } from '../parts/workspaces';
 import { setQuery, useLocation } from '../router';
 
 export function Execution({ id }: { id: string }) {
@@ -63,9 +65,13 @@ export function Execution({ id }: { id: string }) {
   if (record.error && !latest) {
     const isUnknown = record.error instanceof ApiError && [400, 404].includes(record.error.status);
     return isUnknown ? (
-      <EmptyState title="Execution not found">
-        It may belong to another workspace. <a href="/executions">Show all executions</a>
-      </EmptyState>
+      <div class="not-found">
+        <EmptyState title="Execution not found">
+          It may belong to another workspace{!may('execution.read') && ' or requester'}.{' '}
+          <a href="/executions">Show all executions</a>
+        </EmptyState>
+        <OtherWorkspaces path={url.pathname + url.search} />
+      </div>
     ) : (
       <ErrorState error={record.error} retry={record.reload} />
     );
@@ -327,10 +333,11 @@ function CopyLink() {
   }, [isCopied]);
   // The clipboard API is available only in secure contexts.
   if (!navigator.clipboard) return null;
+  const link = () => location.origin + inWorkspace(location.href, me.value?.workspace ?? '');
   return (
     <button
       type="button"
-      onClick={() => navigator.clipboard.writeText(location.href).then(() => setCopied(true))}
+      onClick={() => navigator.clipboard.writeText(link()).then(() => setCopied(true))}
       title="Copy a link to this execution, with the selected event and step"
     >
       {isCopied ? 'Copied' : 'Copy link'}

@@ -1,6 +1,6 @@
 import { memo } from 'preact/compat';
 import { useCallback, useEffect, useMemo, useRef, useState } from 'preact/hooks';
-import { get, may } from '../api/client';
+import { get, may, mayOwn } from '../api/client';
 import { feedPosition, useFeed } from '../api/shared-feed';
 import type { ExecutionSummary } from '../api/types';
 import type { BulkAction } from '../model/bulk-actions';
@@ -234,7 +234,7 @@ export function Executions() {
           {may('execution.pause') && <ActionButton name="pause" label="Pause" set={setAction} />}
           {may('execution.pause') && <ActionButton name="resume" label="Resume" set={setAction} />}
           {may('execution.retry') && <ActionButton name="retry" label="Retry" set={setAction} />}
-          {may('execution.cancel') && <ActionButton name="cancel" label="Cancel" set={setAction} />}
+          {mayOwn('execution.cancel') && <ActionButton name="cancel" label="Cancel" set={setAction} />}
           <button type="button" class="plain" onClick={() => select(new Set())}>
             Clear selection
           </button>

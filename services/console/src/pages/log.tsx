@@ -1,7 +1,8 @@
 import { memo } from 'preact/compat';
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
-import { address } from '../api/client';
+import { address, may } from '../api/client';
 import { eventOf, follow } from '../api/feed';
+import type { JsonObject } from '../api/json';
 import { feedPosition, useFeed } from '../api/shared-feed';
 import type { FeedEvent } from '../api/types';
 import { budgetName } from '../model/budget';
@@ -18,6 +19,8 @@ import { useLocation, withQuery } from '../router';
 interface Kind {
   name: string;
   types: string[];
+  /** The grant without which the feed omits these events. */
+  grant?: string;
 }
 
 const KINDS: Record<string, Kind> = {
@@ -36,9 +39,10 @@ const KINDS: Record<string, Kind> = {
   },
   steps: { name: 'Steps', types: ['execution.step.*'] },
   ends: { name: 'Outcomes', types: ['execution.completed', 'execution.failed', 'plan.rejected'] },
-  rules: { name: 'Skills and policies', types: ['skill.*', 'policy.*'] },
-  budgets: { name: 'Budgets', types: ['budget.*'] },
-  incidents: { name: 'Incidents', types: ['incident.*'] },
+  rules: { name: 'Skills and policies', types: ['skill.*', 'policy.*'], grant: 'skill.read' },
+  principals: { name: 'Principals', types: ['principal.*'], grant: 'principal.read' },
+  budgets: { name: 'Budgets and limits', types: ['budget.*'], grant: 'execution.read' },
+  incidents: { name: 'Incidents', types: ['incident.*'], grant: 'execution.read' },
 };
 
 /** The number of events loaded initially, and with each request for older events. */
@@ -63,14 +67,18 @@ const isOf = ({ types }: Kind, event: FeedEvent) =>
 export function Log() {
   const url = useLocation();
   const chosen = url.searchParams.get('kind') ?? '';
+  const kinds = Object.entries(KINDS).filter(([, { grant }]) => !grant || may(grant));
   return (
     <>
       <div class="page-head">
         <h1>Log</h1>
-        <p class="quiet">All events in this workspace, exactly as stored.</p>
+        <p class="quiet">
+          {may('execution.read') ? 'All events in this workspace' : 'The events of your executions'}, exactly
+          as stored.
+        </p>
       </div>
       <nav class="files kinds" aria-label="Filter by event type">
-        {Object.entries({ '': { name: 'All events' }, ...KINDS }).map(([key, { name }]) => (
+        {[['', { name: 'All events' }] as const, ...kinds].map(([key, { name }]) => (
           <a
             key={key}
             href={withQuery(url, { kind: key })}
@@ -243,6 +251,7 @@ const Entry = memo(({ event, title }: { event: FeedEvent; title: string | undefi
 /** The subject of an event that belongs to no execution. */
 function subject({ event, data }: HistoryEvent): string {
   if (event === 'budget.updated') return budgetName(data);
-  const name = data.key ?? data.skillKey ?? data.about;
+  const name =
+    data.key ?? data.skillKey ?? data.about ?? data.principalId ?? (data.limit as JsonObject | undefined)?.of;
   return [name, data.version].filter((part) => typeof part === 'string').join(' ');
 }

@@ -1,5 +1,5 @@
 import { useState } from 'preact/hooks';
-import { ApiError, errorMessage, get, may, post } from '../api/client';
+import { ApiError, errorMessage, get, mayOwn, post } from '../api/client';
 import { feedPosition, useFeed } from '../api/shared-feed';
 import type { Schedule } from '../api/types';
 import { statusLabel } from '../model/labels';
@@ -103,7 +103,7 @@ function Row({ schedule, choose }: { schedule: Schedule; choose: (schedule: Sche
           <span>
             owned by <b>{schedule.owner}</b>
           </span>
-          {may('execution.read') && (
+          {mayOwn('execution.read') && (
             <a href={`/executions?schedule=${encodeURIComponent(scheduleId)}`}>View all runs</a>
           )}
           {disabledAt && (
@@ -118,7 +118,7 @@ function Row({ schedule, choose }: { schedule: Schedule; choose: (schedule: Sche
           )}
         </p>
       </div>
-      {!disabledAt && may('schedule.disable') && (
+      {!disabledAt && mayOwn('schedule.disable') && (
         <button type="button" onClick={() => choose(schedule)}>
           Disable schedule…
         </button>

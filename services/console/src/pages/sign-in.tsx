@@ -1,13 +1,16 @@
 import { useEffect, useState } from 'preact/hooks';
-import { ApiError, errorMessage, get, me, request } from '../api/client';
+import { ApiError, errorMessage, me, request } from '../api/client';
+import { loadSessions } from '../api/session';
 import type { SignInOptions } from '../api/types';
+import { expectSignIn, inWorkspace, requestedWorkspace } from '../api/workspace';
 import { Logo } from '../parts/shell';
-import { go, useLocation } from '../router';
+import { useLocation } from '../router';
 
 /** Restricts the redirect after sign-in to pages of this console. */
 function nextPage(url: URL): string {
   const next = url.searchParams.get('next') ?? '/';
-  return /^\/(?![/\\])/.test(next) ? next : '/';
+  // URL parsers ignore tabs and line breaks, so `/<tab>/host` would leave the console.
+  return /^\/(?![/\\])\S*$/.test(next) ? next : '/';
 }
 
 /** Errors for a failed identity provider sign-in. The URL carries only a key, so it cannot inject text. */
@@ -31,8 +34,8 @@ export function SignIn() {
     setErrorText('');
     try {
       await request('POST', '/session', credential);
-      me.set(await get<'service.me'>('/v1/me'));
-      go(nextPage(url), 'replace');
+      expectSignIn();
+      location.replace(nextPage(url));
     } catch (error) {
       const isUnknown = error instanceof ApiError && error.status === 401 && 'token' in credential;
       setErrorText(isUnknown ? 'This token is invalid or has expired.' : errorMessage(error));
@@ -50,12 +53,15 @@ export function SignIn() {
     redeem();
     // Opening a sign-in link while this page is open does not reload it.
     window.addEventListener('hashchange', redeem);
-    get<'service.session.ways'>('/session').then(setOptions, () => setOptions({ methods: ['token'] }));
+    loadSessions().then(setOptions, () => setOptions({ methods: ['token'] }));
     return () => window.removeEventListener('hashchange', redeem);
   }, []);
 
   const next = encodeURIComponent(nextPage(url));
   const providers = options?.providers ?? [];
+  // If the user was sent here, the session of the requested workspace is missing or has expired.
+  const missing = me.value === null ? requestedWorkspace() : undefined;
+  const signedIn = (options?.workspaces ?? []).filter((id) => id !== missing);
   const isFromProvider =
     errorText !== SIGN_IN_ERRORS.stale && Object.values(SIGN_IN_ERRORS).includes(errorText);
   const form = (
@@ -92,11 +98,17 @@ export function SignIn() {
           <Logo /> Control Plane
         </h1>
         <p class="lead">See what your agents plan to do, who approved it, and what happened.</p>
+        {missing && (
+          <p>
+            Sign in to open workspace <b>{missing}</b>.
+          </p>
+        )}
         {providers.map((name) => (
           <a
             key={name}
             class="button main"
             href={`/session/oidc?provider=${encodeURIComponent(name)}&next=${next}`}
+            onClick={expectSignIn}
           >
             {providers.length === 1 ? 'Sign in with your organization' : `Sign in with ${name}`}
           </a>
@@ -113,6 +125,17 @@ export function SignIn() {
             <summary>Use an access token</summary>
             {form}
           </details>
+        )}
+        {signedIn.length > 0 && (
+          <ul class="other-workspaces">
+            {signedIn.map((id) => (
+              <li key={id}>
+                <a class="button" href={inWorkspace(nextPage(url), id)}>
+                  Continue in {id}
+                </a>
+              </li>
+            ))}
+          </ul>
         )}
       </section>
       <Illustration />

@@ -1,11 +1,12 @@
 import { useMemo } from 'preact/hooks';
 import { get } from '../api/client';
 import { type Json, type JsonObject, printJson } from '../api/json';
-import type { ActionSummary, Output, SkillSummary } from '../api/types';
+import type { ActionSummary, Output, SkillSummary, UntrustedSkill } from '../api/types';
+import { sentenceCase } from '../model/labels';
 import { EmptyState, ErrorState, Skeleton, useLoad } from '../parts/load';
 import { Risk } from '../parts/status-icon';
 import { Timestamp } from '../parts/time';
-import { UntrustedText } from '../parts/untrusted-text';
+import { Message, UntrustedText } from '../parts/untrusted-text';
 import { Raw } from '../parts/value';
 import { setQuery, useLocation, withQuery } from '../router';
 
@@ -22,15 +23,15 @@ async function all<Name extends 'skill.list' | 'action.list'>(
   path: string,
   query: Record<string, boolean | null>,
   signal: AbortSignal,
-): Promise<Output<Name>['items'][number][]> {
-  const items: Output<Name>['items'][number][] = [];
+): Promise<Output<Name>[]> {
+  const pages: Output<Name>[] = [];
   let cursor: string | null | undefined = null;
   do {
     const page: Output<Name> = await get<Name>(path, { ...query, limit: 200, cursor }, signal);
-    items.push(...page.items);
+    pages.push(page);
     cursor = page.nextCursor;
   } while (cursor);
-  return items;
+  return pages;
 }
 
 export function Skills() {
@@ -41,7 +42,11 @@ export function Skills() {
       all<'skill.list'>('/v1/skills', { includeDisabled: true }, signal),
       all<'action.list'>('/v1/actions', {}, signal),
     ]);
-    return { skills, actions };
+    return {
+      skills: skills.flatMap(({ items }) => items),
+      actions: actions.flatMap(({ items }) => items),
+      untrusted: skills.flatMap((page) => page.untrusted ?? []),
+    };
   });
   const shown = useMemo(() => {
     const { skills = [], actions = [] } = value ?? {};
@@ -57,6 +62,9 @@ export function Skills() {
     });
   }, [value, search]);
   const chosen = url.searchParams.get('action');
+  const untrusted = (key: string) => value?.untrusted.filter((skill) => skill.skillKey === key) ?? [];
+  const isDenied = ({ skillKey, version }: ActionSummary) =>
+    untrusted(skillKey).some((skill) => skill.isDenied && skill.version === version);
   return (
     <>
       <div class="page-head">
@@ -95,8 +103,14 @@ export function Skills() {
                 {version.status !== 'installed' && ` ${version.status}`}
               </span>
             ))}
-            <Publisher skill={versions.find(({ status }) => status === 'installed')} />
+            <Publisher
+              skill={versions.find(({ status }) => status === 'installed')}
+              isTrusted={untrusted(key).length === 0}
+            />
           </header>
+          {untrusted(key).map((skill) => (
+            <TrustWarning key={`${skill.version} ${skill.isShared}`} skill={skill} />
+          ))}
           <ul>
             {actions.map((action) => (
               <li key={action.uses} class={chosen === action.uses ? 'open' : undefined} data-row>
@@ -112,10 +126,7 @@ export function Skills() {
                     {EFFECTS[action.effect] ?? action.effect}
                   </span>
                   <Risk tier={action.risk} isShort />
-                  <span class={action.isServed === false ? 'served served-not' : 'served'}>
-                    {action.isServed === true && 'available'}
-                    {action.isServed === false && 'no worker'}
-                  </span>
+                  <Availability isDenied={isDenied(action)} isServed={action.isServed} />
                 </a>
                 {chosen === action.uses && (
                   <div class="schemas">
@@ -132,14 +143,31 @@ export function Skills() {
   );
 }
 
-function Publisher({ skill }: { skill: SkillSummary | undefined }) {
+function Availability({ isDenied, isServed }: { isDenied: boolean; isServed: ActionSummary['isServed'] }) {
+  if (isDenied) return <span class="served served-not">denied</span>;
+  if (isServed === false) return <span class="served served-not">no worker</span>;
+  return <span class="served">{isServed && 'available'}</span>;
+}
+
+function TrustWarning({ skill }: { skill: UntrustedSkill }) {
+  return (
+    <p class="note note-failed">
+      <b>
+        {skill.isShared ? 'Shared version' : 'Version'} {skill.version} is not trusted:
+      </b>{' '}
+      <Message text={`${skill.message}. ${sentenceCase(skill.advice)}`} />
+    </p>
+  );
+}
+
+function Publisher({ skill, isTrusted }: { skill: SkillSummary | undefined; isTrusted: boolean }) {
   if (!skill) return null;
   return (
     <p>
       {skill.publisher && (
         <>
           by <b>{skill.publisher}</b>
-          {skill.verified && ', signature verified'}
+          {skill.verified && isTrusted && ', signature verified'}
         </>
       )}
       {skill.installedAt && (

@@ -1,5 +1,5 @@
 import { useState } from 'preact/hooks';
-import { ApiError, errorMessage, may, post } from '../api/client';
+import { ApiError, errorMessage, mayOwn, post } from '../api/client';
 import type { ExecutionRecord } from '../api/types';
 import { appliesTo, type BulkAction, perform } from '../model/bulk-actions';
 import type { State } from '../model/history';
@@ -38,7 +38,7 @@ export function ExecutionActions({
   // `UnfinishedCompensations` offers the retries that continue a rollback.
   const canResume = !record || retryResumesPlan(record);
   const offered = (Object.keys(LABELS) as BulkAction[]).filter(
-    (one) => may(GRANTS[one]) && appliesTo(one, current) && (one !== 'retry' || canResume),
+    (one) => mayOwn(GRANTS[one]) && appliesTo(one, current) && (one !== 'retry' || canResume),
   );
   const isStartable = state.status === 'verified' && state.start === 'manual' && !state.runId;
   const start = async () => {
@@ -51,7 +51,7 @@ export function ExecutionActions({
   return (
     <span class="execution-actions">
       {failure && <em role="alert">{failure}</em>}
-      {isStartable && may('execution.start') && (
+      {isStartable && mayOwn('execution.start') && (
         <button type="button" class="main" onClick={start}>
           Start execution
         </button>

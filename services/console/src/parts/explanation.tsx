@@ -11,6 +11,7 @@ const TONES: Record<string, Tone> = {
   draft: 'held',
   paused: 'held',
   held: 'held',
+  capacity: 'held',
   worker: 'failed',
   retry: 'held',
   time: 'held',

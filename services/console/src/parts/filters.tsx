@@ -25,6 +25,7 @@ export const VIEWS: View[] = [
     filter: statuses('received', 'awaiting_draft', 'drafted', 'compiled', 'verified', 'running', 'stopping'),
   },
   { key: 'held', name: 'On hold', tone: 'held', filter: { waitingFor: 'hold' } },
+  { key: 'queued', name: 'Queued', tone: 'held', filter: { waitingFor: 'capacity' } },
   { key: 'paused', name: 'Paused', tone: 'held', filter: statuses('paused') },
   { key: 'failed', name: 'Failed', tone: 'failed', filter: statuses('failed', 'corrupt') },
   { key: 'refused', name: 'Plan rejected', tone: 'refused', filter: statuses('rejected') },
@@ -142,12 +143,18 @@ export function useCounts(common: Filter): { of: (key: string) => string; reload
   const { value, reload } = useLoad(`counts ${JSON.stringify(common)}`, async (signal) => {
     const count = (filter: object) =>
       get<'execution.list'>('/v1/executions', { ...common, ...filter, limit: 1 }, signal);
-    const [all, waiting, held] = await Promise.all([
+    const [all, waiting, held, queued] = await Promise.all([
       count({ countByStatus: true }),
       count({ waitingFor: 'approval' }),
       count({ waitingFor: 'hold' }),
+      count({ waitingFor: 'capacity' }),
     ]);
-    return grouped(all.counts ?? {}, { all: all.total, waiting: waiting.total, held: held.total });
+    return grouped(all.counts ?? {}, {
+      all: all.total,
+      waiting: waiting.total,
+      held: held.total,
+      queued: queued.total,
+    });
   });
   const soon = useThrottled(reload, COUNT_MS);
   return { of: (name) => value?.get(name)?.toLocaleString('en') ?? '–', reload: soon };

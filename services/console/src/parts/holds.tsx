@@ -83,6 +83,12 @@ function Lift({ hold, close, refresh }: { hold: Hold; close: () => void; refresh
   return (
     <Dialog title="Lift this hold?" close={close}>
       <form onSubmit={send}>
+        {hold.scope.startsWith('revoked:') && (
+          <p class="note">
+            These executions were requested by a principal that has been revoked. Cancel any that must not run
+            before you lift the hold. The principal stays revoked.
+          </p>
+        )}
         <p>
           Held executions resume unless another hold applies to them. New executions start without waiting.
         </p>

@@ -1,14 +1,18 @@
 import type { ComponentChildren } from 'preact';
-import { useEffect, useRef } from 'preact/hooks';
-import { get, me, reachable, request } from '../api/client';
+import { useEffect, useRef, useState } from 'preact/hooks';
+import { errorMessage, get, may, mayOwn, me, reachable } from '../api/client';
+import { signOut, workspaces } from '../api/session';
 import { feedPosition, link, openFeed, useFeed } from '../api/shared-feed';
+import { rememberWorkspace } from '../api/workspace';
 import { clock } from '../model/time';
-import { go, useLocation } from '../router';
+import { useLocation } from '../router';
 import { Store, useStore } from '../store';
 import { useThrottled } from './load';
+import { mayOpen, PAGES, pageAt } from './pages';
 import { Shortcuts } from './shortcuts';
 import { ThemeSwitch } from './theme';
 import { useNow } from './time';
+import { WorkspaceMenu } from './workspaces';
 
 /** The number of steps that are waiting for the user's vote. */
 export const pendingApprovalCount = new Store<number | undefined>(undefined);
@@ -20,6 +24,7 @@ const COUNT_MS = 1000;
 export const topic = new Store('');
 
 export async function refreshPendingCount() {
+  if (!may('execution.read')) return;
   try {
     const page = await get<'approval.list'>('/v1/approvals', { limit: 1, atLeast: feedPosition() });
     pendingApprovalCount.set(page.total);
@@ -28,42 +33,17 @@ export async function refreshPendingCount() {
   }
 }
 
-interface NavItem {
-  path: string;
-  name: string;
-  grant: string;
-  icon: string;
-  /** On phones this page is in the user menu, because the navigation bar has room for only five. */
-  isSecondary?: boolean;
-}
-
-const PAGES: NavItem[] = [
-  { path: '/executions', name: 'Executions', grant: 'execution.read', icon: 'M3 5h14M3 10h14M3 15h9' },
-  { path: '/approvals', name: 'Approvals', grant: 'execution.read', icon: 'M4 10.5l4 4l8-9' },
-  {
-    path: '/skills',
-    name: 'Skills',
-    grant: 'skill.read',
-    icon: 'M4 4h5v5H4zM11 4h5v5h-5zM4 11h5v5H4zM11 13.5h5M13.5 11v5',
-  },
-  { path: '/policies', name: 'Policies', grant: 'policy.read', icon: 'M5 3h10v14H5zM8 7h4M8 10h4M8 13h2' },
-  {
-    path: '/incidents',
-    name: 'Incidents',
-    grant: 'execution.read',
-    icon: 'M10 3l8 14H2zM10 8.5v4M10 14.2v.6',
-  },
-  { path: '/schedules', name: 'Schedules', grant: 'schedule.list', icon: '', isSecondary: true },
-  { path: '/log', name: 'Log', grant: 'trace.read', icon: '', isSecondary: true },
-  { path: '/health', name: 'Health', grant: 'health.read', icon: '', isSecondary: true },
-];
-
 export function Shell({ children }: { children: ComponentChildren }) {
   const who = useStore(me);
   const { pathname } = useLocation();
   const waiting = useStore(pendingApprovalCount);
   const about = useStore(topic);
-  const isAt = (path: string) => (pathname === '/' ? '/executions' : pathname).startsWith(path);
+  const page = pageAt(pathname);
+  const hasOthers = useStore(workspaces).length > 1;
+  useEffect(() => {
+    window.addEventListener('focus', rememberWorkspace);
+    return () => window.removeEventListener('focus', rememberWorkspace);
+  }, []);
   useEffect(() => {
     const poll = () => document.visibilityState === 'visible' && refreshPendingCount();
     poll();
@@ -72,10 +52,10 @@ export function Shell({ children }: { children: ComponentChildren }) {
   }, []);
   useEffect(() => {
     const sign = waiting ? `(${waiting}) ` : '';
-    const page = PAGES.find(({ path }) => isAt(path));
-    document.title = `${sign}${about || (page?.name ?? 'Console')} – Control Plane`;
-  }, [pathname, waiting, about]);
-  const feedKey = who && `${who.workspace}/${who.id}`;
+    const where = hasOthers ? ` – ${who?.workspace}` : '';
+    document.title = `${sign}${about || (page?.name ?? 'Console')}${where} – Control Plane`;
+  }, [page, waiting, about, hasOthers]);
+  const feedKey = who && mayOwn('execution.read') && `${who.workspace}/${who.id}`;
   useEffect(() => (feedKey ? openFeed(feedKey) : undefined), [feedKey]);
   const countSoon = useThrottled(refreshPendingCount, COUNT_MS);
   useFeed({
@@ -89,30 +69,25 @@ export function Shell({ children }: { children: ComponentChildren }) {
     shown.current = pathname;
   }, [pathname]);
   if (!who) return null;
-  const navItems = PAGES.filter(({ grant }) => who.grants.includes(grant));
-  const signOut = async () => {
-    await request('DELETE', '/session').catch(() => undefined);
-    me.set(null);
-    go('/sign-in');
-  };
+  const navItems = PAGES.filter(mayOpen);
   return (
     <>
       <a class="skip" href="#content">
         Skip to content
       </a>
       <header class="top">
-        <a class="brand" href="/executions">
+        <a class="brand" href="/" aria-label="Control Plane">
           <Logo />
           <b>Control Plane</b>
-          <span>{who.workspace}</span>
         </a>
+        <WorkspaceMenu current={who.workspace} page={pathname === '/' ? '/' : (page?.path ?? '/')} />
         <nav aria-label="Pages">
           {navItems.map(({ path, name, icon, isSecondary }) => (
             <a
               key={path}
               href={path}
               class={isSecondary ? 'rare' : undefined}
-              aria-current={isAt(path) ? 'page' : undefined}
+              aria-current={path === page?.path ? 'page' : undefined}
             >
               <svg width="20" height="20" viewBox="0 0 20 20" aria-hidden="true">
                 <path d={icon} />
@@ -131,7 +106,7 @@ export function Shell({ children }: { children: ComponentChildren }) {
           <Clock />
           <Shortcuts />
           <ThemeSwitch />
-          <details class="who">
+          <details class="menu who">
             <summary>
               <span>{who.id}</span>
             </summary>
@@ -153,9 +128,8 @@ export function Shell({ children }: { children: ComponentChildren }) {
                   <li key={grant}>{grant}</li>
                 ))}
               </ul>
-              <button type="button" onClick={signOut}>
-                Sign out
-              </button>
+              {hasOthers && <SignOut workspace={who.workspace} label={`Sign out of ${who.workspace}`} />}
+              <SignOut label={hasOthers ? 'Sign out of all workspaces' : 'Sign out'} />
             </div>
           </details>
         </div>
@@ -164,6 +138,21 @@ export function Shell({ children }: { children: ComponentChildren }) {
       <main id="content" tabIndex={-1}>
         {children}
       </main>
+    </>
+  );
+}
+
+function SignOut({ workspace, label }: { workspace?: string; label: string }) {
+  const [failure, setFailure] = useState('');
+  return (
+    <>
+      <button
+        type="button"
+        onClick={() => signOut(workspace).catch((error) => setFailure(errorMessage(error)))}
+      >
+        {label}
+      </button>
+      {failure && <p role="alert">You are still signed in. {failure}</p>}
     </>
   );
 }

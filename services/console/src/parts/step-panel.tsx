@@ -34,7 +34,7 @@ export function StepPanel({ id, step, compensation, isPast, policyVersion, recor
   const label = stepLabel(step);
   const attempts = step.spans.filter((span) => span.kind === 'run');
   // `StepApproval` displays the current inputs, their corrections and the policy's reason.
-  const pending = isPast ? undefined : step.block;
+  const pending = isPast || !may('execution.read') ? undefined : step.block;
   const hasWaited = step.spans.some((span) => span.kind === 'person');
   return (
     <section class="panel" aria-label={`Step ${step.id}`}>
@@ -48,7 +48,11 @@ export function StepPanel({ id, step, compensation, isPast, policyVersion, recor
       </header>
       {step.block && (
         <div class="panel-vote">
-          {!pending && <Reasons text={step.block.reason} />}
+          {!pending && (
+            <div>
+              <Reasons text={step.block.reason} />
+            </div>
+          )}
           <p>
             Waiting for {describeApprovers(step.block.eligible, step.block.quorum)}
             {step.block.expiresAt !== undefined && (
@@ -71,7 +75,13 @@ export function StepPanel({ id, step, compensation, isPast, policyVersion, recor
           )}
         </div>
       )}
-      {!isPast && !pending && hasWaited && <NotWaiting stepId={step.id} />}
+      {!isPast && !step.block && hasWaited && <NotWaiting stepId={step.id} />}
+      {step.queuedFor && (
+        <p class="notice">
+          Waiting for a free slot: <code>{step.queuedFor.of}</code> has a concurrency limit of{' '}
+          {step.queuedFor.max}.
+        </p>
+      )}
       {summary?.awaitedSignal && (
         <p class="notice">
           Waiting for the signal <code>{summary.awaitedSignal}</code>.

@@ -1,11 +1,12 @@
 import type { ComponentChildren } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
+import { me } from '../api/client';
 import type { ApprovalSummary } from '../api/types';
 import { type Choice, type Outcome, vote } from '../model/votes';
 
 /** Keeps a draft note across a sign-in or a page reload. */
 function useNote(id: string): [string, (text: string) => void] {
-  const name = `note ${id}`;
+  const name = `note ${me.value?.workspace} ${id}`;
   const [note, setNote] = useState(() => sessionStorage.getItem(name) ?? '');
   return [
     note,

@@ -1,0 +1,76 @@
+/** The console's pages, and the grant that each one requires. */
+import { may, mayOwn, me } from '../api/client';
+import { EmptyState } from './load';
+
+export interface NavItem {
+  path: string;
+  name: string;
+  grant: string;
+  /** Whether the page also works with the grant's `.own` variant. */
+  acceptsOwn?: boolean;
+  icon: string;
+  /** On phones this page is in the user menu, because the navigation bar has room for only five. */
+  isSecondary?: boolean;
+}
+
+export const PAGES: NavItem[] = [
+  {
+    path: '/executions',
+    name: 'Executions',
+    grant: 'execution.read',
+    acceptsOwn: true,
+    icon: 'M3 5h14M3 10h14M3 15h9',
+  },
+  { path: '/approvals', name: 'Approvals', grant: 'execution.read', icon: 'M4 10.5l4 4l8-9' },
+  {
+    path: '/skills',
+    name: 'Skills',
+    grant: 'skill.read',
+    icon: 'M4 4h5v5H4zM11 4h5v5h-5zM4 11h5v5H4zM11 13.5h5M13.5 11v5',
+  },
+  { path: '/policies', name: 'Policies', grant: 'policy.read', icon: 'M5 3h10v14H5zM8 7h4M8 10h4M8 13h2' },
+  {
+    path: '/incidents',
+    name: 'Incidents',
+    grant: 'execution.read',
+    icon: 'M10 3l8 14H2zM10 8.5v4M10 14.2v.6',
+  },
+  {
+    path: '/schedules',
+    name: 'Schedules',
+    grant: 'schedule.list',
+    acceptsOwn: true,
+    icon: '',
+    isSecondary: true,
+  },
+  { path: '/log', name: 'Log', grant: 'execution.read', acceptsOwn: true, icon: '', isSecondary: true },
+  { path: '/health', name: 'Health', grant: 'health.read', icon: '', isSecondary: true },
+];
+
+export const mayOpen = ({ grant, acceptsOwn }: NavItem) => (acceptsOwn ? mayOwn(grant) : may(grant));
+
+/** Returns the page that a path belongs to. `/` is the first page that the user may open. */
+export const pageAt = (pathname: string) =>
+  PAGES.find((page) => (pathname === '/' ? mayOpen(page) : page.path === `/${pathname.split('/')[1]}`));
+
+/** Replaces a page that the user may not open. */
+export function NoAccess({ page }: { page: NavItem | undefined }) {
+  if (page && PAGES.some(mayOpen)) {
+    return (
+      <EmptyState title={`You do not have access to ${page.name}`}>
+        This page requires the grant <code>{page.grant}</code> in workspace <b>{me.value?.workspace}</b>.
+      </EmptyState>
+    );
+  }
+  return (
+    <EmptyState title="The console has no pages for your role">
+      {may('principal.manage') ? (
+        <>
+          To manage users and their permissions, run <code>controlplane user</code>.
+        </>
+      ) : (
+        'To view executions, ask an administrator for a role such as viewer.'
+      )}
+    </EmptyState>
+  );
+}
