@@ -87,10 +87,7 @@ async fn record_creation(
         };
         let events =
             workspace::create(history.state(), requested, is_in_use).map_err(|Exists| {
-                let detail = format!(
-                    "workspace `{name}` already exists: {}",
-                    Code::WorkspaceExists.advice()
-                );
+                let detail = format!("workspace `{name}` already exists");
                 Problem::new(Code::WorkspaceExists, detail)
             })?;
         if is_token_taken && !events.is_empty() {

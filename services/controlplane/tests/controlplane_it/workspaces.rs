@@ -9,7 +9,7 @@ use testkit::{nats::server_binary, process::Process, user_client::UserClient};
 use crate::{
     agent::{Office, eventually},
     cli::{read_json, run},
-    users::{as_user, token_of},
+    users::token_of,
     world::{Answer, World, command, data_in, directory, type_in},
 };
 
@@ -106,8 +106,21 @@ async fn a_new_workspace_has_its_own_workers_without_a_restart() {
 
     let _bridge = serve_office(&office, &["-w", "sales"]).await;
     let token = token_of(&world.ask(&["-w", "sales", "user", "add", "sam", "--role", "submitter"]));
-    let submit = ["intent", "submit", "Read", "--draft", GET, "--watch"];
-    as_user(world, "sam", &token, &submit).exits(0);
+    let mut sam = world.context();
+    sam["workspace"] = json!("sales");
+    sam["identities"] = json!({ "sam": { "id": "sam", "token": token } });
+    let sam = world.write("sam.json", &sam);
+    let submit = [
+        "--context",
+        &sam,
+        "intent",
+        "submit",
+        "Read",
+        "--draft",
+        GET,
+        "--watch",
+    ];
+    type_in(&submit).exits(0);
     assert_eq!(office.calls().len(), 2);
     world
         .type_in(&["-w", "sales", "doctor"])
@@ -120,7 +133,7 @@ async fn a_new_workspace_has_its_own_workers_without_a_restart() {
     world.ask(&["backup", backup]);
     world.stop().await;
     office.world.again().await;
-    as_user(&office.world, "sam", &token, &submit).exits(0);
+    type_in(&submit).exits(0);
     assert_eq!(
         office.world.ask(&["workspace", "create", "sales"])["changed"],
         false
@@ -136,7 +149,11 @@ async fn a_new_workspace_has_its_own_workers_without_a_restart() {
         ["demo", "global", "sales"]
     );
     assert_workers_are_isolated(&restored, &restored.path("secrets")).await;
-    as_user(&restored, "admin", &token_of(&admin), &["skill", "list"]).stdout_has("office");
+    let mut context = restored.context();
+    context["workspace"] = json!("sales");
+    context["identities"] = json!({ "admin": admin });
+    let context = restored.write("admin.json", &context);
+    type_in(&["--context", &context, "skill", "list"]).stdout_has("office");
     restored
         .type_in(&["workspace", "create", "sales"])
         .exits(1)
