@@ -51,7 +51,7 @@ pub const PLANTED_BUGS: [PlantedBug; Bug::ALL.len()] = [
     planted_bug(Bug::RepetitionIsFree, 1500),
     planted_bug(Bug::RefundsAsPlanned, 1500),
     planted_bug(Bug::DividesAsIntegers, 1500),
-    planted_bug(Bug::RevokedVoteCounts, 1000),
-    planted_bug(Bug::BulkIgnoresOwner, 1000),
-    planted_bug(Bug::SlotConflictIgnored, 1000),
+    planted_bug(Bug::RevokedVoteCounts, 2000),
+    planted_bug(Bug::BulkIgnoresOwner, 2000),
+    planted_bug(Bug::SlotConflictIgnored, 2000),
 ];

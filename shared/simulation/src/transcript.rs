@@ -5,7 +5,7 @@ use std::fmt::Display;
 use contracts::{
     event::Event,
     events::{
-        executor::{EffectOutcome, StepFailed},
+        executor::{EffectOutcome, SlotsUpdated, StepFailed},
         intake::{ReportedOutcome, Resolution},
         planner::{PlanSource, RejectionCause},
     },
@@ -108,6 +108,11 @@ fn describe_failure(failure: &StepFailed) -> String {
     )
 }
 
+fn describe_slots(event: &SlotsUpdated) -> String {
+    let (taken, limit) = (event.holders.len(), &event.limit);
+    format!("{taken} of {} slots of {} are taken", limit.max, limit.of)
+}
+
 fn describe_payload(event: &Event) -> String {
     match event {
         Event::IntentReceived(e) => by(&e.actor, format!("submits: {}", e.text)),
@@ -198,12 +203,7 @@ fn describe_payload(event: &Event) -> String {
         Event::PrincipalRevoked(e) => format!("{} is revoked", e.principal_id),
         Event::VoteLapsed(e) => format!("the vote of {} on `{}` lapses", e.voter, e.step_id),
         Event::StepQueued(e) => format!("`{}` is queued for {}", e.step_id, e.limit.of),
-        Event::SlotsUpdated(e) => format!(
-            "{} of {} slots of {} are taken",
-            e.holders.len(),
-            e.limit.max,
-            e.limit.of
-        ),
+        Event::SlotsUpdated(e) => describe_slots(e),
         Event::ScheduleCreated(e) => by(&e.by, format!("creates the schedule {}", e.schedule_id)),
         Event::ScheduleDisabled(e) => by(&e.by, format!("disables the schedule {}", e.schedule_id)),
         Event::BudgetUpdated(e) => format!("budget `{}`: {} reserved", e.name, e.reserved.count),

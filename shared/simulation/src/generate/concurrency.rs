@@ -13,9 +13,22 @@ pub fn contention(first: u64, rng: &mut SeededRng) -> Vec<TimedAction> {
     use Bundle::{Base, Serial, Throttled};
     let activation = CatalogueRequest::Activate(rng.pick(&[Serial, Serial, Throttled]));
     let mut actions = vec![timed(When::At(rng.below(500)), change(activation, rng))];
-    let (at_ms, last) = (rng.between(1500, 6000), first + rng.between(1, 2));
-    for name in (first..=last).map(execution_name) {
-        let when = When::At(at_ms + rng.pick(&[0, 0, 0, 1, 3, 40]));
+    let at_ms = rng.between(1500, 6000);
+    let mut times = vec![When::At(at_ms)];
+    if rng.percent(50) {
+        // One executor usually receives all messages, so claims conflict only if it stalls while storing one. It
+        // buffers the second execution. The other executor starts the third just before the stall ends.
+        let process = Instance::of(Service::Executor, rng.pick(&[1, 2, 2, 2]));
+        let after_start = |ms| When::after(execution_name(first), EventName::ExecutionStarted, ms);
+        actions.push(timed(after_start(0), Fault::Hesitate { process, ms: 200 }));
+        times.extend([after_start(50), after_start(rng.between(197, 199))]);
+    } else {
+        for _ in 0..rng.between(1, 2) {
+            times.push(When::At(at_ms + rng.pick(&[0, 0, 1, 3, 40])));
+        }
+    }
+    let last = first + times.len() as u64 - 1;
+    for (name, when) in (first..=last).map(execution_name).zip(times) {
         let plan = rng.pick(&[Plan::Pair, Plan::Pair, Plan::Retry, Plan::Later]);
         actions.push(timed(when, plain_submission(name, plan, rng)));
     }
