@@ -14,6 +14,12 @@ spec:
     - matches:
         - path:
             type: Exact
+            value: /v1/access.list
+        - path:
+            type: Exact
+            value: /v1/controlPlane.access.list
+        - path:
+            type: Exact
             value: /v1/action.list
         - path:
             type: Exact
@@ -104,6 +110,18 @@ spec:
             value: /v1/controlPlane.policy.simulate
         - path:
             type: Exact
+            value: /v1/principal.get
+        - path:
+            type: Exact
+            value: /v1/controlPlane.principal.get
+        - path:
+            type: Exact
+            value: /v1/principal.list
+        - path:
+            type: Exact
+            value: /v1/controlPlane.principal.list
+        - path:
+            type: Exact
             value: /v1/schedule.list
         - path:
             type: Exact
@@ -126,6 +144,12 @@ spec:
         - path:
             type: Exact
             value: /v1/controlPlane.trace.get
+        - path:
+            type: Exact
+            value: /v1/workspace.list
+        - path:
+            type: Exact
+            value: /v1/controlPlane.workspace.list
         - path:
             type: Exact
             value: /openapi.json

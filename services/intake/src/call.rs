@@ -7,11 +7,13 @@ use axum::http::HeaderMap;
 use contracts::{
     facts::Actor,
     ids::{ExecutionId, PrincipalId},
+    operations::access::Access,
     problem::Problem,
     registry::OperationName,
     subject::AggregateId,
 };
 use domain::{catalogue::Catalogue, execution::Execution};
+use edge::access;
 use tokio::time::Instant;
 
 use crate::{Intake, error_response::catalogue_error, quota::NewExecution};
@@ -73,7 +75,13 @@ impl Call<'_> {
     /// Returns the execution as the caller may see it: one that is out of its reach does not exist.
     pub fn visible<'e>(&self, execution: &'e Execution) -> &'e Execution {
         match execution.valid_state() {
-            Some(state) if !self.reaches(state.requester()) => &Execution::NeverReceived,
+            Some(state) if !self.reaches(state.requester()) => {
+                access::note(Access {
+                    execution_id: Some(state.id),
+                    ..access::hidden_work(Some(state.requester()))
+                });
+                &Execution::NeverReceived
+            }
             Some(_) | None => execution,
         }
     }

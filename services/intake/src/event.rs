@@ -178,7 +178,7 @@ async fn submit_batch(
         {
             exceeded.get_or_init(|| problem.clone());
         }
-        let submitted = submitted?.output;
+        let submitted = submitted.inspect_err(edge::access::note_denial)?.output;
         Ok(AcceptedEvent {
             source,
             id,

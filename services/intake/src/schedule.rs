@@ -11,6 +11,7 @@ use compiler::{
 use contracts::{
     events::{RULES_VERSION, intake::ScheduleCreated},
     ids::ScheduleId,
+    operations::access::Access,
     operations::{
         bounds::TEXT_BYTES_MAX,
         schedule::{CreateInput, CreateOutput, DisableInput, DisableOutput},
@@ -87,7 +88,11 @@ pub(crate) async fn disable(
     let aggregate = AggregateId::schedule(call.principal.workspace.clone(), id);
     let committed = call.commit::<Schedule, _>(&aggregate, |history, now| {
         let last = history.state().last.as_ref();
-        if last.is_some_and(|last| !call.reaches(&last.created.by)) {
+        if let Some(last) = last.filter(|last| !call.reaches(&last.created.by)) {
+            edge::access::note(Access {
+                schedule_id: Some(id.clone()),
+                ..edge::access::hidden_work(Some(&last.created.by))
+            });
             return Err(schedule::Rejection::NotFound(id.clone()).problem());
         }
         schedule::disable(history.state(), id, call.actor(), reason, now)

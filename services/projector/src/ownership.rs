@@ -4,10 +4,12 @@ use auth::principals::Principal;
 use contracts::{
     facts::Actor,
     ids::ExecutionId,
+    operations::access::Access,
     problem::{Code, Problem},
     registry::{Grant, OperationName},
     subject::AggregateId,
 };
+use edge::access;
 
 use crate::{api::Api, log, query::trace};
 
@@ -39,14 +41,19 @@ pub async fn require(
         return Ok(());
     };
     let aggregate = AggregateId::execution(principal.workspace.clone(), id);
-    let is_own = if let Some(requester) = api.reader.requester(&aggregate).await? {
-        owner.owns(&requester)
+    let requester = if let Some(requester) = api.reader.requester(&aggregate).await? {
+        Some(requester)
     } else {
         // The read model does not have the execution yet.
         let history = log::execution(api, principal, id, None).await?;
-        trace::requester(&history.events).is_some_and(|requester| owner.owns(requester))
+        trace::requester(&history.events).cloned()
     };
-    is_own
-        .then_some(())
-        .ok_or_else(|| Problem::of(Code::ExecutionNotFound))
+    if requester.as_ref().is_some_and(|it| owner.owns(it)) {
+        return Ok(());
+    }
+    access::note(Access {
+        execution_id: Some(id),
+        ..access::hidden_work(requester.as_ref())
+    });
+    Err(Problem::of(Code::ExecutionNotFound))
 }

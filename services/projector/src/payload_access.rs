@@ -1,9 +1,26 @@
 //! Access control for payloads. A caller with the payload grants can see all payloads. Other callers can see only
-//! those of their own requests.
+//! those of their own requests. Reads of other principals' payloads are recorded in the access log.
 
 use auth::principals::Principal;
-use contracts::{facts::Actor, problem::Problem, registry::Grant};
+use contracts::{
+    facts::Actor,
+    ids::{ExecutionId, ScheduleId},
+    operations::access::{Access, AccessKind},
+    problem::Problem,
+    registry::Grant,
+};
 use domain::trace::Payloads;
+use edge::access;
+
+/// What the payloads belong to.
+#[derive(Debug, Clone, Copy)]
+pub enum Target<'a> {
+    Execution(ExecutionId),
+    Schedule(&'a ScheduleId),
+    /// Any work of the requester. Lists and workspace feeds use this, because one record per execution would use up
+    /// the reader's recording limit and hide its other reads.
+    Any,
+}
 
 #[derive(Debug, Clone)]
 pub struct PayloadAccess {
@@ -37,9 +54,32 @@ impl PayloadAccess {
         }
     }
 
-    /// Fails if the caller may not see the payloads.
-    pub fn require(&self, requester: Option<&Actor>) -> Result<(), Problem> {
+    /// Returns the access to record when payloads are sent, or `None` if they are hidden or the caller's own.
+    pub fn foreign_read(&self, requester: Option<&Actor>, target: Target<'_>) -> Option<Access> {
+        if !self.sees_all || requester.is_some_and(|it| self.reader.owns(it)) {
+            return None;
+        }
+        let mut read = Access::of(AccessKind::PayloadRead);
+        read.owner_id = requester.map(|it| it.id.clone());
+        match target {
+            Target::Execution(id) => read.execution_id = Some(id),
+            Target::Schedule(id) => read.schedule_id = Some(id.clone()),
+            Target::Any => {}
+        }
+        Some(read)
+    }
+
+    /// Notes that the response to the current request contains payloads.
+    pub fn note_read(&self, requester: Option<&Actor>, target: Target<'_>) {
+        if let Some(read) = self.foreign_read(requester, target) {
+            access::note(read);
+        }
+    }
+
+    /// Fails if the caller may not see the payloads, and otherwise notes the read.
+    pub fn read(&self, requester: Option<&Actor>, target: Target<'_>) -> Result<(), Problem> {
         if self.allows(requester) {
+            self.note_read(requester, target);
             Ok(())
         } else {
             Err(Problem::missing_grant(Grant::TracePayloads))

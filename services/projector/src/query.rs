@@ -3,6 +3,7 @@
 //! * [`cursor`]: pagination cursors
 //! * [`values`]: the inputs and outputs of steps
 
+pub mod access;
 pub mod action;
 pub mod approval;
 pub mod cursor;
@@ -19,6 +20,7 @@ pub mod schedule;
 pub mod skill;
 pub mod trace;
 pub mod values;
+pub mod workspace;
 
 use compiler::{
     input::invalid,

@@ -45,7 +45,10 @@ pub fn respond_with_etag<T: Serialize>(
         headers.insert(ETAG, tag);
     }
     headers.insert(CACHE_CONTROL, HeaderValue::from_static("private, no-cache"));
-    headers.insert(VARY, HeaderValue::from_static("authorization, cookie"));
+    headers.insert(
+        VARY,
+        HeaderValue::from_static("authorization, cookie, x-control-plane-workspace"),
+    );
     Ok(response)
 }
 

@@ -5,7 +5,9 @@
 //! * [`http`]: the HTTP layer of intake and projector
 //! * [`micro`]: the same operations over NATS
 //! * [`session`]: browser sessions
+//! * [`access`]: which requests enter the access log
 
+pub mod access;
 pub mod config;
 pub mod http;
 pub mod micro;

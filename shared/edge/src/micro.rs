@@ -22,8 +22,9 @@ use axum::{
 };
 use contracts::{
     ids::{PrincipalId, WorkspaceId},
+    operations::access::AccessTransport,
     problem::{Code, MEDIA_TYPE, Problem},
-    registry::{Kind, OperationName},
+    registry::{Kind, OperationName, routing},
     subject::{API_ROOT, decode_token},
 };
 use futures::future::join_all;
@@ -42,10 +43,13 @@ use tokio::{
 use tower::ServiceExt as _;
 
 use self::discovery::{Endpoint, Statistics};
-use crate::http::{
-    PREFIX,
-    admission::{Authenticator, Preauthenticated},
-    rejection::RejectionContext,
+use crate::{
+    access,
+    http::{
+        PREFIX,
+        admission::{Authenticator, Preauthenticated},
+        rejection::RejectionContext,
+    },
 };
 
 /// The header that contains the HTTP status of a response.
@@ -257,6 +261,7 @@ impl Api {
         let mut http_request = Request::post(format!("{PREFIX}{operation}"))
             .body(Body::empty())
             .map_err(|_| not_found())?;
+        let name = routing::operation(operation);
         let read = headers(request);
         *http_request.headers_mut() =
             read.map_err(|problem| RejectionContext::of(&http_request).annotate_problem(problem))?;
@@ -265,6 +270,10 @@ impl Api {
             .authenticator
             .authenticate_broker_user(&workspace, &principal)
             .await;
+        if let (Err(problem), Some(name)) = (&authenticated, name) {
+            let (caller, key) = (Some((workspace, principal)), name.entry().key);
+            access::record_rejection(&self.host, AccessTransport::Nats, caller, key, problem);
+        }
         let authenticated = authenticated
             .map_err(|problem| RejectionContext::of(&http_request).annotate_problem(problem))?;
         http_request

@@ -11,7 +11,7 @@ use std::{future::Future, net::SocketAddr, process::ExitCode, sync::Arc, time::D
 use anyhow::Context as _;
 use axum::{Router, middleware};
 use contracts::event::Service;
-use host::{clock::System, freshness, process::Host};
+use host::{access, clock::System, freshness, process::Host};
 use journal::{Journal, format_error_chain, jetstream::JetStreamJournal};
 use telemetry::logging::{self, LogFormat};
 use tokio::net::TcpListener;
@@ -104,6 +104,11 @@ where
     };
     let signal_state = Arc::clone(&shutdown_state);
     tokio::spawn(async move { signal_state.shut_down_on_signal(signals, grace).await });
+    let requests_ended = CancellationToken::new();
+    let access_log = tokio::spawn({
+        let (host, stop) = (Arc::clone(&host), requests_ended.clone());
+        async move { access::write(&host, access::Limits::default(), stop.cancelled()).await }
+    });
     let listen = config.listen;
     let address_file = config.address_file.clone();
     let Work { routes, mut task } = work(Arc::clone(&host), config).await?;
@@ -151,6 +156,8 @@ where
     closed.cancel();
     // Wait for in-flight requests to finish, up to the grace period.
     let outcome = http_server.await;
+    requests_ended.cancel();
+    let outcome = outcome.and(access_log.await);
     journal.close().await;
     if let Some(tracer) = &host.tracer {
         tracer.finish().await;

@@ -11,9 +11,11 @@
 //! * [`turn`]: asks the process that drives an execution to pause, so that another process can append
 //! * [`wake`], [`processing_error`]: messages that trigger processing of an aggregate, and errors in handling them
 //! * [`incident`]: failures that need an operator's attention
+//! * [`access`]: writes the access log
 //! * [`clock`], [`health`]: time, randomness and readiness
 //! * [`failpoint`]: points at which a test can kill the process
 
+pub mod access;
 pub mod aggregate;
 pub mod aggregate_cache;
 pub mod catalogue;

@@ -11,6 +11,7 @@ use telemetry::{logging::Process, metrics::Metrics, trace::export::Tracer};
 use tokio_util::sync::CancellationToken;
 
 use crate::{
+    access::Recorder,
     catalogue::Follower,
     clock::Ambient,
     freshness::{AsOf, FOLD_AGE_MAX},
@@ -25,6 +26,7 @@ pub struct Host {
     pub journal: Arc<dyn Journal>,
     pub catalogue: Follower,
     pub health: Health,
+    pub access: Recorder,
     pub ack_wait: Duration,
     /// The maximum age of a loaded aggregate state that events may be appended to.
     pub fold_age_max: Duration,
@@ -53,6 +55,7 @@ impl Host {
             catalogue: Follower::new(Arc::clone(&journal)),
             journal,
             health: Health::default(),
+            access: Recorder::default(),
             ack_wait,
             fold_age_max: FOLD_AGE_MAX,
             shutdown,

@@ -12,10 +12,12 @@
 //! * `inbox`: messages published for intake; `snapshot`: stream backups in files
 //! * `serve`, `caller`, `external`, `worker_connections`: requests between services, callers and workers
 //! * `scheduled_timers`: scheduled timers; `legacy_budgets`: budget totals stored by older versions
+//! * `access`: the access log
 //! * `time`: the broker's clock; `turns`: requests that another writer pause its appends
 //! * `presence`: the status of each service according to the broker
 //! * `health`, `missing_consumers`: whether the log is usable; `inspect`: read-only inspection of a broker
 
+mod access;
 mod append;
 mod append_start;
 mod archived;
@@ -50,6 +52,7 @@ mod scheduled_timers;
 mod serve;
 mod servers;
 mod settings;
+mod skill_call;
 mod snapshot;
 mod suspend;
 mod time;
@@ -91,6 +94,7 @@ pub use self::{
 };
 use crate::{
     Aggregates, Connection, Messaging, Objects, Streams, Timers, Unavailable,
+    access::AccessLog,
     append::{AppendAllError, AppendError},
     delivery::{ConsumerSpec, Deliveries},
     health::HealthError,
@@ -130,6 +134,10 @@ impl Connection for JetStreamJournal {
 
     async fn service_status(&self) -> BTreeMap<Service, Presence> {
         self.service_statuses().await
+    }
+
+    fn access_log(&self) -> Option<&dyn AccessLog> {
+        Some(self)
     }
 
     async fn close(&self) {

@@ -14,6 +14,9 @@ pub(crate) const OBJECTS: &str = "CONTROL_PLANE_OBJECTS";
 /// The common prefix of all inbox stream names. In older logs it is the name of the single shared inbox.
 pub const INBOX: &str = "CONTROL_PLANE_INBOX";
 pub(crate) const REJECTED: &str = "CONTROL_PLANE_REFUSED";
+/// The stream of the access log. Its name lacks the common prefix, because `backup` in earlier releases would
+/// mistake an unknown stream with that prefix for a partition of the event log.
+pub const ACCESS: &str = "CP_ACCESS_LOG";
 /// The stream of budget totals that earlier releases stored.
 pub(crate) const LEGACY_BUDGETS: &str = "CONTROL_PLANE_SPENT";
 

@@ -11,6 +11,7 @@
 //! * [`timer`], [`object`], [`request`]: timers, large payloads and request-reply
 //! * [`turn`]: how a busy writer pauses so that another writer can append
 //! * [`inbox`]: messages queued in the broker for intake, and those that intake rejected
+//! * [`access`]: the access log, which is separate from the event log
 //! * [`legacy_budgets`]: budget totals stored by earlier releases
 //! * [`layout`]: which stream contains which events
 //! * [`health`]: failures that make the log unusable
@@ -18,6 +19,7 @@
 //! * [`jetstream`], [`memory`]: the two implementations
 //! * [`permissions`], [`broker`]: each user's permissions, and a server configuration that grants them
 
+pub mod access;
 pub mod append;
 pub mod archive;
 pub mod broker;
@@ -54,6 +56,7 @@ use contracts::{
 use tokio::time::Instant;
 
 use crate::{
+    access::AccessLog,
     append::{AppendAllError, AppendError},
     delivery::{ConsumerSpec, Deliveries},
     health::HealthError,
@@ -101,6 +104,11 @@ pub trait Connection: Send + Sync {
     /// support this.
     async fn service_status(&self) -> BTreeMap<Service, Presence> {
         BTreeMap::new()
+    }
+
+    /// Returns the access log, or `None` if the implementation does not store one.
+    fn access_log(&self) -> Option<&dyn AccessLog> {
+        None
     }
 
     /// Flushes buffered messages and closes the connection.

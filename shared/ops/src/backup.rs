@@ -1,8 +1,8 @@
 //! `backup`: writes all of a control plane's broker data to files while it is running. [`restore`] creates a
 //! control plane from those files.
 //!
-//! A backup contains the log, the catalog of skills and policies, the archive, large payloads, timers, and queued
-//! intents. It does not contain passwords, tokens, keys, the list of principals, or service settings.
+//! A backup contains the log, the catalog of skills and policies, the archive, large payloads, timers, queued
+//! intents and the access log. It does not contain passwords, tokens, keys, the list of principals, or service settings.
 
 pub mod executions;
 pub mod restore;
@@ -17,19 +17,21 @@ use std::{
 };
 
 use client::{failure::Failure, secrets::write_private};
-use contracts::{canonical::Digest, ids::WorkspaceId, time::Timestamp};
+use contracts::{
+    canonical::Digest, ids::WorkspaceId, operations::access::AccessKind, time::Timestamp,
+};
 use futures::future::try_join_all;
 use host::clock::{Ambient as _, System};
 use journal::{
     archive::LIVE_AGE_MIN,
     jetstream::{ConnectOptions, Consumer, Snapshot, SnapshotClient, SnapshotError, Stage},
-    layout::StreamCount,
+    layout::{ACCESS, StreamCount},
 };
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 use tokio::time::Instant;
 
-use crate::log::connection_error;
+use crate::log::{command_record, connection_error, warn_if_unrecorded};
 
 /// The file that describes the backup. It is written last, so a backup without it is incomplete.
 const MANIFEST_FILE: &str = "backup.json";
@@ -105,6 +107,11 @@ async fn snapshot_streams(
             "the broker has no event log: run `controlplane install` to create one".to_owned(),
         ));
     }
+    // Record the backup first, so that it contains its own record, and an interrupted backup has one too.
+    if names.iter().any(|name| name == ACCESS) {
+        let (id, record) = command_record(AccessKind::Backup, "backup", None);
+        warn_if_unrecorded(client.record_access(&id, &record).await);
+    }
     let mut consumers = BTreeMap::new();
     let mut stages: BTreeMap<Stage, Vec<String>> = BTreeMap::new();
     for name in names {
@@ -134,7 +141,8 @@ async fn snapshot_streams(
             | Stage::RejectionsAndTimers
             | Stage::Archive
             | Stage::Catalogue
-            | Stage::Objects => {}
+            | Stage::Objects
+            | Stage::AccessLog => {}
         }
         let taken = names.into_iter().map(|name| {
             let consumers = consumers.remove(&name).unwrap_or_default();

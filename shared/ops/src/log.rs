@@ -1,13 +1,17 @@
 //! Opens the event log as a read-only broker user.
 
-use std::{fs, sync::Arc};
+use std::{error::Error, fs, sync::Arc};
 
 use anyhow::Context as _;
 use client::{context::Context, failure::Failure};
+use contracts::operations::access::{Access, AccessKind, AccessRecord, AccessTransport};
 use domain::catalogue::Catalogue;
-use host::catalogue::Follower;
+use host::{
+    catalogue::Follower,
+    clock::{Ambient as _, System},
+};
 use journal::{
-    Journal,
+    Journal, format_error_chain,
     jetstream::{ConnectError, ConnectOptions, JetStreamJournal},
     layout::StreamCount,
 };
@@ -16,6 +20,43 @@ use tokio::time::Instant;
 /// Opens the context's log for reading.
 pub async fn open(context: &Context) -> Result<Arc<dyn Journal>, Failure> {
     connect(&reader_options(context)?).await
+}
+
+/// Like [`open`], but first records in the access log that `command` exports events.
+pub async fn open_for_export(
+    context: &Context,
+    command: &str,
+) -> Result<Arc<dyn Journal>, Failure> {
+    let journal = open(context).await?;
+    if let Some(log) = journal.access_log() {
+        let (id, record) = command_record(AccessKind::Export, command, None);
+        warn_if_unrecorded(log.store(&id, &record).await);
+    }
+    Ok(journal)
+}
+
+/// Returns the access record of a command that connects to the broker, and an ID to store it under.
+pub(crate) fn command_record(
+    kind: AccessKind,
+    command: &str,
+    reason: Option<String>,
+) -> (String, AccessRecord) {
+    let access = Access {
+        transport: Some(AccessTransport::Broker),
+        operation: Some(command.to_owned()),
+        reason,
+        ..Access::of(kind)
+    };
+    (System.incarnation().to_string(), access.once(System.now()))
+}
+
+/// Reports a failure to record a command. The command continues, because it may be needed to recover from a full
+/// disk, or run before an upgrade has created the access log.
+pub(crate) fn warn_if_unrecorded(stored: Result<(), impl Error>) {
+    if let Err(error) = stored {
+        let reason = format_error_chain(&error);
+        eprintln!("warning: this command is not recorded in the access log: {reason}");
+    }
 }
 
 /// Returns the connection options of the read-only broker user.

@@ -96,7 +96,9 @@ async fn open_live_log(
 ) -> Result<Source, Failure> {
     let context = global.context()?;
     if !is_api_only(&context) {
-        return Ok(Source::Journal(ops::log::open(&context).await?));
+        return Ok(Source::Journal(
+            ops::log::open_for_export(&context, "replay").await?,
+        ));
     }
     let filter = execution.map_or_else(Filter::whole_log, Filter::execution);
     Ok(Source::Remote(Box::new(

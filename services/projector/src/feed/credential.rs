@@ -5,7 +5,7 @@ use std::{
     time::Duration,
 };
 
-use auth::principals::Principal;
+use auth::{cookie::WORKSPACE_HEADER, principals::Principal};
 use axum::http::{
     HeaderMap,
     header::{AUTHORIZATION, COOKIE},
@@ -31,7 +31,7 @@ pub struct Credential {
 
 impl Credential {
     pub fn of(api: &Api, principal: &Principal, headers: &HeaderMap) -> Self {
-        let credential_headers = [AUTHORIZATION, COOKIE].into_iter();
+        let credential_headers = [AUTHORIZATION, COOKIE, WORKSPACE_HEADER].into_iter();
         let credential_headers = credential_headers
             .filter_map(|name| headers.get(&name).cloned().map(|value| (name, value)));
         Self {

@@ -15,6 +15,7 @@ use axum::{
 };
 use contracts::{
     event::Event,
+    facts::Actor,
     ids::ExecutionId,
     plan::Status,
     position::{Position, Positions},
@@ -22,7 +23,6 @@ use contracts::{
     record::{Head, RecordedEvent},
     subject::AggregateId,
 };
-use domain::trace::Payloads;
 use edge::http::HttpRejection;
 use futures::stream;
 use host::process::Host;
@@ -38,7 +38,10 @@ use super::{
     watch::{FellBehind, NewEvent, Watch},
 };
 use crate::{
-    api::Api, database::read::Reader, log, payload_access::PayloadAccess,
+    api::Api,
+    database::read::Reader,
+    log,
+    payload_access::{PayloadAccess, Target},
     read_position::ReadPosition,
 };
 
@@ -62,7 +65,6 @@ pub async fn watch(
     if !api.read_position.covers(&after) {
         log::ensure_reached(&api.host, &after).await?;
     }
-    let access = PayloadAccess::of(principal);
     let mut feed = Feed {
         host: Arc::clone(&api.host),
         reader: api.reader.clone(),
@@ -75,8 +77,8 @@ pub async fn watch(
         head: None,
         finished: false,
         closed: false,
-        payloads: access.payloads(None),
-        payload_access: access,
+        requester: None,
+        payload_access: PayloadAccess::of(principal),
         credential: Credential::of(api, principal, headers),
         slot,
         progress: None,
@@ -92,7 +94,9 @@ pub async fn watch(
     if feed.unread.is_empty() && feed.finished {
         return Ok(StatusCode::NO_CONTENT.into_response());
     }
-    if with_progress && feed.payloads == Payloads::Full {
+    let (access, requester) = (&feed.payload_access, feed.requester.as_ref());
+    access.note_read(requester, Target::Execution(execution));
+    if with_progress && access.allows(requester) {
         feed.progress = Some(api.feeds.progress.watch(&feed.aggregate));
     }
     let events = stream::unfold(feed, async |mut feed| {
@@ -122,8 +126,8 @@ struct Feed {
     /// Whether the feed is closed.
     closed: bool,
     payload_access: PayloadAccess,
-    /// How much of the payloads the client may see. It depends on the requester, which is initially unknown.
-    payloads: Payloads,
+    /// The requester, which determines whether the client may see the payloads. It is initially unknown.
+    requester: Option<Actor>,
     credential: Credential,
     slot: FeedSlot,
     progress: Option<ProgressWatch>,
@@ -149,8 +153,7 @@ impl Feed {
         if self.head.is_some() {
             // A resumed feed does not reread the first event, which identifies the requester, so look the
             // requester up in the read model.
-            let requester = self.reader.requester(&self.aggregate).await?;
-            self.payloads = self.payload_access.payloads(requester.as_ref());
+            self.requester = self.reader.requester(&self.aggregate).await?;
         }
         loop {
             self.read(permit).await?;
@@ -250,7 +253,7 @@ impl Feed {
         if let Some((_, first)) = page.events.first()
             && let Event::IntentReceived(intent) = &first.event
         {
-            self.payloads = self.payload_access.payloads(Some(&intent.actor));
+            self.requester = Some(intent.actor.clone());
         }
         if let Some((_, last)) = page.events.last() {
             self.head = Some(last.head());
@@ -325,7 +328,8 @@ impl Feed {
         status: Option<Status>,
     ) -> Message {
         let reached = position.into();
-        message(&reached, position, recorded, self.payloads, status)
+        let payloads = self.payload_access.payloads(self.requester.as_ref());
+        message(&reached, position, recorded, payloads, status)
     }
 }
 

@@ -18,12 +18,14 @@ use axum::{
     },
 };
 use contracts::{
+    event::Event as LogEvent,
     facts::Actor,
     position::{Position, Positions},
     problem::Problem,
     record::RecordedEvent,
+    subject::AggregateKind,
 };
-use edge::http::HttpRejection;
+use edge::{access::RequestAccess, http::HttpRejection};
 use futures::stream;
 use journal::format_error_chain;
 use tokio::time::{Instant, sleep_until};
@@ -47,7 +49,7 @@ use crate::{
         rows::StateAfterEvent,
     },
     log,
-    payload_access::PayloadAccess,
+    payload_access::{PayloadAccess, Target},
 };
 
 /// A filter that selects which workspace events a feed sends.
@@ -133,6 +135,7 @@ pub async fn watch(
         closed: false,
         heartbeat: Instant::now() + HEARTBEAT,
         payload_access: PayloadAccess::of(principal),
+        request: RequestAccess::current(),
         credential: Credential::of(api, principal, headers),
         shutdown: api.host.shutdown.clone(),
         slot,
@@ -166,6 +169,7 @@ struct Feed {
     closed: bool,
     heartbeat: Instant,
     payload_access: PayloadAccess,
+    request: Option<Arc<RequestAccess>>,
     credential: Credential,
     shutdown: CancellationToken,
     slot: FeedSlot,
@@ -323,10 +327,26 @@ impl Feed {
             return None;
         }
         self.heartbeat = Instant::now() + HEARTBEAT;
+        self.record_read(recorded, requester);
         let payloads = self.payload_access.payloads(requester);
         let status = state.map(|state| state.status);
         let reached = &self.reached;
         Some(message(reached, position, recorded, payloads, status))
+    }
+
+    /// Records that an event is sent with its payload, if it belongs to another principal's work.
+    fn record_read(&self, recorded: &RecordedEvent, requester: Option<&Actor>) {
+        let read = if let LogEvent::ScheduleCreated(created) = &recorded.event {
+            let target = Target::Schedule(&created.schedule_id);
+            self.payload_access.foreign_read(Some(&created.by), target)
+        } else if recorded.subject.aggregate.kind() == AggregateKind::Execution {
+            self.payload_access.foreign_read(requester, Target::Any)
+        } else {
+            None
+        };
+        if let (Some(request), Some(read)) = (&self.request, read) {
+            request.record(read);
+        }
     }
 
     /// Returns a message that reports the client's position without an event.

@@ -12,7 +12,7 @@ use super::{Findings, cursor::ListId};
 use crate::{
     api::Api,
     database::read::approvals::{ApprovalCursor, ApprovalFilter, PendingApproval},
-    payload_access::PayloadAccess,
+    payload_access::{PayloadAccess, Target},
 };
 
 /// Lists pending approvals. A caller without the `execution.approve` grant sees them only if the request sets
@@ -42,12 +42,13 @@ pub async fn list(
         .await?;
     let last = page.items.last().filter(|_| page.more);
     let access = PayloadAccess::of(principal);
+    let target = input.execution_id.map_or(Target::Any, Target::Execution);
     Ok(ListOutput {
         next_cursor: last.map(|last| list_id.cursor_after(&key(&last.summary))),
         items: page
             .items
             .into_iter()
-            .map(|it| redact_for_caller(&access, it))
+            .map(|it| redact_for_caller(&access, target, it))
             .collect(),
         total: page.total,
         position: Some(page.position),
@@ -55,12 +56,18 @@ pub async fn list(
 }
 
 /// Returns the entry as shown to the caller, omitting the inputs if the caller may not see them.
-fn redact_for_caller(access: &PayloadAccess, item: PendingApproval) -> ApprovalSummary {
+fn redact_for_caller(
+    access: &PayloadAccess,
+    target: Target<'_>,
+    item: PendingApproval,
+) -> ApprovalSummary {
     let PendingApproval {
         mut summary,
         requester,
     } = item;
-    if !access.allows(requester.as_ref()) {
+    if access.allows(requester.as_ref()) {
+        access.note_read(requester.as_ref(), target);
+    } else {
         summary.inputs = None;
         summary.inputs_are_cut = None;
         for change in summary.changes.iter_mut().flatten() {

@@ -7,12 +7,16 @@ use contracts::{
     canonical::Digest,
     event::EventName,
     ids::WorkspaceId,
-    operations::event::{ListInput, ListOutput, OmittedEvents, StoredEvent},
+    operations::{
+        access::{Access, AccessKind},
+        event::{ListInput, ListOutput, OmittedEvents, StoredEvent},
+    },
     position::{Position, Positions, StreamId},
     problem::Problem,
     registry::Grant,
 };
 use domain::evidence::tree;
+use edge::access;
 
 use super::Findings;
 use crate::{
@@ -76,6 +80,13 @@ pub async fn list(
         if sequence < range.last {
             break;
         }
+    }
+    // Every page counts, because a cursor can come from another caller or an earlier export.
+    if !page.items.is_empty() {
+        access::note(Access {
+            execution_id: input.execution_id,
+            ..Access::of(AccessKind::Export)
+        });
     }
     Ok(ListOutput {
         items: page.items,

@@ -6,7 +6,10 @@ use base64::{Engine as _, engine::general_purpose::STANDARD};
 use contracts::{
     canonical::Digest,
     ids::{ExecutionId, WorkspaceId},
-    operations::evidence::{CheckpointInput, CheckpointOutput, GetInput, GetOutput, Proved},
+    operations::{
+        access::{Access, AccessKind},
+        evidence::{CheckpointInput, CheckpointOutput, GetInput, GetOutput, Proved},
+    },
     position::Positions,
     problem::{Code, Problem},
     subject::AggregateId,
@@ -16,7 +19,7 @@ use domain::evidence::{
     completeness::{CatalogueBound, CompletenessClaim},
     consistency::Proofs,
 };
-use edge::config::Checkpoints;
+use edge::{access, config::Checkpoints};
 
 use crate::{
     api::Api,
@@ -74,6 +77,10 @@ pub async fn get(api: &Api, principal: &Principal, input: GetInput) -> Result<Ge
     let mut checkpoint = snapshot.checkpoint(api.host.now()).await?;
     let claim = CompletenessClaim::new(workspace.clone(), execution, &hashes);
     checkpoint.claim = Some(claim);
+    access::note(Access {
+        execution_id: Some(execution),
+        ..Access::of(AccessKind::Export)
+    });
     Ok(GetOutput {
         workspace_id: workspace,
         execution_id: execution,

@@ -24,7 +24,7 @@ use crate::{
     api::Api,
     database::read::executions::{ExecutionCursor, ExecutionFilter, PageStart, TimeRange},
     log, ownership,
-    payload_access::PayloadAccess,
+    payload_access::{PayloadAccess, Target},
 };
 
 pub async fn get(api: &Api, principal: &Principal, input: GetInput) -> Result<GetOutput, Problem> {
@@ -42,7 +42,8 @@ pub async fn get(api: &Api, principal: &Principal, input: GetInput) -> Result<Ge
         record::from_events(&history.events).ok_or_else(|| Problem::of(Code::ExecutionCorrupt))?;
     Progress::of(&history.events).annotate(&mut execution);
     let values = if input.include_payloads == Some(true) {
-        PayloadAccess::of(principal).require(trace::requester(&history.events))?;
+        let requester = trace::requester(&history.events);
+        PayloadAccess::of(principal).read(requester, Target::Execution(input.execution_id))?;
         // A corrupt history has no values to show.
         let state = Execution::fold(&history.events);
         state

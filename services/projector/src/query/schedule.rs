@@ -15,7 +15,7 @@ use crate::{
     api::Api,
     database::read::schedules::{ScheduleFilter, StoredSchedule},
     ownership,
-    payload_access::PayloadAccess,
+    payload_access::{PayloadAccess, Target},
 };
 
 pub async fn list(
@@ -68,7 +68,7 @@ fn build_summary(
     let mut shown = summary(&created, disabled.as_ref(), now);
     shown.last_run = last_run;
     if let Some(access) = access {
-        access.require(Some(&created.by))?;
+        access.read(Some(&created.by), Target::Schedule(&created.schedule_id))?;
         (shown.draft, shown.metadata) = (created.draft, created.metadata);
     }
     Ok(shown)

@@ -20,7 +20,10 @@ use contracts::{
 use domain::trace::{Payloads, entries};
 
 use crate::{
-    api::Api, database::read::traces::TraceFilter, log, ownership, payload_access::PayloadAccess,
+    api::Api,
+    database::read::traces::TraceFilter,
+    log, ownership,
+    payload_access::{PayloadAccess, Target},
 };
 
 pub async fn get(api: &Api, principal: &Principal, input: GetInput) -> Result<GetOutput, Problem> {
@@ -114,7 +117,7 @@ fn payloads(
     if input.include_payloads != Some(true) {
         return Ok(Payloads::Masked);
     }
-    PayloadAccess::of(principal).require(requester)?;
+    PayloadAccess::of(principal).read(requester, Target::Execution(input.execution_id))?;
     Ok(Payloads::Full)
 }
 

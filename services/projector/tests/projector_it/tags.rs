@@ -31,7 +31,10 @@ async fn matching_etag_returns_304_until_the_response_changes() {
         assert_eq!(response.status(), 200, "{path}");
         let header = |name| response.headers()[name].to_str().unwrap().to_owned();
         assert_eq!(header("cache-control"), "private, no-cache");
-        assert_eq!(header("vary"), "authorization, cookie");
+        assert_eq!(
+            header("vary"),
+            "authorization, cookie, x-control-plane-workspace"
+        );
         let tag = header("etag");
         let opaque = tag.strip_prefix("W/").unwrap();
         for named in [tag.clone(), format!("\"x\", {opaque}"), "*".to_owned()] {

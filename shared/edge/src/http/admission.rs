@@ -32,7 +32,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 pub use self::usage::Lane;
 use self::usage::{Slot, Usage};
 use super::{HttpRejection, body};
-use crate::session::csrf;
+use crate::{access, session::csrf};
 
 /// The concurrency, body size and rate limits for requests.
 #[derive(Debug, Clone, Copy)]
@@ -227,8 +227,15 @@ impl Authenticator {
             principal.clone()
         } else {
             csrf::check(&caller.method, &caller.headers)?;
-            self.authenticate(&caller.headers).await?
+            let authenticated = self.authenticate(&caller.headers).await;
+            authenticated.inspect_err(|_| {
+                // An expired or revoked token may still identify its owner.
+                if let Some(owner) = self.principals.token_owner(&caller.headers) {
+                    access::identify(owner);
+                }
+            })?
         };
+        access::identify((principal.workspace.clone(), principal.actor.id.clone()));
         let slot = self.usage.acquire(&principal, caller.lane)?;
         caller.admitted.0.store(true, Ordering::Relaxed);
         Ok(AdmittedCaller {

@@ -1,20 +1,21 @@
 //! Instrumentation for HTTP and NATS requests. Each request is counted, timed and, if it belongs to a trace,
 //! exported as a span. This is also where request details are added to error responses.
 //!
-//! INVARIANT: a request that was not admitted only increments a counter, regardless of its content. Anyone can send
-//! such requests, and their spans would displace others from the export queue.
+//! INVARIANT: a request that was not admitted is only counted, in the metrics and the access log, regardless of its
+//! content. Anyone can send such requests, and their spans would displace others from the export queue.
 
 use std::sync::Arc;
 
 use axum::{
     Router,
     extract::{MatchedPath, Request, State},
-    http::Extensions,
+    http::{Extensions, Method},
     middleware::{Next, from_fn_with_state},
     response::Response,
 };
 use contracts::{
     ids::ExecutionId,
+    operations::access::AccessTransport,
     registry::{FeedName, RESOURCES, cloud_events},
 };
 use host::process::Host;
@@ -33,6 +34,7 @@ use super::{
     rejection::RejectionContext,
     traceparent,
 };
+use crate::access::RequestAccess;
 
 /// The route for operations that are called by name.
 const OPERATION_ROUTE: &str = "/v1/{operation}";
@@ -79,10 +81,10 @@ async fn instrument_request(
 ) -> Response {
     let (started_at, start) = (host.now(), Instant::now());
     let target = request_target(&request);
-    let interface = if is_preauthenticated(request.extensions()) {
-        Interface::Nats
+    let (interface, transport) = if is_preauthenticated(request.extensions()) {
+        (Interface::Nats, AccessTransport::Nats)
     } else {
-        Interface::Http
+        (Interface::Http, AccessTransport::Http)
     };
     let caller = caller_span_context(&host, &request);
     let own = caller.as_ref().map(|caller| {
@@ -97,7 +99,9 @@ async fn instrument_request(
     let requests = &host.metrics.requests;
     let in_flight = requests.track_request(interface);
     let rejection_context = RejectionContext::of(&request);
-    let response = rejection_context.annotate_response(next.run(request).await);
+    let name = target_name(target, &request);
+    let response = RequestAccess::observe(&host, transport, name, next.run(request)).await;
+    let response = rejection_context.annotate_response(response);
     drop(in_flight);
     if !admitted.is_set() {
         // A request that was not admitted can still succeed, because the API documents require no authentication.
@@ -148,6 +152,15 @@ fn caller_span_context(host: &Host, request: &Request) -> Option<SpanContext> {
     (sampled.is_sampled() || caller.is_sampled()).then_some(sampled)
 }
 
+/// Returns the name of an operation or feed, or else the route's pattern. It never returns the requested path.
+fn target_name(target: RequestTarget, request: &Request) -> Option<String> {
+    let name = match target {
+        RequestTarget::Operation(_) | RequestTarget::Feed(_) => target.as_str(),
+        RequestTarget::Other => request.extensions().get::<MatchedPath>()?.as_str(),
+    };
+    Some(name.to_owned())
+}
+
 fn request_target(request: &Request) -> RequestTarget {
     let Some(matched) = request.extensions().get::<MatchedPath>() else {
         return RequestTarget::Other;
@@ -155,8 +168,10 @@ fn request_target(request: &Request) -> RequestTarget {
     match matched.as_str() {
         OPERATION_ROUTE => operation(request.method(), request.uri().path())
             .map_or(RequestTarget::Other, RequestTarget::Operation),
-        // Count a CloudEvents request as the operation that it invokes.
-        cloud_events::PATH => RequestTarget::Operation(cloud_events::OPERATION),
+        // Count a CloudEvents request as the operation that it invokes. A GET on the same path is a feed.
+        cloud_events::PATH if request.method() == Method::POST => {
+            RequestTarget::Operation(cloud_events::OPERATION)
+        }
         path => {
             let feed = || {
                 FeedName::ALL

@@ -27,6 +27,7 @@ use axum::{
 };
 use contracts::{
     canonical::Digest,
+    operations::access::{Access, AccessKind},
     problem::{Code, Problem},
     registry::routing::{SIGN_IN_CALLBACK, is_page},
 };
@@ -34,7 +35,10 @@ use journal::format_error_chain;
 use subtle::ConstantTimeEq as _;
 
 use super::Sessions;
-use crate::http::{HttpRejection, single_header};
+use crate::{
+    access,
+    http::{HttpRejection, single_header},
+};
 
 /// How long a user has to complete sign-in at the provider.
 const SIGN_IN_TIMEOUT: Duration = Duration::from_mins(10);
@@ -65,6 +69,16 @@ impl FailureReason {
             Self::Declined => "declined",
             Self::Unavailable => "unavailable",
             Self::AccessDenied => "refused",
+        }
+    }
+
+    /// Returns the reason for the access log. It omits the provider's own message, which is untrusted text.
+    const fn description(self) -> &'static str {
+        match self {
+            Self::Stale => "the callback does not match a sign-in in progress",
+            Self::Declined => "the user or the identity provider declined the sign-in",
+            Self::Unavailable => "the identity provider is unavailable or rejected the client",
+            Self::AccessDenied => "the identity provider's user is not allowed to sign in",
         }
     }
 
@@ -160,7 +174,7 @@ pub async fn start(
                 format_error_chain(&error)
             );
             return Ok(redirect(
-                &sign_in_page(FailureReason::of(&error), &pending.next),
+                &report_failure(FailureReason::of(&error), &pending.next),
                 [],
             ));
         }
@@ -197,7 +211,7 @@ pub async fn finish(
         (is_valid && sessions.authenticator.unix_seconds() < pending.until).then_some(pending)
     });
     let Some(pending) = pending else {
-        return redirect(&sign_in_page(FailureReason::Stale, "/"), []);
+        return redirect(&report_failure(FailureReason::Stale, "/"), []);
     };
     let session = match create_session(&sessions, &pending, &query).await {
         Ok(session) => session,
@@ -208,7 +222,7 @@ pub async fn finish(
             let details =
                 details.and_then(|it| cookie::SIGN_IN_FAILURE.header(&it, is_encrypted).ok());
             return redirect(
-                &sign_in_page(failure_reason, &pending.next),
+                &report_failure(failure_reason, &pending.next),
                 removals.chain(details),
             );
         }
@@ -218,7 +232,7 @@ pub async fn finish(
         Err(error) => {
             tracing::error!("sign-in is unavailable: {error}");
             redirect(
-                &sign_in_page(FailureReason::AccessDenied, &pending.next),
+                &report_failure(FailureReason::AccessDenied, &pending.next),
                 removals,
             )
         }
@@ -280,7 +294,12 @@ fn safe_return_path(next: &str) -> String {
     if is_valid { next } else { "/" }.to_owned()
 }
 
-fn sign_in_page(failure_reason: FailureReason, next: &str) -> String {
+/// Notes a failed sign-in for the access log, and returns the URL of the page that reports it.
+fn report_failure(failure_reason: FailureReason, next: &str) -> String {
+    access::note(Access {
+        reason: Some(failure_reason.description().to_owned()),
+        ..Access::of(AccessKind::SignInFailed)
+    });
     let next: String = form_urlencoded::byte_serialize(next.as_bytes()).collect();
     format!("/sign-in?trouble={}&next={next}", failure_reason.as_str())
 }

@@ -14,7 +14,9 @@ use contracts::{ids::WorkspaceId, position::StreamId, subject::INBOX_ROOT};
 use serde::{Deserialize, de::IgnoredAny};
 use serde_json::{Map, Value, json};
 
-use self::streams::{StreamDefinition, all_streams, inbox_stream, is_republished, with_republish};
+use self::streams::{
+    StreamDefinition, access_stream, all_streams, inbox_stream, is_republished, with_republish,
+};
 use super::{
     call::{CallError, with_retries},
     connect::{ConnectError, SettingMismatch, open},
@@ -77,7 +79,7 @@ pub struct InstallReport {
     pub replicas: u64,
 }
 
-/// Creates missing streams and verifies existing ones. No other code creates streams.
+/// Creates missing streams and verifies existing ones. Only a restore also creates streams.
 pub async fn install(
     options: &ConnectOptions,
     install: InstallOptions,
@@ -97,7 +99,9 @@ pub async fn install(
     }
     let inboxes = install.inboxes.iter();
     let inboxes = inboxes.map(|workspace| inbox_stream(install.streams, workspace));
-    for mut definition in all_streams(install.streams).into_iter().chain(inboxes) {
+    let definitions = all_streams(install.streams).into_iter();
+    let definitions = definitions.chain([access_stream(install.streams)]);
+    for mut definition in definitions.chain(inboxes) {
         if definition.name == ARCHIVE {
             let window = install.archive_window.get().to_string();
             definition.set_metadata(ARCHIVE_WINDOW, json!(window));
@@ -148,6 +152,18 @@ pub async fn install(
     } else {
         Err(ConnectError::Settings(differences))
     }
+}
+
+/// Creates the access log's stream, with as many replicas as the catalog, unless it exists.
+pub(super) async fn ensure_access_log(link: &Link, count: StreamCount) -> Result<(), ConnectError> {
+    let mut definition = access_stream(count);
+    if find(link, &definition.name).await?.is_some() {
+        return Ok(());
+    }
+    let catalogue = find(link, &StreamId::Catalogue.name()).await?;
+    let replicas = catalogue.and_then(|it| it.get("num_replicas")?.as_u64());
+    definition.set("num_replicas", json!(replicas.unwrap_or(1)));
+    send(link, "CREATE", &definition.name, definition.settings).await
 }
 
 /// Returns `true` if this connection uses the broker's default account. A user that is not allowed to query its
@@ -211,7 +227,7 @@ pub(super) async fn verify(link: &Link, count: StreamCount) -> Result<LogPropert
     let is_older = |it: &StreamDefinition| {
         found
             .get(&it.name)
-            .is_some_and(|found| it.lacks_budgets(found))
+            .is_some_and(|found| it.has_legacy_subjects(found))
     };
     let stores_budgets = !all_streams(count).iter().any(is_older);
     let archive = found.get(ARCHIVE).and_then(|found| found.get("metadata"));

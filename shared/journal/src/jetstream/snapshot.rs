@@ -10,7 +10,7 @@ mod restore;
 use std::{io, time::Duration};
 
 use bytes::Bytes;
-use contracts::position::StreamId;
+use contracts::{operations::access::AccessRecord, position::StreamId};
 use futures::StreamExt as _;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use serde_json::{Value, json};
@@ -20,14 +20,17 @@ use tokio::{
 };
 
 use super::{
+    access,
     call::{CallError, READ_TIMEOUT, parse_response, with_retries},
     connect::{ConnectError, open},
     link::Link,
     options::ConnectOptions,
-    settings::INSUFFICIENT_STORAGE,
+    settings::{INSUFFICIENT_STORAGE, ensure_access_log},
     versions::is_new_enough,
 };
-use crate::layout::{ARCHIVE, INBOX, LEGACY_BUDGETS, OBJECTS, REJECTED, TIMERS};
+use crate::layout::{
+    ACCESS, ARCHIVE, INBOX, LEGACY_BUDGETS, OBJECTS, REJECTED, StreamCount, TIMERS,
+};
 
 /// The oldest broker version that fixes a snapshot's last sequence at the start of the export. Older versions copy
 /// their files while the files are changing.
@@ -40,8 +43,12 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(30);
 /// The maximum number of unacknowledged bytes that the broker sends. Up to 64 streams are exported concurrently.
 const UNACKNOWLEDGED_BYTES_MAX: usize = 1024 * 1024;
 
-/// The common prefix of all stream names.
+/// The common prefix of all stream names except the access log's.
 const STREAM_PREFIX: &str = "CONTROL_PLANE";
+
+fn is_own_stream(name: &str) -> bool {
+    name.starts_with(STREAM_PREFIX) || name == ACCESS
+}
 
 #[derive(Debug, thiserror::Error)]
 pub enum SnapshotError {
@@ -79,6 +86,8 @@ pub enum Stage {
     Archive,
     Catalogue,
     Objects,
+    /// Independent of the other streams.
+    AccessLog,
 }
 
 impl Stage {
@@ -88,6 +97,7 @@ impl Stage {
             inbox if inbox.starts_with(INBOX) => Self::Inboxes,
             ARCHIVE | LEGACY_BUDGETS => Self::Archive,
             OBJECTS => Self::Objects,
+            ACCESS => Self::AccessLog,
             catalogue if catalogue == StreamId::Catalogue.name() => Self::Catalogue,
             _ => Self::Log,
         }
@@ -141,7 +151,7 @@ impl Snapshot {
     pub fn has_valid_name(&self) -> bool {
         let is_allowed =
             |character: char| character.is_ascii_alphanumeric() || matches!(character, '_' | '-');
-        self.stream.starts_with(STREAM_PREFIX) && self.stream.chars().all(is_allowed)
+        is_own_stream(&self.stream) && self.stream.chars().all(is_allowed)
     }
 }
 
@@ -184,7 +194,7 @@ impl SnapshotClient {
                 break;
             }
         }
-        names.retain(|name| name.starts_with(STREAM_PREFIX));
+        names.retain(|name| is_own_stream(name));
         names.sort_by_key(|name| (Stage::of(name), name.clone()));
         Ok(names)
     }
@@ -305,6 +315,21 @@ impl SnapshotClient {
             .call_api(&format!("STREAM.INFO.{stream}"), &Value::Null)
             .await?;
         Ok(info.state)
+    }
+
+    /// Creates the access log's stream if a restored backup did not contain it.
+    pub async fn ensure_access_log(&self, count: StreamCount) -> Result<(), ConnectError> {
+        ensure_access_log(&self.link, count).await
+    }
+
+    /// Stores the record of a backup or restore. See [`crate::access::AccessLog::store`].
+    pub async fn record_access(
+        &self,
+        id: &str,
+        record: &AccessRecord,
+    ) -> Result<(), SnapshotError> {
+        let stored = with_retries(READ_TIMEOUT, || access::store(&self.link, id, record)).await;
+        stored.map_err(|error| broker_error("write to the access log", error))
     }
 
     pub async fn close(&self) {

@@ -4,6 +4,7 @@ use std::{path::Path, sync::Arc};
 
 use audit::verification::replay_with_progress;
 use client::failure::Failure;
+use contracts::operations::access::AccessKind;
 use edge::config::archive;
 use journal::{
     jetstream::{SnapshotClient, Stage},
@@ -18,7 +19,11 @@ use super::{
     schedules::{self, MissedRuns},
     snapshot_error, snapshot_path,
 };
-use crate::{broker::BrokerSettings, log::connection_error, users::INSTALLER};
+use crate::{
+    broker::BrokerSettings,
+    log::{command_record, connection_error, warn_if_unrecorded},
+    users::INSTALLER,
+};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, clap::ValueEnum)]
 pub enum UnfinishedAction {
@@ -87,6 +92,14 @@ impl Backup {
                 .await
                 .map_err(snapshot_error)?;
         }
+        let created = client.ensure_access_log(self.stream_count()?).await;
+        created.map_err(connection_error)?;
+        let reason = format!(
+            "restored the backup taken at {}: later records are lost",
+            self.taken_at
+        );
+        let (id, record) = command_record(AccessKind::Restore, "restore", Some(reason));
+        warn_if_unrecorded(client.record_access(&id, &record).await);
         client.close().await;
         screen.note("log", "loaded, replaying all events");
         let journal = crate::log::connect(&broker.required_options(OPERATOR)?).await?;

@@ -51,7 +51,7 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
                 .await?;
             (found.events, found.activations)
         } else {
-            let journal = ops::log::open(&context).await?;
+            let journal = ops::log::open_for_export(&context, "events account").await?;
             let aggregate = AggregateId::execution(workspace, args.execution);
             let read = read(journal.as_ref(), &aggregate).await;
             journal.close().await;

@@ -28,7 +28,7 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
         let log = ApiLog::open(global, None, Filter::whole_log()).await?;
         export_workspace(log, create(output).await?).await?
     } else {
-        let journal = ops::log::open(&context).await?;
+        let journal = ops::log::open_for_export(&context, "events export").await?;
         let exported = export::run(journal.as_ref(), &mut create(output).await?).await;
         journal.close().await;
         exported.map_err(anyhow::Error::new)?

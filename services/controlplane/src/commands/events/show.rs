@@ -108,7 +108,9 @@ impl Args {
         }
         let context = global.context()?;
         if !is_api_only(&context) {
-            return Ok(Source::Log(ops::log::open(&context).await?));
+            return Ok(Source::Log(
+                ops::log::open_for_export(&context, "events show").await?,
+            ));
         }
         let types = EventName::ALL
             .into_iter()

@@ -1,6 +1,6 @@
 //! The required settings of each stream.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, time::Duration};
 
 use contracts::{
     ids::WorkspaceId,
@@ -10,10 +10,14 @@ use contracts::{
 use serde_json::{Map, Value, json};
 
 use crate::{
+    access::{ACCESS_ROOT, RECORDS_PER_SOURCE_MAX, RETENTION_DAYS},
     archive::{PARTS_ROOT, SEALS_ROOT},
     inbox::inbox_filter,
-    jetstream::connect::{ConnectError, SettingMismatch},
-    layout::{ARCHIVE, LEGACY_BUDGETS, OBJECTS, REJECTED, StreamCount, TIMERS, inbox},
+    jetstream::{
+        call::nanoseconds,
+        connect::{ConnectError, SettingMismatch},
+    },
+    layout::{ACCESS, ARCHIVE, LEGACY_BUDGETS, OBJECTS, REJECTED, StreamCount, TIMERS, inbox},
     legacy_budgets::LEGACY_BUDGETS_ROOT,
 };
 
@@ -34,8 +38,8 @@ pub(super) struct StreamDefinition {
     /// Values that an older log may have for some settings. Services accept these values, and [`super::install`]
     /// updates them.
     legacy_settings: Map<String, Value>,
-    /// The subjects of a log created before budgets were stored in it. Readers accept them, and [`super::install`]
-    /// adds the missing ones.
+    /// The subjects of a log created before budgets and principals were stored in it. Readers accept them, and
+    /// [`super::install`] adds the missing ones.
     legacy_subjects: Option<Value>,
     /// Whether the stream contains events.
     pub has_events: bool,
@@ -124,7 +128,7 @@ impl StreamDefinition {
     /// Returns a stream's existing settings with legacy values replaced by the current ones.
     pub fn upgraded_settings(&self, found: &Map<String, Value>) -> Map<String, Value> {
         let mut settings = found.clone();
-        let subjects = self.lacks_budgets(found).then(|| SUBJECTS.to_owned());
+        let subjects = self.has_legacy_subjects(found).then(|| SUBJECTS.to_owned());
         for name in self.legacy_settings.keys().chain(&subjects) {
             if let Some(wanted) = self.settings.get(name)
                 && !is_same_setting(wanted, found.get(name))
@@ -135,7 +139,7 @@ impl StreamDefinition {
         settings
     }
 
-    pub fn lacks_budgets(&self, found: &Map<String, Value>) -> bool {
+    pub fn has_legacy_subjects(&self, found: &Map<String, Value>) -> bool {
         let legacy = self.legacy_subjects.as_ref();
         legacy.is_some_and(|legacy| is_same_setting(legacy, found.get(SUBJECTS)))
     }
@@ -157,9 +161,9 @@ impl StreamDefinition {
             });
         }
         let settings = self.settings.iter();
-        let lacks_budgets = self.lacks_budgets(found);
+        let has_legacy_subjects = self.has_legacy_subjects(found);
         let settings = settings
-            .filter(|(name, _)| *name != "metadata" && !(lacks_budgets && *name == SUBJECTS));
+            .filter(|(name, _)| *name != "metadata" && !(has_legacy_subjects && *name == SUBJECTS));
         // Accept the legacy values only as a complete set, because mixing old and new values may lose events.
         let has_legacy_value =
             |(name, legacy): (&String, &Value)| is_same_setting(legacy, found.get(name));
@@ -238,6 +242,10 @@ fn is_same_setting(wanted: &Value, found: Option<&Value>) -> bool {
 fn log_stream(count: StreamCount, id: StreamId) -> StreamDefinition {
     let mut stream = StreamDefinition::named(id.name(), count, &count.subjects(id));
     stream.has_events = true;
+    let added = [AggregateKind::Budget, AggregateKind::Principal].map(|kind| Some(kind.as_str()));
+    let mut legacy = count.subjects(id);
+    legacy.retain(|it| !added.contains(&it.split('.').nth(2)));
+    stream.legacy_subjects = Some(json!(legacy));
     match id {
         StreamId::Catalogue => stream.set(DISCARD_NEW_PER_SUBJECT, json!(true)),
         // Log streams have no per-subject message limit, because a limit of one would slow down every purge. For
@@ -245,9 +253,6 @@ fn log_stream(count: StreamCount, id: StreamId) -> StreamDefinition {
         // eight times as long and blocks appends. Optimistic concurrency checks do not need the limit. They miss
         // duplicate versions if the broker cannot read its data, but the limit would catch only some of those.
         StreamId::Log(_) => {
-            let mut legacy = count.subjects(id);
-            legacy.retain(|it| it.split('.').nth(2) != Some(AggregateKind::Budget.as_str()));
-            stream.legacy_subjects = Some(json!(legacy));
             stream.set(MAX_PER_SUBJECT, json!(-1));
             stream.set_legacy(MAX_PER_SUBJECT, json!(1));
             stream.set_legacy(DISCARD_NEW_PER_SUBJECT, json!(true));
@@ -349,5 +354,25 @@ fn rejected_stream(count: StreamCount) -> StreamDefinition {
     stream.set("max_msgs", json!(REJECTED_MESSAGES_MAX));
     stream.set("max_bytes", json!(REJECTED_BYTES_MAX));
     stream.set("allow_direct", json!(false));
+    stream
+}
+
+/// The maximum size of an access record. Real records are less than half this size, and a full batch of them fits
+/// in one read.
+const ACCESS_RECORD_BYTES_MAX: u32 = 4_000;
+
+/// Defines the access log's stream. It is not in [`all_streams`], because services must start without it.
+///
+/// It has no overall size limit, which would let one workspace displace the records of another. Services trim each
+/// workspace and subject instead, and record how much they deleted. The per-subject limit here is a backstop.
+pub(super) fn access_stream(count: StreamCount) -> StreamDefinition {
+    let subjects = [format!("{ACCESS_ROOT}.>")];
+    let mut stream = StreamDefinition::named(ACCESS.to_owned(), count, &subjects);
+    stream.set("discard", json!("old"));
+    stream.set(MAX_PER_SUBJECT, json!(2 * RECORDS_PER_SOURCE_MAX));
+    let retention = Duration::from_hours(24 * RETENTION_DAYS);
+    stream.set("max_age", nanoseconds(retention));
+    stream.set("max_msg_size", json!(ACCESS_RECORD_BYTES_MAX));
+    stream.set("deny_delete", json!(true));
     stream
 }

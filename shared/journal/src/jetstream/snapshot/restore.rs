@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use tokio::io::{AsyncRead, AsyncReadExt as _};
 
 use super::{
-    Consumer, RESPONSE_TIMEOUT, Snapshot, SnapshotClient, SnapshotError, State, broker_error,
+    Consumer, RESPONSE_TIMEOUT, Snapshot, SnapshotClient, SnapshotError, Stage, State, broker_error,
 };
 use crate::jetstream::call::{CallError, parse_response};
 
@@ -26,7 +26,8 @@ impl Snapshot {
     /// [`SnapshotClient::purge`] removes the archived messages.
     pub fn may_have_gaps(&self) -> bool {
         let first = self.state.get("first_seq").and_then(Value::as_u64);
-        first.is_some_and(|first| first < self.live_from)
+        // Only the log is purged. Other streams also lose messages, through acknowledgments or retention limits.
+        Stage::of(&self.stream) == Stage::Log && first.is_some_and(|first| first < self.live_from)
     }
 }
 
