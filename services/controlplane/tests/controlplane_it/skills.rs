@@ -5,7 +5,7 @@ use std::fs;
 use serde_json::{Value, json};
 
 use crate::{
-    cli::{assert_contains, edit_json, read_json},
+    cli::{assert_contains, read_json},
     users::as_user,
     world::World,
 };
@@ -24,9 +24,14 @@ fn foreign() -> (Value, Value) {
 
 /// Activates the default bundle with these trust settings.
 fn trust(world: &World, trust: &Value) {
-    let bundle = world.write_default_bundle();
-    edit_json(bundle.join("bundle.json"), |it| it["trust"] = trust.clone());
-    world.ask(&["policy", "activate", bundle.to_str().unwrap()]);
+    world.ask(&["policy", "activate", &bundle_trusting(world, trust)]);
+}
+
+/// Writes the default bundle with these trust settings, and returns its path.
+fn bundle_trusting(world: &World, trust: &Value) -> String {
+    let mut bundle = world.ask(&["policy", "default"]);
+    bundle["trust"] = trust.clone();
+    world.write("trusting.json", &bundle)
 }
 
 /// Returns the skill events in the log.
@@ -182,10 +187,7 @@ async fn a_skill_that_is_no_longer_trusted_is_reported_with_the_effect_on_its_st
     list.stdout_has("installed, untrusted")
         .stderr_has("its steps can still run");
 
-    let bundle = world.scratch("bundle");
-    edit_json(format!("{bundle}/bundle.json"), |it| {
-        it["trust"] = json!({})
-    });
+    let bundle = bundle_trusting(&world, &json!({}));
     let denied = "`acme.weather@2.1.0` is not trusted";
     world
         .type_in(&["policy", "activate", &bundle])
@@ -240,9 +242,7 @@ async fn a_shared_skill_needs_its_publisher_in_the_workspace_and_its_key_in_glob
         as_user(&world, "gail", added["token"].as_str().unwrap(), words).exits(0);
     };
     let trust_in_global = |trust: &Value| {
-        let bundle = world.write_default_bundle();
-        edit_json(bundle.join("bundle.json"), |it| it["trust"] = trust.clone());
-        in_global(&["policy", "activate", bundle.to_str().unwrap()]);
+        in_global(&["policy", "activate", &bundle_trusting(&world, trust)]);
     };
     trust_in_global(&trusted);
     in_global(&["skill", "install", &world.write("manifest.json", &manifest)]);
