@@ -62,7 +62,12 @@ pub struct Filter {
 }
 
 impl Filter {
-    fn matches(&self, recorded: &RecordedEvent, state: Option<&StateAfterEvent>) -> bool {
+    fn matches(
+        &self,
+        recorded: &RecordedEvent,
+        state: Option<&StateAfterEvent>,
+        requester: Option<&Actor>,
+    ) -> bool {
         let name = recorded.event.name();
         let aggregate = self.event_filter.aggregate.as_deref();
         let status = state.map(|state| state.status);
@@ -78,7 +83,6 @@ impl Filter {
                 .as_ref()
                 .is_none_or(|voter| super::parameters::affects_voter(voter, recorded, state))
             && self.owner.as_ref().is_none_or(|owner| {
-                let requester = state.and_then(|state| state.requester.as_ref());
                 name.aggregate().in_catalogue() || requester.is_some_and(|it| owner.owns(it))
             })
     }
@@ -323,7 +327,7 @@ impl Feed {
             return None;
         }
         self.reached.advance(position);
-        if !self.filter.matches(recorded, state) {
+        if !self.filter.matches(recorded, state, requester) {
             return None;
         }
         self.heartbeat = Instant::now() + HEARTBEAT;
