@@ -165,7 +165,8 @@ def alias(begin: str, type: str, end: str = "") -> list[str]:
     """Returns a type alias, split across lines if it is a long list of strings."""
     if len(begin + type + end) <= WIDTH:
         return [begin + type + end]
-    parts = textwrap.wrap(type.removeprefix("Literal[").removesuffix("]"), WIDTH - 4, break_long_words=False)
+    members = type.removeprefix("Literal[").removesuffix("]")
+    parts = textwrap.wrap(members, WIDTH - 4, break_long_words=False, break_on_hyphens=False)
     if type.startswith("Literal["):
         return [f"{begin}Literal[", *(f"    {part}" for part in parts), "]"]
     return [begin.rstrip(), *(f"  {part}" for part in parts[:-1]), f"  {parts[-1]}{end}"]
