@@ -64,8 +64,12 @@ mod observability;
 mod operations;
 #[path = "controlplane_it/operator_mode.rs"]
 mod operator_mode;
+#[path = "controlplane_it/ownership.rs"]
+mod ownership;
 #[path = "controlplane_it/policy_commands.rs"]
 mod policy_commands;
+#[path = "controlplane_it/provider.rs"]
+mod provider;
 #[path = "controlplane_it/queries.rs"]
 mod queries;
 /// The reference contract, read by the same code as in the tests of `contracts`.
@@ -77,6 +81,10 @@ mod reference_pages;
 mod released;
 #[path = "controlplane_it/remote_audit.rs"]
 mod remote_audit;
+#[path = "controlplane_it/remote_users.rs"]
+mod remote_users;
+#[path = "controlplane_it/revocation.rs"]
+mod revocation;
 #[path = "controlplane_it/self_recovery.rs"]
 mod self_recovery;
 #[path = "controlplane_it/service_commands.rs"]

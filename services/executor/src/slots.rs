@@ -70,8 +70,7 @@ impl<'a> Limit<'a> {
         execution: ExecutionId,
     ) -> Result<(), ProcessingError> {
         let queued = self.timer(host, self.execution(execution), QUEUE_TIMER_MS);
-        let inspection = self.timer(host, self.aggregate(), INSPECTION_INTERVAL_MS);
-        for timer in [queued, inspection] {
+        for timer in [queued, self.inspection(host)] {
             let keep_existing = true;
             host.journal
                 .arm(&Timer {
@@ -103,6 +102,10 @@ impl<'a> Limit<'a> {
                 .await?;
         }
         Ok(())
+    }
+
+    fn inspection(&self, host: &Host) -> Timer {
+        self.timer(host, self.aggregate(), INSPECTION_INTERVAL_MS)
     }
 
     fn aggregate(&self) -> AggregateId {
@@ -211,6 +214,21 @@ impl SlotStore {
         workspace: &WorkspaceId,
         name: &str,
     ) -> Result<(), ProcessingError> {
+        let repaired = self.repair(host, workspace, name).await;
+        if repaired.is_err() {
+            // A postponed delivery loses its key, so it would not continue the inspection.
+            let of = Limit::current(workspace, name, &Catalogue::empty());
+            host.journal.arm(&of.inspection(host)).await?;
+        }
+        repaired
+    }
+
+    async fn repair(
+        &self,
+        host: &Host,
+        workspace: &WorkspaceId,
+        name: &str,
+    ) -> Result<(), ProcessingError> {
         let catalogue = host.catalogue.catalogue_since(Instant::now()).await?;
         let of = Limit::current(workspace, name, &catalogue);
         let mut abandoned = Vec::new();
@@ -229,8 +247,7 @@ impl SlotStore {
         let reserved: Vec<_> = self.read(host, &of).await?.reserved().collect();
         if !reserved.is_empty() || !of.queue(host, 1).await?.is_empty() {
             of.wake(host, reserved).await?;
-            let next = of.timer(host, of.aggregate(), INSPECTION_INTERVAL_MS);
-            host.journal.arm(&next).await?;
+            host.journal.arm(&of.inspection(host)).await?;
         }
         Ok(())
     }

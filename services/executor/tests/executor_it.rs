@@ -16,6 +16,7 @@ mod executor_it {
     pub mod archived;
     pub mod asyncapi_conformance;
     pub mod backpressure;
+    pub mod concurrency;
     pub mod control;
     pub mod crashes;
     pub mod histories;

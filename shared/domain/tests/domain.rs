@@ -21,6 +21,7 @@ mod domain {
     mod clocks;
     mod compensations;
     mod compiling;
+    mod concurrency;
     mod conditions;
     mod correcting;
     mod deputies;

@@ -211,8 +211,11 @@ async fn add(args: AddArgs, global: &GlobalArgs) -> Result<(), Failure> {
                 // The name is rejected until intake has recorded the change to the file.
                 sleep(PROPAGATION_DELAY_MAX).await;
             }
-            let advice = "\nto allow access over NATS, update the broker configuration with `controlplane \
-                          broker-config --principals`, or restart `up`";
+            let advice = if location.belongs_to_context(global) {
+                ""
+            } else {
+                "\nto allow access over NATS, update the broker configuration with `controlplane broker-config --principals`"
+            };
             print_token(screen, id, &token, advice);
         }
     }

@@ -93,7 +93,9 @@ fn examples(document: &Value) -> Vec<Example> {
     }
     let rank = |it: &Example| match it.operation.as_str() {
         // These operations remove what another operation's example creates.
-        "hold.lift" | "skill.disable" | "schedule.disable" => 1,
+        "hold.lift" | "skill.disable" | "schedule.disable" | "principal.revoke" => 1,
+        // The other examples about principals need this one.
+        "principal.add" => -1,
         "policy.activate" => 2,
         _ => 0,
     };
@@ -139,6 +141,8 @@ struct Desk {
     client: Client,
     url: String,
     token: String,
+    /// The token of the same user in the workspace `global`.
+    global_token: String,
     document: Value,
     /// Calls to `acme.desk` that reached its worker. The worker never responds.
     called: Mutex<mpsc::UnboundedReceiver<Call>>,
@@ -158,6 +162,8 @@ impl Desk {
             .chain(granted)
             .collect();
         let token = world.ask(&words)["token"].as_str().unwrap().to_owned();
+        let global_token =
+            text(&world.ask(&[&words[..], &["--workspace", "global"]].concat())["token"]);
         let called = Mutex::new(worker(&world).await);
         let mut desk = Self {
             called,
@@ -165,6 +171,7 @@ impl Desk {
             world,
             url,
             token,
+            global_token,
             document: Value::Null,
         };
         desk.document = desk.get("/openapi.json").await;
@@ -207,7 +214,12 @@ impl Desk {
             url.query_pairs_mut().extend_pairs(&example.query);
         }
         let request = self.client.request(example.method.clone(), url);
-        let mut request = request.bearer_auth(&self.token);
+        let is_global = example.operation.starts_with("workspace.");
+        let mut request = request.bearer_auth(if is_global {
+            &self.global_token
+        } else {
+            &self.token
+        });
         for (name, value) in &example.headers {
             request = request.header(name, value);
         }
@@ -295,6 +307,14 @@ impl Desk {
                 let real = self.blocked().await;
                 raised(&self.world, &real[EXECUTION]).await;
                 real
+            }
+            "principal.reinstate" => {
+                let revoke = Self::post(
+                    "/v1/principal.revoke",
+                    &examples::input(OperationName::PrincipalReinstate).into(),
+                );
+                assert_eq!(self.send(&revoke).await.0, 200);
+                Real::new()
             }
             "execution.retry" => self.submit(FAILS, &[], "failed").await,
             "execution.resolve" => self.unanswered().await,

@@ -100,6 +100,15 @@ pub async fn cause(stage: &Stage, around: &mut Around, code: Code) -> Cause {
         | Code::HoldNotFound
         | Code::ScheduleNotFound
         | Code::PolicyNotFound => of_access_and_lookup(around, code),
+        Code::WorkspaceExists => {
+            let input =
+                json!({ "name": WORKSPACE, "adminId": "ada", "adminToken": "5e".repeat(32) });
+            caused(
+                crate::transports::ROOT,
+                OperationName::WorkspaceCreate,
+                input,
+            )
+        }
         Code::PrincipalNotFound => caused(
             "admin",
             OperationName::PrincipalRevoke,

@@ -53,7 +53,7 @@ impl Around {
 #[tokio::test]
 async fn every_code_that_a_caller_can_trigger_is_returned_over_each_transport() {
     let stage = Stage::set().await;
-    stage.revoke("gone").await;
+    stage.expire("gone").await;
     let mut around = Around::set(&stage).await;
     let mut never = Vec::new();
     for code in Code::ALL {

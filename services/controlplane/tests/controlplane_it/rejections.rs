@@ -203,7 +203,10 @@ pub fn refused(shown: &Shown, operation: OperationName) -> (Request, Code) {
             let input = json!({ "principalId": "nobody" });
             (Request::of("admin", input), Code::PrincipalNotFound)
         }
-        OperationName::PrincipalList => (Request::of("submitter", json!({})), Code::Forbidden),
+        OperationName::PrincipalList
+        | OperationName::AccessList
+        | OperationName::WorkspaceCreate
+        | OperationName::WorkspaceList => (Request::of("submitter", json!({})), Code::Forbidden),
         OperationName::ScheduleCreate => {
             let mut input = yearly("every-year");
             input["timeZone"] = json!("Europe/Berln");

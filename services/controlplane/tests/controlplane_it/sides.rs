@@ -318,7 +318,17 @@ fn role(operation: Op) -> &'static str {
 
 /// Operations that create an object or do not refer to an existing one. They cannot be tried on objects of the
 /// other workspace.
-pub const NAMES_NOTHING: [Op; 19] = [
+pub const NAMES_NOTHING: [Op; 29] = [
+    Op::PrincipalChange,
+    Op::PrincipalGet,
+    Op::PrincipalRevoke,
+    Op::PrincipalRotate,
+    Op::AccessList,
+    Op::PrincipalAdd,
+    Op::PrincipalList,
+    Op::PrincipalReinstate,
+    Op::WorkspaceCreate,
+    Op::WorkspaceList,
     Op::IntentSubmit,
     Op::SkillInstall,
     Op::SkillList,

@@ -21,7 +21,7 @@ use tempfile::TempDir;
 use testkit::user_client::UserClient;
 use tokio::time::Instant;
 
-use crate::transports::{Newcomer, PATIENCE, Plane, WORKSPACE};
+use crate::transports::{Newcomer, PATIENCE, Plane, ROOT, WORKSPACE};
 
 const SIGNER: [u8; 32] = [7; 32];
 
@@ -30,8 +30,12 @@ pub const SKILL: &str = "test.desk";
 const PUBLISHER: &str = "test";
 const PROVENANCE: &str = "ci:test/desk";
 
-/// Principals in addition to the three that `up` creates, with their `user add` options.
-const NEWCOMERS: [(&str, &[&str]); 7] = [
+/// Principals in addition to those that `up` creates, with their `user add` options.
+const NEWCOMERS: [(&str, &[&str]); 8] = [
+    (
+        ROOT,
+        &["--grant", "workspace.create", "--grant", "workspace.list"],
+    ),
     ("reporter", &["--role", "worker"]),
     ("both", &["--role", "submitter", "--role", "approver"]),
     ("alone", &["--role", "submitter", "--role", "operator"]),
@@ -84,7 +88,7 @@ impl Blocked {
 impl Stage {
     pub async fn set() -> Self {
         let newcomers = NEWCOMERS.map(|(id, may)| Newcomer {
-            workspace: WORKSPACE.to_owned(),
+            workspace: if id == ROOT { "global" } else { WORKSPACE }.to_owned(),
             id: id.to_owned(),
             may,
         });
@@ -195,11 +199,15 @@ impl Stage {
         ids
     }
 
-    /// Revokes a principal's tokens and waits until intake and the projector reject them.
-    pub async fn revoke(&self, who: &str) {
-        self.plane
-            .world
-            .ask(&["user", "revoke", who, "--workspace", WORKSPACE]);
+    /// Makes a principal's tokens expire, and waits until intake and the projector reject them. Unlike a revocation,
+    /// this keeps its broker user.
+    pub async fn expire(&self, who: &str) {
+        crate::cli::edit_json(self.plane.world.path("principals.json"), |file| {
+            let credentials = file["principals"].as_array_mut().unwrap().iter_mut();
+            for credential in credentials.filter(|it| it["id"] == who) {
+                credential["notAfter"] = json!("2020-01-01T00:00:00.000Z");
+            }
+        });
         let until = Instant::now() + PATIENCE;
         for operation in [OperationName::ExecutionList, OperationName::ExecutionCancel] {
             while self.plane.ask(who, operation, &json!({})).await.status != 401 {

@@ -30,6 +30,9 @@ use crate::{
 /// The workspace that `up` creates.
 pub const WORKSPACE: &str = "demo";
 
+/// The only principal of [`crate::stage::Stage`] that belongs to the workspace `global`.
+pub const ROOT: &str = "root";
+
 /// The timeout for every wait in these tests.
 pub const PATIENCE: Duration = Duration::from_mins(1);
 
@@ -112,7 +115,7 @@ impl Plane {
     pub async fn open(options: &[&str], newcomers: &[Newcomer]) -> Self {
         // Fails harmlessly if another test has already installed the provider.
         let _ = rustls::crypto::ring::default_provider().install_default();
-        let mut world = World::up_with(options).await;
+        let mut world = World::up_with_provider(options).await;
         let mut tokens: BTreeMap<(String, String), String> = BTreeMap::new();
         for Newcomer { workspace, id, may } in newcomers {
             let mut words = vec!["user", "add", id, "--workspace", workspace];
@@ -223,6 +226,11 @@ impl Plane {
         input: &Value,
         key: Option<&str>,
     ) -> Reply {
+        let workspace = if who == ROOT {
+            WorkspaceId::GLOBAL
+        } else {
+            workspace
+        };
         let body = serde_json::to_vec(input).unwrap();
         let mut headers = vec![("traceparent", TRACEPARENT)];
         headers.extend(key.map(|key| ("idempotency-key", key)));

@@ -75,12 +75,12 @@ async fn a_user_can_be_added_rotated_and_revoked_without_a_restart() {
     assert!(!world.file("principals.json").contains(&third));
 
     let revoked = world.type_in(&["user", "revoke", "maria"]);
-    revoked.exits(0).stdout_has("hold place --actor maria");
+    revoked.exits(0).stdout_has("0 unfinished executions held");
     until_rejected(&world, &third).await;
     world
         .type_in(&["user", "revoke", "maria"])
         .exits(1)
-        .stderr_has("admin, approver, submitter");
+        .stderr_has("admin, approver, desktop-agent, submitter");
     world
         .type_in(&["user", "add", "maria", "--role", "root"])
         .exits(2)

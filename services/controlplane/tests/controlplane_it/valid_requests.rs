@@ -228,6 +228,14 @@ pub async fn valid(
             Request::of("admin", input).typed(&words)
         }
         OperationName::HoldList => Request::of("admin", json!({})).typed(&["hold", "list"]),
+        OperationName::AccessList => Request::of("admin", json!({ "kind": "restore" })),
+        OperationName::WorkspaceCreate => {
+            let name = format!("over-{transport:?}").to_lowercase();
+            let token = contracts::canonical::Digest::of(name.as_bytes());
+            let input = json!({ "name": name, "adminId": "ada", "adminToken": token });
+            Request::of(crate::transports::ROOT, input)
+        }
+        OperationName::WorkspaceList => Request::of(crate::transports::ROOT, json!({ "limit": 1 })),
         OperationName::PrincipalAdd => {
             let id = format!("added-over-{transport:?}");
             Request::of("admin", json!({ "principalId": id, "type": "agent" }))

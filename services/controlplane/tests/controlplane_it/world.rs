@@ -47,7 +47,15 @@ impl World {
         let file = directory.path().join("notices.json");
         fs::write(&file, r#"{"destinations": {}}"#).unwrap();
         let options = ["--notices", file.to_str().unwrap()];
+        crate::provider::configure(directory.path());
         Self::launch(up_command(directory.path(), &options), directory).await
+    }
+
+    /// Starts a control plane that also accepts the tokens of [`crate::provider`].
+    pub async fn up_with_provider(options: &[&str]) -> Self {
+        let directory = directory();
+        crate::provider::configure(directory.path());
+        Self::launch(up_command(directory.path(), options), directory).await
     }
 
     pub async fn up_with(options: &[&str]) -> Self {
@@ -190,7 +198,10 @@ fn up_command(directory: &Path, options: &[&str]) -> Command {
     }
     words.extend(["--data", data.to_str().unwrap()]);
     words.extend(options);
-    command(&words)
+    let mut up = command(&words);
+    let providers = Some(directory.join(crate::provider::FILE)).filter(|it| it.exists());
+    up.envs(providers.map(|file| ("CONTROL_PLANE_IDENTITY_PROVIDERS_FILE", file)));
+    up
 }
 
 async fn start(directory: &Path, command: Command) -> Process {

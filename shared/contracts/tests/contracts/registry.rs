@@ -79,7 +79,15 @@ fn without_grants_nothing_is_allowed() {
         let grant = operation.entry().grant;
         check(operation, &[], &json!({}), Some(grant));
         check(operation, &[grant], &json!({}), None);
-        let others = Grant::ALL.into_iter().filter(|other| *other != grant);
+        let own = operation.entry().own_grant;
+        if let Some(own) = own {
+            check(operation, &[own], &json!({}), None);
+            let limited = actor(ActorType::User, &[own]);
+            assert!(operation.entry().owner_limit(&limited).is_some());
+        }
+        let others = Grant::ALL
+            .into_iter()
+            .filter(|other| *other != grant && Some(*other) != own);
         let including = [Grant::ExecutionSignal, Grant::ExecutionApprove];
         let (including, others): (Vec<_>, Vec<_>) =
             others.partition(|it| grant == Grant::ExecutionComment && including.contains(it));
@@ -118,7 +126,12 @@ fn an_agent_cannot_approve_or_resolve_regardless_of_its_grants() {
 }
 
 /// The grants that an agent can never hold.
-const DENIED_TO_AGENTS: [Grant; 2] = [Grant::ExecutionApprove, Grant::ExecutionResolve];
+const DENIED_TO_AGENTS: [Grant; 4] = [
+    Grant::ExecutionApprove,
+    Grant::ExecutionResolve,
+    Grant::PrincipalManage,
+    Grant::WorkspaceCreate,
+];
 
 #[test]
 fn an_external_planner_needs_only_the_draft_grant() {
@@ -282,7 +295,10 @@ fn the_grants_page_matches_the_committed_file() {
                     format!("; with `{member}`, also `{grant}` for other principals' requests")
                 }
             });
-        let all: Vec<String> = variations.collect();
+        let own = operation
+            .own_grant
+            .map(|it| format!("; or `{it}` for the caller's own work"));
+        let all: Vec<String> = own.into_iter().chain(variations).collect();
         let sufficient = operation
             .grant
             .implied_by()
@@ -313,7 +329,8 @@ from the operation registry.
 {operations}
 
 A role is a set of grants. No role includes `act-as`. Regardless of its roles, an agent never holds
-`execution.approve` or `execution.resolve`, and holds `schedule.create` only if it is granted explicitly.
+`execution.approve`, `execution.resolve`, `principal.manage` or `workspace.create`, and holds `schedule.create` only if
+it is granted explicitly.
 
 | role | does | grants |
 | --- | --- | --- |

@@ -183,7 +183,7 @@ impl Run {
             if step.open_block().is_some() {
                 step.block = None;
             }
-            step.held = None;
+            step.clear_delay();
         }
     }
 

@@ -207,6 +207,12 @@ pub struct CountedVote {
 }
 
 impl Block {
+    /// Returns whether this approver has voted. A vote by an earlier principal with the same name is not theirs.
+    pub fn has_vote_by(&self, approver: &Actor) -> bool {
+        let vote = self.votes.get(approver.acting_principal());
+        vote.is_some_and(|vote| vote.by.name_since >= approver.name_since)
+    }
+
     /// Returns whether the quorum has been reached.
     pub fn has_quorum(&self) -> bool {
         u32::try_from(self.votes.len()).unwrap_or(u32::MAX) >= self.opened.approval.quorum

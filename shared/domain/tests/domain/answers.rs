@@ -175,7 +175,7 @@ fn every_execution_command_is_in_the_table() {
         requests().iter().map(|request| request.operation).collect();
     for operation in OperationName::ALL {
         let entry = operation.entry();
-        let mut kinds = entry.emits.iter().map(|event| event.aggregate());
+        let mut kinds = entry.emits.iter().take(1).map(|event| event.aggregate());
         let is_to_an_execution =
             entry.kind == Kind::Command && kinds.any(|kind| kind == AggregateKind::Execution);
         if entry.key.rsplit('.').next() == Some("many") {

@@ -230,8 +230,10 @@ fn the_random_histories_reach_every_kind_of_state() {
         EventName::StepAccepted,
         EventName::StepCompensated,
         EventName::StepReopened,
-        // The tests in `callers` and the simulation cover this one.
+        // The tests in `callers`, `revocation` and `concurrency`, and the simulation, cover these.
         EventName::CallerReported,
+        EventName::VoteLapsed,
+        EventName::StepQueued,
     ];
     for name in EventName::ALL {
         let of_an_execution = name.aggregate() == contracts::subject::AggregateKind::Execution;

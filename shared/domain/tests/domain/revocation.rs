@@ -47,9 +47,7 @@ fn a_quorum_that_included_a_lapsed_vote_needs_a_new_request() {
         .catalogue(|registry| registry.revoke("ann"))
         .approved("a", "bob")
         .when_woken(1)
-        .then(["a loses the vote of ann: Revoked"])
-        .when_timer(1)
-        .then(["a blocked"])
+        .then(["a loses the vote of ann: Revoked", "a blocked"])
         .then_idempotent();
     let reason = latest_reason(&asked_again);
     assert!(
@@ -82,9 +80,7 @@ fn a_running_attempt_finishes_but_its_retry_needs_a_valid_vote() {
         .then_nothing()
         .when_failed("a")
         .when_timer_at(1, 10 * SECOND)
-        .then(["a loses the vote of ann: Revoked"])
-        .when_timer(1)
-        .then(["a blocked"]);
+        .then(["a loses the vote of ann: Revoked", "a blocked"]);
 }
 
 #[test]
@@ -105,7 +101,7 @@ fn a_vote_lapses_only_if_a_grant_that_it_needed_is_removed() {
 fn a_vote_on_behalf_of_another_lapses_if_either_principal_is_revoked() {
     for revoked in ["ann", "bob"] {
         given_blocked(assist().quorum(2))
-            .approved("a", "ann/bob")
+            .when_approved("a", "ann/bob")
             .catalogue(|registry| registry.revoke(revoked))
             .when_woken(1)
             .then(["a loses the vote of bob: Revoked"]);

@@ -59,6 +59,7 @@ pub(super) struct Link {
     pub health_denial: LastDenial,
     replies: Replies,
     pub pipelines: Replies,
+    pub skill_replies: Replies,
 }
 
 impl Link {
@@ -123,6 +124,7 @@ impl Link {
             health_denial: LastDenial::default(),
             replies: Replies::new(""),
             pipelines: Replies::new(FINAL_REPLY_SUFFIX),
+            skill_replies: Replies::new(".>"),
         })
     }
 

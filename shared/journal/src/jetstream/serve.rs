@@ -2,6 +2,7 @@
 
 use async_nats::{Client, Request as BrokerRequest, Subject, Subscriber, client::RequestErrorKind};
 use async_trait::async_trait;
+use contracts::subject::SKILL_ROOT;
 use futures::StreamExt as _;
 use tokio::time::Duration;
 
@@ -9,6 +10,7 @@ use super::{
     call::{READ_TIMEOUT, with_retries},
     headers::{header_map, header_pairs},
     link::Link,
+    skill_call,
 };
 use crate::{
     Unavailable,
@@ -45,11 +47,16 @@ pub(super) async fn request(link: &Link, request: Request) -> Result<Reply, Requ
     {
         return Err(RequestError::NotConnected { subject });
     }
-    let sent = BrokerRequest::new()
-        .headers(headers)
-        .payload(payload)
-        .timeout(Some(timeout));
-    let response = link.client.send_request(subject.clone(), sent);
+    let response = async {
+        if subject.starts_with(SKILL_ROOT) {
+            return skill_call::send(link, &subject, headers, payload).await;
+        }
+        let sent = BrokerRequest::new()
+            .headers(headers)
+            .payload(payload)
+            .timeout(Some(timeout));
+        link.client.send_request(subject.clone(), sent).await
+    };
     let response = tokio::select! {
         biased;
         response = tokio::time::timeout(timeout, response) => response,

@@ -140,8 +140,7 @@ fn a_lapsed_vote_is_marked_and_cancels_the_approval_that_it_completed() {
         .at(MINUTE)
         .catalogue(|registry| registry.revoke("ann"))
         .when_woken(1)
-        .when_timer(1)
-        .then(["a blocked"]);
+        .then(["a loses the vote of ann: Revoked", "a blocked"]);
     let (mut approvals, mut state) = (Approvals::default(), Execution::NeverReceived);
     for recorded in &world.log {
         state = state.evolve(recorded);

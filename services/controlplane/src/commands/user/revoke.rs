@@ -119,7 +119,7 @@ async fn revoke_in_file(
     }
     let password = password_file(&location.workspace, id);
     if location.belongs_to_context(global) {
-        // A later user with this name must get a new password. The file exists only after `up` has been restarted.
+        // A later user with this name must get a new password. `up` may be stopped, or may have deleted it already.
         let _ = fs::remove_file(global.context_sibling("secrets").join(password));
     } else {
         lines.push(format!(

@@ -51,7 +51,7 @@ pub(super) fn resolved(known: &mut ExecutionState, event: &Arc<StepResolved>) ->
             step.report = None;
             step.failure = None;
             step.awaits_worker_since = None;
-            step.held = None;
+            step.clear_delay();
             step.block = step
                 .block
                 .take()
@@ -381,6 +381,7 @@ fn reset_for_retry(step: &Step, is_repeated: bool, keeps_reports: bool) -> Step 
         block: block.filter(|it| it.has_quorum() && !is_repeated),
         awaits_worker_since: None,
         held: None,
+        queued: None,
         is_rejected: false,
         ..step.clone()
     }

@@ -236,14 +236,14 @@ pub(super) fn approved(
         && !is_author
         && matches_plan
         && matches_inputs;
-    if counts {
+    if counts && !block.has_vote_by(&event.by) {
+        let vote = CountedVote {
+            by: event.by.clone(),
+            at: recorded.time(),
+        };
         block
             .votes
-            .entry(event.by.acting_principal().clone())
-            .or_insert_with(|| CountedVote {
-                by: event.by.clone(),
-                at: recorded.time(),
-            });
+            .insert(event.by.acting_principal().clone(), vote);
     }
     Ok(())
 }

@@ -36,8 +36,7 @@ pub fn approve(
 ) -> Decision {
     let block = step(known, &ballot.step).and_then(|step| step.block.as_ref());
     let voted = block.is_some_and(|block| {
-        block.votes.contains_key(ballot.by.acting_principal())
-            && ballot.block.is_none_or(|id| id == block.opened.block_id)
+        block.has_vote_by(&ballot.by) && ballot.block.is_none_or(|id| id == block.opened.block_id)
     });
     if voted {
         // A second approval by the same approver is idempotent.

@@ -1,0 +1,178 @@
+//! The effect of revoking a principal on its executions, votes and schedules.
+
+use serde_json::{Value, json};
+
+use crate::{
+    agent::eventually,
+    cli::{HELLO, HELLO_MESSAGE},
+    provider::approver_token,
+    remote_users::{add, remotely},
+    users::as_user,
+    world::{Answer, World},
+};
+
+const TWO_VOTES: &str = r#"@id("two") @quorum("2") @reason("two people review it")
+forbid (principal, action == Action::"runAutonomous", resource == SkillAction::"core.echo/echo");"#;
+
+const SIGNAL_THEN_ECHO: &str = r#"{"steps":[{"id":"pause","uses":"core.signal/wait","with":{"name":"go"}},
+    {"id":"hello","uses":"core.echo/echo","needs":["pause"],"with":{}}]}"#;
+
+fn voters(world: &World, id: &str) -> Value {
+    let record = world.ask(&["execution", "get", id]);
+    let votes = record["execution"]["steps"][0]["approval"]["votes"]
+        .as_array()
+        .cloned();
+    votes
+        .into_iter()
+        .flatten()
+        .map(|it| it["by"].clone())
+        .collect()
+}
+
+#[tokio::test]
+async fn votes_lapse_when_the_approver_is_revoked_or_loses_the_role() {
+    let world = World::up_with_provider(&[]).await;
+    let bundle = world.write_default_bundle();
+    std::fs::write(bundle.join("two.cedar"), TWO_VOTES).unwrap();
+    world.ask(&["policy", "activate", bundle.to_str().unwrap()]);
+    let id = world.submit(&["Say hello", "--draft", HELLO_MESSAGE]);
+    world.wait_until(&id, "execution.step.blocked").await;
+    let vote = |name: &str, token: &str| {
+        as_user(&world, name, token, &["execution", "approve", &id, "--yes"])
+    };
+    let until_no_votes =
+        async || eventually(|| (voters(&world, &id) == json!([])).then_some(())).await;
+
+    let signed = approver_token("ann");
+    vote("acme:ann", &signed).exits(0);
+    let preview = || remotely(&world, &["user", "revoke", "acme:ann", "--dry-run"]);
+    eventually(|| Some(preview()).filter(|it| it.out.contains(&id)))
+        .await
+        .stdout_has("1 vote withdrawn");
+    assert_eq!(voters(&world, &id), json!(["acme:ann"]));
+    remotely(&world, &["user", "revoke", "acme:ann"]).exits(0);
+    until_no_votes().await;
+    vote("acme:ann", &signed).exits(1).stderr_has("revoked");
+
+    let bob = add(&world, "bob", &["--role", "approver"]);
+    vote("bob", &bob).exits(0);
+    remotely(&world, &["user", "change", "bob", "--role", "viewer"]).exits(0);
+    until_no_votes().await;
+
+    remotely(&world, &["user", "reinstate", "acme:ann"]).exits(0);
+    remotely(&world, &["user", "change", "bob", "--role", "approver"]).exits(0);
+    vote("acme:ann", &signed).exits(0);
+    vote("bob", &bob).exits(0);
+    world.watch(&id).exits(0);
+    world.replays_without_differences();
+
+    let report = world.type_in(&["--as", "admin", "report", "approvals", "--since", "1h"]);
+    assert_eq!(
+        report.exits(0).out.matches("lapsed").count(),
+        2,
+        "{}",
+        report.out
+    );
+    let evidence = world.scratch("evidence.json");
+    world.ask(&["evidence", "get", &id, "--output", &evidence]);
+    let key = world.context_field("/checkpointKey");
+    let verified = world.type_in(&["evidence", "verify", &evidence, "--key", &key]);
+    verified.exits(0).stdout_has("the approver was revoked");
+    // The evidence names only the principals that took part.
+    let evidence = std::fs::read_to_string(evidence).unwrap();
+    assert!(evidence.contains(".bob.") && !evidence.contains(".desktop-agent."));
+}
+
+#[tokio::test]
+async fn a_revoked_agents_work_is_held_and_its_successor_inherits_nothing() {
+    let world = World::up().await;
+    let options = [
+        "--type",
+        "agent",
+        "--role",
+        "agent",
+        "--grant",
+        "schedule.create",
+    ];
+    let old = add(&world, "bot", &options);
+    let bot =
+        |token: &str, words: &[&str]| as_user(&world, "bot", token, &[&["--json"], words].concat());
+    let id_of = |answer: Answer| {
+        answer.exits(0).json()["executionId"]
+            .as_str()
+            .unwrap()
+            .to_owned()
+    };
+    let submit = [
+        "intent",
+        "submit",
+        "Later",
+        "--draft",
+        SIGNAL_THEN_ECHO,
+        "--key",
+        "one",
+    ];
+    let id = id_of(bot(&old, &submit));
+    bot(
+        &old,
+        &[
+            "schedule",
+            "create",
+            "yearly",
+            "Hi",
+            "--cron",
+            "0 0 1 1 *",
+            "--draft",
+            HELLO,
+        ],
+    )
+    .exits(0);
+    world.wait_until(&id, "execution.step.started").await;
+    let preview = || remotely(&world, &["user", "revoke", "bot", "--dry-run"]);
+    eventually(|| Some(preview()).filter(|it| it.out.contains(&id) && it.out.contains("yearly")))
+        .await;
+    bot(&old, &["execution", "get", &id]).exits(0);
+
+    let revoked = remotely(&world, &["user", "revoke", "bot", "--reason", "it loops"]);
+    revoked
+        .exits(0)
+        .stdout_has_all(&[&id, "1 schedule stopped", "hold lift --revoked bot"]);
+    world.ask(&["execution", "signal", &id, "go"]);
+    world.wait_until(&id, "execution.held").await;
+    world
+        .type_in(&["hold", "list"])
+        .stdout_has_all(&["revoked:bot", "it loops"]);
+
+    let new = add(&world, "bot", &options);
+    assert_eq!(bot(&old, &["execution", "list"]).code, 1);
+    assert_eq!(
+        bot(&new, &["execution", "list"]).exits(0).json()["total"],
+        0
+    );
+    assert_eq!(bot(&new, &["schedule", "list"]).exits(0).json()["total"], 0);
+    for (words, code) in [
+        (&["execution", "get", &id][..], "EXECUTION_NOT_FOUND"),
+        (&["execution", "cancel", &id], "EXECUTION_NOT_FOUND"),
+        (&["schedule", "disable", "yearly"], "SCHEDULE_NOT_FOUND"),
+        (&submit, "IDEMPOTENCY_CONFLICT"),
+    ] {
+        as_user(&world, "bot", &new, words)
+            .exits(1)
+            .stderr_has(code);
+    }
+    let own = id_of(bot(&new, &["intent", "submit", "Now", "--draft", HELLO]));
+    bot(&new, &["execution", "watch", &own]).exits(0);
+    assert_eq!(
+        world.ask(&["execution", "get", &id])["execution"]["waitingFor"],
+        json!(["hold"])
+    );
+
+    world.ask(&["hold", "lift", "--revoked", "bot"]);
+    world.watch(&id).exits(0);
+    world
+        .type_in(&["hold", "lift", "--revoked", "bot"])
+        .exits(1)
+        .stderr_has("HOLD_NOT_FOUND");
+    world.replays_without_differences();
+    world.type_in(&["replay", &id]).exits(0);
+}

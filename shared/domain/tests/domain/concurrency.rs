@@ -1,0 +1,116 @@
+//! Tests for concurrency limits: which steps wait, and who holds the slots.
+
+use contracts::{
+    bundle::Bundle,
+    concurrency::{ConcurrencyLimit, SlotCall},
+    ids::ExecutionId,
+    operations::execution::WaitingFor,
+};
+use domain::slots::{self, Slots};
+use uuid::Uuid;
+
+use super::kit::{DAY, Registry, SECOND, World, at, given, given_running, retrying, step, wait};
+
+fn limit(registry: &mut Registry, limits: &[(&str, u32)]) {
+    registry.activate_bundle(Bundle {
+        concurrency: limits
+            .iter()
+            .map(|(of, max)| ((*of).to_owned(), *max))
+            .collect(),
+        ..Bundle::default()
+    });
+}
+
+fn full(mut world: World, is_full: bool) -> World {
+    world.limits_are_full = is_full;
+    world
+}
+
+fn call(step: &str, version: u64) -> SlotCall {
+    SlotCall {
+        step_id: step.parse().unwrap(),
+        version,
+    }
+}
+
+#[test]
+fn a_step_waits_visibly_for_its_most_specific_limit() {
+    for (limits, applied) in [
+        (&[("ops", 1)][..], "ops"),
+        (&[("ops", 1), ("ops/act", 5)], "ops/act"),
+    ] {
+        let world =
+            given(&[step("a"), wait("b", DAY)]).catalogue(|registry| limit(registry, limits));
+        let queued = full(world, true)
+            .started()
+            .then([
+                "run 1 started",
+                &format!("a queued for {applied}"),
+                "b started #1",
+            ])
+            .then_idempotent();
+        assert!(
+            queued
+                .record()
+                .waiting_for
+                .unwrap()
+                .contains(&WaitingFor::Capacity)
+        );
+        let started = full(queued, false).when_timer(1).then(["a started #1"]);
+        assert!(
+            !started
+                .record()
+                .waiting_for
+                .unwrap()
+                .contains(&WaitingFor::Capacity)
+        );
+    }
+}
+
+#[test]
+fn a_hold_applies_to_a_queued_retry_which_has_no_timer_of_its_own() {
+    let world = given(&[retrying("a", 3)]).catalogue(|registry| limit(registry, &[("ops", 1)]));
+    let queued = full(world.started().when_failed("a"), true)
+        .when_timer_at(1, 10 * SECOND)
+        .then(["a queued for ops"]);
+    assert_eq!(queued.waits(), []);
+    let held = queued
+        .catalogue(|registry| registry.hold("all"))
+        .when_timer(1)
+        .then(["held: a by all"]);
+    assert_eq!(held.record().waiting_for.unwrap(), [WaitingFor::Hold]);
+    held.catalogue(|registry| registry.lift("all"))
+        .when_timer(1)
+        .then(["a queued for ops"]);
+}
+
+#[test]
+fn a_slot_is_released_only_when_its_start_event_can_no_longer_be_stored() {
+    let running = given_running(&[step("a"), step("b")]).when_succeeded("b");
+    let (state, version) = (running.execution(), running.state.version());
+    assert!(!slots::is_finished(&call("a", version), state));
+    assert!(slots::is_finished(&call("b", version), state));
+    assert!(!slots::is_finished(&call("b", version + 1), state));
+}
+
+#[test]
+fn the_queue_gets_free_slots_before_a_newcomer() {
+    let [first, second, newcomer] = [1, 2, 3].map(|it| ExecutionId::of(Uuid::from_u128(it)));
+    let (mut slots, limit) = (
+        Slots::default(),
+        ConcurrencyLimit {
+            of: "ops".to_owned(),
+            max: 2,
+        },
+    );
+    assert_eq!(slots.reserve(&limit, &[first], at(0)), [first]);
+    assert_eq!(
+        slots.reserve(&limit, &[first, second, newcomer], at(0)),
+        [second]
+    );
+    assert!(!slots.claim(&limit, newcomer, &call("a", 5), at(0)));
+    assert!(slots.claim(&limit, second, &call("a", 5), at(0)));
+    let claimed = slots.clone();
+    assert!(slots.claim(&limit, second, &call("a", 5), at(0)) && slots == claimed);
+    assert!(!slots.claim(&limit, second, &call("b", 6), at(0)));
+}
