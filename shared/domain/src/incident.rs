@@ -105,8 +105,8 @@ pub fn advice(code: &str) -> &'static str {
              old backup, or whether a second broker is writing to the same log."
         }
         "SCHEDULE_REFUSED" => {
-            "A schedule cannot submit its intent, and skips every run until you fix the cause. Add its owner \
-             again, give the owner the missing grant, or have another user recreate the schedule. Skipped runs \
+            "A schedule cannot submit its intent, and skips every run until you fix the cause. Give its owner \
+             the missing grant, or recreate the schedule if the owner was revoked. Skipped runs \
              are not repeated: `execution list --schedule` shows which runs started. Then resolve the incident."
         }
         "SCHEDULE_MISSED" => {

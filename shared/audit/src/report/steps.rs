@@ -20,7 +20,7 @@ use terminal::screen::truncate_text;
 use super::{Cells, RowSource, actor_cells, cell, period::Period};
 
 /// The events that the rows are built from.
-pub const EVENTS: [EventName; 9] = [
+pub const EVENTS: [EventName; 10] = [
     EventName::IntentReceived,
     EventName::PlanVerified,
     EventName::PlanRejected,
@@ -28,6 +28,7 @@ pub const EVENTS: [EventName; 9] = [
     EventName::StepBlocked,
     EventName::ExecutionApproved,
     EventName::ExecutionRejected,
+    EventName::VoteLapsed,
     EventName::StepStarted,
     EventName::ExecutionCompleted,
 ];

@@ -9,6 +9,7 @@ use contracts::{
     operations::principal::{ChangeOutput, RevokeInput, Work},
     registry::OperationName,
 };
+use host::clock::{Ambient as _, System};
 use serde_json::json;
 use terminal::{
     screen::{count, shell_quote},
@@ -77,8 +78,10 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
         lines.push(work.as_ref().map_or_else(|| unknown.to_owned(), describe));
         if work.as_ref().is_none_or(|work| work.execution_count > 0) {
             let (prefix, id) = (global.command_prefix(), shell_quote(id.as_str()));
+            // The time excludes the executions of a later user with this name.
+            let now = System.now();
             lines.push(format!(
-                "to cancel the executions: {prefix} execution cancel --actor {id}\n\
+                "to cancel the executions: {prefix} execution cancel --actor {id} --until {now}\n\
                  to let them continue: {prefix} hold lift --revoked {id}"
             ));
         }
