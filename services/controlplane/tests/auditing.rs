@@ -11,9 +11,6 @@
 #[path = "controlplane_it/cli.rs"]
 #[expect(dead_code, reason = "these tests need no control plane")]
 mod cli;
-#[path = "controlplane_it/provider.rs"]
-#[expect(dead_code, reason = "these tests need no control plane")]
-mod provider;
 #[path = "controlplane_it/world.rs"]
 #[expect(dead_code, reason = "these tests need no control plane")]
 mod world;

@@ -68,8 +68,6 @@ mod operator_mode;
 mod ownership;
 #[path = "controlplane_it/policy_commands.rs"]
 mod policy_commands;
-#[path = "controlplane_it/provider.rs"]
-mod provider;
 #[path = "controlplane_it/queries.rs"]
 mod queries;
 /// The reference contract, read by the same code as in the tests of `contracts`.

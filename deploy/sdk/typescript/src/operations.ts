@@ -9,19 +9,20 @@ export type Code =
   "ACTOR_MISMATCH" | "FORGED_REQUEST" | "WORKSPACE_MISMATCH" | "NOT_ELIGIBLE" | "REQUESTER_CANNOT_APPROVE" |
   "MAY_NOT_RESOLVE" | "OWNER_UNKNOWN" | "TOKEN_INVALID" | "NOT_FOUND" | "INTENT_NOT_FOUND" | "EXECUTION_NOT_FOUND" |
   "STEP_NOT_FOUND" | "PLAN_NOT_FOUND" | "RUN_NOT_FOUND" | "SKILL_NOT_FOUND" | "POLICY_NOT_FOUND" |
-  "INCIDENT_NOT_FOUND" | "HOLD_NOT_FOUND" | "SCHEDULE_NOT_FOUND" | "METHOD_NOT_ALLOWED" | "IDEMPOTENCY_CONFLICT" |
-  "ALREADY_STARTED" | "EXECUTION_ENDED" | "EXECUTION_CORRUPT" | "NOT_AWAITING_DRAFT" | "DRAFT_REQUIRED" |
-  "NOT_VERIFIED" | "MODE_NOT_PERMITTED" | "RUN_ENDED" | "NOT_RUNNING" | "NOT_PAUSED" | "NOT_FAILED" |
-  "RETRY_NOT_PERMITTED" | "MAY_HAVE_BEEN_DONE" | "NOTHING_TO_RESOLVE" | "ALREADY_RESOLVED" | "ALREADY_SIGNALLED" |
+  "INCIDENT_NOT_FOUND" | "HOLD_NOT_FOUND" | "PRINCIPAL_NOT_FOUND" | "SCHEDULE_NOT_FOUND" | "METHOD_NOT_ALLOWED" |
+  "IDEMPOTENCY_CONFLICT" | "ALREADY_STARTED" | "EXECUTION_ENDED" | "EXECUTION_CORRUPT" | "NOT_AWAITING_DRAFT" |
+  "DRAFT_REQUIRED" | "NOT_VERIFIED" | "MODE_NOT_PERMITTED" | "RUN_ENDED" | "NOT_RUNNING" | "NOT_PAUSED" | "NOT_FAILED"
+  | "RETRY_NOT_PERMITTED" | "MAY_HAVE_BEEN_DONE" | "NOTHING_TO_RESOLVE" | "ALREADY_RESOLVED" | "ALREADY_SIGNALLED" |
   "STEP_NOT_IN_FLIGHT" | "ALREADY_REPORTED" | "NO_OPEN_BLOCK" | "APPROVAL_EXPIRED" | "PLAN_HASH_REQUIRED" |
-  "PLAN_HASH_MISMATCH" | "INPUTS_DIGEST_MISMATCH" | "POLICY_NOT_ACTIVE" | "SKILL_VERSION_CONFLICT" | "SCHEDULE_EXISTS"
-  | "TOO_MANY_SCHEDULES" | "ANSWER_TOO_LARGE" | "BODY_TOO_LARGE" | "UNSUPPORTED_MEDIA_TYPE" | "PLAN_REJECTED" |
-  "POLICY_REFUSED" | "BATCH_INCOMPLETE" | "NOT_SUPPORTED_YET" | "RATE_LIMITED" | "NOT_SIGNED" | "INTERNAL" |
-  "LOG_UNAVAILABLE" | "SERVICE_UNAVAILABLE" | "TOKEN_UNVERIFIABLE" | "POSITION_NOT_REACHED" | "OUTCOME_PENDING" |
-  "SIGNATURE_INVALID" | "SIGNATURE_MISSING" | "SIGNATURE_EXPIRED" | "MANIFEST_INVALID" | "SCHEMA_VERSION_INVALID" |
-  "PUBLISHER_UNTRUSTED" | "KEY_UNTRUSTED" | "PROVENANCE_UNTRUSTED" | "ARTIFACT_DIGEST_MISMATCH" |
-  "CONTRACTS_SPEC_VERSION_MISSING" | "CONTRACTS_SPEC_TOO_OLD" | "CONTRACTS_SPEC_TOO_NEW" |
-  "CONTROL_PLANE_VERSION_MISSING" | "CONTROL_PLANE_TOO_OLD" | "CONTROL_PLANE_TOO_NEW" | "CAPABILITY_MISSING";
+  "PLAN_HASH_MISMATCH" | "INPUTS_DIGEST_MISMATCH" | "POLICY_NOT_ACTIVE" | "SKILL_VERSION_CONFLICT" |
+  "PRINCIPAL_EXISTS" | "PRINCIPAL_UNCHANGEABLE" | "WORKSPACE_EXISTS" | "SCHEDULE_EXISTS" | "TOO_MANY_SCHEDULES" |
+  "ANSWER_TOO_LARGE" | "BODY_TOO_LARGE" | "UNSUPPORTED_MEDIA_TYPE" | "PLAN_REJECTED" | "POLICY_REFUSED" |
+  "BATCH_INCOMPLETE" | "NOT_SUPPORTED_YET" | "RATE_LIMITED" | "NOT_SIGNED" | "INTERNAL" | "LOG_UNAVAILABLE" |
+  "SERVICE_UNAVAILABLE" | "TOKEN_UNVERIFIABLE" | "POSITION_NOT_REACHED" | "OUTCOME_PENDING" | "SIGNATURE_INVALID" |
+  "SIGNATURE_MISSING" | "SIGNATURE_EXPIRED" | "MANIFEST_INVALID" | "SCHEMA_VERSION_INVALID" | "PUBLISHER_UNTRUSTED" |
+  "KEY_UNTRUSTED" | "PROVENANCE_UNTRUSTED" | "ARTIFACT_DIGEST_MISMATCH" | "CONTRACTS_SPEC_VERSION_MISSING" |
+  "CONTRACTS_SPEC_TOO_OLD" | "CONTRACTS_SPEC_TOO_NEW" | "CONTROL_PLANE_VERSION_MISSING" | "CONTROL_PLANE_TOO_OLD" |
+  "CONTROL_PLANE_TOO_NEW" | "CAPABILITY_MISSING";
 
 /** A validation error in a draft. All errors are reported together. */
 export interface Finding {
@@ -50,6 +51,63 @@ export interface Problem {
   traceId?: string;
   /** The problem type: `urn:control-plane:problem:<code>`. */
   type: string;
+}
+
+/** What an access record reports. A `dropped` record counts the occurrences or records that a limit discarded. */
+export type AccessKind = "denied" | "sign_in_failed" | "payload_read" | "export" | "backup" | "restore" | "dropped";
+
+/**
+ * `controlPlane.access.list`: Lists denied requests, failed sign-ins, reads of other principals' payloads, exports,
+ * backups and restores, in the order they were stored. The list contains the records of the caller's workspace and
+ * those that belong to no workspace.
+ */
+export interface AccessListInput {
+  /** The `nextCursor` from the previous response. Use the same filters. */
+  cursor?: string;
+  kind?: AccessKind;
+  limit?: number;
+  /** Filters by the principal that made the request. */
+  principalId?: string;
+  /** Omits records whose last occurrence is before this time. */
+  since?: string;
+  /** Omits records whose first occurrence is at or after this time. */
+  until?: string;
+}
+
+/** How a request arrived. `broker` is a CLI command that connected directly to the broker. */
+export type AccessTransport = "http" | "nats" | "inbox" | "broker";
+
+/** One or more identical accesses. */
+export interface AccessRecord {
+  /** The time of the first occurrence. */
+  at: string;
+  /** The error code that the caller received, such as `FORBIDDEN`. */
+  code?: string;
+  /** The number of occurrences. No occurrence is counted in more than one record. */
+  count: number;
+  executionId?: string;
+  kind: AccessKind;
+  /** The time of the last occurrence. */
+  lastAt: string;
+  /** The operation, the route of a feed or sign-in, or the command that connected to the broker. */
+  operation?: string;
+  /** The requester of the execution or schedule. */
+  ownerId?: string;
+  /** The principal that made the request, if it is known. */
+  principalId?: string;
+  /** A human-readable explanation. */
+  reason?: string;
+  scheduleId?: string;
+  transport?: AccessTransport;
+  /** Omitted if the caller is unknown, or if the access covers all workspaces. */
+  workspaceId?: string;
+}
+
+export interface AccessListOutput {
+  /** The records. A page can be empty even if it has a `nextCursor`. */
+  items: AccessRecord[];
+  /** The cursor for the next page. Omitted on the last page. */
+  nextCursor?: string;
 }
 
 /**
@@ -297,6 +355,77 @@ export interface ApprovalListOutput {
   position?: string;
   /** The total number of matching items, regardless of `limit`. */
   total: number;
+}
+
+/**
+ * `controlPlane.event.list`: Lists the workspace's events exactly as stored, including archived events and the shared
+ * skills, policies and holds of the `global` workspace. Catalog events come first, and each stream's events are in log
+ * order. Without `executionId`, the `execution.read` grant is also required.
+ */
+export interface EventListInput {
+  /**
+   * The `cursor` from the previous response. It never expires, but is rejected if the log no longer contains the events
+   * before it, for example after a restore.
+   */
+  cursor?: string;
+  /** Omits the events of other executions, and budget events. It does not filter catalog events. */
+  executionId?: string;
+  /** Whether to return the hashes that are needed to verify the events against a checkpoint. */
+  includeOmitted?: boolean;
+  limit?: number;
+  /** Omits events before this time. */
+  since?: string;
+  /** Filters by event name, such as `execution.approved`. */
+  types?: string[];
+  /** Omits events at or after this time. */
+  until?: string;
+  /**
+   * The log position to stop at. To read a consistent snapshot, pass the `position` of the first page. Defaults to the
+   * current end of the log.
+   */
+  upTo?: string;
+  /** Whether to wait a few seconds for new events if `cursor` is at the end of the log. Ignored with `upTo`. */
+  wait?: boolean;
+}
+
+/** An event exactly as stored. */
+export interface StoredEvent {
+  /** The headers, as name-value pairs. */
+  headers: unknown[][];
+  /** The base64-encoded payload. */
+  payload: string;
+  sequence: number;
+  /** The time the event was stored, according to the broker's clock. */
+  storedAt?: string;
+  stream: string;
+  subject: string;
+}
+
+/** Consecutive events that were omitted, represented only by their hashes. */
+export interface OmittedEvents {
+  /** The RFC 6962 leaf hash of each event. */
+  leaves: string[];
+  /** The sequence number of the first event. */
+  sequence: number;
+  stream: string;
+}
+
+export interface EventListOutput {
+  /** The cursor for the next page. On the last page, it can be saved to read newer events later. */
+  cursor: string;
+  /** Whether `cursor` is before `position`. */
+  hasMore: boolean;
+  /**
+   * The events. A page can be empty even if `hasMore` is true. Events that the server cannot decode are returned
+   * regardless of `types`, `since` and `until`.
+   */
+  items: StoredEvent[];
+  /** The events in this page's range that are not in `items`. Present if `includeOmitted` is true. */
+  omitted?: OmittedEvents[];
+  /** The log position that the list stops at. */
+  position?: string;
+  /** The number of streams that executions are partitioned across. */
+  streams: number;
 }
 
 /**
@@ -556,6 +685,11 @@ export type ActorType = "user" | "service" | "agent";
 export interface Actor {
   grants: string[];
   id: string;
+  /**
+   * Present if `id` or `via` previously belonged to a revoked principal: the catalog sequence at which the name was
+   * last reassigned. It distinguishes this actor from earlier ones with the same name.
+   */
+  nameSince?: number;
   type: ActorType;
   /** The principal that acted on behalf of this one using the `act-as` grant, if any. */
   via?: string;
@@ -579,7 +713,10 @@ export interface Hold {
   placedAt: string;
   placedBy: string;
   reason?: string;
-  /** The scope of the hold: `all`, `skill:<key>`, `publisher:<id>` or `actor:<id>`. */
+  /**
+   * The scope of the hold: `all`, `skill:<key>`, `publisher:<id>`, `actor:<id>`, or `revoked:<id>` for the work of a
+   * revoked principal.
+   */
   scope: string;
 }
 
@@ -638,6 +775,20 @@ export interface Doubt {
   /** A human-readable description of the problem and how to resolve it. */
   message: string;
   /** The time the first of these attempts ended. */
+  since: string;
+}
+
+/** An entry of a bundle's `concurrency` field. */
+export interface ConcurrencyLimit {
+  /** The maximum number of simultaneous calls. */
+  max: number;
+  /** The skill, as `skill.key`, or the action, as `skill.key/action`. */
+  of: string;
+}
+
+/** A step's wait for a slot. */
+export interface Queued {
+  limit: ConcurrencyLimit;
   since: string;
 }
 
@@ -719,6 +870,8 @@ export interface StepSummary {
    * none. Use `includePayloads` to list them.
    */
   outputDeviations?: number;
+  /** Present while the step is waiting for a free slot of a concurrency limit. */
+  queued?: Queued;
   /** The reasons for the verdict. */
   reasons?: string[];
   /**
@@ -746,7 +899,7 @@ export interface StepSummary {
 
 /** An external condition that an execution is waiting for. */
 export type WaitingFor =
-  "draft" | "start" | "approval" | "resume" | "retry" | "completion" | "time" | "hold" | "signal";
+  "draft" | "start" | "approval" | "resume" | "retry" | "completion" | "time" | "hold" | "signal" | "capacity";
 
 /** The current state of an execution, derived from its events. */
 export interface ExecutionRecord {
@@ -816,7 +969,7 @@ export interface ExecutionRecord {
 /** The state that an explanation describes. The values that most need attention are listed first. */
 export type Standing =
   "corrupt" | "failed" | "rejected" | "completed" | "stopping" | "paused" | "observed" | "in_doubt" | "held" |
-  "approval" | "draft" | "start" | "worker" | "completion" | "retry" | "time" | "resolved" | "working";
+  "approval" | "draft" | "start" | "worker" | "capacity" | "completion" | "retry" | "time" | "resolved" | "working";
 
 /** A one-sentence explanation of an execution's state. */
 export interface Explained {
@@ -1640,6 +1793,11 @@ export interface Trust {
 /** A policy bundle. Its ID is the SHA-256 digest of its canonical JSON. */
 export interface Bundle {
   /**
+   * The maximum number of simultaneous calls, by `skill.key` or `skill.key/action`. An action with its own entry does
+   * not count toward its skill's limit.
+   */
+  concurrency?: Record<string, number>;
+  /**
    * The inputs that policies can read as `context.inputs.<name>` and that budgets can count by. A skill's manifest maps
    * the inputs of its actions to these names.
    */
@@ -1916,6 +2074,184 @@ export interface PolicySimulateOutput {
   provisional: number;
 }
 
+export type Role =
+  "viewer" | "submitter" | "agent" | "planner" | "worker" | "approver" | "operator" | "auditor" | "admin" |
+  "user-admin" | "workspace-admin";
+
+/**
+ * `controlPlane.principal.add`: Adds a principal and issues its first token. A reused ID inherits nothing from the
+ * revoked principal. Not in the reference contract.
+ */
+export interface PrincipalAddInput {
+  /** Individual grants, such as `act-as`, or custom ones that only policies use, such as `team.finance`. */
+  grants?: string[];
+  /** The time from which the token is rejected. */
+  notAfter?: string;
+  principalId: string;
+  /** For an agent, the default is `agent`, which also replaces `submitter`. */
+  roles?: Role[];
+  type: ActorType;
+}
+
+/** Where a principal is defined. */
+export type PrincipalSource = "api" | "file" | "provider";
+
+export interface TokenSummary {
+  /** The time from which the token is rejected. Absent if it does not expire. */
+  notAfter?: string;
+}
+
+export interface PrincipalSummary {
+  addedAt?: string;
+  /** The grants that were assigned individually. */
+  grants: string[];
+  id: string;
+  /** Present if the principal is revoked. */
+  revokedAt?: string;
+  roles: string[];
+  source: PrincipalSource;
+  /** The principal's tokens, earliest expiry first. */
+  tokens: TokenSummary[];
+  /** Absent for a user of an identity provider. */
+  type?: ActorType;
+}
+
+export interface PrincipalAddOutput {
+  /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
+  position?: string;
+  principal: PrincipalSummary;
+  /** The bearer token. It is not stored, and cannot be retrieved again. */
+  token: string;
+}
+
+/**
+ * `controlPlane.principal.change`: Replaces a principal's roles, its individual grants, or both. Its tokens remain
+ * valid. Unused votes that depended on a removed grant lapse. Not in the reference contract.
+ */
+export interface PrincipalChangeInput {
+  /** The new individual grants. If omitted, they are unchanged. */
+  grants?: string[];
+  principalId: string;
+  /** The new roles. If omitted, they are unchanged. */
+  roles?: Role[];
+}
+
+export interface PrincipalChangeOutput {
+  /** False if the principal was already in the requested state. */
+  changed: boolean;
+  /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
+  position?: string;
+  principal: PrincipalSummary;
+}
+
+/**
+ * `controlPlane.principal.get`: Returns a principal and the work in progress that revoking it would affect. Not in the
+ * reference contract.
+ */
+export interface PrincipalGetInput {
+  /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
+  atLeast?: string;
+  principalId: string;
+}
+
+export interface OpenVote {
+  executionId: string;
+  stepId: string;
+}
+
+/** A principal's work in progress. Each list contains at most 100 items. */
+export interface Work {
+  executionCount: number;
+  /** The unfinished executions that the principal requested. */
+  executions: string[];
+  scheduleCount: number;
+  /** The enabled schedules that the principal owns. */
+  schedules: string[];
+  voteCount: number;
+  /** The principal's votes on approval requests that are still open. */
+  votes: OpenVote[];
+}
+
+export interface PrincipalGetOutput {
+  /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
+  position?: string;
+  principal: PrincipalSummary;
+  work: Work;
+}
+
+/**
+ * `controlPlane.principal.list`: Lists principals, ordered by ID. Users of an identity provider are listed only if they
+ * were revoked or reinstated. Not in the reference contract.
+ */
+export interface PrincipalListInput {
+  cursor?: string;
+  includeRevoked?: boolean;
+  limit?: number;
+}
+
+export interface PrincipalListOutput {
+  items: PrincipalSummary[];
+  nextCursor?: string;
+  /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
+  position?: string;
+  total: number;
+}
+
+/**
+ * `controlPlane.principal.reinstate`: Lets a revoked user of an identity provider sign in again, as a new principal.
+ * Not in the reference contract.
+ */
+export interface PrincipalReinstateInput {
+  principalId: string;
+}
+
+export interface PrincipalReinstateOutput {
+  /** False if the principal was already in the requested state. */
+  changed: boolean;
+  /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
+  position?: string;
+  principal: PrincipalSummary;
+}
+
+/**
+ * `controlPlane.principal.revoke`: Revokes a principal, including one from the principals file or an identity provider.
+ * Its tokens are rejected, its unused votes lapse, its schedules stop, and its executions are held. Not in the
+ * reference contract.
+ */
+export interface PrincipalRevokeInput {
+  principalId: string;
+  /** The reason, which is also shown on the held executions. */
+  reason?: string;
+}
+
+export interface PrincipalRevokeOutput {
+  /** False if the principal was already in the requested state. */
+  changed: boolean;
+  /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
+  position?: string;
+  principal: PrincipalSummary;
+}
+
+/**
+ * `controlPlane.principal.rotate`: Issues a new token. Earlier tokens expire after an overlap period. Not in the
+ * reference contract.
+ */
+export interface PrincipalRotateInput {
+  /** The time from which the new token is rejected. Defaults to the latest expiry of the earlier tokens. */
+  notAfter?: string;
+  /** How long earlier tokens remain valid. Defaults to 60. Use 0 to revoke them immediately. */
+  overlapMinutes?: number;
+  principalId: string;
+}
+
+export interface PrincipalRotateOutput {
+  /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
+  position?: string;
+  principal: PrincipalSummary;
+  /** The bearer token. It is not stored, and cannot be retrieved again. */
+  token: string;
+}
+
 /** What happens when a run is due while an earlier run is still in progress. */
 export type Overlap = "skip" | "allow";
 
@@ -2188,6 +2524,26 @@ export interface SkillSummary {
   version: string;
 }
 
+/** An installed skill whose publisher, signing key or provenance is not trusted. */
+export interface UntrustedSkill {
+  /** The suggested fix. */
+  advice: string;
+  /** `PUBLISHER_UNTRUSTED`, `KEY_UNTRUSTED` or `PROVENANCE_UNTRUSTED`. */
+  code: string;
+  /**
+   * Whether the skill's steps are denied in the caller's workspace. Steps are denied only if the workspace's bundle
+   * does not list the publisher. Keys and provenance are enforced only at installation.
+   */
+  isDenied: boolean;
+  /** Whether the skill was installed in the workspace `global`, for all workspaces. */
+  isShared: boolean;
+  manifestDigest: string;
+  /** The cause, and its effect on the skill's steps. */
+  message: string;
+  skillKey: string;
+  version: string;
+}
+
 export interface SkillListOutput {
   items: SkillSummary[];
   /** The cursor for the next page. Omitted on the last page. */
@@ -2196,6 +2552,11 @@ export interface SkillListOutput {
   position?: string;
   /** The total number of matching items, regardless of `limit`. */
   total: number;
+  /**
+   * The installed skills on this page that the active policy no longer trusts. Omitted if trust could not be checked,
+   * because the event log is unavailable.
+   */
+  untrusted?: UntrustedSkill[];
 }
 
 /**
@@ -2271,10 +2632,62 @@ export interface TraceGetOutput {
   position?: string;
 }
 
+/**
+ * `controlPlane.workspace.create`: Creates a workspace and its first administrator, who has the roles `admin` and
+ * `user-admin`. The caller must belong to the workspace `global`. The new workspace denies every plan until its
+ * administrator activates a policy. Not in the reference contract.
+ */
+export interface WorkspaceCreateInput {
+  adminId: string;
+  /**
+   * The administrator's bearer token: 32 random bytes in lowercase hexadecimal. Only its hash is stored. Repeating the
+   * request with the same token completes an interrupted creation.
+   */
+  adminToken: string;
+  name: string;
+}
+
+export interface WorkspaceSummary {
+  /** Absent if the principals file or an identity provider introduced the workspace. */
+  createdAt?: string;
+  createdBy?: string;
+  hasPolicy: boolean;
+  name: string;
+  /** The number of principals that are not revoked, excluding the users of identity providers. */
+  principalCount: number;
+}
+
+export interface WorkspaceCreateOutput {
+  /** False if an earlier request with the same token had already completed. */
+  changed: boolean;
+  /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
+  position?: string;
+  workspace: WorkspaceSummary;
+}
+
+/**
+ * `controlPlane.workspace.list`: Lists workspaces, ordered by name. The caller must belong to the workspace `global`.
+ * Not in the reference contract.
+ */
+export interface WorkspaceListInput {
+  cursor?: string;
+  limit?: number;
+}
+
+export interface WorkspaceListOutput {
+  items: WorkspaceSummary[];
+  nextCursor?: string;
+  /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
+  position?: string;
+  total: number;
+}
+
 /** The request and response types of each operation. */
 export interface Operations {
+  "access.list": { input: AccessListInput; output: AccessListOutput };
   "action.list": { input: ActionListInput; output: ActionListOutput };
   "approval.list": { input: ApprovalListInput; output: ApprovalListOutput };
+  "event.list": { input: EventListInput; output: EventListOutput };
   "evidence.checkpoint": { input: EvidenceCheckpointInput; output: EvidenceCheckpointOutput };
   "evidence.get": { input: EvidenceGetInput; output: EvidenceGetOutput };
   "execution.abort": { input: ExecutionAbortInput; output: ExecutionAbortOutput };
@@ -2315,6 +2728,13 @@ export interface Operations {
   "policy.get": { input: PolicyGetInput; output: PolicyGetOutput };
   "policy.list": { input: PolicyListInput; output: PolicyListOutput };
   "policy.simulate": { input: PolicySimulateInput; output: PolicySimulateOutput };
+  "principal.add": { input: PrincipalAddInput; output: PrincipalAddOutput };
+  "principal.change": { input: PrincipalChangeInput; output: PrincipalChangeOutput };
+  "principal.get": { input: PrincipalGetInput; output: PrincipalGetOutput };
+  "principal.list": { input: PrincipalListInput; output: PrincipalListOutput };
+  "principal.reinstate": { input: PrincipalReinstateInput; output: PrincipalReinstateOutput };
+  "principal.revoke": { input: PrincipalRevokeInput; output: PrincipalRevokeOutput };
+  "principal.rotate": { input: PrincipalRotateInput; output: PrincipalRotateOutput };
   "schedule.create": { input: ScheduleCreateInput; output: ScheduleCreateOutput };
   "schedule.disable": { input: ScheduleDisableInput; output: ScheduleDisableOutput };
   "schedule.list": { input: ScheduleListInput; output: ScheduleListOutput };
@@ -2323,4 +2743,6 @@ export interface Operations {
   "skill.list": { input: SkillListInput; output: SkillListOutput };
   "skill.verify": { input: SkillVerifyInput; output: SkillVerifyOutput };
   "trace.get": { input: TraceGetInput; output: TraceGetOutput };
+  "workspace.create": { input: WorkspaceCreateInput; output: WorkspaceCreateOutput };
+  "workspace.list": { input: WorkspaceListInput; output: WorkspaceListOutput };
 }

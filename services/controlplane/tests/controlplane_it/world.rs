@@ -1,5 +1,8 @@
 //! A control plane in its own temporary directory, and helpers that run commands against it.
 
+#[path = "provider.rs"]
+pub mod provider;
+
 use std::{
     fs,
     os::fd::{FromRawFd as _, OwnedFd},
@@ -47,14 +50,14 @@ impl World {
         let file = directory.path().join("notices.json");
         fs::write(&file, r#"{"destinations": {}}"#).unwrap();
         let options = ["--notices", file.to_str().unwrap()];
-        crate::provider::configure(directory.path());
+        provider::configure(directory.path());
         Self::launch(up_command(directory.path(), &options), directory).await
     }
 
-    /// Starts a control plane that also accepts the tokens of [`crate::provider`].
+    /// Starts a control plane that also accepts the tokens of [`provider`].
     pub async fn up_with_provider(options: &[&str]) -> Self {
         let directory = directory();
-        crate::provider::configure(directory.path());
+        provider::configure(directory.path());
         Self::launch(up_command(directory.path(), options), directory).await
     }
 
@@ -199,7 +202,7 @@ fn up_command(directory: &Path, options: &[&str]) -> Command {
     words.extend(["--data", data.to_str().unwrap()]);
     words.extend(options);
     let mut up = command(&words);
-    let providers = Some(directory.join(crate::provider::FILE)).filter(|it| it.exists());
+    let providers = Some(directory.join(provider::FILE)).filter(|it| it.exists());
     up.envs(providers.map(|file| ("CONTROL_PLANE_IDENTITY_PROVIDERS_FILE", file)));
     up
 }

@@ -15,19 +15,20 @@ Code = Literal[
     "ACTOR_MISMATCH", "FORGED_REQUEST", "WORKSPACE_MISMATCH", "NOT_ELIGIBLE", "REQUESTER_CANNOT_APPROVE",
     "MAY_NOT_RESOLVE", "OWNER_UNKNOWN", "TOKEN_INVALID", "NOT_FOUND", "INTENT_NOT_FOUND", "EXECUTION_NOT_FOUND",
     "STEP_NOT_FOUND", "PLAN_NOT_FOUND", "RUN_NOT_FOUND", "SKILL_NOT_FOUND", "POLICY_NOT_FOUND", "INCIDENT_NOT_FOUND",
-    "HOLD_NOT_FOUND", "SCHEDULE_NOT_FOUND", "METHOD_NOT_ALLOWED", "IDEMPOTENCY_CONFLICT", "ALREADY_STARTED",
-    "EXECUTION_ENDED", "EXECUTION_CORRUPT", "NOT_AWAITING_DRAFT", "DRAFT_REQUIRED", "NOT_VERIFIED",
+    "HOLD_NOT_FOUND", "PRINCIPAL_NOT_FOUND", "SCHEDULE_NOT_FOUND", "METHOD_NOT_ALLOWED", "IDEMPOTENCY_CONFLICT",
+    "ALREADY_STARTED", "EXECUTION_ENDED", "EXECUTION_CORRUPT", "NOT_AWAITING_DRAFT", "DRAFT_REQUIRED", "NOT_VERIFIED",
     "MODE_NOT_PERMITTED", "RUN_ENDED", "NOT_RUNNING", "NOT_PAUSED", "NOT_FAILED", "RETRY_NOT_PERMITTED",
     "MAY_HAVE_BEEN_DONE", "NOTHING_TO_RESOLVE", "ALREADY_RESOLVED", "ALREADY_SIGNALLED", "STEP_NOT_IN_FLIGHT",
     "ALREADY_REPORTED", "NO_OPEN_BLOCK", "APPROVAL_EXPIRED", "PLAN_HASH_REQUIRED", "PLAN_HASH_MISMATCH",
-    "INPUTS_DIGEST_MISMATCH", "POLICY_NOT_ACTIVE", "SKILL_VERSION_CONFLICT", "SCHEDULE_EXISTS", "TOO_MANY_SCHEDULES",
-    "ANSWER_TOO_LARGE", "BODY_TOO_LARGE", "UNSUPPORTED_MEDIA_TYPE", "PLAN_REJECTED", "POLICY_REFUSED",
-    "BATCH_INCOMPLETE", "NOT_SUPPORTED_YET", "RATE_LIMITED", "NOT_SIGNED", "INTERNAL", "LOG_UNAVAILABLE",
-    "SERVICE_UNAVAILABLE", "TOKEN_UNVERIFIABLE", "POSITION_NOT_REACHED", "OUTCOME_PENDING", "SIGNATURE_INVALID",
-    "SIGNATURE_MISSING", "SIGNATURE_EXPIRED", "MANIFEST_INVALID", "SCHEMA_VERSION_INVALID", "PUBLISHER_UNTRUSTED",
-    "KEY_UNTRUSTED", "PROVENANCE_UNTRUSTED", "ARTIFACT_DIGEST_MISMATCH", "CONTRACTS_SPEC_VERSION_MISSING",
-    "CONTRACTS_SPEC_TOO_OLD", "CONTRACTS_SPEC_TOO_NEW", "CONTROL_PLANE_VERSION_MISSING", "CONTROL_PLANE_TOO_OLD",
-    "CONTROL_PLANE_TOO_NEW", "CAPABILITY_MISSING"
+    "INPUTS_DIGEST_MISMATCH", "POLICY_NOT_ACTIVE", "SKILL_VERSION_CONFLICT", "PRINCIPAL_EXISTS",
+    "PRINCIPAL_UNCHANGEABLE", "WORKSPACE_EXISTS", "SCHEDULE_EXISTS", "TOO_MANY_SCHEDULES", "ANSWER_TOO_LARGE",
+    "BODY_TOO_LARGE", "UNSUPPORTED_MEDIA_TYPE", "PLAN_REJECTED", "POLICY_REFUSED", "BATCH_INCOMPLETE",
+    "NOT_SUPPORTED_YET", "RATE_LIMITED", "NOT_SIGNED", "INTERNAL", "LOG_UNAVAILABLE", "SERVICE_UNAVAILABLE",
+    "TOKEN_UNVERIFIABLE", "POSITION_NOT_REACHED", "OUTCOME_PENDING", "SIGNATURE_INVALID", "SIGNATURE_MISSING",
+    "SIGNATURE_EXPIRED", "MANIFEST_INVALID", "SCHEMA_VERSION_INVALID", "PUBLISHER_UNTRUSTED", "KEY_UNTRUSTED",
+    "PROVENANCE_UNTRUSTED", "ARTIFACT_DIGEST_MISMATCH", "CONTRACTS_SPEC_VERSION_MISSING", "CONTRACTS_SPEC_TOO_OLD",
+    "CONTRACTS_SPEC_TOO_NEW", "CONTROL_PLANE_VERSION_MISSING", "CONTROL_PLANE_TOO_OLD", "CONTROL_PLANE_TOO_NEW",
+    "CAPABILITY_MISSING"
 ]
 
 
@@ -60,6 +61,63 @@ class Problem(TypedDict):
     traceId: NotRequired[str]
     # The problem type: `urn:control-plane:problem:<code>`.
     type: str
+
+# What an access record reports. A `dropped` record counts the occurrences or records that a limit discarded.
+AccessKind = Literal["denied", "sign_in_failed", "payload_read", "export", "backup", "restore", "dropped"]
+
+
+class AccessListInput(TypedDict):
+    """`controlPlane.access.list`: Lists denied requests, failed sign-ins, reads of other principals' payloads, exports,
+    backups and restores, in the order they were stored. The list contains the records of the caller's workspace and
+    those that belong to no workspace."""
+
+    # The `nextCursor` from the previous response. Use the same filters.
+    cursor: NotRequired[str]
+    kind: NotRequired[AccessKind]
+    limit: NotRequired[int]
+    # Filters by the principal that made the request.
+    principalId: NotRequired[str]
+    # Omits records whose last occurrence is before this time.
+    since: NotRequired[str]
+    # Omits records whose first occurrence is at or after this time.
+    until: NotRequired[str]
+
+# How a request arrived. `broker` is a CLI command that connected directly to the broker.
+AccessTransport = Literal["http", "nats", "inbox", "broker"]
+
+
+class AccessRecord(TypedDict):
+    """One or more identical accesses."""
+
+    # The time of the first occurrence.
+    at: str
+    # The error code that the caller received, such as `FORBIDDEN`.
+    code: NotRequired[str]
+    # The number of occurrences. No occurrence is counted in more than one record.
+    count: int
+    executionId: NotRequired[str]
+    kind: AccessKind
+    # The time of the last occurrence.
+    lastAt: str
+    # The operation, the route of a feed or sign-in, or the command that connected to the broker.
+    operation: NotRequired[str]
+    # The requester of the execution or schedule.
+    ownerId: NotRequired[str]
+    # The principal that made the request, if it is known.
+    principalId: NotRequired[str]
+    # A human-readable explanation.
+    reason: NotRequired[str]
+    scheduleId: NotRequired[str]
+    transport: NotRequired[AccessTransport]
+    # Omitted if the caller is unknown, or if the access covers all workspaces.
+    workspaceId: NotRequired[str]
+
+
+class AccessListOutput(TypedDict):
+    # The records. A page can be empty even if it has a `nextCursor`.
+    items: list[AccessRecord]
+    # The cursor for the next page. Omitted on the last page.
+    nextCursor: NotRequired[str]
 
 
 class ActionListInput(TypedDict):
@@ -324,6 +382,72 @@ class ApprovalListOutput(TypedDict):
     total: int
 
 
+class EventListInput(TypedDict):
+    """`controlPlane.event.list`: Lists the workspace's events exactly as stored, including archived events and the
+    shared skills, policies and holds of the `global` workspace. Catalog events come first, and each stream's events
+    are in log order. Without `executionId`, the `execution.read` grant is also required."""
+
+    # The `cursor` from the previous response. It never expires, but is rejected if the log no longer contains the
+    # events before it, for example after a restore.
+    cursor: NotRequired[str]
+    # Omits the events of other executions, and budget events. It does not filter catalog events.
+    executionId: NotRequired[str]
+    # Whether to return the hashes that are needed to verify the events against a checkpoint.
+    includeOmitted: NotRequired[bool]
+    limit: NotRequired[int]
+    # Omits events before this time.
+    since: NotRequired[str]
+    # Filters by event name, such as `execution.approved`.
+    types: NotRequired[list[str]]
+    # Omits events at or after this time.
+    until: NotRequired[str]
+    # The log position to stop at. To read a consistent snapshot, pass the `position` of the first page. Defaults to the
+    # current end of the log.
+    upTo: NotRequired[str]
+    # Whether to wait a few seconds for new events if `cursor` is at the end of the log. Ignored with `upTo`.
+    wait: NotRequired[bool]
+
+
+class StoredEvent(TypedDict):
+    """An event exactly as stored."""
+
+    # The headers, as name-value pairs.
+    headers: list[list[Any]]
+    # The base64-encoded payload.
+    payload: str
+    sequence: int
+    # The time the event was stored, according to the broker's clock.
+    storedAt: NotRequired[str]
+    stream: str
+    subject: str
+
+
+class OmittedEvents(TypedDict):
+    """Consecutive events that were omitted, represented only by their hashes."""
+
+    # The RFC 6962 leaf hash of each event.
+    leaves: list[str]
+    # The sequence number of the first event.
+    sequence: int
+    stream: str
+
+
+class EventListOutput(TypedDict):
+    # The cursor for the next page. On the last page, it can be saved to read newer events later.
+    cursor: str
+    # Whether `cursor` is before `position`.
+    hasMore: bool
+    # The events. A page can be empty even if `hasMore` is true. Events that the server cannot decode are returned
+    # regardless of `types`, `since` and `until`.
+    items: list[StoredEvent]
+    # The events in this page's range that are not in `items`. Present if `includeOmitted` is true.
+    omitted: NotRequired[list[OmittedEvents]]
+    # The log position that the list stops at.
+    position: NotRequired[str]
+    # The number of streams that executions are partitioned across.
+    streams: int
+
+
 class EvidenceCheckpointInput(TypedDict):
     """`controlPlane.evidence.checkpoint`: Returns a signed checkpoint of the log's current contents. Keep it to detect
     later whether events were changed, removed or inserted."""
@@ -570,6 +694,9 @@ class Actor(TypedDict):
 
     grants: list[str]
     id: str
+    # Present if `id` or `via` previously belonged to a revoked principal: the catalog sequence at which the name was
+    # last reassigned. It distinguishes this actor from earlier ones with the same name.
+    nameSince: NotRequired[int]
     type: ActorType
     # The principal that acted on behalf of this one using the `act-as` grant, if any.
     via: NotRequired[str]
@@ -593,7 +720,8 @@ class Hold(TypedDict):
     placedAt: str
     placedBy: str
     reason: NotRequired[str]
-    # The scope of the hold: `all`, `skill:<key>`, `publisher:<id>` or `actor:<id>`.
+    # The scope of the hold: `all`, `skill:<key>`, `publisher:<id>`, `actor:<id>`, or `revoked:<id>` for the work of a
+    # revoked principal.
     scope: str
 
 
@@ -657,6 +785,22 @@ class Doubt(TypedDict):
     # A human-readable description of the problem and how to resolve it.
     message: str
     # The time the first of these attempts ended.
+    since: str
+
+
+class ConcurrencyLimit(TypedDict):
+    """An entry of a bundle's `concurrency` field."""
+
+    # The maximum number of simultaneous calls.
+    max: int
+    # The skill, as `skill.key`, or the action, as `skill.key/action`.
+    of: str
+
+
+class Queued(TypedDict):
+    """A step's wait for a slot."""
+
+    limit: ConcurrencyLimit
     since: str
 
 # An operator's resolution of a step that failed or has an unknown outcome.
@@ -735,6 +879,8 @@ class StepSummary(TypedDict):
     # The number of differences between the completed step's output and the action's output schema. Omitted if there are
     # none. Use `includePayloads` to list them.
     outputDeviations: NotRequired[int]
+    # Present while the step is waiting for a free slot of a concurrency limit.
+    queued: NotRequired[Queued]
     # The reasons for the verdict.
     reasons: NotRequired[list[str]]
     # Present if the step completed after another attempt had an unknown outcome. That attempt may have taken effect,
@@ -758,7 +904,9 @@ class StepSummary(TypedDict):
     when: NotRequired[str]
 
 # An external condition that an execution is waiting for.
-WaitingFor = Literal["draft", "start", "approval", "resume", "retry", "completion", "time", "hold", "signal"]
+WaitingFor = Literal[
+    "draft", "start", "approval", "resume", "retry", "completion", "time", "hold", "signal", "capacity"
+]
 
 
 class ExecutionRecord(TypedDict):
@@ -823,7 +971,7 @@ class ExecutionRecord(TypedDict):
 # The state that an explanation describes. The values that most need attention are listed first.
 Standing = Literal[
     "corrupt", "failed", "rejected", "completed", "stopping", "paused", "observed", "in_doubt", "held", "approval",
-    "draft", "start", "worker", "completion", "retry", "time", "resolved", "working"
+    "draft", "start", "worker", "capacity", "completion", "retry", "time", "resolved", "working"
 ]
 
 
@@ -1586,6 +1734,9 @@ class Trust(TypedDict):
 class Bundle(TypedDict):
     """A policy bundle. Its ID is the SHA-256 digest of its canonical JSON."""
 
+    # The maximum number of simultaneous calls, by `skill.key` or `skill.key/action`. An action with its own entry does
+    # not count toward its skill's limit.
+    concurrency: NotRequired[dict[str, int]]
     # The inputs that policies can read as `context.inputs.<name>` and that budgets can count by. A skill's manifest
     # maps the inputs of its actions to these names.
     inputs: NotRequired[dict[str, InputType]]
@@ -1857,6 +2008,179 @@ class PolicySimulateOutput(TypedDict):
     # before they start.
     provisional: int
 
+Role = Literal[
+    "viewer", "submitter", "agent", "planner", "worker", "approver", "operator", "auditor", "admin", "user-admin",
+    "workspace-admin"
+]
+
+
+class PrincipalAddInput(TypedDict):
+    """`controlPlane.principal.add`: Adds a principal and issues its first token. A reused ID inherits nothing from the
+    revoked principal. Not in the reference contract."""
+
+    # Individual grants, such as `act-as`, or custom ones that only policies use, such as `team.finance`.
+    grants: NotRequired[list[str]]
+    # The time from which the token is rejected.
+    notAfter: NotRequired[str]
+    principalId: str
+    # For an agent, the default is `agent`, which also replaces `submitter`.
+    roles: NotRequired[list[Role]]
+    type: ActorType
+
+# Where a principal is defined.
+PrincipalSource = Literal["api", "file", "provider"]
+
+
+class TokenSummary(TypedDict):
+    # The time from which the token is rejected. Absent if it does not expire.
+    notAfter: NotRequired[str]
+
+
+class PrincipalSummary(TypedDict):
+    addedAt: NotRequired[str]
+    # The grants that were assigned individually.
+    grants: list[str]
+    id: str
+    # Present if the principal is revoked.
+    revokedAt: NotRequired[str]
+    roles: list[str]
+    source: PrincipalSource
+    # The principal's tokens, earliest expiry first.
+    tokens: list[TokenSummary]
+    # Absent for a user of an identity provider.
+    type: NotRequired[ActorType]
+
+
+class PrincipalAddOutput(TypedDict):
+    # An opaque log position. Pass it back unchanged; do not parse or compare it.
+    position: NotRequired[str]
+    principal: PrincipalSummary
+    # The bearer token. It is not stored, and cannot be retrieved again.
+    token: str
+
+
+class PrincipalChangeInput(TypedDict):
+    """`controlPlane.principal.change`: Replaces a principal's roles, its individual grants, or both. Its tokens remain
+    valid. Unused votes that depended on a removed grant lapse. Not in the reference contract."""
+
+    # The new individual grants. If omitted, they are unchanged.
+    grants: NotRequired[list[str]]
+    principalId: str
+    # The new roles. If omitted, they are unchanged.
+    roles: NotRequired[list[Role]]
+
+
+class PrincipalChangeOutput(TypedDict):
+    # False if the principal was already in the requested state.
+    changed: bool
+    # An opaque log position. Pass it back unchanged; do not parse or compare it.
+    position: NotRequired[str]
+    principal: PrincipalSummary
+
+
+class PrincipalGetInput(TypedDict):
+    """`controlPlane.principal.get`: Returns a principal and the work in progress that revoking it would affect. Not in
+    the reference contract."""
+
+    # An opaque log position. Pass it back unchanged; do not parse or compare it.
+    atLeast: NotRequired[str]
+    principalId: str
+
+
+class OpenVote(TypedDict):
+    executionId: str
+    stepId: str
+
+
+class Work(TypedDict):
+    """A principal's work in progress. Each list contains at most 100 items."""
+
+    executionCount: int
+    # The unfinished executions that the principal requested.
+    executions: list[str]
+    scheduleCount: int
+    # The enabled schedules that the principal owns.
+    schedules: list[str]
+    voteCount: int
+    # The principal's votes on approval requests that are still open.
+    votes: list[OpenVote]
+
+
+class PrincipalGetOutput(TypedDict):
+    # An opaque log position. Pass it back unchanged; do not parse or compare it.
+    position: NotRequired[str]
+    principal: PrincipalSummary
+    work: Work
+
+
+class PrincipalListInput(TypedDict):
+    """`controlPlane.principal.list`: Lists principals, ordered by ID. Users of an identity provider are listed only if
+    they were revoked or reinstated. Not in the reference contract."""
+
+    cursor: NotRequired[str]
+    includeRevoked: NotRequired[bool]
+    limit: NotRequired[int]
+
+
+class PrincipalListOutput(TypedDict):
+    items: list[PrincipalSummary]
+    nextCursor: NotRequired[str]
+    # An opaque log position. Pass it back unchanged; do not parse or compare it.
+    position: NotRequired[str]
+    total: int
+
+
+class PrincipalReinstateInput(TypedDict):
+    """`controlPlane.principal.reinstate`: Lets a revoked user of an identity provider sign in again, as a new
+    principal. Not in the reference contract."""
+
+    principalId: str
+
+
+class PrincipalReinstateOutput(TypedDict):
+    # False if the principal was already in the requested state.
+    changed: bool
+    # An opaque log position. Pass it back unchanged; do not parse or compare it.
+    position: NotRequired[str]
+    principal: PrincipalSummary
+
+
+class PrincipalRevokeInput(TypedDict):
+    """`controlPlane.principal.revoke`: Revokes a principal, including one from the principals file or an identity
+    provider. Its tokens are rejected, its unused votes lapse, its schedules stop, and its executions are held. Not
+    in the reference contract."""
+
+    principalId: str
+    # The reason, which is also shown on the held executions.
+    reason: NotRequired[str]
+
+
+class PrincipalRevokeOutput(TypedDict):
+    # False if the principal was already in the requested state.
+    changed: bool
+    # An opaque log position. Pass it back unchanged; do not parse or compare it.
+    position: NotRequired[str]
+    principal: PrincipalSummary
+
+
+class PrincipalRotateInput(TypedDict):
+    """`controlPlane.principal.rotate`: Issues a new token. Earlier tokens expire after an overlap period. Not in the
+    reference contract."""
+
+    # The time from which the new token is rejected. Defaults to the latest expiry of the earlier tokens.
+    notAfter: NotRequired[str]
+    # How long earlier tokens remain valid. Defaults to 60. Use 0 to revoke them immediately.
+    overlapMinutes: NotRequired[int]
+    principalId: str
+
+
+class PrincipalRotateOutput(TypedDict):
+    # An opaque log position. Pass it back unchanged; do not parse or compare it.
+    position: NotRequired[str]
+    principal: PrincipalSummary
+    # The bearer token. It is not stored, and cannot be retrieved again.
+    token: str
+
 # What happens when a run is due while an earlier run is still in progress.
 Overlap = Literal["skip", "allow"]
 
@@ -2121,6 +2445,25 @@ class SkillSummary(TypedDict):
     version: str
 
 
+class UntrustedSkill(TypedDict):
+    """An installed skill whose publisher, signing key or provenance is not trusted."""
+
+    # The suggested fix.
+    advice: str
+    # `PUBLISHER_UNTRUSTED`, `KEY_UNTRUSTED` or `PROVENANCE_UNTRUSTED`.
+    code: str
+    # Whether the skill's steps are denied in the caller's workspace. Steps are denied only if the workspace's bundle
+    # does not list the publisher. Keys and provenance are enforced only at installation.
+    isDenied: bool
+    # Whether the skill was installed in the workspace `global`, for all workspaces.
+    isShared: bool
+    manifestDigest: str
+    # The cause, and its effect on the skill's steps.
+    message: str
+    skillKey: str
+    version: str
+
+
 class SkillListOutput(TypedDict):
     items: list[SkillSummary]
     # The cursor for the next page. Omitted on the last page.
@@ -2129,6 +2472,9 @@ class SkillListOutput(TypedDict):
     position: NotRequired[str]
     # The total number of matching items, regardless of `limit`.
     total: int
+    # The installed skills on this page that the active policy no longer trusts. Omitted if trust could not be checked,
+    # because the event log is unavailable.
+    untrusted: NotRequired[list[UntrustedSkill]]
 
 
 class SkillVerifyInput(TypedDict):
@@ -2203,8 +2549,59 @@ class TraceGetOutput(TypedDict):
     position: NotRequired[str]
 
 
+class WorkspaceCreateInput(TypedDict):
+    """`controlPlane.workspace.create`: Creates a workspace and its first administrator, who has the roles `admin` and
+    `user-admin`. The caller must belong to the workspace `global`. The new workspace denies every plan until its
+    administrator activates a policy. Not in the reference contract."""
+
+    adminId: str
+    # The administrator's bearer token: 32 random bytes in lowercase hexadecimal. Only its hash is stored. Repeating the
+    # request with the same token completes an interrupted creation.
+    adminToken: str
+    name: str
+
+
+class WorkspaceSummary(TypedDict):
+    # Absent if the principals file or an identity provider introduced the workspace.
+    createdAt: NotRequired[str]
+    createdBy: NotRequired[str]
+    hasPolicy: bool
+    name: str
+    # The number of principals that are not revoked, excluding the users of identity providers.
+    principalCount: int
+
+
+class WorkspaceCreateOutput(TypedDict):
+    # False if an earlier request with the same token had already completed.
+    changed: bool
+    # An opaque log position. Pass it back unchanged; do not parse or compare it.
+    position: NotRequired[str]
+    workspace: WorkspaceSummary
+
+
+class WorkspaceListInput(TypedDict):
+    """`controlPlane.workspace.list`: Lists workspaces, ordered by name. The caller must belong to the workspace
+    `global`. Not in the reference contract."""
+
+    cursor: NotRequired[str]
+    limit: NotRequired[int]
+
+
+class WorkspaceListOutput(TypedDict):
+    items: list[WorkspaceSummary]
+    nextCursor: NotRequired[str]
+    # An opaque log position. Pass it back unchanged; do not parse or compare it.
+    position: NotRequired[str]
+    total: int
+
+
 class Asks:
     """Typed overloads of `ask`, one for each operation."""
+
+    @overload
+    def ask(
+        self, operation: Literal["access.list"], input: AccessListInput = ...
+    ) -> AccessListOutput: ...
 
     @overload
     def ask(
@@ -2215,6 +2612,11 @@ class Asks:
     def ask(
         self, operation: Literal["approval.list"], input: ApprovalListInput = ...
     ) -> ApprovalListOutput: ...
+
+    @overload
+    def ask(
+        self, operation: Literal["event.list"], input: EventListInput = ...
+    ) -> EventListOutput: ...
 
     @overload
     def ask(
@@ -2423,6 +2825,41 @@ class Asks:
 
     @overload
     def ask(
+        self, operation: Literal["principal.add"], input: PrincipalAddInput
+    ) -> PrincipalAddOutput: ...
+
+    @overload
+    def ask(
+        self, operation: Literal["principal.change"], input: PrincipalChangeInput
+    ) -> PrincipalChangeOutput: ...
+
+    @overload
+    def ask(
+        self, operation: Literal["principal.get"], input: PrincipalGetInput
+    ) -> PrincipalGetOutput: ...
+
+    @overload
+    def ask(
+        self, operation: Literal["principal.list"], input: PrincipalListInput = ...
+    ) -> PrincipalListOutput: ...
+
+    @overload
+    def ask(
+        self, operation: Literal["principal.reinstate"], input: PrincipalReinstateInput
+    ) -> PrincipalReinstateOutput: ...
+
+    @overload
+    def ask(
+        self, operation: Literal["principal.revoke"], input: PrincipalRevokeInput
+    ) -> PrincipalRevokeOutput: ...
+
+    @overload
+    def ask(
+        self, operation: Literal["principal.rotate"], input: PrincipalRotateInput
+    ) -> PrincipalRotateOutput: ...
+
+    @overload
+    def ask(
         self, operation: Literal["schedule.create"], input: ScheduleCreateInput
     ) -> ScheduleCreateOutput: ...
 
@@ -2460,6 +2897,16 @@ class Asks:
     def ask(
         self, operation: Literal["trace.get"], input: TraceGetInput
     ) -> TraceGetOutput: ...
+
+    @overload
+    def ask(
+        self, operation: Literal["workspace.create"], input: WorkspaceCreateInput
+    ) -> WorkspaceCreateOutput: ...
+
+    @overload
+    def ask(
+        self, operation: Literal["workspace.list"], input: WorkspaceListInput = ...
+    ) -> WorkspaceListOutput: ...
 
     def ask(self, operation: str, input: Any = None, *, idempotency_key: str | None = None) -> Any:
         """Calls an API operation and returns its response."""
@@ -2474,6 +2921,11 @@ class AsksAsync:
 
     @overload
     async def ask(
+        self, operation: Literal["access.list"], input: AccessListInput = ...
+    ) -> AccessListOutput: ...
+
+    @overload
+    async def ask(
         self, operation: Literal["action.list"], input: ActionListInput = ...
     ) -> ActionListOutput: ...
 
@@ -2481,6 +2933,11 @@ class AsksAsync:
     async def ask(
         self, operation: Literal["approval.list"], input: ApprovalListInput = ...
     ) -> ApprovalListOutput: ...
+
+    @overload
+    async def ask(
+        self, operation: Literal["event.list"], input: EventListInput = ...
+    ) -> EventListOutput: ...
 
     @overload
     async def ask(
@@ -2689,6 +3146,41 @@ class AsksAsync:
 
     @overload
     async def ask(
+        self, operation: Literal["principal.add"], input: PrincipalAddInput
+    ) -> PrincipalAddOutput: ...
+
+    @overload
+    async def ask(
+        self, operation: Literal["principal.change"], input: PrincipalChangeInput
+    ) -> PrincipalChangeOutput: ...
+
+    @overload
+    async def ask(
+        self, operation: Literal["principal.get"], input: PrincipalGetInput
+    ) -> PrincipalGetOutput: ...
+
+    @overload
+    async def ask(
+        self, operation: Literal["principal.list"], input: PrincipalListInput = ...
+    ) -> PrincipalListOutput: ...
+
+    @overload
+    async def ask(
+        self, operation: Literal["principal.reinstate"], input: PrincipalReinstateInput
+    ) -> PrincipalReinstateOutput: ...
+
+    @overload
+    async def ask(
+        self, operation: Literal["principal.revoke"], input: PrincipalRevokeInput
+    ) -> PrincipalRevokeOutput: ...
+
+    @overload
+    async def ask(
+        self, operation: Literal["principal.rotate"], input: PrincipalRotateInput
+    ) -> PrincipalRotateOutput: ...
+
+    @overload
+    async def ask(
         self, operation: Literal["schedule.create"], input: ScheduleCreateInput
     ) -> ScheduleCreateOutput: ...
 
@@ -2726,6 +3218,16 @@ class AsksAsync:
     async def ask(
         self, operation: Literal["trace.get"], input: TraceGetInput
     ) -> TraceGetOutput: ...
+
+    @overload
+    async def ask(
+        self, operation: Literal["workspace.create"], input: WorkspaceCreateInput
+    ) -> WorkspaceCreateOutput: ...
+
+    @overload
+    async def ask(
+        self, operation: Literal["workspace.list"], input: WorkspaceListInput = ...
+    ) -> WorkspaceListOutput: ...
 
     async def ask(self, operation: str, input: Any = None, *, idempotency_key: str | None = None) -> Any:
         """Calls an API operation and returns its response."""
