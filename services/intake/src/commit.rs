@@ -336,7 +336,9 @@ impl Intake {
         for event in events {
             match history.append(&writer, event).await {
                 Ok(()) => {
-                    failpoint::reach("intake.appended");
+                    if aggregate.execution_id().is_some() {
+                        failpoint::reach("intake.appended");
+                    }
                     self.host.health.ready(LOG);
                 }
                 Err(WriteError::Conflict { .. }) => return Ok(false),

@@ -230,7 +230,7 @@ fn bundle(kind: Bundle) -> bundle::Bundle {
         Bundle::Base | Bundle::Strict | Bundle::Deputies => {}
         Bundle::Serial => concurrency.extend([(SHOP.to_owned(), 1)]),
         Bundle::Throttled => {
-            concurrency.extend([(SHOP.to_owned(), 2), ("shop/note".to_owned(), 1)])
+            concurrency.extend([(SHOP.to_owned(), 2), ("shop/note".to_owned(), 1)]);
         }
         Bundle::Closed => {
             policies.insert("closed.cedar".to_owned(), CLOSED_POLICY.to_owned());

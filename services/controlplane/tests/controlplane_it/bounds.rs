@@ -9,6 +9,13 @@ use crate::world::World;
 /// values.
 const OPAQUE: [&str; 6] = ["atLeast", "cron", "cursor", "since", "timeZone", "token"];
 
+/// Operations that no identity of `up` may call.
+const UNAVAILABLE: [OperationName; 3] = [
+    OperationName::StepReport,
+    OperationName::WorkspaceCreate,
+    OperationName::WorkspaceList,
+];
+
 /// Returns values at each bound and just beyond it.
 fn probes(schema: &Value) -> Vec<Value> {
     let is = |wanted: &str| {
@@ -68,9 +75,8 @@ async fn the_enforced_bounds_match_the_published_schemas() {
                 let text = input.to_string();
                 let answer = world.type_in(&["--json", "ask", operation.short_name(), &text]);
                 let error: Value = serde_json::from_str(answer.err.trim()).unwrap_or_default();
-                // Only clients with their own credential may report steps.
                 if error["problem"]["code"] == "FORBIDDEN" {
-                    assert_eq!(operation, OperationName::StepReport, "{error}");
+                    assert!(UNAVAILABLE.contains(&operation), "{error}");
                     continue;
                 }
                 let findings = error["problem"]["findings"].as_array().cloned();

@@ -56,13 +56,12 @@ async fn no_context_file_is_needed_after_login() {
     cli(&["-w", "demo", "execution", "get", id]).exits(0);
     cli(&["-w", "other", "execution", "get", id]).exits(2);
 
-    // These commands need more than `login` stores, and fail instead of guessing.
+    // These commands use the API, which checks the grant.
     for words in [
         &["user", "revoke", "approver"][..],
         &["user", "add", "eve", "--role", "viewer"],
     ] {
-        let refused = cli(words);
-        assert_eq!(refused.code, 2, "{words:?}");
+        cli(words).exits(1).stderr_has("FORBIDDEN");
     }
     cli(&["context", "remove", "desk"]).exits(0);
     cli(&["execution", "list"]).stderr_has("controlplane up");

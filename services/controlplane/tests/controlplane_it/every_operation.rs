@@ -126,8 +126,14 @@ fn submission(transport: Transport) -> Request {
 /// Returns a response without the fields that depend on the time of the request.
 fn lasting(body: &Value) -> Value {
     let mut lasting = body.clone();
-    for member in ["position", "checkpoint"] {
+    for member in ["position", "checkpoint", "token"] {
         lasting.as_object_mut().unwrap().remove(member);
+    }
+    // Each transport creates its own principal and workspace.
+    for pointer in ["/principal/id", "/workspace/name"] {
+        if let Some(name) = lasting.pointer_mut(pointer) {
+            name.take();
+        }
     }
     // The services keep working between the requests, so their figures change.
     let services = lasting.get_mut("services").and_then(Value::as_array_mut);

@@ -53,6 +53,15 @@ async fn read_feed(plane: &Plane, path: &str, end: &str) -> String {
     text
 }
 
+/// Queries that cannot be limited to the caller's own work.
+const WORKSPACE_WIDE: [Op; 5] = [
+    Op::ApprovalList,
+    Op::IncidentList,
+    Op::PolicyExplain,
+    Op::PolicySimulate,
+    Op::EventList,
+];
+
 #[tokio::test]
 async fn an_agent_reaches_only_its_own_work() {
     let bot = Newcomer {
@@ -148,19 +157,17 @@ async fn an_agent_reaches_only_its_own_work() {
         );
     }
     assert_eq!(plane.names(WORKSPACE, their_id).await, before);
-    for operation in [
-        Op::ApprovalList,
-        Op::IncidentList,
-        Op::PolicyExplain,
-        Op::PolicySimulate,
-        Op::EventList,
-    ] {
+    for operation in WORKSPACE_WIDE {
         let denied = plane
             .ask("bot", operation, &request(operation, &theirs))
             .await;
         assert_eq!(denied.code(), "FORBIDDEN", "{operation:?}");
     }
 
+    doctor_reports_wider_rights(&plane, their_id).await;
+}
+
+async fn doctor_reports_wider_rights(plane: &Plane, their_id: &str) {
     let doctor = || plane.world.type_in(&["doctor"]).out;
     assert!(!doctor().contains("agent `bot`"));
     plane

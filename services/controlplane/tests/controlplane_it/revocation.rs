@@ -74,7 +74,8 @@ async fn votes_lapse_when_the_approver_is_revoked_or_loses_the_role() {
         report.out
     );
     let evidence = world.scratch("evidence.json");
-    world.ask(&["evidence", "get", &id, "--output", &evidence]);
+    let get = ["evidence", "get", &id, "--output", &evidence];
+    world.type_in(&get).exits(0);
     let key = world.context_field("/checkpointKey");
     let verified = world.type_in(&["evidence", "verify", &evidence, "--key", &key]);
     verified.exits(0).stdout_has("the approver was revoked");

@@ -139,9 +139,7 @@ async fn without_principals_every_request_is_rejected_and_a_warning_is_logged() 
         .submit(&intent(echo()))
         .await
         .is(Code::Unauthenticated);
-    process
-        .line("no principals are configured, so every request is rejected")
-        .await;
+    process.line("no principals are configured in a file").await;
 }
 
 #[tokio::test]

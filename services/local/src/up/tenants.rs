@@ -1,7 +1,7 @@
 //! Keeps the broker's users and inboxes in line with the workspaces and principals in the log. Intake records every
 //! change to the principals file, so following the log also covers that file.
 
-use std::{collections::BTreeSet, fs, sync::Arc, time::Duration};
+use std::{collections::BTreeSet, fs, mem, sync::Arc, time::Duration};
 
 use client::failure::Failure;
 use contracts::{
@@ -12,7 +12,7 @@ use contracts::{
 use domain::catalogue::Catalogue;
 use host::catalogue::Follower;
 use journal::{
-    broker::ServerConfig,
+    broker::{ServerConfig, User},
     jetstream::{ConnectOptions, InstallOptions},
     permissions::caller_name,
     tail::Scope,
@@ -86,7 +86,13 @@ impl Tenants {
             workers: self.workspaces.clone(),
             events_reader: settings.republish.then(event_scope),
         };
-        config.users = users(passwords, &inputs)?;
+        let running = mem::replace(&mut config.users, users(passwords, &inputs)?);
+        // A running service keeps the password that it started with, even if its file has changed.
+        for User { name, password, .. } in running {
+            if let Some(user) = config.users.iter_mut().find(|it| it.name == name) {
+                user.password = password;
+            }
+        }
         config.callers = principal_users(passwords, &self.callers)?;
         Ok(())
     }
@@ -123,7 +129,7 @@ impl Updater {
                     self.update_with_retries(&follower, screen).await;
                 }
             };
-            let _: Option<()> = stop.run_until_cancelled(following).await;
+            let _: Option<()> = Box::pin(stop.run_until_cancelled(following)).await;
         });
         Ok(())
     }

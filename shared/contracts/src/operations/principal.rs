@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use super::bounds::LIMIT_MAX;
 use crate::{
     facts::ActorType,
     hold::REASON_CHARS_MAX,
@@ -38,6 +39,7 @@ message! {
         principal_id: PrincipalId,
     }, optional {
         /// How long earlier tokens remain valid. Defaults to 60. Use 0 to revoke them immediately.
+        #[schemars(extend("maximum" = u32::MAX))]
         overlap_minutes: u32,
         /// The time from which the new token is rejected. Defaults to the latest expiry of the earlier tokens.
         not_after: Timestamp,
@@ -126,6 +128,7 @@ message! {
     input ListInput {
     }, optional {
         include_revoked: bool,
+        #[schemars(extend("minimum" = 1, "maximum" = LIMIT_MAX))]
         limit: u32,
         cursor: String,
     }

@@ -1,5 +1,6 @@
 //! The `controlPlane.workspace.*` operations, which only principals of the workspace `global` may call.
 
+use super::bounds::LIMIT_MAX;
 use crate::{
     ids::{PrincipalId, WorkspaceId},
     position::Positions,
@@ -31,6 +32,7 @@ message! {
     /// `global`. Not in the reference contract.
     input ListInput {
     }, optional {
+        #[schemars(extend("minimum" = 1, "maximum" = LIMIT_MAX))]
         limit: u32,
         cursor: String,
     }

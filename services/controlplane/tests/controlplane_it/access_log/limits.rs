@@ -23,7 +23,7 @@ use tokio_util::sync::CancellationToken;
 use crate::transports::PATIENCE;
 
 async fn install(server: &NatsServer) -> Vec<String> {
-    let options = ConnectOptions::new(&server.url(), "installer");
+    let options = ConnectOptions::new(server.url(), "installer");
     let installed = jetstream::install(&options, InstallOptions::new(StreamCount::ONE));
     installed.await.unwrap().created
 }
@@ -35,7 +35,7 @@ async fn broker() -> NatsServer {
 }
 
 async fn replica(server: &NatsServer) -> Host {
-    let options = ConnectOptions::new(&server.url(), "intake");
+    let options = ConnectOptions::new(server.url(), "intake");
     let journal = Arc::new(JetStreamJournal::connect(&options).await.unwrap());
     let (clock, shutdown) = (Arc::new(System), CancellationToken::new());
     Host::new(Service::Intake, journal, clock, PATIENCE, shutdown)

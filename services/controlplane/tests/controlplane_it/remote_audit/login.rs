@@ -18,7 +18,7 @@ pub struct Login {
 }
 
 impl Login {
-    /// Adds a user, and logs in once both services accept the token.
+    /// Adds a user, and logs in once both services accept the token and the log has recorded the user.
     pub fn new(world: &World, workspace: &str, name: &str, rights: &[&str]) -> Self {
         let added = world.ask(&[&["user", "add", name, "--workspace", workspace], rights].concat());
         let login = Self {
@@ -32,8 +32,13 @@ impl Login {
             let command = login.run(&["ask", "plan.compile", "{}"]);
             command.err.contains("UNAUTHENTICATED")
         };
+        let subject = format!(".{name}.");
+        let is_recorded = || {
+            let added = ["--json", "events", "show", "--type", "principal.added"];
+            world.type_in(&added).exits(0).out.contains(&subject)
+        };
         let deadline = Instant::now() + PATIENCE;
-        while login.run(&words).code != 0 || is_unknown() {
+        while login.run(&words).code != 0 || is_unknown() || !is_recorded() {
             assert!(Instant::now() < deadline, "`{name}` cannot log in");
         }
         login

@@ -124,6 +124,7 @@ async fn reports_list_the_votes_decisions_and_changes_of_a_period() {
         "skill.install.requested admin",
         "skill.installed admin",
         "skill.disabled admin",
+        "principal.added ",
     ];
     assert_eq!(changes[changes.len() - expected.len()..], expected);
 
