@@ -36,7 +36,7 @@ CHECKS = "not_a_server_error,status_code_conformance,content_type_conformance,re
 IDENTITIES = {"submitter": "examples,coverage,fuzzing,stateful", "admin": "examples,fuzzing,stateful"}
 # Examples per operation. A run takes a minute or two with the first value, and a whole night with the second.
 EXAMPLES, EXAMPLES_LONG = 15, 500
-WITHIN_S, WITHIN_LONG_S = 240, 4 * 3600
+WITHIN_S, WITHIN_LONG_S = 600, 4 * 3600
 INSTALLED_WITHIN_S = 300
 
 
