@@ -1,7 +1,7 @@
 //! Enforces concurrency limits across executions and executors. See [`domain::slots`] for the rules.
 //!
 //! An execution joins a limit's queue by setting a timer, so the queue is the order of those timers on the broker.
-//! Whoever finds a free slot reserves it for the first execution in the queue, and fires that execution's timer.
+//! An executor that finds a free slot reserves it for the first queued execution, and fires its timer.
 //!
 //! While a limit has a queue, it also has one timer of its own. That timer applies changes to the limit, and repairs
 //! what a crash or a corrupt execution has left behind.

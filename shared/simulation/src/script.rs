@@ -119,7 +119,7 @@ pub enum ExecutionRequest {
     Resolve(Person, SubmittedResolution),
     /// Sends a signal, comment, caller report or correction.
     Message(MessageKind),
-    /// A command by the agent Kit, whoever requested the execution.
+    /// A command by the agent Kit, regardless of who requested the execution.
     Agent(AgentCommand),
 }
 
