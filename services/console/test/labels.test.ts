@@ -216,7 +216,7 @@ test('a step is no longer permitted when a vote lapses after the quorum', () => 
 });
 
 test('a step is queued until it starts or is held', () => {
-  const hold = { scope: 'revoked:bot', placedBy: 'root', placedAt: '1970-01-01T00:00:00Z' };
+  const hold = { scope: 'actor:bot', revocation: 1, placedBy: 'root', placedAt: '1970-01-01T00:00:00Z' };
   const queued: [string, JsonObject] = ['execution.step.queued', { limit: { of: 'shop', max: 2 } }];
   const history = afterRequest(
     1,

@@ -18,12 +18,13 @@ pub fn parse_status(text: &str) -> Result<Status, String> {
     parse_enum(text, STATUSES)
 }
 
-/// Parses a timestamp, or a relative time in the past such as `24h`.
+/// Parses a timestamp, a date in UTC, or a relative time in the past such as `24h`.
 pub fn parse_timestamp(text: &str) -> Result<Timestamp, String> {
     parse_relative_time(text, System.now())
         .or_else(|| text.parse().ok())
+        .or_else(|| format!("{text}T00:00:00Z").parse().ok())
         .ok_or_else(|| {
-            "use a timestamp such as 2026-01-31T09:00:00Z, or a relative time such as 90m, 24h or 7d"
+            "use a date such as 2026-01-31, a timestamp such as 2026-01-31T09:00:00Z, or a relative time such as 90m, 24h or 7d"
                 .to_owned()
         })
 }

@@ -3,8 +3,8 @@
 //! An execution joins a limit's queue by setting a timer, so the queue is the order of those timers on the broker.
 //! An executor that finds a free slot reserves it for the first queued execution, and fires its timer.
 //!
-//! While a limit has a queue, it also has one timer of its own. That timer applies changes to the limit, and repairs
-//! what a crash or a corrupt execution has left behind.
+//! While a limit has a queue, it also has one timer of its own. That timer applies changes to the limit, frees the slots
+//! of calls that got no response, and repairs what a crash or a corrupt execution has left behind.
 
 use contracts::{
     concurrency::{CALLS_MAX, ConcurrencyLimit, SlotCall, SlotHolder},
@@ -16,7 +16,7 @@ use contracts::{
 use domain::{
     catalogue::Catalogue,
     execution::Execution,
-    slots::{self, Slots},
+    slots::{self, Release, Slots},
 };
 use host::{
     aggregate,
@@ -142,7 +142,7 @@ pub fn limit_of_timer(key: &str) -> Option<&str> {
 /// What to do with a limit's slots in one append.
 pub struct Change<'a> {
     /// Selects the slots to release.
-    pub release: &'a (dyn Fn(&SlotHolder) -> bool + Sync),
+    pub release: &'a (dyn Fn(&SlotHolder) -> Option<Release> + Sync),
     /// The call that needs a slot.
     pub claim: Option<(ExecutionId, SlotCall)>,
     /// Whether to offer free slots to the queue even if this change releases none.
@@ -172,14 +172,14 @@ impl SlotStore {
                 .await
                 .map_err(unreadable)?;
             let mut slots = tracked.state.clone();
-            slots.holders.retain(|holder| !(change.release)(holder));
+            let now = tracked.decision_timestamp(host.now(), None);
+            slots.release(change.release, now);
             let free = slots.free(limit);
             let queue = if free > 0 && (change.serves_queue || slots != tracked.state) {
                 of.queue(host, free + slots.reserved().count()).await?
             } else {
                 Vec::new()
             };
-            let now = tracked.decision_timestamp(host.now(), None);
             let reserved = slots.reserve(limit, &queue, now);
             let claim = change.claim.as_ref();
             let is_claimed = claim.is_some_and(|(id, call)| slots.claim(limit, *id, call, now));
@@ -233,12 +233,12 @@ impl SlotStore {
         let of = Limit::current(workspace, name, &catalogue);
         let mut abandoned = Vec::new();
         for holder in self.read(host, &of).await?.holders {
-            if is_abandoned(host, &of, &holder).await? {
-                abandoned.push(holder);
+            if let Some(release) = overdue_release(host, &of, &holder, &catalogue).await? {
+                abandoned.push((holder, release));
             }
         }
         let change = Change {
-            release: &|holder| abandoned.contains(holder),
+            release: &|holder| Some(abandoned.iter().find(|(it, _)| it == holder)?.1),
             claim: None,
             serves_queue: true,
         };
@@ -263,27 +263,31 @@ impl SlotStore {
     }
 }
 
-/// Returns whether a slot should be released although its own execution has not done so.
-async fn is_abandoned(
+/// Returns the release of a slot that its own execution should have released.
+async fn overdue_release(
     host: &Host,
     of: &Limit<'_>,
     holder: &SlotHolder,
-) -> Result<bool, ProcessingError> {
+    catalogue: &Catalogue,
+) -> Result<Option<Release>, ProcessingError> {
     let aggregate = of.execution(holder.execution_id);
     let execution =
         match aggregate::load_confirmed::<Execution>(host.journal.as_ref(), &aggregate).await {
             Ok(execution) => execution,
             // A corrupt execution causes no further effects.
-            Err(LoadError::Corrupt { .. } | LoadError::Unreadable { .. }) => return Ok(true),
+            Err(LoadError::Corrupt { .. } | LoadError::Unreadable { .. }) => {
+                return Ok(Some(Release::Now));
+            }
             Err(error @ (LoadError::Newer { .. } | LoadError::Unavailable(_))) => {
                 return Err(error.into());
             }
         };
     Ok(match (execution.valid_state(), &holder.call) {
-        (None, _) => true,
-        (Some(_), None) => false,
+        (None, _) => Some(Release::Now),
+        (Some(_), None) => None,
         // After a power failure, an execution can finish without ever reaching the version of its claim.
-        (Some(state), Some(call)) => state.is_finished() || slots::is_finished(call, state),
+        (Some(state), Some(call)) => slots::release_of(call, state, catalogue)
+            .or_else(|| state.is_finished().then_some(Release::Now)),
     })
 }
 

@@ -44,7 +44,7 @@ impl IntoProblem for domain::principal::Rejection {
         let code = match &self {
             Self::NotFound(_) => Code::PrincipalNotFound,
             Self::Exists(_) => Code::PrincipalExists,
-            Self::OwnPermissions(_) => Code::Forbidden,
+            Self::OwnPermissions(_) | Self::OwnRevocation(_) => Code::Forbidden,
             Self::DeclaredInFile(_)
             | Self::DeclaredByProvider(_)
             | Self::Expired(_)

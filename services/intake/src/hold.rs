@@ -7,7 +7,10 @@ use contracts::{
     problem::{Code, Problem},
     subject::AggregateId,
 };
-use domain::hold::{self, Holds};
+use domain::{
+    hold::{self, Holds},
+    principal::directory::Entry,
+};
 
 use crate::{call::Call, error_response::IntoProblem, execution::missing_event_error};
 
@@ -44,27 +47,51 @@ pub(crate) async fn lift(call: &Call<'_>, input: LiftInput) -> Result<LiftOutput
         let message = format!("must be between 1 and {RESUMES_PER_SECOND_MAX}");
         return Err(one_finding("/perSecond", INVALID_VALUE, message));
     }
-    if let HoldScope::Revoked(id) = &input.scope {
-        let catalogue = call.catalogue().await?;
-        let entry = catalogue.principals().get(&call.principal.workspace, id);
-        if entry.is_none_or(|entry| entry.hold.is_none()) {
-            return Err(hold::NotPlaced(input.scope).problem());
-        }
+    let holds = revocation_holds(call, &input.scope).await?;
+    if input.revocation.is_some_and(|it| !holds.contains(&it)) {
+        return Err(hold::NotPlaced(input.scope.label(input.revocation)).problem());
     }
     let aggregate = AggregateId::hold(call.principal.workspace.clone(), &input.scope);
     let committed = call
         .commit::<Holds, _>(&aggregate, |history, now| {
-            let (scope, by, reason) = (&input.scope, call.actor(), input.reason.as_deref());
-            hold::lift(history.state(), scope, by, reason, input.per_second, now)
-                .map_err(IntoProblem::problem)
+            let (scope, reason) = ((&input.scope, input.revocation), input.reason.as_deref());
+            hold::lift(
+                history.state(),
+                scope,
+                call.actor(),
+                reason,
+                input.per_second,
+                now,
+            )
+            .map_err(|error| match holds.last() {
+                Some(number) => Problem::new(
+                    Code::HoldNotFound,
+                    format!(
+                        "{error}: to lift the hold of its revocation, specify revocation {number}"
+                    ),
+                ),
+                None => error.problem(),
+            })
         })
         .await?;
     let lifted = committed.history.state().lifted.as_ref();
     Ok(LiftOutput {
         lifted_at: lifted.ok_or_else(missing_event_error)?.lifted_at,
         scope: input.scope,
+        revocation: input.revocation,
         position: Some(committed.history.position()),
     })
+}
+
+/// Returns the numbers of the revocations that still hold the work of the principal in `scope`.
+async fn revocation_holds(call: &Call<'_>, scope: &HoldScope) -> Result<Vec<u32>, Problem> {
+    let HoldScope::Actor(id) = scope else {
+        return Ok(Vec::new());
+    };
+    let catalogue = call.catalogue().await?;
+    let entry = catalogue.principals().get(&call.principal.workspace, id);
+    let holds = entry.into_iter().flat_map(Entry::holds);
+    Ok(holds.filter_map(|it| it.revocation).collect())
 }
 
 /// Rejects a hold that matches nothing installed, so that a typo during an emergency cannot give a false sense of
@@ -73,10 +100,6 @@ async fn check_scope_matches(call: &Call<'_>, scope: &HoldScope) -> Result<(), P
     let workspace = &call.principal.workspace;
     match scope {
         HoldScope::All | HoldScope::Actor(_) => Ok(()),
-        HoldScope::Revoked(id) => {
-            let message = format!("only a revocation places this hold: use `actor:{id}`");
-            Err(one_finding("/scope", INVALID_VALUE, message))
-        }
         HoldScope::Skill(key) => {
             let catalogue = call.catalogue().await?;
             let mut covered = catalogue.workspaces_covered_from(workspace).into_iter();

@@ -95,6 +95,10 @@ pub(crate) async fn rotate(call: &Call<'_>, input: RotateInput) -> Result<TokenO
 pub(crate) async fn revoke(call: &Call<'_>, input: RevokeInput) -> Result<ChangeOutput, Problem> {
     let (id, reason) = (&input.principal_id, input.reason.as_deref());
     check_reason_length(reason, REASON_CHARS_MAX)?;
+    // The last user administrator would lock everyone out.
+    if call.actor().names().any(|name| name == id) {
+        return Err(Rejection::OwnRevocation(id.clone()).problem());
+    }
     let committed = commit(call, id, |history, now| {
         // Reject a typo, which would give a false sense of safety.
         if history.head.is_none() && !is_from_provider(call, id) {

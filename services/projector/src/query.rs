@@ -16,6 +16,7 @@ pub mod incident;
 pub mod notice;
 pub mod policy;
 pub mod principal;
+mod quorum;
 pub mod schedule;
 pub mod skill;
 pub mod trace;

@@ -1,11 +1,13 @@
-//! Reports for a period, with one row per vote, automatic decision or change.
+//! Reports for a period, with one row per vote, automatic decision, intervention or change.
 //!
 //! * `steps`: votes and automatic decisions
-//! * `changes`: changes to policies, skills, holds, schedules and notification rules
+//! * `interventions`: corrections, resolutions, retries, pauses and cancellations
+//! * `changes`: changes to principals, policies, skills, holds, schedules and notification rules
 //! * [`period`]: the period and its time zone
 //! * [`table`]: writes rows as CSV or JSON Lines
 
 mod changes;
+mod interventions;
 pub mod period;
 mod steps;
 pub mod table;
@@ -16,7 +18,9 @@ use client::failure::Failure;
 use contracts::{event::EventName, facts::Actor, ids::WorkspaceId, record::RecordedEvent};
 use replay::export::file::Message;
 
-use self::{changes::Changes, period::Period, steps::Steps, table::Table};
+use self::{
+    changes::Changes, interventions::Interventions, period::Period, steps::Steps, table::Table,
+};
 use crate::{recording::Recording, remote::Filter};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
@@ -25,7 +29,9 @@ pub enum ReportKind {
     Approvals,
     /// Steps that policy allowed without approval, or denied
     Decisions,
-    /// Changes to policies, skills, holds, schedules and notification rules
+    /// Corrections, resolutions, retries, pauses and cancellations
+    Interventions,
+    /// Changes to users, policies, skills, holds, schedules and notification rules
     Changes,
 }
 
@@ -43,6 +49,7 @@ impl ReportKind {
         let specific = match self {
             Self::Approvals => [&steps::STEP_COLUMNS[..], &steps::VOTE_COLUMNS].concat(),
             Self::Decisions => [&steps::STEP_COLUMNS[..], &steps::DECISION_COLUMNS].concat(),
+            Self::Interventions => interventions::COLUMNS.to_vec(),
             Self::Changes => changes::COLUMNS.to_vec(),
         };
         [&["time", "workspace"], &specific[..], &["event_id"]].concat()
@@ -52,6 +59,7 @@ impl ReportKind {
     pub fn filter(self, period: &Period) -> Filter {
         let types = match self {
             Self::Approvals | Self::Decisions => steps::EVENTS.to_vec(),
+            Self::Interventions => interventions::EVENTS.to_vec(),
             Self::Changes => {
                 let all = EventName::ALL.into_iter();
                 all.filter(|name| name.aggregate().in_catalogue()).collect()
@@ -68,6 +76,7 @@ impl ReportKind {
         match self {
             Self::Approvals => Box::new(Steps::votes()),
             Self::Decisions => Box::new(Steps::decisions()),
+            Self::Interventions => Box::new(Interventions),
             Self::Changes => Box::new(Changes::default()),
         }
     }
@@ -116,12 +125,13 @@ fn cell(value: Option<impl ToString>) -> String {
     value.map(|it| it.to_string()).unwrap_or_default()
 }
 
-/// Returns the cells for an actor: its ID, its type, and the principal that acted on its behalf.
-fn actor_cells(actor: Option<&Actor>) -> [String; 3] {
+/// Returns the cells for an actor: its ID, its type, the principal that acted on its behalf, and its `nameSince`.
+fn actor_cells(actor: Option<&Actor>) -> [String; 4] {
     let kind = actor.and_then(|it| serde_json::to_value(it.kind).ok());
     [
         cell(actor.map(|it| &it.id)),
         cell(kind.as_ref().and_then(serde_json::Value::as_str)),
         cell(actor.and_then(|it| it.via.as_ref())),
+        cell(actor.and_then(|it| it.name_since)),
     ]
 }

@@ -56,7 +56,7 @@ pub const COMPILER_VERSION: u32 = Rules::NEWEST.compiler();
 
 /// The attempt timeout if neither the draft nor the action sets one: 30 seconds. For longer work, a worker should
 /// accept the step and complete it asynchronously.
-const TIMEOUT_MS_DEFAULT: u64 = 30_000;
+pub const TIMEOUT_MS_DEFAULT: u64 = 30_000;
 
 /// Grace period added to the duration of a `core.wait` or `core.signal` step to form its timeout.
 const WAIT_GRACE_MS: u64 = 60_000;

@@ -30,6 +30,10 @@ pub struct SlotHolder {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub call: Option<SlotCall>,
     pub since: Timestamp,
+    /// Present if the call ended without a response. The tool may still be working, so the slot stays occupied until
+    /// this time.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub until: Option<Timestamp>,
 }
 
 /// The call that uses a slot.

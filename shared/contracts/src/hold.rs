@@ -26,7 +26,7 @@ pub const RESUMES_PER_SECOND_MAX: u32 = 1000;
 /// without knowing about the change.
 pub const PROPAGATION_DELAY_MAX: Duration = Duration::from_secs(1);
 
-/// The scope of a hold: `all`, `actor:<id>`, `publisher:<id>`, `skill:<key>` or `revoked:<id>`.
+/// The scope of a hold: `all`, `actor:<id>`, `publisher:<id>` or `skill:<key>`.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum HoldScope {
     /// Everything in the workspace.
@@ -37,8 +37,16 @@ pub enum HoldScope {
     Publisher(String),
     /// Every step that uses this skill, in any version.
     Skill(SkillKey),
-    /// Everything that a principal requested before it was revoked. The revocation itself places this hold.
-    Revoked(PrincipalId),
+}
+
+impl HoldScope {
+    /// Returns the display name of a hold with this scope. See [`Hold::revocation`].
+    pub fn label(&self, revocation: Option<u32>) -> String {
+        revocation.map_or_else(
+            || self.to_string(),
+            |number| format!("{self} (revocation {number})"),
+        )
+    }
 }
 
 /// A string that is not a valid hold scope.
@@ -53,7 +61,6 @@ impl fmt::Display for HoldScope {
             Self::Actor(id) => write!(f, "actor:{id}"),
             Self::Publisher(id) => write!(f, "publisher:{id}"),
             Self::Skill(key) => write!(f, "skill:{key}"),
-            Self::Revoked(id) => write!(f, "revoked:{id}"),
         }
     }
 }
@@ -69,7 +76,6 @@ impl FromStr for HoldScope {
                 is_valid_publisher(id).then(|| Self::Publisher(id.to_owned()))
             }
             Some(("skill", key)) => key.parse().ok().map(Self::Skill),
-            Some(("revoked", id)) => id.parse().ok().map(Self::Revoked),
             Some(_) | None => None,
         };
         scope.ok_or_else(|| InvalidScope(sanitize_text(text).chars().take(64).collect()))
@@ -108,7 +114,7 @@ impl JsonSchema for HoldScope {
         json_schema!({
             "type": "string",
             "maxLength": "publisher:".len() + PUBLISHER_CHARS_MAX,
-            "pattern": "^(all|(actor|publisher|skill|revoked):.+)$",
+            "pattern": "^(all|(actor|publisher|skill):.+)$",
         })
     }
 }
@@ -117,9 +123,12 @@ impl JsonSchema for HoldScope {
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Hold {
-    /// The scope of the hold: `all`, `skill:<key>`, `publisher:<id>`, `actor:<id>`, or `revoked:<id>` for the
-    /// work of a revoked principal.
+    /// The scope of the hold: `all`, `skill:<key>`, `publisher:<id>` or `actor:<id>`.
     pub scope: HoldScope,
+    /// Present if revoking the principal in `scope` placed the hold: 1 for the first revocation of that ID, 2 for the
+    /// second, and so on. The hold covers only the principal that was revoked, and not others with the same ID.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub revocation: Option<u32>,
     pub placed_by: PrincipalId,
     pub placed_at: Timestamp,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -128,6 +137,12 @@ pub struct Hold {
     /// only in `global`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub everywhere: bool,
+}
+
+impl Hold {
+    pub fn label(&self) -> String {
+        self.scope.label(self.revocation)
+    }
 }
 
 /// The steps of an execution that are waiting for a hold to be lifted.

@@ -206,10 +206,11 @@ impl Catalogue {
                     .place(workspace, event);
             }
             Event::HoldLifted(event) => {
-                if let HoldScope::Revoked(id) = &event.scope {
-                    Arc::make_mut(&mut self.principals).lift_hold(workspace, id);
+                if let (HoldScope::Actor(id), Some(number)) = (&event.scope, event.revocation) {
+                    Arc::make_mut(&mut self.principals).lift_hold(workspace, id, number);
+                } else {
+                    self.holds.entry(workspace.clone()).or_default().lift(event);
                 }
-                self.holds.entry(workspace.clone()).or_default().lift(event);
             }
             Event::PrincipalAdded(_)
             | Event::PrincipalChanged(_)

@@ -31,7 +31,7 @@ pub struct Holds {
 /// The error for lifting a hold that is not active.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("this workspace has no hold on `{0}`")]
-pub struct NotPlaced(pub HoldScope);
+pub struct NotPlaced(pub String);
 
 impl Holds {
     #[must_use]
@@ -39,7 +39,7 @@ impl Holds {
         if let Event::HoldPlaced(event) = &recorded.event {
             self.active = Some(build_hold(recorded.subject.aggregate.workspace(), event));
         } else if let Event::HoldLifted(event) = &recorded.event {
-            self.active = None;
+            self.active = self.active.filter(|_| event.revocation.is_some());
             self.lifted = Some(Arc::clone(event));
         }
         self.head = Some(recorded.head());
@@ -50,6 +50,7 @@ impl Holds {
 fn build_hold(workspace: &WorkspaceId, event: &HoldPlaced) -> Hold {
     Hold {
         scope: event.scope.clone(),
+        revocation: None,
         placed_by: event.by.id.clone(),
         placed_at: event.placed_at,
         reason: event.reason.clone(),
@@ -85,18 +86,19 @@ pub fn place(
 /// A revocation's hold is not part of this history, so the caller must check the catalog for it.
 pub fn lift(
     holds: &Holds,
-    scope: &HoldScope,
+    (scope, revocation): (&HoldScope, Option<u32>),
     by: &Actor,
     reason: Option<&str>,
     per_second: Option<u32>,
     now: Timestamp,
 ) -> Result<Vec<Event>, NotPlaced> {
-    if holds.active.is_none() && !matches!(scope, HoldScope::Revoked(_)) {
-        return Err(NotPlaced(scope.clone()));
+    if holds.active.is_none() && revocation.is_none() {
+        return Err(NotPlaced(scope.to_string()));
     }
     Ok(vec![
         HoldLifted {
             scope: scope.clone(),
+            revocation,
             by: by.clone(),
             reason: reason.map(str::to_owned),
             per_second,
@@ -146,8 +148,6 @@ impl ActiveHolds {
             HoldScope::All => true,
             // A hold on a client also applies when that client acts on someone else's behalf.
             HoldScope::Actor(id) => requester.names().any(|name| name == id),
-            // Only a revocation places this hold. See `Directory::revocation_hold`.
-            HoldScope::Revoked(_) => false,
             HoldScope::Publisher(id) => Some(id.as_str()) == publisher,
             HoldScope::Skill(key) => {
                 key == skill

@@ -34,6 +34,8 @@ pub struct PrincipalHistory {
     latest: Option<Account>,
     /// Set while the ID is revoked.
     pub revoked: Option<Arc<PrincipalRevoked>>,
+    /// The number of times that the ID has been revoked.
+    pub revocations: u32,
     /// Tokens from the principals file that were revoked through the API. They stay invalid even though the file
     /// may still contain them.
     blocked_tokens: BTreeSet<Digest>,
@@ -64,6 +66,10 @@ pub enum Rejection {
     DeclaredByProvider(PrincipalId),
     #[error("`{0}` cannot change its own permissions: ask another user administrator")]
     OwnPermissions(PrincipalId),
+    #[error(
+        "`{0}` cannot revoke itself: ask another user administrator, or rotate its token with an overlap of 0"
+    )]
+    OwnRevocation(PrincipalId),
     #[error("all tokens of `{0}` have expired: specify when the new token expires")]
     Expired(PrincipalId),
     #[error(
@@ -98,6 +104,7 @@ impl PrincipalHistory {
                     }
                 }
                 self.revoked = Some(Arc::clone(event));
+                self.revocations = self.revocations.saturating_add(1);
             }
             _ => {}
         }
@@ -134,6 +141,7 @@ impl PrincipalHistory {
             kind: local.map(|it| it.kind),
             added_at: latest.map(|it| it.added_at),
             revoked_at: self.revoked.as_ref().map(|it| it.revoked_at),
+            revocations: Some(self.revocations).filter(|count| *count > 0),
         }
     }
 

@@ -4,9 +4,10 @@
 //! on that append serializes the claims of all executors. Every event lists all holders, so the state can be restored
 //! from the last event.
 //!
-//! A slot is never released on a timeout while its call may be running. The holder's own history shows when the call
-//! has ended: see [`is_finished`].
+//! A slot does not expire while its call is running. The holder's own history shows when the call has ended: see
+//! [`release_of`].
 
+use compiler::compile::TIMEOUT_MS_DEFAULT;
 use contracts::{
     concurrency::{ConcurrencyLimit, SlotCall, SlotHolder},
     event::Event,
@@ -19,9 +20,27 @@ use contracts::{
 
 use crate::{
     catalogue::Catalogue,
-    execution::{ExecutionState, Run, StepState, steps::is_wait_only},
+    execution::{ExecutionState, Run, StepState, attempt_outcome::CALL_LOST, steps::is_wait_only},
     skill,
 };
+
+/// The error codes of calls that the executor or the bridge stopped waiting for. They also apply to reads, whose
+/// outcome is never unknown.
+const NO_RESPONSE_CODES: [&str; 6] = [
+    "TIMEOUT",
+    "TOOL_TIMEOUT",
+    "TOOL_BROKE_OFF",
+    "API_BROKE_OFF",
+    "BROKER_UNAVAILABLE",
+    CALL_LOST,
+];
+
+/// When a slot becomes free.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Release {
+    Now,
+    At(Timestamp),
+}
 
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct Slots {
@@ -37,6 +56,20 @@ impl Slots {
         }
         self.head = Some(recorded.head());
         self
+    }
+
+    /// Schedules the releases that `release` returns, and removes the holders whose time has come.
+    pub fn release(&mut self, release: impl Fn(&SlotHolder) -> Option<Release>, now: Timestamp) {
+        self.holders.retain_mut(|holder| {
+            match holder.until.map(Release::At).or_else(|| release(holder)) {
+                None => true,
+                Some(Release::Now) => false,
+                Some(Release::At(until)) => {
+                    holder.until = Some(until);
+                    now < until
+                }
+            }
+        });
     }
 
     /// Returns the number of free slots.
@@ -65,6 +98,7 @@ impl Slots {
             execution_id: *id,
             call: None,
             since: now,
+            until: None,
         }));
         chosen
     }
@@ -94,6 +128,7 @@ impl Slots {
                 execution_id,
                 call: Some(call.clone()),
                 since: now,
+                until: None,
             });
         }
         is_free
@@ -111,12 +146,37 @@ impl Slots {
     }
 }
 
-/// Returns whether a call has ended or can no longer start. That is certain only once the history has reached the
-/// version of its start event, because until then another process may be about to store that event.
-pub fn is_finished(call: &SlotCall, holder: &ExecutionState) -> bool {
+/// Returns when a call's slot becomes free, or `None` unless the call has ended or can no longer start. That is
+/// certain only once the history has reached the version of its start event, because until then another process may
+/// be about to store that event.
+pub fn release_of(
+    call: &SlotCall,
+    holder: &ExecutionState,
+    catalogue: &Catalogue,
+) -> Option<Release> {
     let step = holder.steps().and_then(|steps| steps.get(&call.step_id));
     let is_running = !holder.is_finished() && step.is_some_and(|step| step.attempt().is_some());
-    holder.head.version >= call.version && !is_running
+    if holder.head.version < call.version || is_running {
+        return None;
+    }
+    let failure = step.and_then(|step| step.failure.as_deref());
+    let unanswered =
+        failure.filter(|it| !it.unsent && NO_RESPONSE_CODES.contains(&it.error_code.as_str()));
+    Some(unanswered.map_or(Release::Now, |failure| {
+        // A plan can shorten its step's timeout, so that alone says little about how long the tool works.
+        let planned = holder.compiled().and_then(|it| it.plan.step(&call.step_id));
+        let action =
+            planned.and_then(|it| catalogue.action(&holder.workspace, &it.uses, &it.action));
+        let timeouts = [
+            planned.map(|it| it.timeout_ms),
+            action.and_then(|(_, it)| it.timeout_ms),
+        ];
+        let longest = timeouts
+            .into_iter()
+            .flatten()
+            .fold(TIMEOUT_MS_DEFAULT, u64::max);
+        Release::At(failure.failed_at.plus_ms(longest))
+    }))
 }
 
 /// Returns whether an execution keeps its reserved slot although no step can use it yet. A verdict can expire while

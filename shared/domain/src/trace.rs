@@ -138,7 +138,7 @@ const fn unmasked_fields(event: EventName) -> &'static [&'static str] {
         EventName::PolicyActivationRequested => &["hash"],
         EventName::PolicyActivated | EventName::PolicyRefused => &["hash", "engineVersion"],
         EventName::HoldPlaced => &["scope"],
-        EventName::HoldLifted => &["scope", "perSecond"],
+        EventName::HoldLifted => &["scope", "revocation", "perSecond"],
         EventName::ScheduleCreated => &[
             "scheduleId",
             "start",

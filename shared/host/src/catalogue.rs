@@ -7,7 +7,10 @@ use contracts::position::StreamId;
 use domain::catalogue::Catalogue;
 use journal::format_error_chain;
 use journal::{Journal, Unavailable};
-use tokio::{sync::Mutex, time::Instant};
+use tokio::{
+    sync::{Mutex, watch},
+    time::Instant,
+};
 
 use crate::aggregate;
 
@@ -18,6 +21,8 @@ const BATCH: usize = 256;
 pub struct Follower {
     journal: Arc<dyn Journal>,
     state: Mutex<State>,
+    /// The catalog in `state`, readable while a confirmation holds the lock.
+    latest: watch::Sender<Arc<Catalogue>>,
 }
 
 struct State {
@@ -78,6 +83,7 @@ impl Follower {
         let epoch = journal.epoch();
         Self {
             journal,
+            latest: watch::Sender::new(Arc::new(Catalogue::empty())),
             state: Mutex::new(State {
                 catalogue: Arc::new(Catalogue::empty()),
                 confirmed: None,
@@ -116,7 +122,9 @@ impl Follower {
             return Err(error.duplicate());
         }
         let started_at = Instant::now();
-        match self.confirm(&mut state.catalogue).await {
+        let outcome = self.confirm(&mut state.catalogue).await;
+        self.latest.send_replace(Arc::clone(&state.catalogue));
+        match outcome {
             Ok(()) => {
                 state.confirmed = Some(started_at);
                 state.epoch = epoch;
@@ -147,8 +155,8 @@ impl Follower {
     }
 
     /// Returns the catalog as far as it has been read, without confirming it.
-    pub async fn unconfirmed(&self) -> Arc<Catalogue> {
-        Arc::clone(&self.state.lock().await.catalogue)
+    pub fn unconfirmed(&self) -> Arc<Catalogue> {
+        Arc::clone(&self.latest.borrow())
     }
 
     async fn confirm(&self, catalogue: &mut Arc<Catalogue>) -> Result<(), FollowError> {

@@ -112,7 +112,14 @@ pub fn derive_hold(state: &Holds, recorded: &RecordedEvent) -> Derivation {
         Event::HoldLifted(event) if matches_subject(&event.scope) => {
             let (scope, reason) = (&event.scope, event.reason.as_deref());
             let (per_second, at) = (event.per_second, event.lifted_at);
-            match hold::lift(state, scope, &event.by, reason, per_second, at) {
+            match hold::lift(
+                state,
+                (scope, event.revocation),
+                &event.by,
+                reason,
+                per_second,
+                at,
+            ) {
                 Ok(events) => Derivation::first(DifferenceKind::Request, events),
                 Err(error) => rejected_request("HOLD_NOT_FOUND", &error.to_string()),
             }

@@ -140,7 +140,7 @@ fn describe_payload(event: &Event) -> String {
         Event::ExecutionStartRequested(e) => by(&e.by, "starts the execution manually"),
         Event::ExecutionStarted(e) => format!("run {} starts", e.run_id.number),
         Event::ExecutionHeld(e) => {
-            let scopes: Vec<_> = e.held.iter().map(|it| it.hold.scope.to_string()).collect();
+            let scopes: Vec<_> = e.held.iter().map(|it| it.hold.label()).collect();
             format!("the run waits for the hold on {}", scopes.join(", "))
         }
         Event::StepProposed(e) => format!("`{}` needs a new verdict: {:?}", e.step_id, e.reason),
@@ -196,7 +196,10 @@ fn describe_payload(event: &Event) -> String {
         Event::NoticeTestRequested(e) => by(&e.by, format!("tests `{}`", e.destination)),
         Event::NoticesReported(_) => "the notifier reports its destinations".to_owned(),
         Event::HoldPlaced(e) => by(&e.by, format!("places a hold on {}", e.scope)),
-        Event::HoldLifted(e) => by(&e.by, format!("lifts the hold on {}", e.scope)),
+        Event::HoldLifted(e) => by(
+            &e.by,
+            format!("lifts the hold on {}", e.scope.label(e.revocation)),
+        ),
         Event::PrincipalAdded(e) => format!("{} is added", e.principal_id),
         Event::PrincipalChanged(e) => format!("the permissions of {} change", e.principal_id),
         Event::PrincipalTokensChanged(e) => format!("the tokens of {} change", e.principal_id),

@@ -396,8 +396,10 @@ impl World {
         let users = &self.users;
         let state = users.state(id).await;
         // Even with `EndingBehavior::Silence`, users lift holds and resume paused runs, because those never expire.
-        if let Some((scope, everywhere)) = awaited_hold(&state)
-            && users.lift(&scope, everywhere, 2).await
+        if let Some(hold) = awaited_hold(&state)
+            && users
+                .lift(&hold.scope, hold.revocation, hold.everywhere, 2)
+                .await
         {
             return true;
         }

@@ -125,7 +125,7 @@ impl GlobalArgs {
     fn context_file(&self) -> PathBuf {
         let default_file = PathBuf::from(DEFAULT_FILE);
         match &self.context {
-            Some(named) if named.exists() => named.clone(),
+            Some(named) if named.exists() && !named.is_dir() => named.clone(),
             Some(named) => {
                 let name = named.to_str().filter(|name| is_valid_name(name));
                 let store = self.context_store().ok();

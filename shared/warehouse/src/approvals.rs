@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 
 use contracts::{
     event::Event,
+    facts::Actor,
     ids::{BlockId, PrincipalId, StepId},
     record::RecordedEvent,
     time::Timestamp,
@@ -126,7 +127,7 @@ impl Request {
             let voter = event.by.acting_principal();
             let is_new = !self.votes.iter().any(|it| counts(it) && it.voter == *voter);
             if is_new && block.votes.contains_key(voter) {
-                self.add_vote(voter, true, recorded);
+                self.add_vote(&event.by, true, recorded);
             }
         }
     }
@@ -135,7 +136,7 @@ impl Request {
         let status = if let Event::ExecutionRejected(event) = &recorded.event
             && event.block_id == self.row.block_id
         {
-            self.add_vote(event.by.acting_principal(), false, recorded);
+            self.add_vote(&event.by, false, recorded);
             ApprovalStatus::Rejected
         } else if recorded.time() >= self.row.expires_at {
             ApprovalStatus::Expired
@@ -150,13 +151,14 @@ impl Request {
         self.row.closed_at = Some(at);
     }
 
-    fn add_vote(&mut self, voter: &PrincipalId, approves: bool, recorded: &RecordedEvent) {
+    fn add_vote(&mut self, by: &Actor, approves: bool, recorded: &RecordedEvent) {
         self.votes.push(VoteRow {
             workspace: self.row.workspace.clone(),
             execution_id: self.row.execution_id,
             version: recorded.version(),
             block_id: self.row.block_id,
-            voter: voter.clone(),
+            voter: by.acting_principal().clone(),
+            voter_name_since: by.name_since,
             approves,
             voted_at: recorded.time(),
             lapsed_at: None,

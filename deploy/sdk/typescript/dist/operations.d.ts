@@ -279,6 +279,8 @@ export interface ApprovalSummary {
     /** Effects that earlier attempts of this step had or may have had. */
     earlierEffects?: EarlierEffect[];
     executionId: string;
+    /** True if the step will not start after its approval, because a hold covers it. */
+    held?: boolean;
     /**
      * The inputs that the action would receive. Returned only to the requester and to callers with both `trace.read` and
      * `trace.payloads`.
@@ -294,6 +296,13 @@ export interface ApprovalSummary {
      */
     mayVote: boolean;
     openedAt: string;
+    /**
+     * True if fewer principals can approve the step than its quorum requires. Absent if users of an identity provider may
+     * be eligible, because their number is unknown.
+     */
+    quorumUnreachable?: boolean;
+    /** True if the requester has been revoked. */
+    requesterRevoked?: boolean;
     riskTier: RiskTier;
     stepId: string;
     text?: string;
@@ -632,9 +641,11 @@ export interface Hold {
     placedBy: string;
     reason?: string;
     /**
-     * The scope of the hold: `all`, `skill:<key>`, `publisher:<id>`, `actor:<id>`, or `revoked:<id>` for the work of a
-     * revoked principal.
+     * Present if revoking the principal in `scope` placed the hold: 1 for the first revocation of that ID, 2 for the
+     * second, and so on. The hold covers only the principal that was revoked, and not others with the same ID.
      */
+    revocation?: number;
+    /** The scope of the hold: `all`, `skill:<key>`, `publisher:<id>` or `actor:<id>`. */
     scope: string;
 }
 /** The steps of an execution that are waiting for a hold to be lifted. */
@@ -1295,12 +1306,15 @@ export interface HoldLiftInput {
     /** The number of held executions to resume per second. Defaults to 1,000. */
     perSecond?: number;
     reason?: string;
+    /** The hold's `revocation`, if it has one. Required to lift the hold on a revoked principal's work. */
+    revocation?: number;
     scope: string;
 }
 export interface HoldLiftOutput {
     liftedAt: string;
     /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
     position?: string;
+    revocation?: number;
     scope: string;
 }
 /** `controlPlane.hold.list`: Lists the active holds. Not in the reference contract. */
@@ -1894,6 +1908,8 @@ export interface PrincipalSummary {
     /** The grants that were assigned individually. */
     grants: string[];
     id: string;
+    /** How often this ID has been revoked, including earlier principals that had it. Absent if never. */
+    revocations?: number;
     /** Present if the principal is revoked. */
     revokedAt?: string;
     roles: string[];
@@ -1946,6 +1962,9 @@ export interface Work {
     executionCount: number;
     /** The unfinished executions that the principal requested. */
     executions: string[];
+    quorumCount: number;
+    /** The open approval requests that too few other approvers can vote on. */
+    quorums: OpenVote[];
     scheduleCount: number;
     /** The enabled schedules that the principal owns. */
     schedules: string[];
@@ -2078,11 +2097,13 @@ export interface ScheduleSummary {
     lastRun?: LastRun;
     metadata?: Record<string, unknown>;
     mode: Mode;
-    /** The upcoming run times. Empty if the schedule is disabled. */
+    /** The upcoming run times. Empty if the schedule is disabled or its owner has been revoked. */
     next: string[];
     overlap: Overlap;
     /** The principal that created the schedule. Its intents are submitted on behalf of this principal. */
     owner: string;
+    /** True if the owner has been revoked. Runs are skipped until the schedule is replaced. */
+    ownerRevoked?: boolean;
     scheduleId: string;
     start: Start;
     text: string;

@@ -253,8 +253,7 @@ function running(steps: StepState[], now: number, elapsed: (at: number, prefix?:
   const hold = steps.find((step) => step.hold)?.hold;
   if (hold) {
     const why = hold.reason ? `: “${shorten(hold.reason)}”` : '';
-    if (hold.scope.startsWith('revoked:'))
-      return `Held because ${hold.scope.slice('revoked:'.length)} was revoked`;
+    if (hold.revocation) return `Held because ${hold.scope.slice('actor:'.length)} was revoked`;
     return `Held by ${hold.placedBy}${elapsed(Date.parse(hold.placedAt), ' for ')}${why}`;
   }
   const limit = steps.find((step) => step.queuedFor)?.queuedFor;
@@ -294,13 +293,13 @@ function failure(state: State, reasonSuffix: string): string {
 }
 
 /** Describes the scope of a hold. */
-export function describeHoldScope(scope: string): string {
+export function describeHoldScope(scope: string, revocation?: number): string {
   const [kind, ...rest] = scope.split(':');
   const name = rest.join(':');
   if (kind === 'skill') return `Skill ${name}`;
   if (kind === 'publisher') return `All skills published by ${name}`;
+  if (revocation) return `Unfinished work of the revoked principal ${name} (revocation ${revocation})`;
   if (kind === 'actor') return `All requests from ${name}`;
-  if (kind === 'revoked') return `Unfinished work of the revoked principal ${name}`;
   return 'All new work';
 }
 
@@ -448,7 +447,7 @@ export function describeEvent({ event, data, actorId }: HistoryEvent): string {
     case 'hold.placed':
       return `placed a hold: ${describeHoldScope(String(data.scope))}`;
     case 'hold.lifted':
-      return `lifted a hold: ${describeHoldScope(String(data.scope))}`;
+      return `lifted a hold: ${describeHoldScope(String(data.scope), Number(data.revocation ?? 0))}`;
     case 'incident.raised':
       return `Incident: ${String(data.code).replaceAll('_', ' ').toLowerCase()}`;
     case 'incident.resolved':

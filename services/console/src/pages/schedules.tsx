@@ -102,6 +102,7 @@ function Row({ schedule, choose }: { schedule: Schedule; choose: (schedule: Sche
           )}
           <span>
             owned by <b>{schedule.owner}</b>
+            {schedule.ownerRevoked && !disabledAt && ', who has been revoked: runs are skipped'}
           </span>
           {mayOwn('execution.read') && (
             <a href={`/executions?schedule=${encodeURIComponent(scheduleId)}`}>View all runs</a>

@@ -69,6 +69,13 @@ export function ApprovalDetails({ item, children }: Props) {
             </p>
           )}
           <Disconnected at={item.callerDisconnectedAt} />
+          {item.requesterRevoked && <p class="notice">The requester has been revoked.</p>}
+          {item.held && (
+            <p class="notice">This step is on hold, and will not start until an operator lifts the hold.</p>
+          )}
+          {item.quorumUnreachable && (
+            <p class="notice">Too few users can approve this step. Add an eligible approver, or reject it.</p>
+          )}
           <div class="comments">
             <RecentComments item={item} />
             {children}

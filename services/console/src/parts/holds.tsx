@@ -26,12 +26,12 @@ export function Holds({ round }: { round: number }) {
     <section aria-label="Holds">
       <ul class="incidents holds">
         {value.holds.map((hold) => (
-          <li key={`${hold.everywhere} ${hold.scope}`}>
+          <li key={`${hold.everywhere} ${hold.scope} ${hold.revocation}`}>
             <StatusIcon tone="held" size={20} />
             <div>
               <h2>
                 On hold{hold.everywhere && ' in all workspaces'}:{' '}
-                <UntrustedText text={describeHoldScope(hold.scope)} />
+                <UntrustedText text={describeHoldScope(hold.scope, hold.revocation)} />
               </h2>
               {hold.reason && (
                 <p>
@@ -71,7 +71,12 @@ function Lift({ hold, close, refresh }: { hold: Hold; close: () => void; refresh
     event.preventDefault();
     setBusy(true);
     try {
-      const body = { scope: hold.scope, ...(rate ? { perSecond: Number(rate) } : {}) };
+      const { scope, revocation } = hold;
+      const body = {
+        scope,
+        ...(revocation ? { revocation } : {}),
+        ...(rate ? { perSecond: Number(rate) } : {}),
+      };
       await post('/v1/hold.lift', body);
       refresh();
       close();
@@ -83,7 +88,7 @@ function Lift({ hold, close, refresh }: { hold: Hold; close: () => void; refresh
   return (
     <Dialog title="Lift this hold?" close={close}>
       <form onSubmit={send}>
-        {hold.scope.startsWith('revoked:') && (
+        {hold.revocation !== undefined && (
           <p class="note">
             These executions were requested by a principal that has been revoked. Cancel any that must not run
             before you lift the hold. The principal stays revoked.

@@ -30,6 +30,12 @@ pub enum Command {
     Lift {
         #[command(flatten)]
         scope: Scope,
+        /// Everything that this user requested before `user revoke`
+        #[arg(long, value_name = "ID", group = "Scope")]
+        revoked: Option<PrincipalId>,
+        /// Number of the revocation, as shown by `hold list`; required if the ID was revoked more than once
+        #[arg(long, value_name = "N", requires = "revoked")]
+        revocation: Option<u32>,
         /// Executions to resume per second (default: 1,000, with each agent's calls resumed one at a time)
         #[arg(long, value_name = "N")]
         rate: Option<u32>,
@@ -53,9 +59,6 @@ pub struct Scope {
     /// Everything requested by this user or client
     #[arg(long, value_name = "ID")]
     actor: Option<PrincipalId>,
-    /// Everything that this user requested before it was revoked; `user revoke` places this hold
-    #[arg(long, value_name = "ID")]
-    revoked: Option<PrincipalId>,
     /// Everything in the workspace
     #[arg(long)]
     all: bool,
@@ -67,7 +70,6 @@ impl Scope {
             skill,
             publisher,
             actor,
-            revoked,
             all: _,
         } = self;
         if let Some(publisher) = publisher {
@@ -82,7 +84,6 @@ impl Scope {
         Ok(skill
             .map(HoldScope::Skill)
             .or_else(|| actor.map(HoldScope::Actor))
-            .or_else(|| revoked.map(HoldScope::Revoked))
             .unwrap_or(HoldScope::All))
     }
 }
@@ -103,17 +104,28 @@ pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
         }
         Command::Lift {
             scope,
+            revoked,
+            revocation,
             rate,
             reason,
         } => {
+            let (scope, revocation) = match (revoked.map(HoldScope::Actor), revocation) {
+                (None, _) => (scope.read()?, None),
+                (Some(scope), Some(_)) => (scope, revocation),
+                (Some(scope), None) => {
+                    reject_later_revocations(api, &scope).await?;
+                    (scope, Some(1))
+                }
+            };
             let input = LiftInput {
-                scope: scope.read()?,
+                scope,
+                revocation,
                 reason,
                 per_second: rate,
             };
             let output: LiftOutput = api.call(OperationName::HoldLift, &input).await?;
             screen.print_result(&output, || {
-                let (lifted, scope) = (screen.success("lifted"), &output.scope);
+                let (lifted, scope) = (screen.success("lifted"), output.scope.label(revocation));
                 format!("{lifted}  {scope}  held executions will resume")
             });
         }
@@ -130,13 +142,26 @@ pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
     Ok(())
 }
 
+/// Fails if the ID was reused and revoked again, because the operator may then mean either principal.
+async fn reject_later_revocations(api: &Api, scope: &HoldScope) -> Result<(), Failure> {
+    let listed: ListOutput = api.call(OperationName::HoldList, &ListInput {}).await?;
+    let is_later = |hold: &Hold| hold.scope == *scope && hold.revocation > Some(1);
+    if listed.holds.iter().any(is_later) {
+        return Err(Failure::Usage(format!(
+            "`{scope}` was revoked more than once, and each revocation has its own hold: pass `--revocation` with \
+             the number that `hold list` shows"
+        )));
+    }
+    Ok(())
+}
+
 fn describe_scope(hold: &Hold) -> String {
     let suffix = if hold.everywhere {
         " in every workspace"
     } else {
         ""
     };
-    format!("{}{suffix}", hold.scope)
+    format!("{}{suffix}", hold.label())
 }
 
 fn render_placed(screen: Screen, output: &PlaceOutput) -> String {

@@ -268,6 +268,8 @@ fn render_schedules(screen: Screen, items: &[ScheduleSummary]) -> String {
             item.cron.clone(),
             if item.disabled_at.is_some() {
                 "disabled".to_owned()
+            } else if item.owner_revoked == Some(true) {
+                "owner revoked".to_owned()
             } else {
                 next.unwrap_or_default()
             },

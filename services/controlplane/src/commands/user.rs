@@ -313,6 +313,10 @@ async fn rotate(args: RotateArgs, global: &GlobalArgs) -> Result<(), Failure> {
             }
         }
     }
+    if args.overlap == 0 {
+        let note = "votes and executions from the earlier token remain: if it was stolen, use `user revoke`";
+        screen.with_notes_to_stderr().note("note", note);
+    }
     Ok(())
 }
 

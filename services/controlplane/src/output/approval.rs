@@ -10,8 +10,8 @@ use terminal::screen::{Screen, single_line_json};
 /// Items per page: the server's maximum.
 pub const PAGE_SIZE: u32 = 500;
 
-/// Formats the context of an approval: the amount, input changes, earlier effects, comments, whether the caller has
-/// disconnected, and possible duplicates.
+/// Formats the context of an approval: the amount, input changes, earlier effects, comments, warnings, and
+/// possible duplicates.
 pub fn render_context(screen: Screen, item: &ApprovalSummary, now: Timestamp) -> Vec<String> {
     // Older servers do not send `amount_text`.
     let amount = item
@@ -80,6 +80,7 @@ pub fn render_context(screen: Screen, item: &ApprovalSummary, now: Timestamp) ->
         let text = format!("disconnected {ago} ago and may never see the result");
         lines.push(screen.labeled("caller", &text));
     }
+    lines.extend(warnings(item).map(|it| screen.waiting(&format!("warning: {it}"))));
     let Some(alike) = &item.alike else {
         return lines;
     };
@@ -98,6 +99,22 @@ pub fn render_context(screen: Screen, item: &ApprovalSummary, now: Timestamp) ->
         )
     }));
     lines
+}
+
+fn warnings(item: &ApprovalSummary) -> impl Iterator<Item = &'static str> {
+    let warnings = [
+        (item.requester_revoked, "the requester has been revoked"),
+        (
+            item.held,
+            "the step is on hold, and will not start until an operator lifts the hold",
+        ),
+        (
+            item.quorum_unreachable,
+            "too few users can approve this step: add an eligible approver, or reject it",
+        ),
+    ];
+    let warnings = warnings.into_iter();
+    warnings.filter_map(|(applies, text)| (applies == Some(true)).then_some(text))
 }
 
 /// Formats the time from `since` to `now` in the largest whole unit.

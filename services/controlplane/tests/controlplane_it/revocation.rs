@@ -135,14 +135,24 @@ async fn a_revoked_agents_work_is_held_and_its_successor_inherits_nothing() {
     bot(&old, &["execution", "get", &id]).exits(0);
 
     let revoked = remotely(&world, &["user", "revoke", "bot", "--reason", "it loops"]);
-    revoked
-        .exits(0)
-        .stdout_has_all(&[&id, "1 schedule stopped", "hold lift --revoked bot"]);
+    revoked.exits(0).stdout_has_all(&[
+        &id,
+        "1 schedule stopped",
+        "hold lift --revoked bot --revocation 1",
+        "--actor bot --until ",
+    ]);
     world.ask(&["execution", "signal", &id, "go"]);
     world.wait_until(&id, "execution.held").await;
     world
         .type_in(&["hold", "list"])
-        .stdout_has_all(&["revoked:bot", "it loops"]);
+        .stdout_has_all(&["actor:bot (revocation 1)", "it loops"]);
+    world
+        .type_in(&["schedule", "list"])
+        .stdout_has("owner revoked");
+    world
+        .type_in(&["hold", "lift", "--actor", "bot"])
+        .exits(1)
+        .stderr_has("specify revocation 1");
 
     let new = add(&world, "bot", &options);
     assert_eq!(bot(&old, &["execution", "list"]).code, 1);
@@ -176,4 +186,91 @@ async fn a_revoked_agents_work_is_held_and_its_successor_inherits_nothing() {
         .stderr_has("HOLD_NOT_FOUND");
     world.replays_without_differences();
     world.type_in(&["replay", &id]).exits(0);
+}
+
+#[tokio::test]
+async fn approvers_learn_of_a_revoked_requester_and_of_an_unreachable_quorum() {
+    let world = World::up().await;
+    let bundle = world.write_default_bundle();
+    let named = TWO_VOTES.replace(
+        "@quorum",
+        r#"@approvers("principal:ann, principal:bob") @quorum"#,
+    );
+    std::fs::write(bundle.join("two.cedar"), named).unwrap();
+    world.ask(&["policy", "activate", bundle.to_str().unwrap()]);
+    let [ann, _] = ["ann", "bob"].map(|name| add(&world, name, &["--role", "approver"]));
+    let bot = add(&world, "bot", &["--type", "agent"]);
+    let submit = ["--json", "intent", "submit", "Hi", "--draft", HELLO_MESSAGE];
+    let submitted = as_user(&world, "bot", &bot, &submit).exits(0).json();
+    let id = submitted["executionId"].as_str().unwrap();
+    world.wait_until(id, "execution.step.blocked").await;
+    let listed = || {
+        let list = as_user(&world, "ann", &ann, &["--json", "approvals", "--all"]);
+        list.exits(0).json()["items"][0].clone()
+    };
+    let warnings =
+        |item: Value| [&item["requesterRevoked"], &item["quorumUnreachable"]].map(|it| *it == true);
+    assert_eq!(
+        warnings(eventually(|| Some(listed()).filter(Value::is_object)).await),
+        [false, false]
+    );
+
+    let unaffected = remotely(&world, &["user", "revoke", "approver", "--dry-run"]);
+    assert!(!unaffected.exits(0).out.contains(id));
+    remotely(&world, &["user", "revoke", "bob"])
+        .stdout_has_all(&["1 approval request left with too few approvers", id]);
+    remotely(&world, &["user", "revoke", "bot"]).exits(0);
+    assert_eq!(warnings(listed()), [true, true]);
+    as_user(&world, "ann", &ann, &["execution", "approve", id, "--yes"])
+        .exits(0)
+        .stdout_has_all(&["has been revoked", "too few"]);
+
+    let bob = add(&world, "bob", &["--role", "approver"]);
+    eventually(|| (warnings(listed()) == [true, false]).then_some(())).await;
+    as_user(&world, "bob", &bob, &["execution", "approve", id, "--yes"])
+        .exits(0)
+        .stdout_has("execution on hold");
+    world.wait_until(id, "execution.held").await;
+
+    let root = add(&world, "root", &["--role", "user-admin"]);
+    as_user(&world, "root", &root, &["user", "revoke", "root"])
+        .exits(1)
+        .stderr_has("cannot revoke itself");
+}
+
+#[tokio::test]
+async fn each_revocation_of_a_name_has_its_own_hold() {
+    let world = World::up().await;
+    let mut held = Vec::new();
+    for hint in ["--revocation 1", "--revocation 2"] {
+        let token = add(&world, "bot", &["--type", "agent"]);
+        let submit = [
+            "--json",
+            "intent",
+            "submit",
+            "Later",
+            "--draft",
+            SIGNAL_THEN_ECHO,
+        ];
+        let submitted = as_user(&world, "bot", &token, &submit).exits(0).json();
+        let id = submitted["executionId"].as_str().unwrap().to_owned();
+        world.wait_until(&id, "execution.step.started").await;
+        remotely(&world, &["user", "revoke", "bot"]).stdout_has(hint);
+        world.ask(&["execution", "signal", &id, "go"]);
+        world.wait_until(&id, "execution.held").await;
+        held.push(id);
+    }
+    let lift = ["hold", "lift", "--revoked", "bot"];
+    world.type_in(&lift).exits(2).stderr_has("--revocation");
+    world.ask(&[&lift[..], &["--revocation", "2"]].concat());
+    world.watch(&held[1]).exits(0);
+    let holds = world.ask(&["hold", "list"]);
+    assert_eq!(holds["holds"].as_array().unwrap().len(), 1);
+    assert_eq!(holds["holds"][0]["revocation"], 1);
+    let first = world.ask(&["execution", "get", &held[0]]);
+    assert_eq!(first["execution"]["waitingFor"], json!(["hold"]));
+
+    world.ask(&lift);
+    world.watch(&held[0]).exits(0);
+    world.replays_without_differences();
 }

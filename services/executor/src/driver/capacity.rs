@@ -10,7 +10,7 @@ use contracts::{
 use domain::{
     catalogue::Catalogue,
     execution::{Execution, ExecutionState},
-    slots,
+    slots::{self, Release},
 };
 use host::processing_error::ProcessingError;
 
@@ -60,7 +60,7 @@ impl Driver<'_> {
             version: known.head.version + 1,
         };
         let change = Change {
-            release: &|holder| is_own_finished_call(holder, known),
+            release: &|holder| release_own_call(holder, known, catalogue),
             claim: Some((known.id, call)),
             serves_queue: true,
         };
@@ -101,7 +101,8 @@ impl Driver<'_> {
                 release: &|holder| {
                     let is_unused =
                         holder.execution_id == known.id && holder.call.is_none() && !keeps_turn;
-                    is_unused || is_own_finished_call(holder, known)
+                    let unused = is_unused.then_some(Release::Now);
+                    unused.or_else(|| release_own_call(holder, known, &catalogue))
                 },
                 claim: None,
                 // A slot may have been released before this execution joined the queue.
@@ -113,7 +114,14 @@ impl Driver<'_> {
     }
 }
 
-fn is_own_finished_call(holder: &SlotHolder, known: &ExecutionState) -> bool {
-    let call = holder.call.as_ref();
-    holder.execution_id == known.id && call.is_some_and(|call| slots::is_finished(call, known))
+fn release_own_call(
+    holder: &SlotHolder,
+    known: &ExecutionState,
+    catalogue: &Catalogue,
+) -> Option<Release> {
+    let call = holder
+        .call
+        .as_ref()
+        .filter(|_| holder.execution_id == known.id)?;
+    slots::release_of(call, known, catalogue)
 }

@@ -100,3 +100,21 @@ async fn a_slot_survives_the_crash_of_the_executor_that_claimed_it() {
         |event: &Event| matches!(event, Event::SlotsUpdated(it) if it.holders.is_empty());
     world.until_anywhere(is_released).await;
 }
+
+#[tokio::test]
+async fn a_call_that_timed_out_keeps_its_slot() {
+    let (world, _services) = World::running(1).await;
+    world.activate(&limited("test.shop", 1)).await;
+    let _unanswered = super::worker::shop_calls(&world.journal).await;
+    let step =
+        json!({ "id": "a", "uses": "test.shop/look", "with": { "order": 1 }, "timeoutMs": 50 });
+    let first = world.submit(&json!([step])).await;
+    let is_kept = |event: &Event| matches!(event, Event::SlotsUpdated(it) if it.holders.iter().any(|it| it.until.is_some()));
+    world.until_anywhere(is_kept).await;
+    // Neither the retry nor another execution gets the slot.
+    for id in [first, world.submit(&parallel(1)).await] {
+        let is_queued =
+            |event: &Event| matches!(event, Event::StepQueued(it) if it.execution_id == id);
+        world.until_anywhere(is_queued).await;
+    }
+}

@@ -2,13 +2,14 @@
 
 use auth::principals::Principal;
 use contracts::{
+    facts::Actor,
     operations::approval::{ApprovalSummary, ListInput, ListOutput},
     problem::Problem,
     registry::{Grant, OperationName},
     time::Timestamp,
 };
 
-use super::{Findings, cursor::ListId};
+use super::{Findings, cursor::ListId, quorum::Approvers};
 use crate::{
     api::Api,
     database::read::approvals::{ApprovalCursor, ApprovalFilter, PendingApproval},
@@ -43,12 +44,29 @@ pub async fn list(
     let last = page.items.last().filter(|_| page.more);
     let access = PayloadAccess::of(principal);
     let target = input.execution_id.map_or(Target::Any, Target::Execution);
+    // The list must stay available while the broker is not, so the catalog is not confirmed.
+    let catalogue = api.host.catalogue.unconfirmed();
+    let (workspace, principals) = (&principal.workspace, api.authenticator.principals());
+    let approvers = Approvers::of(workspace, catalogue.principals(), principals);
+    let with_warnings = |mut item: PendingApproval| {
+        let (summary, requester) = (&mut item.summary, item.requester.as_ref());
+        let is_revoked =
+            requester.is_some_and(|it| catalogue.principals().is_revoked(workspace, it));
+        let step = requester.zip(summary.uses.as_ref());
+        let hold = step.and_then(|(by, pin)| catalogue.covering_hold(workspace, by, pin));
+        let barred: Vec<_> = requester.into_iter().flat_map(Actor::names).collect();
+        let is_reachable = approvers.can_reach(&summary.approval, &barred, approval_filter.now);
+        summary.requester_revoked = is_revoked.then_some(true);
+        summary.held = hold.map(|_| true);
+        summary.quorum_unreachable = (!is_reachable).then_some(true);
+        item
+    };
     Ok(ListOutput {
         next_cursor: last.map(|last| list_id.cursor_after(&key(&last.summary))),
         items: page
             .items
             .into_iter()
-            .map(|it| redact_for_caller(&access, target, it))
+            .map(|it| redact_for_caller(&access, target, with_warnings(it)))
             .collect(),
         total: page.total,
         position: Some(page.position),

@@ -4,16 +4,23 @@ use auth::principals::Principal;
 use contracts::{
     facts::{Actor, ActorType},
     ids::{PrincipalId, WorkspaceId},
-    operations::principal::{GetInput, GetOutput, ListInput, ListOutput, WORK_ITEMS_MAX, Work},
+    operations::{
+        approval::ApprovalSummary,
+        principal::{GetInput, GetOutput, ListInput, ListOutput, OpenVote, WORK_ITEMS_MAX, Work},
+    },
     problem::{Code, Problem},
     registry::OperationName,
 };
-use domain::principal::{Rejection, directory::Entry};
+use domain::principal::{
+    Rejection,
+    directory::{Directory, Entry},
+};
 
-use super::{Findings, cursor::ListId};
+use super::{Findings, cursor::ListId, quorum::Approvers};
 use crate::{
     api::Api,
     database::read::{
+        approvals::PendingApproval,
         executions::{ExecutionFilter, PageStart},
         schedules::ScheduleFilter,
     },
@@ -44,14 +51,52 @@ pub async fn get(api: &Api, principal: &Principal, input: GetInput) -> Result<Ge
     let _permit = api.limiter.acquire(principal).await?;
     Ok(GetOutput {
         principal: entry.history.summary(id),
-        work: work(api, workspace, owner).await?,
+        work: work(api, workspace, owner, catalogue.principals()).await?,
         position: Some(log::catalogue_position(catalogue.sequence())),
     })
 }
 
-async fn work(api: &Api, workspace: &WorkspaceId, owner: Actor) -> Result<Work, Problem> {
-    let reader = &api.reader;
-    let (votes, vote_count) = reader.open_votes(workspace, &owner, api.host.now()).await?;
+/// The number of some approval requests, and the first of them.
+#[derive(Default)]
+struct Steps {
+    first: Vec<OpenVote>,
+    count: u64,
+}
+
+impl Steps {
+    fn add(&mut self, item: &ApprovalSummary) {
+        self.count += 1;
+        if self.count <= u64::from(WORK_ITEMS_MAX) {
+            self.first.push(OpenVote {
+                execution_id: item.execution_id,
+                step_id: item.step_id.clone(),
+            });
+        }
+    }
+}
+
+async fn work(
+    api: &Api,
+    workspace: &WorkspaceId,
+    owner: Actor,
+    directory: &Directory,
+) -> Result<Work, Problem> {
+    let (reader, now, principals) = (&api.reader, api.host.now(), api.authenticator.principals());
+    let approvers = Approvers::of(workspace, directory, principals);
+    let (mut votes, mut quorums) = (Steps::default(), Steps::default());
+    let visit = |PendingApproval { summary, requester }| {
+        let approval = &summary.approval;
+        if approval.votes.iter().any(|vote| vote.by == owner.id) {
+            votes.add(&summary);
+        }
+        let mut barred: Vec<_> = requester.iter().flat_map(Actor::names).collect();
+        let is_reachable = approvers.can_reach(approval, &barred, now);
+        barred.push(&owner.id);
+        if is_reachable && !approvers.can_reach(approval, &barred, now) {
+            quorums.add(&summary);
+        }
+    };
+    reader.visit_approvals(workspace, now, visit).await?;
     let unfinished = ExecutionFilter {
         owner: Some(owner.clone()),
         ..ExecutionFilter::unfinished(workspace.clone())
@@ -68,8 +113,10 @@ async fn work(api: &Api, workspace: &WorkspaceId, owner: Actor) -> Result<Work, 
     Ok(Work {
         executions: executions.items.iter().map(|it| it.execution_id).collect(),
         execution_count: executions.total,
-        votes,
-        vote_count,
+        votes: votes.first,
+        vote_count: votes.count,
+        quorums: quorums.first,
+        quorum_count: quorums.count,
         schedules: schedules
             .items
             .into_iter()

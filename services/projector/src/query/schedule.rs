@@ -45,10 +45,20 @@ pub async fn list(
     let access = (input.include_payloads == Some(true)).then(|| PayloadAccess::of(principal));
     let now = api.host.now();
     let items = page.items.into_iter();
-    let items = items.map(|found| build_summary(found, access.as_ref(), now));
+    let catalogue = api.host.catalogue.unconfirmed();
+    let items = items.map(|found| {
+        let is_revoked = catalogue
+            .principals()
+            .is_revoked(&principal.workspace, &found.created.by);
+        let mut summary = build_summary(found, access.as_ref(), now)?;
+        if is_revoked {
+            (summary.owner_revoked, summary.next) = (Some(true), Vec::new());
+        }
+        Ok(summary)
+    });
     Ok(ListOutput {
         next_cursor,
-        items: items.collect::<Result<_, _>>()?,
+        items: items.collect::<Result<_, Problem>>()?,
         total: page.total,
         position: Some(page.position),
     })

@@ -197,7 +197,7 @@ impl Story {
         let history = self.history(&aggregate).await;
         let state = history.iter().fold(Holds::default(), Holds::evolve);
         let (by, now) = (actor("root", &["hold.set"]), self.now());
-        let events = match hold::lift(&state, scope, &by, None, None, now) {
+        let events = match hold::lift(&state, (scope, None), &by, None, None, now) {
             Ok(events) => events,
             Err(_) => hold::place(&state, scope, &by, Some("a bad day"), now),
         };

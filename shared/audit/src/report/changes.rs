@@ -10,12 +10,13 @@ use serde_json::json;
 
 use super::{Cells, RowSource, actor_cells, cell, period::Period};
 
-pub const COLUMNS: [&str; 7] = [
+pub const COLUMNS: [&str; 8] = [
     "change",
     "target",
     "actor",
     "actor_type",
     "actor_via",
+    "actor_name_since",
     "details",
     "reason",
 ];
@@ -24,6 +25,8 @@ pub const COLUMNS: [&str; 7] = [
 pub struct Changes {
     /// The requester of each policy activation and skill installation. The verifier's response does not include it.
     requesters: BTreeMap<(AggregateId, String), Actor>,
+    /// The latest permissions of each principal ID, as text.
+    permissions: BTreeMap<AggregateId, String>,
 }
 
 struct Change {
@@ -90,7 +93,7 @@ impl Changes {
                 Change::new(&it.scope, Some(&it.by)).reason(it.reason.as_ref())
             }
             Event::HoldLifted(it) => {
-                Change::new(&it.scope, Some(&it.by)).reason(it.reason.as_ref())
+                Change::new(&it.scope.label(it.revocation), Some(&it.by)).reason(it.reason.as_ref())
             }
             Event::ScheduleCreated(it) => Change::new(&it.schedule_id, Some(&it.by))
                 .details(&format!("{} ({}): {}", it.cron, it.time_zone, it.text)),
@@ -100,12 +103,17 @@ impl Changes {
             Event::PrincipalAdded(it) => {
                 let (kind, source) = (json!(it.kind), it.source.as_str());
                 let kind = kind.as_str().unwrap_or_default();
-                let permissions = describe_permissions(&it.permissions);
-                Change::new(&it.principal_id, it.by.as_ref())
-                    .details(&format!("type: {kind}; source: {source}; {permissions}"))
+                let (permissions, earlier) = self.assign(recorded, &it.permissions);
+                let reuse = earlier.map_or("", |_| "; reuses the name of a revoked principal");
+                Change::new(&it.principal_id, it.by.as_ref()).details(&format!(
+                    "type: {kind}; source: {source}; {permissions}{reuse}"
+                ))
             }
-            Event::PrincipalChanged(it) => Change::new(&it.principal_id, it.by.as_ref())
-                .details(&describe_permissions(&it.permissions)),
+            Event::PrincipalChanged(it) => {
+                let (permissions, earlier) = self.assign(recorded, &it.permissions);
+                Change::new(&it.principal_id, it.by.as_ref())
+                    .details(&format!("{permissions} (previous {})", cell(earlier)))
+            }
             Event::PrincipalTokensChanged(it) => {
                 let (issued, updated, revoked) =
                     (it.issued.len(), it.updated.len(), it.revoked.len());
@@ -125,15 +133,22 @@ impl Changes {
             _ => return None,
         })
     }
-}
 
-fn describe_permissions(permissions: &Permissions) -> String {
-    let (roles, grants) = (permissions.roles.iter(), permissions.grants.iter());
-    format!(
-        "roles: {}; grants: {}",
-        join(roles, ", "),
-        join(grants, ", ")
-    )
+    /// Records a principal's permissions. Returns their description, and that of the ID's previous ones.
+    fn assign(
+        &mut self,
+        recorded: &RecordedEvent,
+        permissions: &Permissions,
+    ) -> (String, Option<String>) {
+        let (roles, grants) = (permissions.roles.iter(), permissions.grants.iter());
+        let text = format!(
+            "roles: {}; grants: {}",
+            join(roles, ", "),
+            join(grants, ", ")
+        );
+        let principal = recorded.subject.aggregate.clone();
+        (text.clone(), self.permissions.insert(principal, text))
+    }
 }
 
 impl Change {

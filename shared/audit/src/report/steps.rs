@@ -1,9 +1,6 @@
 //! The rows about steps: votes, and decisions that policy made without an approver.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::{collections::BTreeMap, sync::Arc};
 
 use contracts::{
     canonical::Digest,
@@ -33,12 +30,13 @@ pub const EVENTS: [EventName; 10] = [
     EventName::ExecutionCompleted,
 ];
 
-pub const STEP_COLUMNS: [&str; 12] = [
+pub const STEP_COLUMNS: [&str; 13] = [
     "execution",
     "request",
     "requester",
     "requester_type",
     "requester_via",
+    "requester_name_since",
     "step",
     "action",
     "amount_minor",
@@ -48,11 +46,12 @@ pub const STEP_COLUMNS: [&str; 12] = [
     "policy_version",
 ];
 
-pub const VOTE_COLUMNS: [&str; 9] = [
+pub const VOTE_COLUMNS: [&str; 10] = [
     "vote",
     "approver",
     "approver_type",
     "approver_via",
+    "approver_name_since",
     "note",
     "quorum",
     "requested_at",
@@ -83,7 +82,7 @@ struct Step {
     evaluation: Option<Evaluation>,
     /// The latest approval request, and who approved it.
     block: Option<Arc<StepBlocked>>,
-    approvers: BTreeSet<PrincipalId>,
+    approvers: BTreeMap<PrincipalId, Actor>,
     /// Whether an attempt has started since the latest verdict. Further attempts are not new decisions.
     has_started: bool,
 }
@@ -171,7 +170,10 @@ impl Execution {
                 step.approvers.clear();
             }
             Event::ExecutionApproved(it) => {
-                self.step(&it.step_id).approvers.insert(it.by.id.clone());
+                let voter = it.by.acting_principal().clone();
+                self.step(&it.step_id)
+                    .approvers
+                    .insert(voter, it.by.clone());
             }
             Event::StepStarted(it) => {
                 let allowed = self.step(&it.step_id).start(it.inputs_digest);
@@ -224,7 +226,8 @@ impl Execution {
                 Some(it.reason.clone()),
             ),
             Event::VoteLapsed(it) => {
-                let voter = [it.voter.to_string(), String::new(), String::new()];
+                let step = self.steps.get(&it.step_id);
+                let voter = actor_cells(step.and_then(|step| step.approvers.get(&it.voter)));
                 let cause = format!("the approver {}", it.cause.describe());
                 (&it.step_id, "lapsed", voter, Some(cause))
             }

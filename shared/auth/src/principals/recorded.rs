@@ -94,7 +94,7 @@ impl Recorded {
             Ok(Err(error)) => {
                 if let FollowError::Newer(_) | FollowError::Unreadable { .. } = error {
                     // No step starts while the catalog is unreadable. Use the part that is readable.
-                    let readable = follower.unconfirmed().await;
+                    let readable = follower.unconfirmed();
                     self.state().update(&readable);
                     return true;
                 }

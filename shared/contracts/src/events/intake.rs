@@ -296,6 +296,9 @@ payload! {
 
     HoldLifted {
         scope: HoldScope,
+        /// Present if the hold was placed by a revocation of the principal in `scope`: the number of that revocation.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        revocation: Option<u32>,
         by: Actor,
         #[serde(default, skip_serializing_if = "Option::is_none")]
         reason: Option<String>,

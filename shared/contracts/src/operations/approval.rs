@@ -74,6 +74,13 @@ message! {
         /// The time the requester disconnected, if it has not reconnected. The requester might no longer be waiting
         /// for the result.
         caller_disconnected_at: Timestamp,
+        /// True if the requester has been revoked.
+        requester_revoked: bool,
+        /// True if the step will not start after its approval, because a hold covers it.
+        held: bool,
+        /// True if fewer principals can approve the step than its quorum requires. Absent if users of an identity
+        /// provider may be eligible, because their number is unknown.
+        quorum_unreachable: bool,
         /// Changes that affected the inputs after the request was submitted, oldest first. For a compensation, this
         /// includes corrections of the step that it reverses.
         changes: Vec<InputChange>,

@@ -31,6 +31,9 @@ message! {
     input LiftInput {
         scope: HoldScope,
     }, optional {
+        /// The hold's `revocation`, if it has one. Required to lift the hold on a revoked principal's work.
+        #[schemars(extend("minimum" = 1))]
+        revocation: u32,
         #[schemars(extend("maxLength" = REASON_CHARS_MAX))]
         reason: String,
         /// The number of held executions to resume per second. Defaults to 1,000.
@@ -42,6 +45,7 @@ message! {
         scope: HoldScope,
         lifted_at: Timestamp,
     }, optional {
+        revocation: u32,
         position: Positions,
     }
 

@@ -113,6 +113,9 @@ message! {
         /// The principal's votes on approval requests that are still open.
         votes: Vec<OpenVote>,
         vote_count: u64,
+        /// The open approval requests that too few other approvers can vote on.
+        quorums: Vec<OpenVote>,
+        quorum_count: u64,
         /// The enabled schedules that the principal owns.
         schedules: Vec<ScheduleId>,
         schedule_count: u64,
@@ -156,6 +159,8 @@ message! {
         added_at: Timestamp,
         /// Present if the principal is revoked.
         revoked_at: Timestamp,
+        /// How often this ID has been revoked, including earlier principals that had it. Absent if never.
+        revocations: u32,
     }
 
     output TokenSummary {

@@ -113,7 +113,7 @@ message! {
         mode: Mode,
         overlap: Overlap,
         catch_up_ms: u64,
-        /// The upcoming run times. Empty if the schedule is disabled.
+        /// The upcoming run times. Empty if the schedule is disabled or its owner has been revoked.
         next: Vec<Timestamp>,
     }, optional {
         deadline_after_ms: u64,
@@ -122,6 +122,8 @@ message! {
         disabled_at: Timestamp,
         disabled_by: PrincipalId,
         disabled_because: String,
+        /// True if the owner has been revoked. Runs are skipped until the schedule is replaced.
+        owner_revoked: bool,
         metadata: Map<String, Value>,
         draft: Map<String, Value>,
     }

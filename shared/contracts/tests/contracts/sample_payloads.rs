@@ -350,7 +350,10 @@ fn catalogue(event: EventName) -> Value {
         EventName::PolicyActivated => merged(verdict, json!({ "activatedAt": AT })),
         EventName::PolicyRefused => merged(verdict, json!({ "refusedAt": AT })),
         EventName::HoldPlaced => merged(hold, json!({ "placedAt": AT })),
-        EventName::HoldLifted => merged(hold, json!({ "liftedAt": AT, "perSecond": 20 })),
+        EventName::HoldLifted => merged(
+            hold,
+            json!({ "liftedAt": AT, "perSecond": 20, "revocation": 1 }),
+        ),
         EventName::IncidentRaised => json!({
             "code": "POISON_MESSAGE",
             "cause": "its payload is not that of an event",

@@ -34,15 +34,28 @@ pub struct Entry {
     pub history: PrincipalHistory,
     /// See [`Actor::name_since`].
     pub name_since: Option<u64>,
-    /// The catalog sequence of the latest revocation.
-    revoked_sequence: Option<u64>,
-    /// The hold on the work of the revoked principals with this ID, until an operator lifts it.
-    pub hold: Option<Arc<Hold>>,
+    /// The revocations of this ID, oldest first.
+    revocations: Vec<Revocation>,
+}
+
+#[derive(Debug, Clone)]
+struct Revocation {
+    sequence: u64,
+    /// The hold on the revoked principal's work, until an operator lifts it.
+    hold: Option<Arc<Hold>>,
 }
 
 impl Entry {
-    fn has_revoked(&self, actor: &Actor) -> bool {
-        self.revoked_sequence > actor.name_since
+    /// Returns the revocation that ended the actor's use of this ID.
+    fn revocation_of(&self, actor: &Actor) -> Option<&Revocation> {
+        let is_earlier = |it: &Revocation| Some(it.sequence) <= actor.name_since;
+        self.revocations
+            .get(self.revocations.partition_point(is_earlier))
+    }
+
+    /// Returns the holds that revocations of this ID placed and that have not been lifted, oldest first.
+    pub fn holds(&self) -> impl Iterator<Item = &Arc<Hold>> {
+        self.revocations.iter().filter_map(|it| it.hold.as_ref())
     }
 
     /// Returns the active principal if it was added through the API.
@@ -77,18 +90,20 @@ impl Directory {
                 .insert(*hash, (workspace.clone(), id.clone()));
         }
         if let Event::PrincipalRevoked(event) = &recorded.event {
-            entry.revoked_sequence = Some(sequence);
-            entry.hold = Some(Arc::new(revocation_hold(event)));
+            let hold = Some(Arc::new(revocation_hold(event, entry.history.revocations)));
+            entry.revocations.push(Revocation { sequence, hold });
         } else if let Event::PrincipalAdded(_) = &recorded.event {
-            entry.name_since = entry.revoked_sequence.map(|_| sequence);
+            entry.name_since = entry.revocations.last().map(|_| sequence);
         }
     }
 
-    /// Lifts the hold that the revocation of `id` placed.
-    pub fn lift_hold(&mut self, workspace: &WorkspaceId, id: &PrincipalId) {
+    /// Lifts the hold that a revocation of `id` placed. The first revocation has the number 1.
+    pub fn lift_hold(&mut self, workspace: &WorkspaceId, id: &PrincipalId, number: u32) {
         let entries = self.entries.get_mut(workspace);
         if let Some(entry) = entries.and_then(|entries| entries.get_mut(id)) {
-            Arc::make_mut(entry).hold = None;
+            for revocation in &mut Arc::make_mut(entry).revocations {
+                revocation.hold.take_if(|it| it.revocation == Some(number));
+            }
         }
     }
 
@@ -117,7 +132,7 @@ impl Directory {
     /// Returns whether the actor, or the principal that acted on its behalf, has been revoked.
     pub fn is_revoked(&self, workspace: &WorkspaceId, actor: &Actor) -> bool {
         self.entries_of(workspace, actor)
-            .any(|entry| entry.has_revoked(actor))
+            .any(|entry| entry.revocation_of(actor).is_some())
     }
 
     /// Returns the hold on the work that a revoked actor requested, unless it was lifted.
@@ -127,7 +142,7 @@ impl Directory {
         requester: &Actor,
     ) -> Option<&Arc<Hold>> {
         let mut names = requester.names().filter_map(|id| self.get(workspace, id));
-        names.find_map(|entry| entry.hold.as_ref().filter(|_| entry.has_revoked(requester)))
+        names.find_map(|entry| entry.revocation_of(requester)?.hold.as_ref())
     }
 
     /// Returns whether the actor, or the principal that acted on its behalf, has lost a grant.
@@ -146,11 +161,12 @@ impl Directory {
     }
 }
 
-fn revocation_hold(event: &PrincipalRevoked) -> Hold {
+fn revocation_hold(event: &PrincipalRevoked, number: u32) -> Hold {
     let by = event.by.as_ref().map(|by| by.id.clone());
     let by = by.or_else(|| FILE_AUTHOR.parse().ok());
     Hold {
-        scope: HoldScope::Revoked(event.principal_id.clone()),
+        scope: HoldScope::Actor(event.principal_id.clone()),
+        revocation: Some(number),
         placed_by: by.unwrap_or_else(|| event.principal_id.clone()),
         placed_at: event.revoked_at,
         reason: event.reason.clone(),

@@ -162,8 +162,12 @@ fn explain_hold(HeldSteps { hold, steps }: &HeldSteps) -> Explained {
     let (by, at) = (&hold.placed_by, hold.placed_at);
     let description = match &hold.scope {
         HoldScope::All => "All new work".to_owned(),
-        HoldScope::Actor(id) => format!("All work requested by `{id}`"),
-        HoldScope::Revoked(id) => format!("All work requested by the revoked principal `{id}`"),
+        HoldScope::Actor(id) => match hold.revocation {
+            Some(number) => {
+                format!("All work requested by the revoked principal `{id}` (revocation {number})")
+            }
+            None => format!("All work requested by `{id}`"),
+        },
         HoldScope::Publisher(id) => format!("Every skill published by `{}`", sanitize_text(id)),
         HoldScope::Skill(key) => format!("Skill `{key}`"),
     };
@@ -182,7 +186,7 @@ fn explain_hold(HeldSteps { hold, steps }: &HeldSteps) -> Explained {
             format!("{description} has been on hold since {at}, placed by `{by}`{reason_text}."),
         )
     };
-    if let HoldScope::Revoked(_) = hold.scope {
+    if hold.revocation.is_some() {
         let advice =
             "Cancel the execution, or lift the hold to let the principal's executions continue.";
         return with_next_action(

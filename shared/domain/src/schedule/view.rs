@@ -33,6 +33,7 @@ pub fn summary(
         next: next.unwrap_or_default(),
         deadline_after_ms: created.deadline_after_ms,
         last_run: None,
+        owner_revoked: None,
         disabled_at: disabled.map(|disabled| disabled.disabled_at),
         disabled_by: disabled.map(|disabled| disabled.by.id.clone()),
         disabled_because: disabled.and_then(|disabled| disabled.reason.clone()),

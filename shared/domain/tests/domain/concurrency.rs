@@ -6,10 +6,12 @@ use contracts::{
     ids::ExecutionId,
     operations::execution::WaitingFor,
 };
-use domain::slots::{self, Slots};
+use domain::slots::{self, Release, Slots};
 use uuid::Uuid;
 
-use super::kit::{DAY, Registry, SECOND, World, at, given, given_running, retrying, step, wait};
+use super::kit::{
+    DAY, Registry, SECOND, World, at, given, given_running, retrying, step, timed_out, wait,
+};
 
 fn limit(registry: &mut Registry, limits: &[(&str, u32)]) {
     registry.activate_bundle(Bundle {
@@ -88,9 +90,37 @@ fn a_hold_applies_to_a_queued_retry_which_has_no_timer_of_its_own() {
 fn a_slot_is_released_only_when_its_start_event_can_no_longer_be_stored() {
     let running = given_running(&[step("a"), step("b")]).when_succeeded("b");
     let (state, version) = (running.execution(), running.state.version());
-    assert!(!slots::is_finished(&call("a", version), state));
-    assert!(slots::is_finished(&call("b", version), state));
-    assert!(!slots::is_finished(&call("b", version + 1), state));
+    let release = |call| slots::release_of(&call, state, &running.registry.catalogue);
+    assert_eq!(release(call("a", version)), None);
+    assert_eq!(release(call("b", version)), Some(Release::Now));
+    assert_eq!(release(call("b", version + 1)), None);
+}
+
+#[test]
+fn a_slot_stays_occupied_after_a_timeout_however_short() {
+    let mut impatient = step("a");
+    impatient["timeoutMs"] = 1.into();
+    let world = given_running(&[impatient]).when(timed_out("a", 1));
+    let (state, call) = (world.execution(), call("a", 1));
+    let failed_at = state.steps().unwrap()[&call.step_id]
+        .failure
+        .as_ref()
+        .unwrap()
+        .failed_at;
+    let limit = ConcurrencyLimit {
+        of: "ops".to_owned(),
+        max: 1,
+    };
+    let mut slots = Slots::default();
+    assert!(slots.claim(&limit, state.id, &call, at(0)));
+    slots.release(
+        |_| slots::release_of(&call, state, &world.registry.catalogue),
+        failed_at,
+    );
+    slots.release(|_| Some(Release::Now), failed_at.plus_ms(29_999));
+    assert_eq!(slots.free(&limit), 0);
+    slots.release(|_| None, failed_at.plus_ms(30_000));
+    assert_eq!(slots.free(&limit), 1);
 }
 
 #[test]

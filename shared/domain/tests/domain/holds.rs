@@ -191,13 +191,13 @@ fn stored(holds: Holds, scope: &HoldScope, events: Vec<Event>) -> Holds {
 fn a_hold_is_placed_once_and_lifted_once() {
     let (scope, by) = (HoldScope::All, actor("ann"));
     let place = |holds: &Holds| hold::place(holds, &scope, &by, Some("why"), at(0));
-    let lift = |holds: &Holds| hold::lift(holds, &scope, &by, None, None, at(0));
+    let lift = |holds: &Holds| hold::lift(holds, (&scope, None), &by, None, None, at(0));
     let none = Holds::default();
-    assert_eq!(lift(&none), Err(NotPlaced(scope.clone())));
+    assert_eq!(lift(&none), Err(NotPlaced(scope.to_string())));
     let placed = stored(none.clone(), &scope, place(&none));
     assert_eq!(place(&placed), []);
     let lifted = stored(placed.clone(), &scope, lift(&placed).unwrap());
-    assert_eq!(lift(&lifted), Err(NotPlaced(scope.clone())));
+    assert_eq!(lift(&lifted), Err(NotPlaced(scope.to_string())));
     assert_eq!(place(&lifted).len(), 1);
 }
 

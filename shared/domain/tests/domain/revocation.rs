@@ -114,12 +114,27 @@ fn a_revoked_requesters_execution_is_held_until_an_operator_lifts_the_hold() {
         .catalogue(|registry| registry.revoke("sam"))
         .when_succeeded("a")
         .when_timer(1)
-        .then(["held: b by revoked:sam"])
+        .then(["held: b by actor:sam (revocation 1)"])
         // Reusing the name does not release the execution.
         .catalogue(|registry| registry.declare("sam", Some(APPROVE)))
         .when_timer(1)
         .then_nothing()
-        .catalogue(|registry| registry.lift("revoked:sam"))
+        // Nor does lifting any other hold on the name.
+        .catalogue(|registry| {
+            registry.revoke("sam");
+            registry.lift_numbered("actor:sam", Some(2));
+            registry.hold("actor:sam");
+            registry.lift("actor:sam");
+        })
+        .when_timer(1)
+        .then_nothing()
+        .catalogue(|registry| {
+            registry.hold("actor:sam");
+            registry.lift_numbered("actor:sam", Some(1));
+        })
+        .when_timer(1)
+        .then(["held: b by actor:sam"])
+        .catalogue(|registry| registry.lift("actor:sam"))
         .when_timer(1)
         .then(["b started #1"]);
 }
@@ -129,7 +144,7 @@ fn a_held_execution_can_be_cancelled() {
     given(&[compensable("a")])
         .catalogue(|registry| registry.revoke("sam"))
         .started()
-        .then(["run 1 started", "held: a by revoked:sam"])
+        .then(["run 1 started", "held: a by actor:sam (revocation 1)"])
         .when_cancelled()
         .when_woken(1)
         .has_status(Status::Failed);

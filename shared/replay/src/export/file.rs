@@ -59,6 +59,8 @@ pub enum LineError {
     Order { found: u64 },
     #[error("the stream is `{found}`, but the event belongs in `{due}`")]
     Stream { found: String, due: String },
+    #[error("events are missing before this line: the sequence number is {found}, expected {due}")]
+    Gap { found: u64, due: u64 },
     #[error("catalog events must come first: the line was moved")]
     CatalogueFirst,
     #[error(
@@ -123,9 +125,9 @@ impl ExportReader {
         Ok(export)
     }
 
-    /// Returns the next message, or `None` at the end. Fails if the file ends before the positions in its header.
+    /// Returns the next message, or `None` at the end. Fails if any event up to the positions in the header is missing.
     pub async fn next(&mut self) -> Result<Option<Message>, FileError> {
-        while let Some(item) = self.next_item().await? {
+        while let Some(item) = self.advance(false).await? {
             if let Some(message) = item.into_message() {
                 return Ok(Some(message));
             }
@@ -133,8 +135,12 @@ impl ExportReader {
         Ok(None)
     }
 
-    /// Like [`Self::next`], but also returns omitted events.
+    /// Like [`Self::next`], but also returns omitted events, and leaves it to the caller to report gaps.
     pub async fn next_item(&mut self) -> Result<Option<Item>, FileError> {
+        self.advance(true).await
+    }
+
+    async fn advance(&mut self, allows_gaps: bool) -> Result<Option<Item>, FileError> {
         let Some(current) = self.lookahead.take() else {
             return self.check_complete().map(|()| None);
         };
@@ -144,8 +150,13 @@ impl ExportReader {
             return Err(self.line_error(line, reason));
         }
         let Position { stream, sequence } = item.position();
-        self.reached
+        let previous = self
+            .reached
             .insert(stream, sequence + (item.event_count() - 1));
+        let (found, due) = (sequence, previous.unwrap_or(0) + 1);
+        if found != due && !allows_gaps {
+            return Err(self.line_error(line, LineError::Gap { found, due }));
+        }
         Ok(Some(item))
     }
 

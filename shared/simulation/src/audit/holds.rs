@@ -26,14 +26,27 @@ pub(super) struct Holds {
 struct PlacedHold {
     workspace: WorkspaceId,
     scope: HoldScope,
+    /// Set if a revocation placed the hold.
+    revocation: Option<Revocation>,
     /// The catalog positions at which the hold was placed (`from`) and lifted (`until`).
     from: u64,
     until: Option<u64>,
 }
 
+#[derive(Clone, Copy)]
+struct Revocation {
+    number: u32,
+    /// The catalog position of the name's previous revocation.
+    previous: Option<u64>,
+}
+
 impl PlacedHold {
     fn is(&self, workspace: &WorkspaceId, scope: &HoldScope) -> bool {
         self.workspace == *workspace && self.scope == *scope
+    }
+
+    fn number(&self) -> Option<u32> {
+        self.revocation.map(|it| it.number)
     }
 }
 
@@ -48,22 +61,34 @@ impl Holds {
             Event::HoldPlaced(event) => self.placed.push(PlacedHold {
                 workspace: workspace.clone(),
                 scope: event.scope.clone(),
+                revocation: None,
                 from: sequence,
                 until: None,
             }),
             Event::HoldLifted(event) => {
-                // A name that was revoked repeatedly has several holds, which are lifted together.
                 let placed = self.placed.iter_mut();
-                for hold in placed.filter(|it| it.is(workspace, &event.scope)) {
+                let in_scope = placed.filter(|it| it.is(workspace, &event.scope));
+                for hold in in_scope.filter(|it| it.number() == event.revocation) {
                     hold.until.get_or_insert(sequence);
                 }
             }
-            Event::PrincipalRevoked(event) => self.placed.push(PlacedHold {
-                workspace: workspace.clone(),
-                scope: HoldScope::Revoked(event.principal_id.clone()),
-                from: sequence,
-                until: None,
-            }),
+            Event::PrincipalRevoked(event) => {
+                let scope = HoldScope::Actor(event.principal_id.clone());
+                let is_revocation =
+                    |it: &&PlacedHold| it.is(workspace, &scope) && it.number().is_some();
+                let previous = self.placed.iter().rfind(is_revocation);
+                let revocation = Revocation {
+                    number: previous.and_then(PlacedHold::number).unwrap_or(0) + 1,
+                    previous: previous.map(|it| it.from),
+                };
+                self.placed.push(PlacedHold {
+                    workspace: workspace.clone(),
+                    scope,
+                    revocation: Some(revocation),
+                    from: sequence,
+                    until: None,
+                });
+            }
             Event::SkillInstallRequested(event) => {
                 let publisher = event.manifest.publisher.id.clone();
                 self.publishers.insert(event.skill_key.clone(), publisher);
@@ -81,23 +106,25 @@ impl Holds {
         lifted.any(|it| it.is(workspace, scope))
     }
 
-    /// Returns the scopes of the holds that covered a step at a position.
+    /// Returns the labels of the holds that covered a step at a position.
     fn covering(
         &self,
         workspace: &WorkspaceId,
         requester: &Actor,
         uses: &Pin,
         sequence: u64,
-    ) -> Vec<&HoldScope> {
+    ) -> Vec<String> {
         let covers = |hold: &PlacedHold| match &hold.scope {
             HoldScope::All => true,
             HoldScope::Actor(id) => {
+                // A revocation's hold covers neither earlier nor later principals with the name.
+                let is_revoked =
+                    |it: Revocation| (it.previous..Some(hold.from)).contains(&requester.name_since);
                 [Some(&requester.id), requester.via.as_ref()].contains(&Some(id))
+                    && hold.revocation.is_none_or(is_revoked)
             }
             HoldScope::Publisher(id) => self.publishers.get(&uses.key) == Some(id),
             HoldScope::Skill(key) => *key == uses.key,
-            // The hold does not cover a principal that received the name afterward.
-            HoldScope::Revoked(id) => requester.id == *id && requester.name_since < Some(hold.from),
         };
         let placed = self.placed.iter().filter(|it| {
             let is_lifted = it.until.is_some_and(|until| until <= sequence);
@@ -105,12 +132,15 @@ impl Holds {
                 && it.from <= sequence
                 && !is_lifted
         });
-        placed.filter(|it| covers(it)).map(|it| &it.scope).collect()
+        placed
+            .filter(|it| covers(it))
+            .map(|it| it.scope.label(it.number()))
+            .collect()
     }
 }
 
 impl Execution {
-    fn holds_on<'a>(&self, id: &StepId, sequence: u64, holds: &'a Holds) -> Vec<&'a HoldScope> {
+    fn holds_on(&self, id: &StepId, sequence: u64, holds: &Holds) -> Vec<String> {
         let (workspace, step) = (self.aggregate.workspace(), self.steps.get(id));
         let covering =
             step.map(|it| holds.covering(workspace, &self.requester, &it.uses, sequence));
@@ -154,7 +184,7 @@ impl Execution {
         for held in &event.held {
             for id in &held.steps {
                 self.check_can_proceed(id, event.catalogue, shared)?;
-                let (scope, sequence) = (&held.hold.scope, event.catalogue);
+                let (scope, sequence) = (held.hold.label(), event.catalogue);
                 let holds = self.holds_on(id, sequence, &shared.holds);
                 ensure(holds.contains(&scope), Rule::WhileHeld, || {
                     format!(

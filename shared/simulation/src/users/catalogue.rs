@@ -1,7 +1,7 @@
 //! Users who change the catalog: policies, skills, holds and schedules.
 
 use contracts::{
-    hold::HoldScope,
+    hold::{Hold, HoldScope},
     ids::{SkillKey, SkillVersion},
 };
 use domain::execution::{Execution, Step};
@@ -24,7 +24,7 @@ impl SimulatedUsers {
             CatalogueRequest::Hold(target) => self.hold(target, via).await,
             CatalogueRequest::Lift(target) => {
                 let everywhere = target == HoldTarget::Everywhere;
-                self.lift(&shop::scope(target), everywhere, via).await;
+                self.lift(&shop::scope(target), None, everywhere, via).await;
             }
             CatalogueRequest::Schedule { plan, skips } => self.schedule(plan, skips, via).await,
             CatalogueRequest::Principal(request, person) => self.manage(request, person, via).await,
@@ -85,9 +85,18 @@ impl SimulatedUsers {
     }
 
     /// Lifts a hold. Returns false if there was none.
-    pub async fn lift(&self, scope: &HoldScope, everywhere: bool, via: u8) -> bool {
-        let (by, body) = (operator(everywhere), json!({ "scope": scope }));
-        let reply = self.send_command(None, by, via, "hold.lift", body).await;
+    pub async fn lift(
+        &self,
+        scope: &HoldScope,
+        revocation: Option<u32>,
+        everywhere: bool,
+        via: u8,
+    ) -> bool {
+        let (by, mut body) = (operator(everywhere), object(json!({ "scope": scope })));
+        body.extend(revocation.map(|number| ("revocation".to_owned(), number.into())));
+        let reply = self
+            .send_command(None, by, via, "hold.lift", body.into())
+            .await;
         if reply.is_some() {
             self.confirm_change(by, CatalogueChange::Lifted(scope.clone()));
         }
@@ -125,11 +134,12 @@ const fn operator(everywhere: bool) -> Person {
     }
 }
 
-/// Returns the scope of the hold that a step is waiting for, and whether it covers all workspaces.
-pub fn awaited_hold(state: &Execution) -> Option<(HoldScope, bool)> {
+/// Returns the hold that a step is waiting for.
+pub fn awaited_hold(state: &Execution) -> Option<Hold> {
     let execution = state.valid_state()?;
     let mut runnable =
         (execution.run()?.steps.values()).filter(|step| execution.may_progress(step));
-    let hold = runnable.find_map(Step::awaited_hold)?;
-    Some((hold.scope.clone(), hold.everywhere))
+    runnable
+        .find_map(Step::awaited_hold)
+        .map(|it| Hold::clone(it))
 }

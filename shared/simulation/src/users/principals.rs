@@ -51,7 +51,14 @@ impl SimulatedUsers {
             ),
             PrincipalRequest::Revoke => ("principal.revoke", json!({ "principalId": id })),
             PrincipalRequest::LiftHold => {
-                self.lift(&HoldScope::Revoked(id), false, via).await;
+                // Only the latest principal's work is released. Earlier holds are lifted when the faults stop.
+                let issued = lock(&self.tokens).get(&person).map_or(1, Vec::len);
+                for number in (1..=u32::try_from(issued).unwrap_or(1)).rev() {
+                    let scope = HoldScope::Actor(id.clone());
+                    if self.lift(&scope, Some(number), false, via).await {
+                        break;
+                    }
+                }
                 return;
             }
             PrincipalRequest::TryTokens => return self.try_tokens(person, via).await,

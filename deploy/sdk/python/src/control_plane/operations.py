@@ -357,6 +357,8 @@ class ApprovalSummary(TypedDict):
     # Effects that earlier attempts of this step had or may have had.
     earlierEffects: NotRequired[list[EarlierEffect]]
     executionId: str
+    # True if the step will not start after its approval, because a hold covers it.
+    held: NotRequired[bool]
     # The inputs that the action would receive. Returned only to the requester and to callers with both `trace.read` and
     # `trace.payloads`.
     inputs: NotRequired[Any]
@@ -366,6 +368,11 @@ class ApprovalSummary(TypedDict):
     # the step.
     mayVote: bool
     openedAt: str
+    # True if fewer principals can approve the step than its quorum requires. Absent if users of an identity provider
+    # may be eligible, because their number is unknown.
+    quorumUnreachable: NotRequired[bool]
+    # True if the requester has been revoked.
+    requesterRevoked: NotRequired[bool]
     riskTier: RiskTier
     stepId: str
     text: NotRequired[str]
@@ -720,8 +727,10 @@ class Hold(TypedDict):
     placedAt: str
     placedBy: str
     reason: NotRequired[str]
-    # The scope of the hold: `all`, `skill:<key>`, `publisher:<id>`, `actor:<id>`, or `revoked:<id>` for the work of a
-    # revoked principal.
+    # Present if revoking the principal in `scope` placed the hold: 1 for the first revocation of that ID, 2 for the
+    # second, and so on. The hold covers only the principal that was revoked, and not others with the same ID.
+    revocation: NotRequired[int]
+    # The scope of the hold: `all`, `skill:<key>`, `publisher:<id>` or `actor:<id>`.
     scope: str
 
 
@@ -1407,6 +1416,8 @@ class HoldLiftInput(TypedDict):
     # The number of held executions to resume per second. Defaults to 1,000.
     perSecond: NotRequired[int]
     reason: NotRequired[str]
+    # The hold's `revocation`, if it has one. Required to lift the hold on a revoked principal's work.
+    revocation: NotRequired[int]
     scope: str
 
 
@@ -1414,6 +1425,7 @@ class HoldLiftOutput(TypedDict):
     liftedAt: str
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
+    revocation: NotRequired[int]
     scope: str
 
 # `controlPlane.hold.list`: Lists the active holds. Not in the reference contract.
@@ -2041,6 +2053,8 @@ class PrincipalSummary(TypedDict):
     # The grants that were assigned individually.
     grants: list[str]
     id: str
+    # How often this ID has been revoked, including earlier principals that had it. Absent if never.
+    revocations: NotRequired[int]
     # Present if the principal is revoked.
     revokedAt: NotRequired[str]
     roles: list[str]
@@ -2098,6 +2112,9 @@ class Work(TypedDict):
     executionCount: int
     # The unfinished executions that the principal requested.
     executions: list[str]
+    quorumCount: int
+    # The open approval requests that too few other approvers can vote on.
+    quorums: list[OpenVote]
     scheduleCount: int
     # The enabled schedules that the principal owns.
     schedules: list[str]
@@ -2234,11 +2251,13 @@ class ScheduleSummary(TypedDict):
     lastRun: NotRequired[LastRun]
     metadata: NotRequired[dict[str, Any]]
     mode: Mode
-    # The upcoming run times. Empty if the schedule is disabled.
+    # The upcoming run times. Empty if the schedule is disabled or its owner has been revoked.
     next: list[str]
     overlap: Overlap
     # The principal that created the schedule. Its intents are submitted on behalf of this principal.
     owner: str
+    # True if the owner has been revoked. Runs are skipped until the schedule is replaced.
+    ownerRevoked: NotRequired[bool]
     scheduleId: str
     start: Start
     text: str

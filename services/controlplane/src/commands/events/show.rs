@@ -20,7 +20,7 @@ use journal::{Journal, stored::Entry};
 use replay::export::{self, StreamReader, file::Message};
 use serde_json::json;
 use terminal::{
-    screen::{Screen, is_closed, pretty_json, sanitize_text},
+    screen::{Screen, count, is_closed, pretty_json, sanitize_text},
     session::GlobalArgs,
 };
 
@@ -73,8 +73,9 @@ enum Source {
 pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
     let source = args.open(global).await?;
     let screen = global.screen();
-    let mut shown = 0_u64;
+    let (mut shown, mut modified) = (0_u64, 0_u64);
     let mut show = |message: &Message| {
+        modified += u64::from(message.is_modified);
         if args.matches_entry(&message.entry) {
             shown += 1;
             args.show(screen, message);
@@ -97,6 +98,13 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
     }
     if shown == 0 {
         screen.line(&screen.faint("no matching events"));
+    }
+    // A modification can also hide an event from the filters.
+    if modified > 0 {
+        return Err(Failure::Unsuccessful(format!(
+            "the file has {}: run `replay --from` to list the modifications",
+            count(modified, "modified event")
+        )));
     }
     Ok(())
 }

@@ -73,7 +73,7 @@ pub async fn approve(approve: Approve, global: &GlobalArgs) -> Result<(), Failur
         return approve_all(approve, &session).await;
     }
     let ballot = find(&session.api, approve.execution, approve.step.as_ref(), None).await?;
-    show_and_confirm(&session, &ballot, "approve", approve.yes).await?;
+    let listed = show_and_confirm(&session, &ballot, "approve", approve.yes).await?;
     let output = cast_approval(&session.api, &ballot, approve.note).await?;
     let screen = session.screen;
     let mut votes = ballot.approval.votes.iter();
@@ -87,15 +87,21 @@ pub async fn approve(approve: Approve, global: &GlobalArgs) -> Result<(), Failur
     };
     let rollback = ballot.step.undoes.as_ref().filter(|_| missing == 0);
     let pending = rollback.map_or(pending, |id| format!(": step `{id}` will be rolled back"));
+    let is_held =
+        output.status == Status::Running && listed.is_some_and(|it| it.held == Some(true));
+    let status = if is_held {
+        screen.waiting("on hold")
+    } else {
+        screen.state(output.status.as_str())
+    };
     screen.print_result(&output, || {
         format!(
-            "{}  execution {}{pending}",
+            "{}  execution {status}{pending}",
             screen.success(if is_repeated {
                 "already approved by you"
             } else {
                 "approved"
-            }),
-            screen.state(output.status.as_str())
+            })
         )
     });
     Ok(())
@@ -278,29 +284,27 @@ fn render_ballot(screen: Screen, ballot: &Ballot, listed: Option<&ApprovalSummar
     lines.join("\n")
 }
 
+/// Returns the pending approval that was shown, if any.
 async fn show_and_confirm(
     session: &Session,
     ballot: &Ballot,
     verb: &str,
     yes: bool,
-) -> Result<(), Failure> {
-    let screen = session.screen;
+) -> Result<Option<ApprovalSummary>, Failure> {
+    let (screen, mut shown) = (session.screen, None);
     // JSON mode shows no details and requires `--yes`.
     if !screen.is_json() {
         let (execution, at_least) = (ballot.record.execution_id, ballot.position.clone());
         let listed = fetch_approvals(&session.api, execution, at_least, true).await?;
-        screen.line(&render_ballot(
-            screen,
-            ballot,
-            find_approval(&listed, ballot),
-        ));
+        shown = find_approval(&listed, ballot).cloned();
+        screen.line(&render_ballot(screen, ballot, shown.as_ref()));
         let active = client::calls::policy(&session.api, None, None).await;
         if active.is_ok_and(|it| it.summary.answered_at > ballot.step.blocked_at) {
             let warning = "policy has changed since this request, so it may still deny the step or require other votes";
             screen.line(&screen.waiting(&format!("warning: {warning}")));
         }
     }
-    confirm(session, verb, "this", yes)
+    confirm(session, verb, "this", yes).map(|()| shown)
 }
 
 /// Shows whose vote will be cast, and prompts for confirmation unless `yes` is set.

@@ -6,7 +6,7 @@ use client::{api::Api, failure::Failure};
 use contracts::{
     hold::PROPAGATION_DELAY_MAX,
     ids::PrincipalId,
-    operations::principal::{ChangeOutput, RevokeInput, Work},
+    operations::principal::{ChangeOutput, OpenVote, RevokeInput, Work},
     registry::OperationName,
 };
 use host::clock::{Ambient as _, System};
@@ -57,7 +57,11 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
         return Ok(());
     }
     // A failed preview must not prevent a revocation.
-    let work = target::try_get(api, id).await.map(|it| it.work);
+    let before = target::try_get(api, id).await;
+    let revocation = before.as_ref().map(|it| {
+        it.principal.revocations.unwrap_or(0) + u32::from(it.principal.revoked_at.is_none())
+    });
+    let work = before.map(|it| it.work);
     let input = RevokeInput {
         principal_id: id.clone(),
         reason: args.reason,
@@ -80,9 +84,11 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
             let (prefix, id) = (global.command_prefix(), shell_quote(id.as_str()));
             // The time excludes the executions of a later user with this name.
             let now = System.now();
+            let revocation =
+                revocation.map_or_else(String::new, |it| format!(" --revocation {it}"));
             lines.push(format!(
                 "to cancel the executions: {prefix} execution cancel --actor {id} --until {now}\n\
-                 to let them continue: {prefix} hold lift --revoked {id}"
+                 to let them continue: {prefix} hold lift --revoked {id}{revocation}"
             ));
         }
         lines.join("\n")
@@ -134,12 +140,10 @@ async fn revoke_in_file(
 
 fn describe(work: &Work) -> String {
     let executions = work.executions.iter().map(ToString::to_string);
-    let votes = work
-        .votes
-        .iter()
-        .map(|it| format!("{} step `{}`", it.execution_id, it.step_id));
+    let step = |it: &OpenVote| format!("{} step `{}`", it.execution_id, it.step_id);
+    let votes = work.votes.iter().map(step);
     let schedules = work.schedules.iter().map(ToString::to_string);
-    let sections = [
+    let mut sections = vec![
         section(
             work.execution_count,
             "unfinished execution",
@@ -149,6 +153,15 @@ fn describe(work: &Work) -> String {
         section(work.vote_count, "vote", "withdrawn", votes),
         section(work.schedule_count, "schedule", "stopped", schedules),
     ];
+    if work.quorum_count > 0 {
+        let (effect, steps) = ("left with too few approvers", work.quorums.iter().map(step));
+        sections.push(section(
+            work.quorum_count,
+            "approval request",
+            effect,
+            steps,
+        ));
+    }
     sections.join("\n")
 }
 

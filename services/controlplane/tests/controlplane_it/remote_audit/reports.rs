@@ -29,7 +29,7 @@ fn columns(rows: &[Value], names: &[&str]) -> Vec<String> {
     rows.iter().map(join).collect()
 }
 
-/// Creates an approved, a rejected, an automatic and a denied execution, and returns the IDs of the last two.
+/// Creates an approved, a rejected, a cancelled, an automatic and a denied execution, and returns the IDs of the last two.
 async fn create_history(world: &World) -> [String; 2] {
     let approved = world.submit_blocked(HOSTILE, HELLO).await;
     world.ask(&[
@@ -43,6 +43,10 @@ async fn create_history(world: &World) -> [String; 2] {
     let rejected = world.submit_blocked("Say hello", HELLO).await;
     world.ask(&["execution", "reject", &rejected, "--yes", "--reason", "no"]);
     world.watch(&rejected).exits(1);
+    let cancelled = world.submit_blocked("Say hello", HELLO).await;
+    world.ask(&["execution", "pause", &cancelled]);
+    world.ask(&["execution", "cancel", &cancelled, "--reason", "duplicate"]);
+    world.watch(&cancelled).exits(1);
     let automatic = world.run_hello();
     let bundle = world.write_default_bundle();
     let forbid =
@@ -64,6 +68,33 @@ async fn create_history(world: &World) -> [String; 2] {
     world.ask(&["skill", "install", &manifest]);
     world.ask(&["skill", "disable", stage::SKILL]);
     [automatic, denied]
+}
+
+fn check_tampered_exports_are_rejected(world: &World, log: &str) {
+    let (export, tampered) = (
+        fs::read_to_string(log).unwrap(),
+        world.scratch("tampered.jsonl"),
+    );
+    let vote = export
+        .lines()
+        .find(|it| it.contains("execution.approved"))
+        .unwrap();
+    let mut backdated: Value = serde_json::from_str(vote).unwrap();
+    backdated["storedAt"] = json!("2020-01-01T00:00:00.000Z");
+    for (replacement, message) in [
+        (String::new(), "missing"),
+        (format!("{backdated}\n"), "modified"),
+    ] {
+        fs::write(
+            &tampered,
+            export.replace(&format!("{vote}\n"), &replacement),
+        )
+        .unwrap();
+        for command in [["report", "approvals"], ["events", "show"]] {
+            let read = world.type_in(&[command, ["--from", &tampered]].concat());
+            assert_ne!(read.stderr_has(message).code, 0);
+        }
+    }
 }
 
 #[tokio::test]
@@ -110,6 +141,11 @@ async fn reports_list_the_votes_decisions_and_changes_of_a_period() {
     );
     assert_eq!(decisions[1]["policies"], "closed");
 
+    assert_eq!(
+        columns(&report(&["interventions"]), &["intervention", "reason"]),
+        ["execution.paused ", "execution.cancel.requested duplicate"]
+    );
+
     let changes = columns(&report(&["changes"]), &["change", "actor"]);
     let expected = [
         "policy.activation.requested admin",
@@ -127,6 +163,8 @@ async fn reports_list_the_votes_decisions_and_changes_of_a_period() {
         "principal.added ",
     ];
     assert_eq!(changes[changes.len() - expected.len()..], expected);
+
+    check_tampered_exports_are_rejected(&world, &log);
 
     // Adjacent periods neither overlap nor leave a gap, and a row is complete even if its request came earlier.
     let time = votes[1]["time"].as_str().unwrap();

@@ -10,6 +10,7 @@ use contracts::{
     time::Timestamp,
     wording::format_money,
 };
+use futures::TryStreamExt as _;
 use sqlx::{QueryBuilder, Row as _, Sqlite, SqliteConnection, sqlite::SqliteRow};
 
 use super::{Page, ReadError, Reader, build_requester, parse_json_string, parse_optional};
@@ -111,6 +112,27 @@ impl Reader {
             item.summary.alike = find_duplicates(&mut snapshot, criteria, &item.summary).await?;
         }
         Ok(page)
+    }
+
+    /// Passes every pending approval of a workspace to `visit`, ordered by earliest expiry.
+    pub async fn visit_approvals(
+        &self,
+        workspace: &WorkspaceId,
+        now: Timestamp,
+        mut visit: impl FnMut(PendingApproval),
+    ) -> Result<(), ReadError> {
+        let mut rows = sqlx::query(
+            "SELECT a.*, e.actor, e.via, e.name_since, e.text, FALSE AS may_vote FROM approvals a \
+             LEFT JOIN executions e ON e.workspace = a.workspace AND e.id = a.execution \
+             WHERE a.workspace = ? AND a.expires_at > ? ORDER BY a.expires_at, a.execution, a.step",
+        )
+        .bind(workspace.as_str())
+        .bind(now.as_millis())
+        .fetch(&self.pool);
+        while let Some(row) = rows.try_next().await? {
+            visit(parse_pending_approval(&row)?);
+        }
+        Ok(())
     }
 }
 
@@ -254,6 +276,9 @@ fn summary(row: &SqliteRow) -> Result<ApprovalSummary, ReadError> {
         caller_disconnected_at: subject.and_then(|it| it.caller_disconnected_at),
         inputs: parsed.and_then(|subject| subject.inputs),
         alike: None,
+        requester_revoked: None,
+        held: None,
+        quorum_unreachable: None,
     })
 }
 

@@ -25,7 +25,7 @@ pub fn describe(event: &Event) -> String {
         Event::ExecutionHeld(event) => {
             let held = event.held.iter().map(|it| {
                 let steps: Vec<_> = it.steps.iter().map(ToString::to_string).collect();
-                format!("{} by {}", steps.join(" "), it.hold.scope)
+                format!("{} by {}", steps.join(" "), it.hold.label())
             });
             format!("held: {}", held.collect::<Vec<_>>().join(", "))
         }

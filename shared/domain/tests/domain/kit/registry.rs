@@ -143,9 +143,14 @@ impl Registry {
     }
 
     pub fn lift(&mut self, scope: &str) {
+        self.lift_numbered(scope, None);
+    }
+
+    pub fn lift_numbered(&mut self, scope: &str, revocation: Option<u32>) {
         let scope: HoldScope = scope.parse().unwrap();
         let lifted = HoldLifted {
             scope: scope.clone(),
+            revocation,
             by: actor("ann"),
             reason: None,
             per_second: None,

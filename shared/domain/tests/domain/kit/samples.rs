@@ -251,6 +251,7 @@ pub fn sample(name: EventName, world: &World) -> Event {
         .into(),
         EventName::HoldLifted => intake::HoldLifted {
             scope: HoldScope::All,
+            revocation: None,
             by,
             reason: None,
             per_second: None,
@@ -491,6 +492,7 @@ pub fn sample(name: EventName, world: &World) -> Event {
             held: vec![HeldSteps {
                 hold: Hold {
                     scope: HoldScope::All,
+                    revocation: None,
                     placed_by: by.id,
                     everywhere: false,
                     placed_at: time,

@@ -89,7 +89,7 @@ impl World {
 
     pub async fn lift(&mut self) {
         let lift = |holds: &Holds, by: &Actor, now| {
-            hold::lift(holds, &HoldScope::All, by, None, None, now).unwrap()
+            hold::lift(holds, (&HoldScope::All, None), by, None, None, now).unwrap()
         };
         self.set_hold(lift).await;
     }

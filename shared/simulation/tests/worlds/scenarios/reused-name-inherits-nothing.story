@@ -26,7 +26,7 @@
     4.000  e2 v7: ada sends the signal `gate`
     4.000  ada calls execution.signal on e2: 200
     4.000  e2 v8: `gate` completes, attempt 1
-    4.000  e2 v9: the run waits for the hold on revoked:kit
+    4.000  e2 v9: the run waits for the hold on actor:kit (revocation 1)
     4.500  e3 v1: kit submits: echo for e3
     4.500  e3 is submitted: 201
     4.500  e3 v2: a plan of 2 steps is compiled from the intent's draft
@@ -43,7 +43,8 @@
     4.504  e3 v11: the execution completes
     5.000  kit tries token 1: UNAUTHENTICATED
     5.000  kit tries token 2: INVALID_INPUT
-    6.000  hold revoked:kit v1: root lifts the hold on revoked:kit
+    6.000  root calls hold.lift: HOLD_NOT_FOUND
+    6.000  hold actor:kit v1: root lifts the hold on actor:kit (revocation 1)
     6.000  root calls hold.lift: 200
     6.000  e2 v10: `note` needs a new verdict: InputsKnown
     6.000  e2 v11: `note` is evaluated: Autonomous
