@@ -20,19 +20,24 @@ use contracts::{
 
 use crate::{
     catalogue::Catalogue,
-    execution::{ExecutionState, Run, StepState, attempt_outcome::CALL_LOST, steps::is_wait_only},
+    execution::{
+        ExecutionState, Run, StepState,
+        attempt_outcome::{ABANDONED, CALL_LOST},
+        steps::is_wait_only,
+    },
     skill,
 };
 
 /// The error codes of calls that the executor or the bridge stopped waiting for. They also apply to reads, whose
 /// outcome is never unknown.
-const NO_RESPONSE_CODES: [&str; 6] = [
+const NO_RESPONSE_CODES: [&str; 7] = [
     "TIMEOUT",
     "TOOL_TIMEOUT",
     "TOOL_BROKE_OFF",
     "API_BROKE_OFF",
     "BROKER_UNAVAILABLE",
     CALL_LOST,
+    ABANDONED,
 ];
 
 /// When a slot becomes free.

@@ -21,7 +21,7 @@ use super::{
     state::{Execution, ExecutionState, Run, Stage},
     step::{Step, StepState, idempotency_key},
 };
-pub use crate::execution::step::{CALL_LOST, FACTS_CHANGED};
+pub use crate::execution::step::{ABANDONED, CALL_LOST, FACTS_CHANGED};
 
 /// The message of a timeout. The event adds the step's limit to it.
 const TIMED_OUT: &str = "the step timed out waiting for a response";

@@ -3,13 +3,15 @@
 //!
 //! * `legal`: shared legality checks
 //! * [`planning`]: drafts, plans and plan verdicts
-//! * [`steps`]: the steps of a run, and votes on them
+//! * [`steps`]: the steps of a run
+//! * [`votes`]: approval requests and votes
 //! * [`interventions`]: resolutions, corrections and retries
 
 mod interventions;
 mod legal;
 mod planning;
 mod steps;
+mod votes;
 
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -142,10 +144,10 @@ fn apply(known: &mut ExecutionState, recorded: &RecordedEvent) -> FoldResult {
         Event::ExecutionHeld(event) => steps::held(known, event),
         Event::StepProposed(event) => steps::proposed(known, recorded.version(), event),
         Event::StepJudged(event) => steps::judged(known, event),
-        Event::StepBlocked(event) => steps::blocked(known, event),
-        Event::ExecutionApproved(event) => steps::approved(known, recorded, event),
-        Event::ExecutionRejected(event) => steps::rejected(known, recorded, event),
-        Event::VoteLapsed(event) => steps::vote_lapsed(known, event),
+        Event::StepBlocked(event) => votes::blocked(known, event),
+        Event::ExecutionApproved(event) => votes::approved(known, recorded, event),
+        Event::ExecutionRejected(event) => votes::rejected(known, recorded, event),
+        Event::VoteLapsed(event) => votes::vote_lapsed(known, event),
         Event::StepQueued(event) => steps::queued(known, event),
         Event::StepStarted(event) => steps::started(known, recorded, event),
         Event::StepAccepted(event) => steps::accepted(known, event),

@@ -35,6 +35,9 @@ pub const VERDICT_VALID_MS: u64 = 5 * 60 * 1000;
 /// unknown.
 pub const CALL_LOST: &str = "CALL_LOST";
 
+/// Like [`CALL_LOST`], for an attempt in a run that is stopping.
+pub const ABANDONED: &str = "ABANDONED";
+
 #[derive(Debug, Clone, PartialEq)]
 pub struct Step {
     pub state: StepState,

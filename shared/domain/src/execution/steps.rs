@@ -1,11 +1,13 @@
 //! Decisions for one step of a run: when it may start, which events it waits for, and when it stops the run.
 //!
 //! * [`permission`]: whether policy and approvers allow the step to start
+//! * [`in_flight`]: what happens to an attempt that has started
 //! * [`lapsing`]: whether a vote no longer counts
 //! * [`queueing`]: whether the step waits for a concurrency limit
 //! * [`skipping`]: whether the step is skipped
 //! * [`warnings`]: the warnings shown to its approvers
 
+mod in_flight;
 mod lapsing;
 mod permission;
 mod queueing;
@@ -27,33 +29,31 @@ use contracts::{
     event::Event,
     events::{
         RULES_VERSION,
-        executor::{
-            EffectOutcome, FailureCode, StepBlocked, StepCompleted, StepFailed, StepProposed,
-            StepStarted,
-        },
+        executor::{FailureCode, StepBlocked, StepCompleted, StepProposed, StepStarted},
         intake::ExecutionSignalled,
     },
     facts::value_digest,
     hold::Hold,
     ids::{BlockId, ExecutionId, StepId, uuid_v5},
     plan::PlanStep,
-    time::Timestamp,
 };
 use serde_json::{Value, json};
 
-pub use self::{lapsing::lapsed_vote, permission::Authorizer};
 use self::{
+    in_flight::drive_in_flight,
     permission::Permission,
     skipping::{skip_reason, skipped},
 };
 pub(super) use self::{
+    in_flight::finish_while_stopping,
     permission::{asks_people, leave},
     skipping::missed,
 };
+pub use self::{lapsing::lapsed_vote, permission::Authorizer};
 use super::{
     attempt_outcome::{self, Failure, Outcome},
     context::{CatalogueReadSet, Context, StopReason},
-    state::{ExecutionState, Run, Stop},
+    state::{ExecutionState, Run},
     step::{Attempt, Block, Step, StepState},
 };
 use crate::catalogue::Catalogue;
@@ -456,166 +456,4 @@ fn received_signal<'a>(
 
 pub(super) fn is_ownerless(known: &ExecutionState, step: &PlanStep, catalogue: &Catalogue) -> bool {
     is_wait_only(step) && entry_point(known, step, catalogue).is_some_and(EntryPoint::is_wait_only)
-}
-
-fn drive_in_flight(
-    known: &ExecutionState,
-    run: &Run,
-    step: &PlanStep,
-    attempt: &Attempt,
-    context: &Context<'_>,
-) -> Transition {
-    if is_ownerless(known, step, context.catalogue) {
-        return finish_wait(known, run, step, attempt, context);
-    }
-    if !is_abandoned(&step.id, attempt, context) {
-        // Leave the attempt to the process that started it, which will store the result.
-        return Transition::Idle;
-    }
-    let Some(state) = run.steps.get(&step.id) else {
-        return Transition::Idle;
-    };
-    if context.now >= attempt.timeout_at {
-        return timed_out(known, run, step, state, attempt.number, context);
-    }
-    if run.repeat_needs_confirmation(step, known.rules) {
-        // The lost call may have taken effect, so another call requires confirmation.
-        let (failure, now) = (Failure::call_lost(), context.now);
-        let number = attempt.number;
-        return Transition::Failed(attempt_outcome::failed(
-            known, run, step, state, number, &failure, now,
-        ));
-    }
-    Transition::Advance(take_over(known, run, step, attempt, context))
-}
-
-/// Returns whether no process is running the attempt anymore. This is the case if the broker redelivered the
-/// attempt's trigger event to this process, the owning process let the attempt time out, or this process lost track
-/// of its own attempt.
-fn is_abandoned(step: &StepId, attempt: &Attempt, context: &Context<'_>) -> bool {
-    if attempt.owner == context.owner {
-        return !(context.in_flight)(step, attempt.number);
-    }
-    let was_redelivered = attempt
-        .trigger
-        .is_some_and(|trigger| context.fresh_triggers.contains(&trigger));
-    // This process's clock may be ahead, so the broker's timer must also have fired.
-    was_redelivered
-        || (context.now >= attempt.timeout_at && (context.overdue)(step, attempt.number))
-}
-
-/// Takes over an abandoned attempt: this process repeats the call with the same idempotency key. This does not
-/// count as a retry. Policy and approvals are not checked again, because the effect may already have happened.
-fn take_over(
-    known: &ExecutionState,
-    run: &Run,
-    step: &PlanStep,
-    attempt: &Attempt,
-    context: &Context<'_>,
-) -> Event {
-    let number = attempt.number + 1;
-    let read = CatalogueReadSet {
-        policy_version: None,
-        skill_enabled: None,
-    };
-    StepStarted {
-        execution_id: known.id,
-        run_id: run.id(known.id),
-        step_id: step.id.clone(),
-        started_at: context.now,
-        attempt: number,
-        takeover: true,
-        owner: context.owner,
-        idempotency_key: known.effective_for(step).idempotency_key(),
-        pin: step.uses.clone(),
-        inputs_digest: attempt.inputs_digest,
-        token_hash: (context.token_hash)(&step.id, number),
-        timeout_at: context.now.plus_ms(step.timeout_ms),
-        catalogue: context.catalogue.sequence(),
-        facts_digest: read.digest(),
-        rules: RULES_VERSION,
-    }
-    .into()
-}
-
-/// Finishes an attempt that no other process will finish while the run is stopping.
-pub(super) fn finish_while_stopping(
-    known: &ExecutionState,
-    run: &Run,
-    step: &PlanStep,
-    stopping: &Stop,
-    context: &Context<'_>,
-) -> Option<Event> {
-    let code = stopping.code.as_str();
-    let state = run.steps.get(&step.id)?;
-    if let Some(event) = finish_from_report(known, run, step, context) {
-        return Some(event);
-    }
-    match &state.state {
-        StepState::Started(attempt) if is_ownerless(known, step, context.catalogue) => {
-            Some(abandoned(
-                known,
-                run,
-                &step.id,
-                attempt.number,
-                code,
-                EffectOutcome::NotDone,
-                context.now,
-            ))
-        }
-        StepState::Started(attempt) if is_abandoned(&step.id, attempt, context) => Some(abandoned(
-            known,
-            run,
-            &step.id,
-            attempt.number,
-            "ABANDONED",
-            EffectOutcome::Unknown,
-            context.now,
-        )),
-        StepState::Accepted { attempt, .. } => Some(abandoned(
-            known,
-            run,
-            &step.id,
-            *attempt,
-            code,
-            EffectOutcome::Unknown,
-            context.now,
-        )),
-        StepState::Started(_)
-        | StepState::Pending
-        | StepState::Proposed { .. }
-        | StepState::RetryWait { .. }
-        | StepState::Completed { .. }
-        | StepState::Failed { .. }
-        | StepState::Skipped { .. } => None,
-    }
-}
-
-/// Returns the failure event for an attempt that is not retried because the run is stopping.
-fn abandoned(
-    known: &ExecutionState,
-    run: &Run,
-    step: &StepId,
-    attempt: u32,
-    code: &str,
-    outcome: EffectOutcome,
-    now: Timestamp,
-) -> Event {
-    StepFailed {
-        execution_id: known.id,
-        run_id: run.id(known.id),
-        step_id: step.clone(),
-        failed_at: now,
-        attempt,
-        error_code: code.to_owned(),
-        error_message: None,
-        retryable: false,
-        outcome,
-        next_attempt_at: None,
-        unsent: false,
-        unavailable: None,
-        native: None,
-        rules: RULES_VERSION,
-    }
-    .into()
 }

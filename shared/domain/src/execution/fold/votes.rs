@@ -1,0 +1,159 @@
+//! Approval requests and votes: the states in which each is legal, and which votes count.
+
+#![expect(
+    clippy::wildcard_enum_match_arm,
+    reason = "an event is illegal in every state that is not listed"
+)]
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use compiler::rules::Rules;
+use contracts::{
+    events::{
+        executor::{FailureCode, StepBlocked, VoteLapsed},
+        intake::{ExecutionApproved, ExecutionRejected},
+    },
+    record::RecordedEvent,
+};
+
+use super::{
+    legal::{FoldResult, active_run},
+    steps::runnable_step,
+};
+use crate::execution::{
+    state::{ExecutionState, Stop},
+    step::{Block, CountedVote, StepState},
+};
+
+pub(super) fn blocked(known: &mut ExecutionState, event: &Arc<StepBlocked>) -> FoldResult {
+    let tier = active_run(known, event.run_id)?
+        .verdict(&event.step_id)
+        .map(|verdict| verdict.tier)
+        .ok_or("the step has no verdict")?;
+    let step = runnable_step(known, event.run_id, &event.step_id)?;
+    match step.state {
+        StepState::Pending | StepState::RetryWait { .. } if step.open_block().is_none() => {
+            step.state = StepState::Pending;
+            step.blocks += 1;
+            step.lapse = None;
+            step.clear_delay();
+            step.block = Some(Block {
+                opened: Arc::clone(event),
+                tier,
+                votes: BTreeMap::new(),
+            });
+            Ok(())
+        }
+        _ => Err("the step is not waiting to start".to_owned()),
+    }
+}
+
+/// Applies an approval. The vote counts if the approval request (`Block`) is still open, the vote was recorded
+/// before the request expired, and the voter is eligible. Other votes remain in the history but have no effect.
+pub(super) fn approved(
+    known: &mut ExecutionState,
+    recorded: &RecordedEvent,
+    event: &ExecutionApproved,
+) -> FoldResult {
+    let effective = known.effective(&event.step_id);
+    let is_author =
+        effective.is_some_and(|it| it.is_author(&event.by, Rules::recorded(event.rules)));
+    let requester = known.intent.actor.clone();
+    let step = runnable_step(known, event.run_id, &event.step_id)?;
+    let Some(block) = step
+        .block
+        .as_mut()
+        .filter(|block| block.opened.block_id == event.block_id)
+    else {
+        return Ok(());
+    };
+    let rule = &block.opened.approval;
+    let matches_plan = match event.plan_hash {
+        Some(hash) => hash == block.opened.plan_hash,
+        None => !rule.plan_hash_required,
+    };
+    let matches_inputs = event
+        .inputs_digest
+        .is_none_or(|digest| digest == block.opened.inputs_digest);
+    let counts = !block.has_quorum()
+        && is_before_expiry(block, recorded)
+        && rule.is_eligible_at(
+            &event.by,
+            &requester,
+            block.opened.blocked_at,
+            recorded.time(),
+        )
+        && !is_author
+        && matches_plan
+        && matches_inputs;
+    if counts && !block.has_vote_by(&event.by) {
+        let vote = CountedVote {
+            by: event.by.clone(),
+            at: recorded.time(),
+        };
+        block
+            .votes
+            .insert(event.by.acting_principal().clone(), vote);
+    }
+    Ok(())
+}
+
+/// Removes a vote. A request that had reached its quorum is discarded instead of reopened, so that approvers are
+/// notified of a new request and have the full time to vote on it.
+pub(super) fn vote_lapsed(known: &mut ExecutionState, event: &Arc<VoteLapsed>) -> FoldResult {
+    let step = runnable_step(known, event.run_id, &event.step_id)?;
+    if !step.is_waiting_to_start() {
+        return Err("the step is not waiting to start".to_owned());
+    }
+    let has_vote = |block: &&mut Block| {
+        block.opened.block_id == event.block_id && block.votes.contains_key(&event.voter)
+    };
+    let block = step.block.as_mut().filter(has_vote);
+    let block = block.ok_or("the approval request has no vote by this approver")?;
+    if block.has_quorum() {
+        step.retained_approval = Some(block.opened.approval.clone());
+        step.block = None;
+        step.lapse = Some(Arc::clone(event));
+    } else {
+        block.votes.remove(&event.voter);
+    }
+    Ok(())
+}
+
+pub(super) fn rejected(
+    known: &mut ExecutionState,
+    recorded: &RecordedEvent,
+    event: &ExecutionRejected,
+) -> FoldResult {
+    let requester = known.intent.actor.clone();
+    let step = runnable_step(known, event.run_id, &event.step_id)?;
+    let counts = step.block.as_ref().is_some_and(|block| {
+        block.opened.block_id == event.block_id
+            && !block.has_quorum()
+            && is_before_expiry(block, recorded)
+            && block.opened.approval.is_eligible_at(
+                &event.by,
+                &requester,
+                block.opened.blocked_at,
+                recorded.time(),
+            )
+    });
+    if counts && step.compensates.is_some() {
+        let (by, why) = (&event.by.id, &event.reason);
+        step.is_rejected = true;
+        step.state = StepState::Skipped {
+            reason: Arc::from(format!("rejected by `{by}`: {why}")),
+        };
+    } else if counts {
+        known.stop = Some(Stop {
+            code: FailureCode::ApprovalRejected,
+            step: Some(event.step_id.clone()),
+            message: format!("rejected by `{}`: {}", event.by.id, event.reason),
+        });
+    }
+    Ok(())
+}
+
+fn is_before_expiry(block: &Block, vote: &RecordedEvent) -> bool {
+    vote.time() < block.opened.expires_at
+}
