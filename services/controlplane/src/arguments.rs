@@ -1,5 +1,7 @@
 //! Argument parsers that several commands share.
 
+use std::path::Path;
+
 use client::failure::Failure;
 use contracts::{canonical::parsing::Reader, plan::Status, time::Timestamp};
 use host::clock::{Ambient as _, System};
@@ -27,6 +29,18 @@ pub fn parse_timestamp(text: &str) -> Result<Timestamp, String> {
             "use a date such as 2026-01-31, a timestamp such as 2026-01-31T09:00:00Z, or a relative time such as 90m, 24h or 7d"
                 .to_owned()
         })
+}
+
+/// Fails if `--output` would overwrite a file that the command reads.
+pub fn check_output_differs(input: Option<&Path>, output: Option<&Path>) -> Result<(), Failure> {
+    let resolve = |path: Option<&Path>| path?.canonicalize().ok();
+    match resolve(output) {
+        Some(file) if resolve(input).as_ref() == Some(&file) => Err(Failure::Usage(format!(
+            "`{}` is both the input and the output: choose another file for `--output`",
+            file.display()
+        ))),
+        Some(_) | None => Ok(()),
+    }
 }
 
 /// Parses a positive duration into milliseconds.

@@ -104,7 +104,7 @@ pub(crate) async fn approve(
             return None;
         };
         let is_match = vote.step_id == input.step_id
-            && vote.by.acting_principal() == ballot.by.acting_principal()
+            && vote.by.id == ballot.by.id
             && input.block_id.is_none_or(|block| block == vote.block_id);
         is_match.then_some((vote.approved_at, vote.block_id))
     });

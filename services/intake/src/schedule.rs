@@ -181,6 +181,7 @@ fn parse_definition(call: &Call<'_>, input: CreateInput) -> Result<ScheduleCreat
             deadline_after_ms: input.deadline_after_ms,
             overlap: input.overlap.unwrap_or_default(),
             catch_up_ms,
+            restored: false,
             by: call.actor().clone(),
             created_at: call.intake.host.now(),
             rules: RULES_VERSION,

@@ -90,6 +90,8 @@ pub async fn write_rows<W: Write>(
     table: &mut Table<W>,
 ) -> Result<u64, Failure> {
     let (mut source, mut count) = (kind.row_source(), 0);
+    // The API has already checked the workspace.
+    let mut missing = workspace.filter(|_| !matches!(recording, Recording::Api(_)));
     while let Some(Message { entry, is_modified }) = recording.next().await? {
         let recorded = match &entry.recorded {
             Ok(recorded) if !is_modified => recorded,
@@ -102,6 +104,7 @@ pub async fn write_rows<W: Write>(
             }
         };
         let owner = recorded.subject.aggregate.workspace();
+        missing = missing.filter(|wanted| *wanted != owner);
         if workspace.is_some_and(|wanted| wanted != owner && !owner.is_global()) {
             continue;
         }
@@ -117,7 +120,11 @@ pub async fn write_rows<W: Write>(
             count += 1;
         }
     }
-    Ok(count)
+    missing.map_or(Ok(count), |workspace| {
+        Err(Failure::Usage(format!(
+            "the file has no events of workspace `{workspace}`: check the spelling"
+        )))
+    })
 }
 
 /// Formats an optional value. An absent value is an empty cell.

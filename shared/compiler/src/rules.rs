@@ -221,6 +221,11 @@ impl Rules {
         self.0 >= 3
     }
 
+    /// Rules 3 and later count an approver once, even if they vote both directly and through another principal.
+    pub const fn count_approvers_once(self) -> bool {
+        self.0 >= 3
+    }
+
     /// Rules 3 and later let an operator resolve unknown outcomes during a rollback, and retry unfinished
     /// compensations.
     pub const fn finish_rollbacks(self) -> bool {

@@ -57,6 +57,11 @@ impl Actor {
         self.via.as_ref().unwrap_or(&self.id)
     }
 
+    /// Returns `id` if another principal acted on its behalf.
+    pub fn on_behalf_of(&self) -> Option<&PrincipalId> {
+        self.via.as_ref().map(|_| &self.id)
+    }
+
     /// Returns whether both actors are the same person, or one is acting on behalf of the other.
     pub fn shares_principal_with(&self, other: &Self) -> bool {
         self.names().any(|name| other.names().any(|it| it == name))

@@ -110,6 +110,7 @@ fn is_same(created: &ScheduleCreated, wanted: &ScheduleCreated) -> bool {
         by: created.by.clone(),
         created_at: created.created_at,
         rules: created.rules,
+        restored: created.restored,
         ..wanted.clone()
     };
     wanted.by.owns(&created.by) && *created == as_created

@@ -71,6 +71,7 @@ CREATE TABLE votes (
     version      bigint NOT NULL,
     block_id     text NOT NULL,
     voter        text NOT NULL,
+    voter_via    text,
     voter_name_since bigint,
     approves     boolean NOT NULL,
     voted_at     timestamptz NOT NULL,

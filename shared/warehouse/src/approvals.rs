@@ -111,7 +111,7 @@ impl Request {
         for vote in self
             .votes
             .iter_mut()
-            .filter(|it| it.approves && it.voter == *voter)
+            .filter(|it| it.approves && it.sender() == voter)
         {
             vote.lapsed_at.get_or_insert(at);
         }
@@ -125,7 +125,10 @@ impl Request {
         let counts = |vote: &VoteRow| vote.approves && vote.lapsed_at.is_none();
         if let Event::ExecutionApproved(event) = &recorded.event {
             let voter = event.by.acting_principal();
-            let is_new = !self.votes.iter().any(|it| counts(it) && it.voter == *voter);
+            let is_new = !self
+                .votes
+                .iter()
+                .any(|it| counts(it) && it.sender() == voter);
             if is_new && block.votes.contains_key(voter) {
                 self.add_vote(&event.by, true, recorded);
             }
@@ -157,7 +160,8 @@ impl Request {
             execution_id: self.row.execution_id,
             version: recorded.version(),
             block_id: self.row.block_id,
-            voter: by.acting_principal().clone(),
+            voter: by.id.clone(),
+            voter_via: by.via.clone(),
             voter_name_since: by.name_since,
             approves,
             voted_at: recorded.time(),

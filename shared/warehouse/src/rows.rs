@@ -169,10 +169,18 @@ pub struct VoteRow {
     pub version: u64,
     pub block_id: BlockId,
     pub voter: PrincipalId,
+    pub voter_via: Option<PrincipalId>,
     pub voter_name_since: Option<u64>,
     pub approves: bool,
     pub voted_at: Timestamp,
     pub lapsed_at: Option<Timestamp>,
+}
+
+impl VoteRow {
+    /// Returns the principal that sent the vote, which identifies it within its request.
+    pub(crate) fn sender(&self) -> &PrincipalId {
+        self.voter_via.as_ref().unwrap_or(&self.voter)
+    }
 }
 
 impl Row for VoteRow {

@@ -62,6 +62,23 @@ pub struct Tls {
     pub client: Option<(PathBuf, PathBuf)>,
 }
 
+fn report_broker_error(text: &str, denials: &watch::Sender<u64>) {
+    if text.contains(QUESTION) {
+        denials.send_modify(|count| *count += 1);
+    } else if text
+        .to_ascii_lowercase()
+        .contains("violation for subscription")
+    {
+        tracing::error!(
+            reason = text,
+            "the broker denied a subscription, so its calls do not arrive: pass the skill to `broker-config --serves`, \
+             reload the broker, and restart this worker"
+        );
+    } else {
+        tracing::warn!(reason = text, "the broker reported an error");
+    }
+}
+
 impl Link {
     /// Connects to one or more comma-separated addresses. `password` may be the content of a `.creds` file.
     pub async fn open(
@@ -92,10 +109,8 @@ impl Link {
             .ping_interval(PING_INTERVAL)
             .connection_timeout(CONNECT_TIMEOUT)
             .event_callback(move |event| {
-                if let Event::ServerError(ServerError::Other(text)) = event
-                    && text.contains(QUESTION)
-                {
-                    denial_sender.send_modify(|count| *count += 1);
+                if let Event::ServerError(ServerError::Other(text)) = event {
+                    report_broker_error(&text, &denial_sender);
                 }
                 std::future::ready(())
             })

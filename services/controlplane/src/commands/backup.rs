@@ -37,8 +37,8 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
     });
     screen.print_result(&report, || {
         format!(
-            "backed up {} ({} MiB) to {}, including everything stored before {taken_at}\npasswords, tokens, \
-             keys and principals are not included: back them up separately",
+            "backed up {} ({} MiB) to {}, including everything stored before {taken_at}\npasswords, keys and \
+             configuration files are not included: back them up separately",
             count(backup.files.len() as u64, "stream"),
             size.div_ceil(1 << 20),
             directory.display()

@@ -65,6 +65,7 @@ pub async fn run(command: Command, global: &GlobalArgs) -> Result<ExitCode, Fail
             checkpoint,
             keys,
         } => {
+            crate::arguments::check_output_differs(checkpoint.as_deref(), output.as_deref())?;
             let saved = checkpoint
                 .map(|file| keys.open(global, &file))
                 .transpose()?;

@@ -22,7 +22,7 @@ use contracts::ids::WorkspaceId;
 use serde_json::json;
 use terminal::{screen::count, session::GlobalArgs};
 
-use crate::arguments::parse_timestamp;
+use crate::arguments::{check_output_differs, parse_timestamp};
 
 #[derive(Debug, clap::Args)]
 pub struct Args {
@@ -50,6 +50,7 @@ pub struct Args {
 
 pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
     let period = Period::new(args.since, args.until, args.time_zone.as_deref())?;
+    check_output_differs(args.from.as_deref(), args.output.as_deref())?;
     let recording = if let Some(file) = &args.from {
         Recording::open(file).await?
     } else {

@@ -121,7 +121,10 @@ pub fn table(screen: Screen, entries: &[TraceEntry]) -> String {
                 entry
                     .actor_id
                     .as_ref()
-                    .map(ToString::to_string)
+                    .map(|id| match &entry.actor_via {
+                        Some(via) => format!("{id} (via {via})"),
+                        None => id.to_string(),
+                    })
                     .or_else(|| entry.service.clone())
                     .unwrap_or_default(),
                 hash.get(..12).unwrap_or_default().to_owned(),

@@ -155,6 +155,16 @@ async fn a_restore_that_cancels_an_execution_rolls_it_back_only_with_approval() 
     ] });
     let id = world.submit(&["Order and ship", "--draft", &draft.to_string()]);
     world.wait_until(&id, "execution.step.completed").await;
+    world.ask(&[
+        "schedule",
+        "create",
+        "yearly",
+        "Hi",
+        "--cron",
+        "@yearly",
+        "--draft",
+        crate::cli::HELLO,
+    ]);
     let place = directory();
     let kept = place.path().join("backup");
     backup(&world, &kept).exits(0);
@@ -162,6 +172,8 @@ async fn a_restore_that_cancels_an_execution_rolls_it_back_only_with_approval() 
 
     restore(&kept, &data_in(place.path()), &["--unfinished", "cancel"]).exits(0);
     let world = World::up_in(place).await;
+    let changes = world.type_in(&["report", "changes"]);
+    changes.stdout_has("yearly,,,,,recreated by a restore; owner: submitter");
     world.wait_until(&id, "execution.step.blocked").await;
     world
         .type_in(&[

@@ -274,3 +274,34 @@ async fn each_revocation_of_a_name_has_its_own_hold() {
     world.watch(&held[0]).exits(0);
     world.replays_without_differences();
 }
+
+#[tokio::test]
+async fn a_vote_through_a_portal_belongs_to_its_approver() {
+    let world = World::up().await;
+    let bundle = world.write_default_bundle();
+    std::fs::write(bundle.join("two.cedar"), TWO_VOTES).unwrap();
+    world.ask(&["policy", "activate", bundle.to_str().unwrap()]);
+    let id = world.submit(&["Say hello", "--draft", HELLO_MESSAGE]);
+    world.wait_until(&id, "execution.step.blocked").await;
+    let [ann, _] = ["ann", "bob"].map(|name| add(&world, name, &["--role", "approver"]));
+    let portal = add(
+        &world,
+        "portal",
+        &["--role", "approver", "--grant", "act-as"],
+    );
+    let approve = ["execution", "approve", &id, "--yes"];
+    as_user(&world, "ann", &portal, &approve).exits(0);
+    as_user(&world, "bob", &portal, &approve)
+        .exits(1)
+        .stderr_has("counts only once");
+    eventually(|| (voters(&world, &id) == json!(["portal"])).then_some(())).await;
+    as_user(&world, "ann", &ann, &approve)
+        .exits(0)
+        .stdout_has("already approved by you");
+    as_user(&world, "ann", &ann, &["approvals"]).stdout_has("no pending approvals");
+    world
+        .type_in(&["trace", "get", &id])
+        .stdout_has("ann (via portal)");
+    remotely(&world, &["user", "revoke", "ann"]).stdout_has("1 vote withdrawn");
+    eventually(|| (voters(&world, &id) == json!([])).then_some(())).await;
+}

@@ -42,6 +42,7 @@ fn every_minute(step: &Value, minutes_ago: i64) -> ScheduleCreated {
         deadline_after_ms: None,
         overlap: Overlap::Allow,
         catch_up_ms: 3_600_000,
+        restored: false,
         by: actor("sam", &["intent.submit"]),
         created_at: Timestamp::from_millis(ago),
         rules: RULES_VERSION,

@@ -86,7 +86,11 @@ async fn work(
     let (mut votes, mut quorums) = (Steps::default(), Steps::default());
     let visit = |PendingApproval { summary, requester }| {
         let approval = &summary.approval;
-        if approval.votes.iter().any(|vote| vote.by == owner.id) {
+        if approval
+            .votes
+            .iter()
+            .any(|vote| vote.names().any(|it| *it == owner.id))
+        {
             votes.add(&summary);
         }
         let mut barred: Vec<_> = requester.iter().flat_map(Actor::names).collect();

@@ -95,6 +95,8 @@ impl Changes {
             Event::HoldLifted(it) => {
                 Change::new(&it.scope.label(it.revocation), Some(&it.by)).reason(it.reason.as_ref())
             }
+            Event::ScheduleCreated(it) if it.restored => Change::new(&it.schedule_id, None)
+                .details(&format!("recreated by a restore; owner: {}", it.by.id)),
             Event::ScheduleCreated(it) => Change::new(&it.schedule_id, Some(&it.by))
                 .details(&format!("{} ({}): {}", it.cron, it.time_zone, it.text)),
             Event::ScheduleDisabled(it) => {

@@ -327,6 +327,9 @@ payload! {
         overlap: Overlap,
         /// The catch-up window in milliseconds: how late a missed run may still be submitted.
         catch_up_ms: u64,
+        /// Whether a restore recreated the schedule. `by` is then its owner, who took no action.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        restored: bool,
         by: Actor,
         created_at: Timestamp,
     }

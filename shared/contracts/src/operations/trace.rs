@@ -70,6 +70,8 @@ message! {
     }, optional {
         /// The principal that caused the event, if any.
         actor_id: PrincipalId,
+        /// The principal that acted on behalf of `actorId`, if any.
+        actor_via: PrincipalId,
         /// Details that distinguish this event from others of its type. Contains no personal data.
         metadata: Map<String, Value>,
         /// The event's name, such as `execution.step.started`.

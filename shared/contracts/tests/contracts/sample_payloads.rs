@@ -167,6 +167,7 @@ fn schedules(event: EventName) -> Value {
             "deadlineAfterMs": 3_600_000,
             "overlap": "skip",
             "catchUpMs": 86_400_000,
+            "restored": true,
             "by": ada(),
             "createdAt": AT,
         }),

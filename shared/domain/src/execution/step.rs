@@ -3,6 +3,7 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use compiler::binding::StepResult;
+use compiler::rules::Rules;
 use contracts::{
     canonical::Digest,
     concurrency::Queued,
@@ -209,11 +210,35 @@ pub struct CountedVote {
     pub at: Timestamp,
 }
 
+/// A counted vote that prevents another one.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum PriorVote<'a> {
+    /// The approver has already approved.
+    Own,
+    /// The vote of this actor involves one of the same principals.
+    Overlapping(&'a Actor),
+}
+
 impl Block {
-    /// Returns whether this approver has voted. A vote by an earlier principal with the same name is not theirs.
-    pub fn has_vote_by(&self, approver: &Actor) -> bool {
-        let vote = self.votes.get(approver.acting_principal());
-        vote.is_some_and(|vote| vote.by.name_since >= approver.name_since)
+    /// Returns the counted vote that prevents another one by `approver`. Each principal takes part in at most one
+    /// vote, either as the approver or by acting on an approver's behalf.
+    pub fn prior_vote(&self, approver: &Actor, rules: Rules) -> Option<PriorVote<'_>> {
+        if !rules.count_approvers_once() {
+            return self
+                .votes
+                .get(approver.acting_principal())
+                .map(|_| PriorVote::Own);
+        }
+        let shared = || {
+            let voters = self.votes.values().map(|vote| &vote.by);
+            voters.filter(|by| by.shares_principal_with(approver))
+        };
+        if shared().any(|by| by.id == approver.id && by.name_since >= approver.name_since) {
+            return Some(PriorVote::Own);
+        }
+        // A vote by an earlier principal with the same name is replaced.
+        let other = shared().find(|by| !by.names().eq(approver.names()));
+        other.map(PriorVote::Overlapping)
     }
 
     /// Returns whether the quorum has been reached.

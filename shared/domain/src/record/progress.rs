@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use contracts::{
     event::Event,
     events::intake::Resolution,
+    facts::Actor,
     ids::{BlockId, StepId},
     operations::{
         execution::{CastVote, ExecutionRecord, StepStatus},
@@ -63,14 +64,14 @@ impl Progress {
                 }
             }
             Event::ExecutionApproved(it) => {
-                let by = it.by.acting_principal().clone();
-                let (approves, at) = (true, it.approved_at);
-                self.record_vote(&it.step_id, it.block_id, CastVote { by, approves, at });
+                self.record_vote(&it.step_id, it.block_id, cast(&it.by, true, it.approved_at));
             }
             Event::ExecutionRejected(it) => {
-                let by = it.by.acting_principal().clone();
-                let (approves, at) = (false, it.rejected_at);
-                self.record_vote(&it.step_id, it.block_id, CastVote { by, approves, at });
+                self.record_vote(
+                    &it.step_id,
+                    it.block_id,
+                    cast(&it.by, false, it.rejected_at),
+                );
             }
             Event::VoteLapsed(it) => {
                 if let Some(step) = self.steps.get_mut(&it.step_id) {
@@ -191,4 +192,13 @@ fn initial_timelines(plan: &Plan) -> BTreeMap<StepId, StepTimeline> {
         steps.insert(next.id.clone(), timeline);
     }
     steps
+}
+
+fn cast(by: &Actor, approves: bool, at: Timestamp) -> CastVote {
+    CastVote {
+        by: by.acting_principal().clone(),
+        approves,
+        at,
+        on_behalf_of: by.on_behalf_of().cloned(),
+    }
 }

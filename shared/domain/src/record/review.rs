@@ -98,6 +98,7 @@ pub fn approval(known: &ExecutionState, block: &Block) -> OpenApproval {
     let votes = block.votes.iter().map(|(by, vote)| Vote {
         by: by.clone(),
         approved_at: vote.at,
+        on_behalf_of: vote.by.on_behalf_of().cloned(),
     });
     OpenApproval {
         deputies: (!deputies.is_empty()).then_some(deputies),

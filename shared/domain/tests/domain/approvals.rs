@@ -369,12 +369,30 @@ fn voting_on_behalf_of_another_user_does_not_bypass_identity_checks() {
         .when_approved("a", "ann/bob")
         .then(["a approved by ann"])
         .when_approved("a", "cid/bob")
-        .then_nothing()
+        .then_rejected("NOT_ELIGIBLE")
         .when_approved("a", "bob")
-        .then_nothing()
+        .then_rejected("NOT_ELIGIBLE")
         .when_woken(1)
         .then_nothing()
         .approved("a", "dan")
         .when_woken(1)
         .then(["a started #1"]);
+}
+
+#[test]
+fn an_approver_counts_once_however_the_votes_arrive() {
+    for [first, second] in [
+        ["ann/bob", "ann"],
+        ["ann", "ann/bob"],
+        ["ann/bob", "ann/cid"],
+    ] {
+        given_blocked(assist().quorum(2))
+            .approved("a", first)
+            .when_approved("a", second)
+            .then_nothing()
+            .when_approved("a", "dan/ann")
+            .then_rejected("NOT_ELIGIBLE")
+            .when_woken(1)
+            .then_nothing();
+    }
 }

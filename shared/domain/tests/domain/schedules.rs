@@ -47,6 +47,7 @@ fn hourly() -> ScheduleCreated {
         deadline_after_ms: None,
         overlap: Overlap::Skip,
         catch_up_ms: CATCH_UP_MS_DEFAULT,
+        restored: false,
         by: actor("sam"),
         created_at: at(MINUTE),
         rules: RULES_VERSION,

@@ -111,6 +111,7 @@ async fn recreate(
     let schedule = store(journal, aggregate, schedule, disabled, now).await?;
     let recreated = ScheduleCreated {
         created_at: now,
+        restored: true,
         ..active.created.as_ref().clone()
     };
     let created = schedule::create(&schedule, recreated, false).map_err(anyhow::Error::new)?;

@@ -43,6 +43,7 @@ pub async fn all(world: &mut World) {
         deadline_after_ms: Some(3_600_000),
         overlap: Overlap::Skip,
         catch_up_ms: CATCH_UP_MS_DEFAULT,
+        restored: false,
         by: ada(),
         created_at: now,
         rules: RULES_VERSION,

@@ -77,7 +77,8 @@ pub async fn approve(approve: Approve, global: &GlobalArgs) -> Result<(), Failur
     let output = cast_approval(&session.api, &ballot, approve.note).await?;
     let screen = session.screen;
     let mut votes = ballot.approval.votes.iter();
-    let is_repeated = votes.any(|vote| vote.by == session.api.principal);
+    let is_repeated =
+        votes.any(|vote| *vote.on_behalf_of.as_ref().unwrap_or(&vote.by) == session.api.principal);
     let votes_cast = ballot.approval.votes.len() + usize::from(!is_repeated);
     let missing = u64::from(ballot.approval.quorum).saturating_sub(votes_cast as u64);
     let pending = if missing > 0 && output.status == Status::Blocked {

@@ -70,7 +70,14 @@ async fn create_history(world: &World) -> [String; 2] {
     [automatic, denied]
 }
 
-fn check_tampered_exports_are_rejected(world: &World, log: &str) {
+fn check_bad_offline_input_is_rejected(world: &World, log: &str) {
+    for (words, message) in [
+        (["--output", log], "both the input"),
+        (["--workspace", "dmeo"], "spelling"),
+    ] {
+        let report = [&["report", "changes", "--from", log], &words[..]].concat();
+        world.type_in(&report).exits(2).stderr_has(message);
+    }
     let (export, tampered) = (
         fs::read_to_string(log).unwrap(),
         world.scratch("tampered.jsonl"),
@@ -164,7 +171,7 @@ async fn reports_list_the_votes_decisions_and_changes_of_a_period() {
     ];
     assert_eq!(changes[changes.len() - expected.len()..], expected);
 
-    check_tampered_exports_are_rejected(&world, &log);
+    check_bad_offline_input_is_rejected(&world, &log);
 
     // Adjacent periods neither overlap nor leave a gap, and a row is complete even if its request came earlier.
     let time = votes[1]["time"].as_str().unwrap();

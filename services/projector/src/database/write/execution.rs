@@ -4,8 +4,8 @@
 use std::sync::LazyLock;
 
 use contracts::{
-    facts::Eligible, ids::SkillKey, operations::execution::ExecutionRecord, record::Head,
-    subject::AggregateId,
+    facts::Eligible, ids::SkillKey, operations::execution::ExecutionRecord,
+    operations::execution::Vote, record::Head, subject::AggregateId,
 };
 
 use super::{ChunkedStatement, Write, WriteError, chunks, signed};
@@ -216,7 +216,7 @@ fn eligibility_names<'a>(
             Eligible::Principal(id) => ("principal", id.as_str()),
         });
     let voted = approval.open_approval.votes.iter();
-    let voted = voted.map(|vote| ("voted", vote.by.as_str()));
+    let voted = voted.flat_map(Vote::names).map(|id| ("voted", id.as_str()));
     let requester = row.record.actor.iter();
     let requester = requester
         .flat_map(|actor| [Some(&actor.id), actor.via.as_ref()])

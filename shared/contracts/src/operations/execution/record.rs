@@ -217,10 +217,13 @@ message! {
 
     /// A vote for or against a step.
     output CastVote {
-        /// The approver in whose name the vote was cast, even if another principal acted on their behalf.
+        /// The principal that sent the vote.
         by: PrincipalId,
         approves: bool,
         at: Timestamp,
+    }, optional {
+        /// The approver, if `by` acted on their behalf.
+        on_behalf_of: PrincipalId,
     }
 
     /// The attempts of a step that have an unknown outcome.
@@ -254,8 +257,12 @@ message! {
     }
 
     output Vote {
+        /// The principal that sent the vote.
         by: PrincipalId,
         approved_at: Timestamp,
+    }, optional {
+        /// The approver, if `by` acted on their behalf.
+        on_behalf_of: PrincipalId,
     }
 
     /// The reason an execution did not complete.
@@ -379,5 +386,12 @@ impl StepSummary {
     pub fn has_lasting_effect(&self) -> bool {
         let is_write = self.undoes.is_none() && self.completed_read.is_none();
         self.earlier_effects.is_some() || (self.status == StepStatus::Completed && is_write)
+    }
+}
+
+impl Vote {
+    /// Returns the principals that took part in the vote.
+    pub fn names(&self) -> impl Iterator<Item = &PrincipalId> {
+        std::iter::once(&self.by).chain(&self.on_behalf_of)
     }
 }

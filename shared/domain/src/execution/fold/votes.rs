@@ -56,8 +56,8 @@ pub(super) fn approved(
     event: &ExecutionApproved,
 ) -> FoldResult {
     let effective = known.effective(&event.step_id);
-    let is_author =
-        effective.is_some_and(|it| it.is_author(&event.by, Rules::recorded(event.rules)));
+    let rules = Rules::recorded(event.rules);
+    let is_author = effective.is_some_and(|it| it.is_author(&event.by, rules));
     let requester = known.intent.actor.clone();
     let step = runnable_step(known, event.run_id, &event.step_id)?;
     let Some(block) = step
@@ -86,7 +86,7 @@ pub(super) fn approved(
         && !is_author
         && matches_plan
         && matches_inputs;
-    if counts && !block.has_vote_by(&event.by) {
+    if counts && block.prior_vote(&event.by, rules).is_none() {
         let vote = CountedVote {
             by: event.by.clone(),
             at: recorded.time(),

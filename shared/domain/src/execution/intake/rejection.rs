@@ -49,6 +49,10 @@ pub enum Rejection {
         "`{0}` wrote or changed the inputs of this step and cannot approve it: another approver must vote"
     )]
     AuthorCannotApprove(PrincipalId),
+    #[error(
+        "`{0}` has already taken part in a vote on this step, and counts only once: the next approver must vote with their own credential"
+    )]
+    AlreadyTookPart(PrincipalId),
     #[error("`{0}` is not eligible to vote on this step")]
     NotEligible(PrincipalId),
     #[error("`{0}` is not eligible to vote on this step until {1}")]
@@ -184,9 +188,10 @@ impl Rejection {
             Self::NoOpenBlock(_) | Self::BlockSuperseded(_) => "NO_OPEN_BLOCK",
             Self::ApprovalExpired(_) => "APPROVAL_EXPIRED",
             Self::RequesterCannotVote | Self::AuthorCannotApprove(_) => "REQUESTER_CANNOT_APPROVE",
-            Self::NotEligible(_) | Self::NotEligibleYet(..) | Self::NoLongerEligible(_) => {
-                "NOT_ELIGIBLE"
-            }
+            Self::AlreadyTookPart(_)
+            | Self::NotEligible(_)
+            | Self::NotEligibleYet(..)
+            | Self::NoLongerEligible(_) => "NOT_ELIGIBLE",
             Self::PlanHashRequired => "PLAN_HASH_REQUIRED",
             Self::PlanHashMismatch => "PLAN_HASH_MISMATCH",
             Self::InputsDigestMismatch => "INPUTS_DIGEST_MISMATCH",

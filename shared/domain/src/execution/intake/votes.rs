@@ -15,7 +15,7 @@ use contracts::{
 use super::rejection::{Decision, Rejection, check_open};
 use crate::execution::{
     state::{ExecutionState, Run, Stage},
-    step::{Block, Step},
+    step::{Block, PriorVote, Step},
 };
 
 /// A submitted vote.
@@ -35,14 +35,21 @@ pub fn approve(
     now: Timestamp,
 ) -> Decision {
     let block = step(known, &ballot.step).and_then(|step| step.block.as_ref());
-    let voted = block.is_some_and(|block| {
-        block.has_vote_by(&ballot.by) && ballot.block.is_none_or(|id| id == block.opened.block_id)
-    });
-    if voted {
+    let block = block.filter(|block| ballot.block.is_none_or(|id| id == block.opened.block_id));
+    let prior = block.and_then(|block| block.prior_vote(&ballot.by, known.rules));
+    if prior == Some(PriorVote::Own) {
         // A second approval by the same approver is idempotent.
         return Ok(Vec::new());
     }
     let (run, block) = require_votable_block(known, ballot, now)?;
+    if let Some(PriorVote::Overlapping(other)) = prior {
+        let shared = other
+            .names()
+            .find(|name| ballot.by.names().any(|it| it == *name));
+        return Err(Rejection::AlreadyTookPart(
+            shared.unwrap_or(&other.id).clone(),
+        ));
+    }
     let step = known.effective(&ballot.step);
     if step.is_some_and(|step| step.is_author(&ballot.by, known.rules)) {
         return Err(Rejection::AuthorCannotApprove(

@@ -271,6 +271,7 @@ pub fn sample(name: EventName, world: &World) -> Event {
             deadline_after_ms: None,
             overlap: Overlap::Skip,
             catch_up_ms: 0,
+            restored: false,
             by,
             created_at: time,
             rules,
