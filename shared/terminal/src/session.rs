@@ -1,6 +1,9 @@
 //! The global options and the session that they define: identity, control plane and output format.
 
-use std::path::{Path, PathBuf};
+use std::{
+    collections::BTreeSet,
+    path::{Path, PathBuf},
+};
 
 use anyhow::Context as _;
 use clap::{Args, builder::FalseyValueParser};
@@ -98,16 +101,46 @@ impl GlobalArgs {
         if let Some(credentials) = WorkspaceCredentials::read(&file)? {
             return Ok(credentials.into_context(context, wanted));
         }
-        let all = self.context_store()?.all().into_iter();
-        let mut found = all
-            .map(|(_, other)| other)
-            .filter(|other| other.url == context.url && other.workspace == *wanted);
-        found.next().ok_or_else(|| {
-            Failure::Usage(format!(
+        let mut found = self.context_store()?.all();
+        found.retain(|(_, other)| other.url == context.url && other.workspace == *wanted);
+        let principals = |it: &Context| {
+            it.identities
+                .values()
+                .map(|it| it.id.clone())
+                .collect::<BTreeSet<_>>()
+        };
+        let mut all = found.iter().map(|(_, other)| principals(other));
+        let is_one_principal = all.next().is_some_and(|first| all.all(|it| it == first));
+        let same_principal = found
+            .iter()
+            .find(|(_, other)| principals(other) == principals(context));
+        let chosen = same_principal
+            .or_else(|| found.iter().find(|(name, _)| name == wanted.as_str()))
+            .or_else(|| found.first().filter(|_| is_one_principal));
+        if let Some((_, chosen)) = chosen {
+            return Ok(chosen.clone());
+        }
+        let names: Vec<_> = found.iter().map(|(name, _)| name.as_str()).collect();
+        Err(Failure::Usage(if names.is_empty() {
+            format!(
                 "no saved context for workspace `{wanted}` at `{}`: log in with a token for that workspace",
                 context.url
-            ))
-        })
+            )
+        } else {
+            format!(
+                "several users have a saved context for workspace `{wanted}`: replace `-w` with `--context` and one of {}",
+                names.join(", ")
+            )
+        }))
+    }
+
+    /// Returns the API client of a workspace's administrator, if `workspace create` saved one in the data directory.
+    pub fn local_admin(&self, workspace: &WorkspaceId) -> Option<Api> {
+        let file = WorkspaceCredentials::file(&self.context_sibling(""), workspace);
+        let credentials = WorkspaceCredentials::read(&file).ok()??;
+        let context = credentials.into_context(&self.context().ok()?, workspace);
+        let identity = context.select_identity(None, "admin").ok()?;
+        Api::for_identity(&context, identity, self.over).ok()
     }
 
     /// Returns the directory where `login` saves contexts.

@@ -190,7 +190,10 @@ export interface DeputyPeriod {
 }
 export interface Vote {
     approvedAt: string;
+    /** The principal that sent the vote. */
     by: string;
+    /** The approver, if `by` acted on their behalf. */
+    onBehalfOf?: string;
 }
 /** A pending approval, including the values that an approver specifies in a vote. */
 export interface OpenApproval {
@@ -729,8 +732,10 @@ export type Verdict = "autonomous" | "blocked" | "assist";
 export interface CastVote {
     approves: boolean;
     at: string;
-    /** The approver in whose name the vote was cast, even if another principal acted on their behalf. */
+    /** The principal that sent the vote. */
     by: string;
+    /** The approver, if `by` acted on their behalf. */
+    onBehalfOf?: string;
 }
 export interface StepSummary {
     action: string;
@@ -1969,7 +1974,7 @@ export interface Work {
     /** The enabled schedules that the principal owns. */
     schedules: string[];
     voteCount: number;
-    /** The principal's votes on approval requests that are still open. */
+    /** The principal's votes on steps that have not started, whether or not the quorum has been reached. */
     votes: OpenVote[];
 }
 export interface PrincipalGetOutput {
@@ -2366,6 +2371,8 @@ export interface TraceGetInput {
 export interface TraceEntry {
     /** The principal that caused the event, if any. */
     actorId?: string;
+    /** The principal that acted on behalf of `actorId`, if any. */
+    actorVia?: string;
     /** The event's name, such as `execution.step.started`. */
     event?: string;
     eventId?: string;

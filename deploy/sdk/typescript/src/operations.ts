@@ -229,7 +229,10 @@ export interface DeputyPeriod {
 
 export interface Vote {
   approvedAt: string;
+  /** The principal that sent the vote. */
   by: string;
+  /** The approver, if `by` acted on their behalf. */
+  onBehalfOf?: string;
 }
 
 /** A pending approval, including the values that an approver specifies in a vote. */
@@ -828,8 +831,10 @@ export type Verdict = "autonomous" | "blocked" | "assist";
 export interface CastVote {
   approves: boolean;
   at: string;
-  /** The approver in whose name the vote was cast, even if another principal acted on their behalf. */
+  /** The principal that sent the vote. */
   by: string;
+  /** The approver, if `by` acted on their behalf. */
+  onBehalfOf?: string;
 }
 
 export interface StepSummary {
@@ -2187,7 +2192,7 @@ export interface Work {
   /** The enabled schedules that the principal owns. */
   schedules: string[];
   voteCount: number;
-  /** The principal's votes on approval requests that are still open. */
+  /** The principal's votes on steps that have not started, whether or not the quorum has been reached. */
   votes: OpenVote[];
 }
 
@@ -2625,6 +2630,8 @@ export interface TraceGetInput {
 export interface TraceEntry {
   /** The principal that caused the event, if any. */
   actorId?: string;
+  /** The principal that acted on behalf of `actorId`, if any. */
+  actorVia?: string;
   /** The event's name, such as `execution.step.started`. */
   event?: string;
   eventId?: string;

@@ -57,7 +57,8 @@ export function ApprovalDetails({ item, children }: Props) {
             {approval.quorum > 1 && (
               <span>
                 {approval.votes.length} of {approval.quorum} votes
-                {approval.votes.length > 0 && ` (${approval.votes.map((one) => one.onBehalfOf ?? one.by).join(', ')})`}
+                {approval.votes.length > 0 &&
+                  ` (${approval.votes.map((one) => one.onBehalfOf ?? one.by).join(', ')})`}
               </span>
             )}
           </p>

@@ -224,7 +224,8 @@ function Vote({ vote }: { vote: CastVote }) {
       <StatusIcon tone={vote.isApproval ? 'done' : 'refused'} />
       <div>
         <b>{vote.by}</b>
-        {vote.via && ` (via ${vote.via})`} {vote.isApproval ? 'approved' : 'rejected'} at <Timestamp at={vote.at} />
+        {vote.via && ` (via ${vote.via})`} {vote.isApproval ? 'approved' : 'rejected'} at{' '}
+        <Timestamp at={vote.at} />
         {vote.note && (
           <q>
             <UntrustedText text={vote.note} />

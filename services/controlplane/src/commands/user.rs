@@ -189,6 +189,18 @@ async fn add(args: AddArgs, global: &GlobalArgs) -> Result<(), Failure> {
                 .map(|it| it.principal);
             let is_revoked = recorded.as_ref().is_some_and(|it| it.revoked_at.is_some());
             let is_in_log = recorded.is_some_and(|it| it.source == PrincipalSource::Api);
+            let is_new_workspace = api.is_none()
+                && location.belongs_to_context(global)
+                && !location.workspace.is_global()
+                && location.credentials()?.is_empty();
+            if is_new_workspace {
+                let warning = format!(
+                    "no user of workspace `{}` is known, so this may create the workspace, without a policy: check \
+                     the spelling, or use `workspace create`",
+                    location.workspace
+                );
+                screen.with_notes_to_stderr().note("warning", &warning);
+            }
             let token = random_secret();
             location.edit(id, |credentials| {
                 if !is_revoked && (is_in_log || !credentials.is_empty()) {

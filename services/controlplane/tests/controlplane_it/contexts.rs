@@ -55,6 +55,21 @@ async fn no_context_file_is_needed_after_login() {
     cli(&["context", "use", "desk"]).exits(0);
     cli(&["-w", "demo", "execution", "get", id]).exits(0);
     cli(&["-w", "other", "execution", "get", id]).exits(2);
+    // `-w` does not choose between two users.
+    let mut elsewhere = world.context();
+    elsewhere["workspace"] = "other".into();
+    let elsewhere = world.write("elsewhere.json", &elsewhere);
+    cli(&[
+        "--context",
+        &elsewhere,
+        "-w",
+        "demo",
+        "execution",
+        "get",
+        id,
+    ])
+    .exits(2)
+    .stderr_has("desk, voter");
 
     // These commands use the API, which checks the grant.
     for words in [

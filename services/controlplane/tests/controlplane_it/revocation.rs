@@ -231,6 +231,7 @@ async fn approvers_learn_of_a_revoked_requester_and_of_an_unreachable_quorum() {
         .exits(0)
         .stdout_has("execution on hold");
     world.wait_until(id, "execution.held").await;
+    remotely(&world, &["user", "revoke", "ann", "--dry-run"]).stdout_has("1 vote withdrawn");
 
     let root = add(&world, "root", &["--role", "user-admin"]);
     as_user(&world, "root", &root, &["user", "revoke", "root"])

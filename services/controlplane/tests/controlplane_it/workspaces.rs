@@ -125,6 +125,29 @@ async fn a_new_workspace_has_its_own_workers_without_a_restart() {
     world
         .type_in(&["-w", "sales", "doctor"])
         .stdout_has("all have the required permissions");
+    // `--workspace` also reaches a user that is not in the principals file.
+    let preview = [
+        "user",
+        "revoke",
+        "admin",
+        "--workspace",
+        "sales",
+        "--dry-run",
+    ];
+    world.type_in(&preview).exits(0);
+    let typo = [
+        "user",
+        "add",
+        "sue",
+        "--role",
+        "viewer",
+        "--workspace",
+        "salse",
+    ];
+    world
+        .type_in(&typo)
+        .exits(0)
+        .stderr_has("check the spelling");
     world.replays_without_differences();
 
     let place = directory();

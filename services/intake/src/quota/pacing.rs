@@ -30,7 +30,7 @@ const REMEMBERED_FOR: Duration = Duration::from_hours(24);
 /// The longest wait for a turn. A principal with fewer than `FEW_QUEUED` waiting submissions may wait twice as long,
 /// so that a colleague who fills the queue cannot shut it out.
 const WAIT_MAX: Duration = Duration::from_secs(2);
-const FEW_QUEUED: usize = 10;
+const FEW_QUEUED: u32 = 10;
 
 /// The minimum interval between warnings about one workspace.
 const WARNING_INTERVAL: Duration = Duration::from_mins(1);
@@ -142,7 +142,9 @@ impl Activity {
         let turn = self.next_turn.max(now);
         if turn > now + WAIT_MAX {
             let own = self.queue.iter().filter(|(_, owner)| owner == principal);
-            if turn > now + WAIT_MAX * 2 || own.count() >= FEW_QUEUED {
+            // At a low rate, even a few turns would use up the time that is reserved for colleagues.
+            let own = u32::try_from(own.count()).unwrap_or(u32::MAX);
+            if turn > now + WAIT_MAX * 2 || own >= FEW_QUEUED || cost * own >= WAIT_MAX / 2 {
                 return None;
             }
         }
@@ -227,6 +229,15 @@ mod tests {
         let waits = (0..1000).filter_map(|number| it.wait_ms("acme", &format!("a{number}"), 1));
         assert_eq!(waits.max(), Some(4000));
         assert_eq!(it.wait_ms("finance", "fin", 1), Some(0));
+    }
+
+    #[test]
+    fn slow_turns_leave_room_for_a_colleague() {
+        let mut it = Clocked::flooded();
+        it.wait_ms("finance", "fin", 1);
+        let waits = (0..1000).filter_map(|_| it.wait_ms("acme", "bot", 25));
+        assert_eq!(waits.max(), Some(2000));
+        assert_eq!(it.wait_ms("acme", "sam", 25), Some(2500));
     }
 
     #[test]

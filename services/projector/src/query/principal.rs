@@ -3,18 +3,20 @@
 use auth::principals::Principal;
 use contracts::{
     facts::{Actor, ActorType},
-    ids::{PrincipalId, WorkspaceId},
-    operations::{
-        approval::ApprovalSummary,
-        principal::{GetInput, GetOutput, ListInput, ListOutput, OpenVote, WORK_ITEMS_MAX, Work},
+    ids::{ExecutionId, PrincipalId, StepId, WorkspaceId},
+    operations::principal::{
+        GetInput, GetOutput, ListInput, ListOutput, OpenVote, WORK_ITEMS_MAX, Work,
     },
     problem::{Code, Problem},
     registry::OperationName,
+    subject::AggregateId,
 };
+use domain::execution::{Execution, steps::unused_votes};
 use domain::principal::{
     Rejection,
     directory::{Directory, Entry},
 };
+use journal::history::ReadConsistency;
 
 use super::{Findings, cursor::ListId, quorum::Approvers};
 use crate::{
@@ -64,15 +66,31 @@ struct Steps {
 }
 
 impl Steps {
-    fn add(&mut self, item: &ApprovalSummary) {
+    fn add(&mut self, execution_id: ExecutionId, step: &StepId) {
         self.count += 1;
         if self.count <= u64::from(WORK_ITEMS_MAX) {
+            let step_id = step.clone();
             self.first.push(OpenVote {
-                execution_id: item.execution_id,
-                step_id: item.step_id.clone(),
+                execution_id,
+                step_id,
             });
         }
     }
+}
+
+async fn votes(api: &Api, workspace: &WorkspaceId, voter: &PrincipalId) -> Result<Steps, Problem> {
+    let mut votes = Steps::default();
+    for id in api.reader.approved_by(workspace, voter).await? {
+        let aggregate = AggregateId::execution(workspace.clone(), id);
+        let history = log::history(&api.host, &aggregate, ReadConsistency::Nearest).await?;
+        let events: Vec<_> = history.into_iter().map(|(_, event)| event).collect();
+        let execution = Execution::fold(&events);
+        let states = execution.valid_state().into_iter();
+        for step in states.flat_map(|known| unused_votes(known, voter)) {
+            votes.add(id, step);
+        }
+    }
+    Ok(votes)
 }
 
 async fn work(
@@ -83,21 +101,14 @@ async fn work(
 ) -> Result<Work, Problem> {
     let (reader, now, principals) = (&api.reader, api.host.now(), api.authenticator.principals());
     let approvers = Approvers::of(workspace, directory, principals);
-    let (mut votes, mut quorums) = (Steps::default(), Steps::default());
+    let (votes, mut quorums) = (votes(api, workspace, &owner.id).await?, Steps::default());
     let visit = |PendingApproval { summary, requester }| {
         let approval = &summary.approval;
-        if approval
-            .votes
-            .iter()
-            .any(|vote| vote.names().any(|it| *it == owner.id))
-        {
-            votes.add(&summary);
-        }
         let mut barred: Vec<_> = requester.iter().flat_map(Actor::names).collect();
         let is_reachable = approvers.can_reach(approval, &barred, now);
         barred.push(&owner.id);
         if is_reachable && !approvers.can_reach(approval, &barred, now) {
-            quorums.add(&summary);
+            quorums.add(summary.execution_id, &summary.step_id);
         }
     };
     reader.visit_approvals(workspace, now, visit).await?;

@@ -110,7 +110,7 @@ message! {
         /// The unfinished executions that the principal requested.
         executions: Vec<ExecutionId>,
         execution_count: u64,
-        /// The principal's votes on approval requests that are still open.
+        /// The principal's votes on steps that have not started, whether or not the quorum has been reached.
         votes: Vec<OpenVote>,
         vote_count: u64,
         /// The open approval requests that too few other approvers can vote on.

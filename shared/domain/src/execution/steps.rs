@@ -49,7 +49,10 @@ pub(super) use self::{
     permission::{asks_people, leave},
     skipping::missed,
 };
-pub use self::{lapsing::lapsed_vote, permission::Authorizer};
+pub use self::{
+    lapsing::{lapsed_vote, unused_votes},
+    permission::Authorizer,
+};
 use super::{
     attempt_outcome::{self, Failure, Outcome},
     context::{CatalogueReadSet, Context, StopReason},

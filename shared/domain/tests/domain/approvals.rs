@@ -387,7 +387,8 @@ fn an_approver_counts_once_however_the_votes_arrive() {
         ["ann/bob", "ann/cid"],
     ] {
         given_blocked(assist().quorum(2))
-            .approved("a", first)
+            .when_approved("a", first)
+            .then(["a approved by ann"])
             .when_approved("a", second)
             .then_nothing()
             .when_approved("a", "dan/ann")

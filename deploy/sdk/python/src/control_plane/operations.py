@@ -260,7 +260,10 @@ DeputyPeriod = TypedDict("DeputyPeriod", {
 
 class Vote(TypedDict):
     approvedAt: str
+    # The principal that sent the vote.
     by: str
+    # The approver, if `by` acted on their behalf.
+    onBehalfOf: NotRequired[str]
 
 
 class OpenApproval(TypedDict):
@@ -841,8 +844,10 @@ class CastVote(TypedDict):
 
     approves: bool
     at: str
-    # The approver in whose name the vote was cast, even if another principal acted on their behalf.
+    # The principal that sent the vote.
     by: str
+    # The approver, if `by` acted on their behalf.
+    onBehalfOf: NotRequired[str]
 
 
 class StepSummary(TypedDict):
@@ -2119,7 +2124,7 @@ class Work(TypedDict):
     # The enabled schedules that the principal owns.
     schedules: list[str]
     voteCount: int
-    # The principal's votes on approval requests that are still open.
+    # The principal's votes on steps that have not started, whether or not the quorum has been reached.
     votes: list[OpenVote]
 
 
@@ -2540,6 +2545,8 @@ class TraceEntry(TypedDict):
 
     # The principal that caused the event, if any.
     actorId: NotRequired[str]
+    # The principal that acted on behalf of `actorId`, if any.
+    actorVia: NotRequired[str]
     # The event's name, such as `execution.step.started`.
     event: NotRequired[str]
     eventId: NotRequired[str]

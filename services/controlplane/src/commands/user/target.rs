@@ -53,14 +53,12 @@ impl TargetArgs {
                  `{workspace}`, or specify its principals file with `--principals`"
             )));
         }
-        let session = global
-            .session("admin")
-            .ok()
-            .filter(|_| is_context_workspace);
-        Ok(Target::File(
-            Location { file, workspace },
-            session.map(|it| it.api),
-        ))
+        let api = if is_context_workspace {
+            global.session("admin").ok().map(|it| it.api)
+        } else {
+            global.local_admin(&workspace)
+        };
+        Ok(Target::File(Location { file, workspace }, api))
     }
 }
 
@@ -76,7 +74,11 @@ impl Target {
         match api {
             Some(api) if is_elsewhere => Ok(Self::Remote(api)),
             api if location.contains(id)? => Ok(Self::File(location, api)),
-            Some(_) | None => Err(location.not_found(id)),
+            Some(_) => Err(location.not_found(id)),
+            None => Err(Failure::Unsuccessful(format!(
+                "{}: only the principals file was searched, so to manage a user that was added through the API, log in to that workspace",
+                location.not_found(id)
+            ))),
         }
     }
 }

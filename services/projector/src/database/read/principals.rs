@@ -1,6 +1,10 @@
 //! The work in progress of principals.
 
-use contracts::{facts::Actor, ids::WorkspaceId};
+use contracts::{
+    event::EventName,
+    facts::Actor,
+    ids::{ExecutionId, PrincipalId, WorkspaceId},
+};
 
 use super::{ReadError, Reader, build_requester};
 
@@ -19,5 +23,26 @@ impl Reader {
         requesters
             .filter_map(|(id, via, since)| build_requester(id, via, since).transpose())
             .collect()
+    }
+
+    /// Returns the unfinished executions that may have an approval by `voter`, oldest first.
+    pub async fn approved_by(
+        &self,
+        workspace: &WorkspaceId,
+        voter: &PrincipalId,
+    ) -> Result<Vec<ExecutionId>, ReadError> {
+        let filter = super::executions::ExecutionFilter::unfinished(workspace.clone());
+        let mut query = super::executions::filtered_query("SELECT id FROM executions", &filter);
+        query
+            .push(
+                " AND EXISTS (SELECT 1 FROM events v WHERE v.workspace = executions.workspace \
+                 AND v.aggregate = executions.id AND v.event = ",
+            )
+            .push_bind(EventName::ExecutionApproved.as_str())
+            .push(" AND instr(v.payload, ")
+            .push_bind(voter.as_str().as_bytes())
+            .push(")) ORDER BY created_at, id");
+        let ids: Vec<String> = query.build_query_scalar().fetch_all(&self.pool).await?;
+        ids.into_iter().map(super::parse_json_string).collect()
     }
 }

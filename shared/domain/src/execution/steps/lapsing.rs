@@ -18,7 +18,7 @@ use crate::{
     execution::{
         context::Context,
         state::{ExecutionState, Run},
-        step::{Block, CountedVote, Step},
+        step::{Block, CountedVote, Step, StepState},
     },
 };
 
@@ -54,6 +54,21 @@ pub fn lapsed_vote<'a>(
 ) -> Option<(&'a PrincipalId, LapseCause)> {
     let mut votes = block.votes.iter();
     votes.find_map(|(voter, vote)| Some((voter, cause(known, block, vote, catalogue)?)))
+}
+
+/// Returns the steps that have not started and have a vote in which `voter` took part.
+pub fn unused_votes<'a>(
+    known: &'a ExecutionState,
+    voter: &'a PrincipalId,
+) -> impl Iterator<Item = &'a StepId> {
+    let steps = known.steps().filter(|_| !known.is_finished());
+    steps.into_iter().flatten().filter_map(move |(id, step)| {
+        let is_waiting =
+            step.is_waiting_to_start() || matches!(step.state, StepState::Proposed { .. });
+        let mut votes = step.block.as_ref()?.votes.values();
+        let has_voted = votes.any(|vote| vote.by.names().any(|name| name == voter));
+        (has_voted && is_waiting && known.may_progress(step)).then_some(id)
+    })
 }
 
 fn cause(
