@@ -187,7 +187,7 @@ export function identitySteps({ base, run, contextFile, newContext, watchErrors,
       await votes.waitFor();
       cli('user', 'revoke', voter);
       await call(admin, 'execution.resume', { runId, resumedBy: identities.admin.id });
-      await page.locator('.event-what').getByText(`The vote of ${voter} lapsed`).waitFor();
+      await page.locator('.event-what').getByText(`A vote lapsed: ${voter} `).waitFor();
       await sentence.getByText('to review greet').waitFor();
       assert.equal(await votes.count(), 0);
 

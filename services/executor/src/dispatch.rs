@@ -47,6 +47,8 @@ pub struct Call {
     pub step: PlanStep,
     /// True if the call may be sent more than once without human confirmation.
     pub may_repeat: bool,
+    /// True if the call occupies a concurrency slot. It is not resent, because the tool may still be working on it.
+    pub is_limited: bool,
     pub inputs: Value,
     /// The completion token. Its hash is stored in the start event.
     pub token: String,

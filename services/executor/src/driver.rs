@@ -355,10 +355,12 @@ impl Driver<'_> {
         let Some((state, run)) = state.and_then(|state| Some((state, state.run()?))) else {
             return false;
         };
+        let catalogue = self.host.catalogue.unconfirmed();
         let mut steps = run.evaluated.compiled.plan.steps.iter();
         steps.any(|step| {
             let attempt = run.steps.get(&step.id).and_then(Step::attempt);
-            run.repeat_needs_confirmation(step, state.rules)
+            (run.repeat_needs_confirmation(step, state.rules)
+                || self.is_limited(&step.id, &catalogue))
                 && attempt.is_some_and(|it| self.calls.is_in_flight(&step.id, it.number))
         })
     }

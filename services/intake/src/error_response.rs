@@ -43,9 +43,10 @@ impl IntoProblem for domain::principal::Rejection {
     fn problem(self) -> Problem {
         let code = match &self {
             Self::NotFound(_) => Code::PrincipalNotFound,
-            Self::Exists(_) => Code::PrincipalExists,
-            Self::OwnPermissions(_) | Self::OwnRevocation(_) => Code::Forbidden,
-            Self::DeclaredInFile(_)
+            Self::Exists(_) | Self::SimilarName(..) => Code::PrincipalExists,
+            Self::OwnPermissions(_) => Code::Forbidden,
+            Self::OwnRevocation(_)
+            | Self::DeclaredInFile(_)
             | Self::DeclaredByProvider(_)
             | Self::Expired(_)
             | Self::TooManyTokens(_) => Code::PrincipalUnchangeable,

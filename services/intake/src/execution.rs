@@ -3,6 +3,7 @@
 use contracts::{
     event::Event,
     events::executor::CompletionOutcome,
+    facts::Actor,
     ids::{ExecutionId, RunId, StepId},
     operations::execution::{
         ApproveInput, ApproveOutput, CancelInput, CancelOutput, RejectInput, RejectOutput,
@@ -10,6 +11,7 @@ use contracts::{
     },
     plan::Status,
     problem::{Code, Problem},
+    registry::Grant,
     time::Timestamp,
 };
 use domain::execution::{
@@ -93,6 +95,7 @@ pub(crate) async fn approve(
         plan_hash: input.plan_hash,
         inputs_digest: input.inputs_digest,
     };
+    check_approver_keeps_grant(call, &ballot.by).await?;
     let note = input.note.as_deref();
     let history = commit_on_existing(call, input.execution_id, |state, now| {
         intake::approve(state, &ballot, note, now)
@@ -118,6 +121,22 @@ pub(crate) async fn approve(
         block_id: Some(block_id),
         position: Some(history.position()),
     })
+}
+
+/// Rejects a vote on behalf of a former approver. It would lapse at once, and could discard the other votes.
+async fn check_approver_keeps_grant(call: &Call<'_>, by: &Actor) -> Result<(), Problem> {
+    if by.via.is_none() {
+        return Ok(());
+    }
+    let (catalogue, grant) = (call.catalogue().await?, Grant::ExecutionApprove.as_str());
+    if catalogue
+        .principals()
+        .has_lost(&call.principal.workspace, by, grant)
+    {
+        let detail = format!("`{}` no longer has the grant `{grant}`", by.id);
+        return Err(Problem::new(Code::NotEligible, detail));
+    }
+    Ok(())
 }
 
 pub(crate) async fn reject(call: &Call<'_>, input: RejectInput) -> Result<RejectOutput, Problem> {

@@ -47,6 +47,10 @@ pub(crate) async fn lift(call: &Call<'_>, input: LiftInput) -> Result<LiftOutput
         let message = format!("must be between 1 and {RESUMES_PER_SECOND_MAX}");
         return Err(one_finding("/perSecond", INVALID_VALUE, message));
     }
+    if input.revocation == Some(0) {
+        let message = "must be at least 1".to_owned();
+        return Err(one_finding("/revocation", INVALID_VALUE, message));
+    }
     let holds = revocation_holds(call, &input.scope).await?;
     if input.revocation.is_some_and(|it| !holds.contains(&it)) {
         return Err(hold::NotPlaced(input.scope.label(input.revocation)).problem());

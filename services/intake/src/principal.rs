@@ -50,6 +50,13 @@ pub(crate) async fn add(call: &Call<'_>, input: AddInput) -> Result<TokenOutput,
     let permissions = permissions(kind, &roles, grants)?;
     let (secret, token) = issue_token(call, input.not_after)?;
     check_capacity(call).await?;
+    let catalogue = call.catalogue().await?;
+    if let Some(similar) = catalogue
+        .principals()
+        .similar_name(&call.principal.workspace, id)
+    {
+        return Err(Rejection::SimilarName(id.clone(), similar.clone()).problem());
+    }
     let committed = commit(call, id, |history, now| {
         let added = PrincipalAdded {
             principal_id: id.clone(),
@@ -95,9 +102,8 @@ pub(crate) async fn rotate(call: &Call<'_>, input: RotateInput) -> Result<TokenO
 pub(crate) async fn revoke(call: &Call<'_>, input: RevokeInput) -> Result<ChangeOutput, Problem> {
     let (id, reason) = (&input.principal_id, input.reason.as_deref());
     check_reason_length(reason, REASON_CHARS_MAX)?;
-    // The last user administrator would lock everyone out.
-    if call.actor().names().any(|name| name == id) {
-        return Err(Rejection::OwnRevocation(id.clone()).problem());
+    if call.actor().id == *id {
+        check_other_administrator(call).await?;
     }
     let committed = commit(call, id, |history, now| {
         // Reject a typo, which would give a false sense of safety.
@@ -147,6 +153,20 @@ async fn commit(
 fn is_from_provider(call: &Call<'_>, id: &PrincipalId) -> bool {
     let providers = call.intake.authenticator.principals().providers();
     providers.is_some_and(|providers| providers.issues(id))
+}
+
+/// Fails unless someone else can manage users, so that a revocation does not lock everyone out.
+async fn check_other_administrator(call: &Call<'_>) -> Result<(), Problem> {
+    let (catalogue, own) = (call.catalogue().await?, &call.actor().id);
+    let entries = catalogue
+        .principals()
+        .in_workspace(&call.principal.workspace);
+    let mut others = entries.filter_map(|(id, it)| it.history.active().filter(|_| id != own));
+    let grant = Grant::PrincipalManage.as_str();
+    if others.any(|it| it.permissions.effective_grants.contains(grant)) {
+        return Ok(());
+    }
+    Err(Rejection::OwnRevocation(own.clone()).problem())
 }
 
 async fn check_capacity(call: &Call<'_>) -> Result<(), Problem> {

@@ -133,6 +133,8 @@ struct Vote {
     /// Present if the vote stopped counting before it was used.
     #[serde(skip_serializing_if = "Option::is_none")]
     lapsed: Option<LapseCause>,
+    #[serde(skip)]
+    lapse_reason: Option<String>,
 }
 
 /// The state folded from the events read so far.
@@ -238,6 +240,7 @@ impl<'a> ReportBuilder<'a> {
                 });
                 if let Some(vote) = vote {
                     vote.lapsed = Some(event.cause);
+                    vote.lapse_reason = Some(event.describe());
                 }
             }
             Event::ExecutionRejected(event) => {
@@ -286,6 +289,7 @@ impl<'a> ReportBuilder<'a> {
             names_plan: false,
             note: None,
             lapsed: None,
+            lapse_reason: None,
         }
     }
 

@@ -340,6 +340,11 @@ impl Principals {
             let detail = format!("`{named}` has been revoked, so nobody can act on its behalf");
             return Err(Problem::new(Code::ActorMismatch, detail));
         }
+        // An unknown name is accepted, so a variant of a known one would evade the separation of duties.
+        if let Some(similar) = roster.directory.similar_name(&principal.workspace, named) {
+            let error = domain::principal::Rejection::SimilarName(named.clone(), similar.clone());
+            return Err(Problem::new(Code::ActorMismatch, error.to_string()));
+        }
         let credentials = roster.credentials_of(&principal.workspace, named);
         let valid = credentials.iter().filter(|it| it.is_valid_at(now));
         let shared = valid.flat_map(|it| it.grants.intersection(&principal.actor.grants));

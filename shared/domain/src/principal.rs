@@ -67,9 +67,11 @@ pub enum Rejection {
     #[error("`{0}` cannot change its own permissions: ask another user administrator")]
     OwnPermissions(PrincipalId),
     #[error(
-        "`{0}` cannot revoke itself: ask another user administrator, or rotate its token with an overlap of 0"
+        "`{0}` is the only user administrator and cannot revoke itself: add another one, or rotate its token with an overlap of 0"
     )]
     OwnRevocation(PrincipalId),
+    #[error("`{0}` differs from the principal `{1}` only in letter case: check the spelling")]
+    SimilarName(PrincipalId, PrincipalId),
     #[error("all tokens of `{0}` have expired: specify when the new token expires")]
     Expired(PrincipalId),
     #[error(

@@ -13,6 +13,7 @@ CREATE TABLE executions (
     status         text NOT NULL,
     requester      text NOT NULL,
     requester_type text NOT NULL,
+    requester_via  text,
     requester_name_since bigint,
     schedule_id    text,
     mode           text,

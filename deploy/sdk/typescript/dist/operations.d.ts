@@ -255,6 +255,8 @@ export interface ApprovalSummary {
     action?: string;
     /** The requester, who cannot vote on the execution. */
     actorId?: string;
+    /** The principal that submitted the request on behalf of `actorId`, if any. It cannot vote either. */
+    actorVia?: string;
     /**
      * Possible duplicates: up to ten other steps in the workspace from the last seven days with the same action and
      * inputs, newest first.
@@ -304,7 +306,7 @@ export interface ApprovalSummary {
      * be eligible, because their number is unknown.
      */
     quorumUnreachable?: boolean;
-    /** True if the requester has been revoked. */
+    /** True if `actorId` or `actorVia` has been revoked. */
     requesterRevoked?: boolean;
     riskTier: RiskTier;
     stepId: string;
@@ -954,6 +956,8 @@ export interface ExecutionListInput {
     mode?: Mode | Mode[];
     /** The number of items to skip. Cannot be combined with `cursor`. */
     offset?: number;
+    /** Filters by requester, and also matches what this principal requested on behalf of others. */
+    ownerId?: string;
     riskTier?: RiskTier | RiskTier[];
     /** Filters by the schedule that submitted the execution. */
     scheduleId?: string;

@@ -379,7 +379,7 @@ export function describeEvent({ event, data, actorId }: HistoryEvent): string {
     case 'execution.rejected':
       return 'rejected';
     case 'execution.vote.lapsed':
-      return `The vote of ${String(data.voter)} lapsed: ${data.cause === 'revoked' ? 'approver revoked' : 'no longer eligible'}`;
+      return `A vote lapsed: ${String(data.approver ?? data.voter)} ${data.cause === 'revoked' ? 'was revoked' : 'is no longer eligible'}`;
     case 'execution.step.queued':
       return `Queued for ${describeLimit(data.limit)}`;
     case 'execution.step.started':

@@ -49,6 +49,7 @@ export function ApprovalDetails({ item, children }: Props) {
             {actorId && (
               <span>
                 by <b>{actorId}</b>
+                {item.actorVia && ` (via ${item.actorVia})`}
               </span>
             )}
             <span>
@@ -70,7 +71,9 @@ export function ApprovalDetails({ item, children }: Props) {
             </p>
           )}
           <Disconnected at={item.callerDisconnectedAt} />
-          {item.requesterRevoked && <p class="notice">The requester has been revoked.</p>}
+          {item.requesterRevoked && (
+            <p class="notice">The requester{item.actorVia && ` or ${item.actorVia}`} has been revoked.</p>
+          )}
           {item.held && (
             <p class="notice">This step is on hold, and will not start until an operator lifts the hold.</p>
           )}

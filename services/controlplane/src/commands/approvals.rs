@@ -84,7 +84,8 @@ pub fn render_approval(screen: Screen, item: &ApprovalSummary, now: Timestamp) -
         add_line("request", text.clone());
     }
     if let Some(actor) = &item.actor_id {
-        add_line("requester", actor.to_string());
+        let via = item.actor_via.as_ref().map(|it| format!(" (via {it})"));
+        add_line("requester", format!("{actor}{}", via.unwrap_or_default()));
     }
     if let (Some(uses), Some(action)) = (&item.uses, &item.action) {
         let risk = item.risk_tier.as_str();

@@ -1,8 +1,9 @@
 //! `doctor`: runs the health checks and prints their findings.
 
-use std::process::ExitCode;
+use std::{collections::BTreeSet, fs::DirEntry, io, process::ExitCode};
 
-use client::failure::Failure;
+use client::{context::WorkspaceCredentials, failure::Failure};
+use contracts::ids::WorkspaceId;
 use ops::doctor::{
     access, addresses, broker, certificates, clocks, disk,
     finding::{Finding, State},
@@ -88,6 +89,10 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<ExitCode, Failure> {
                 about: "incidents",
                 findings: incidents::check(&setup).await.into_iter().collect(),
             },
+            Group {
+                about: "workspaces",
+                findings: unchecked_workspaces(global),
+            },
         ]);
     }
     groups.retain(|group| !group.findings.is_empty());
@@ -101,6 +106,36 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<ExitCode, Failure> {
         (true, 0) => 0,
         (true, _) => 1,
     }))
+}
+
+/// Reports the other workspaces of a local control plane, because most checks cover only the context's workspace.
+fn unchecked_workspaces(global: &GlobalArgs) -> Vec<Finding> {
+    let Ok(context) = global.context() else {
+        return Vec::new();
+    };
+    let saved = WorkspaceCredentials::file(&global.context_sibling(""), &context.workspace);
+    let entries = saved
+        .parent()
+        .and_then(|it| it.read_dir().ok())
+        .into_iter()
+        .flatten();
+    let name = |entry: io::Result<DirEntry>| {
+        entry
+            .ok()?
+            .file_name()
+            .to_str()?
+            .strip_suffix(".json")?
+            .parse()
+            .ok()
+    };
+    let mut others: BTreeSet<WorkspaceId> = entries.filter_map(name).collect();
+    others.remove(&context.workspace);
+    let unchecked = |it| {
+        Finding::unknown(format!(
+            "`{it}` was not checked: run `doctor` again with `-w {it}`"
+        ))
+    };
+    others.into_iter().map(unchecked).collect()
 }
 
 pub fn render_report(screen: Screen, report: &Report) -> String {

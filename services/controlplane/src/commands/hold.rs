@@ -189,7 +189,7 @@ async fn unknown_actor_warning(api: &Api, hold: &Hold) -> Option<String> {
     let HoldScope::Actor(actor) = &hold.scope else {
         return None;
     };
-    let input = json!({ "actorId": actor, "limit": 1 });
+    let input = json!({ "ownerId": actor, "limit": 1 });
     let found: ExecutionsFound = api.call(OperationName::ExecutionList, &input).await.ok()?;
     (found.total == 0 && !hold.everywhere).then(|| {
         format!("`{actor}` has never submitted an intent in this workspace: check the spelling")

@@ -102,8 +102,13 @@ pub fn render_context(screen: Screen, item: &ApprovalSummary, now: Timestamp) ->
 }
 
 fn warnings(item: &ApprovalSummary) -> impl Iterator<Item = &'static str> {
+    let revoked = if item.actor_via.is_some() {
+        "the requester, or the principal that acted on their behalf, has been revoked"
+    } else {
+        "the requester has been revoked"
+    };
     let warnings = [
-        (item.requester_revoked, "the requester has been revoked"),
+        (item.requester_revoked, revoked),
         (
             item.held,
             "the step is on hold, and will not start until an operator lifts the hold",

@@ -173,7 +173,7 @@ async fn a_restore_that_cancels_an_execution_rolls_it_back_only_with_approval() 
     restore(&kept, &data_in(place.path()), &["--unfinished", "cancel"]).exits(0);
     let world = World::up_in(place).await;
     let changes = world.type_in(&["report", "changes"]);
-    changes.stdout_has("yearly,,,,,recreated by a restore; owner: submitter");
+    changes.stdout_has(r#""yearly","","","","","recreated by a restore; owner: submitter""#);
     world.wait_until(&id, "execution.step.blocked").await;
     world
         .type_in(&[

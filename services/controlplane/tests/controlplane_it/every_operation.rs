@@ -130,7 +130,7 @@ fn lasting(body: &Value) -> Value {
         lasting.as_object_mut().unwrap().remove(member);
     }
     // Each transport creates its own principal and workspace.
-    for pointer in ["/principal/id", "/workspace/name"] {
+    for pointer in ["/principal/id", "/principal/revocations", "/workspace/name"] {
         if let Some(name) = lasting.pointer_mut(pointer) {
             name.take();
         }

@@ -78,7 +78,7 @@ async fn votes_lapse_when_the_approver_is_revoked_or_loses_the_role() {
     world.type_in(&get).exits(0);
     let key = world.context_field("/checkpointKey");
     let verified = world.type_in(&["evidence", "verify", &evidence, "--key", &key]);
-    verified.exits(0).stdout_has("the approver was revoked");
+    verified.exits(0).stdout_has("`acme:ann` was revoked");
     // The evidence names only the principals that took part.
     let evidence = std::fs::read_to_string(evidence).unwrap();
     assert!(evidence.contains(".bob.") && !evidence.contains(".desktop-agent."));
@@ -139,7 +139,7 @@ async fn a_revoked_agents_work_is_held_and_its_successor_inherits_nothing() {
         &id,
         "1 schedule stopped",
         "hold lift --revoked bot --revocation 1",
-        "--actor bot --until ",
+        "--owner bot --until ",
     ]);
     world.ask(&["execution", "signal", &id, "go"]);
     world.wait_until(&id, "execution.held").await;
@@ -234,9 +234,10 @@ async fn approvers_learn_of_a_revoked_requester_and_of_an_unreachable_quorum() {
     remotely(&world, &["user", "revoke", "ann", "--dry-run"]).stdout_has("1 vote withdrawn");
 
     let root = add(&world, "root", &["--role", "user-admin"]);
-    as_user(&world, "root", &root, &["user", "revoke", "root"])
+    as_user(&world, "root", &root, &["user", "revoke", "root"]).exits(0);
+    remotely(&world, &["user", "revoke", "admin"])
         .exits(1)
-        .stderr_has("cannot revoke itself");
+        .stderr_has("only user administrator");
 }
 
 #[tokio::test]
@@ -288,7 +289,14 @@ async fn a_vote_through_a_portal_belongs_to_its_approver() {
     let portal = add(
         &world,
         "portal",
-        &["--role", "approver", "--grant", "act-as"],
+        &[
+            "--role",
+            "approver",
+            "--role",
+            "submitter",
+            "--grant",
+            "act-as",
+        ],
     );
     let approve = ["execution", "approve", &id, "--yes"];
     as_user(&world, "ann", &portal, &approve).exits(0);
@@ -305,4 +313,30 @@ async fn a_vote_through_a_portal_belongs_to_its_approver() {
         .stdout_has("ann (via portal)");
     remotely(&world, &["user", "revoke", "ann"]).stdout_has("1 vote withdrawn");
     eventually(|| (voters(&world, &id) == json!([])).then_some(())).await;
+
+    // A vote that would lapse at once is rejected, and so is a misspelled name.
+    for name in ["cid", "dan"] {
+        add(&world, name, &["--role", "approver"]);
+    }
+    remotely(&world, &["user", "change", "cid", "--role", "viewer"]).exits(0);
+    as_user(&world, "cid", &portal, &approve)
+        .exits(1)
+        .stderr_has("NOT_ELIGIBLE");
+    as_user(&world, "Dan", &portal, &approve)
+        .exits(1)
+        .stderr_has("letter case");
+    remotely(&world, &["user", "add", "Dan", "--role", "viewer"])
+        .exits(1)
+        .stderr_has("letter case");
+
+    as_user(&world, "dan", &portal, &approve).exits(0);
+    let submit = ["intent", "submit", "Hi", "--draft", HELLO_MESSAGE];
+    as_user(&world, "bob", &portal, &submit).exits(0);
+    let owned = || world.ask(&["execution", "list", "--owner", "portal"]);
+    eventually(|| (owned()["total"] == 1).then_some(())).await;
+    remotely(&world, &["user", "revoke", "portal"]).stdout_has("cancel --owner portal");
+    eventually(|| (voters(&world, &id) == json!([])).then_some(())).await;
+    let report = world.type_in(&["--as", "admin", "report", "approvals"]);
+    report.stdout_has_all(&["`ann` was revoked", "`portal` was revoked"]);
+    world.replays_without_differences();
 }

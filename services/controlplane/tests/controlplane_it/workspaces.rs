@@ -125,6 +125,9 @@ async fn a_new_workspace_has_its_own_workers_without_a_restart() {
     world
         .type_in(&["-w", "sales", "doctor"])
         .stdout_has("all have the required permissions");
+    world
+        .type_in(&["doctor"])
+        .stdout_has("`sales` was not checked");
     // `--workspace` also reaches a user that is not in the principals file.
     let preview = [
         "user",
@@ -169,7 +172,7 @@ async fn a_new_workspace_has_its_own_workers_without_a_restart() {
     let restored = World::up_in(place).await;
     assert_eq!(
         names(&restored.ask(&["workspace", "list"])),
-        ["demo", "global", "sales"]
+        ["demo", "global", "sales", "salse"]
     );
     assert_workers_are_isolated(&restored, &restored.path("secrets")).await;
     let mut context = restored.context();

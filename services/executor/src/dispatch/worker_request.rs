@@ -65,7 +65,7 @@ impl Call {
         let mut options = SendOptions {
             // A call that must not be sent twice always uses a dedicated connection, so that a malformed reply to
             // another call cannot close its connection.
-            dedicated_connection: self.step.ask_before_repeat,
+            dedicated_connection: self.step.ask_before_repeat || self.is_limited,
             prior_requests: if self.started.takeover {
                 PriorRequests::ByPreviousOwner
             } else {
@@ -123,7 +123,7 @@ impl Call {
     /// Waits until the reply may have been lost and the call can be resent. Waits forever if the call must not be
     /// repeated.
     async fn wait_for_lost_reply(&self, name: &str) {
-        if !self.may_repeat {
+        if !self.may_repeat || self.is_limited {
             return pending().await;
         }
         let subject = skill_subject(&self.workspace, name);

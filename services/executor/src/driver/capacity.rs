@@ -27,7 +27,7 @@ pub(super) struct Capacity {
 }
 
 /// Returns the step and its limit, if `event` starts a call that needs a slot. A takeover keeps the slot of the
-/// attempt that it repeats.
+/// attempt that it ends.
 pub(super) fn needed_slot<'e>(
     state: &Execution,
     event: &'e Event,
@@ -42,6 +42,18 @@ pub(super) fn needed_slot<'e>(
 }
 
 impl Driver<'_> {
+    /// Returns whether a concurrency limit applies to a step.
+    pub(super) fn is_limited(&self, step: &StepId, catalogue: &Catalogue) -> bool {
+        let limit = |known| {
+            slots::limit_of(
+                known,
+                ExecutionState::compiled(known)?.plan.step(step)?,
+                catalogue,
+            )
+        };
+        self.execution.state.valid_state().and_then(limit).is_some()
+    }
+
     /// Claims the slot that `event` needs, if any. Returns `false` if the limit is full, in which case the caller
     /// must decide again.
     pub(super) async fn claim_slot(

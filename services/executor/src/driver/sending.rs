@@ -46,6 +46,18 @@ impl Driver<'_> {
         catalogue: &Arc<Catalogue>,
     ) -> Result<(), ProcessingError> {
         let started = &start.started;
+        if started.takeover && self.is_limited(&started.step_id, catalogue) {
+            // The tool may still be working on the lost call. A retry waits for a free slot.
+            self.calls.add_finished(FinishedAttempt {
+                step: started.step_id.clone(),
+                attempt: started.attempt,
+                outcome: dispatch::lost_outcome(
+                    "the calling process exited before the response arrived",
+                ),
+                span: None,
+            });
+            return Ok(());
+        }
         if confirmed_at.elapsed() <= FACTS_AGE_MAX || self.completes_without_call(started) {
             self.dispatch(start, catalogue);
             return Ok(());
@@ -190,6 +202,7 @@ impl Driver<'_> {
             workspace: state.workspace.clone(),
             step: step.clone(),
             may_repeat: !run.repeat_needs_confirmation(step, state.rules),
+            is_limited: self.is_limited(&step.id, catalogue),
             inputs,
             token: token(&self.token_secret, &started.step_id, started.attempt),
             traceparent: state.traceparent.clone(),

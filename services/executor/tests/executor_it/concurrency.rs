@@ -118,3 +118,20 @@ async fn a_call_that_timed_out_keeps_its_slot() {
         world.until_anywhere(is_queued).await;
     }
 }
+
+#[tokio::test]
+async fn a_limited_call_is_not_repeated_when_its_executor_dies() {
+    let (world, services) = World::running(1).await;
+    world.activate(&limited("test.shop", 1)).await;
+    let mut calls = super::worker::shop_calls(&world.journal).await;
+    let id = world.submit(&parallel(1)).await;
+    let _unanswered = calls.next().await.unwrap();
+    services.executor.kill9().await;
+    let _another = world.spawn(Service::Executor, "executor-2");
+    let is_lost =
+        |event: &Event| matches!(event, Event::StepFailed(it) if it.error_code == "CALL_LOST");
+    world.until_anywhere(is_lost).await;
+    let is_queued = |event: &Event| matches!(event, Event::StepQueued(it) if it.execution_id == id);
+    world.until_anywhere(is_queued).await;
+    assert!(futures::FutureExt::now_or_never(calls.next()).is_none());
+}

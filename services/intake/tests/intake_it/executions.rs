@@ -366,9 +366,11 @@ async fn voting_as_two_principals_counts_as_one_vote() {
     let (execution, _) = world.blocked(refund(), "refund").await;
     let vote = approval(&execution, "refund", "ada");
     let first = world.approve("proxy", &vote).await;
-    let vote = approval(&execution, "refund", "bob");
-    let again = world.approve("proxy", &vote).await;
+    let again = world.approve("ada", &vote).await;
     assert_eq!(again.text("approvedAt"), first.text("approvedAt"));
+    // The first vote reached the quorum. Another approver's vote is not reported as recorded.
+    let vote = approval(&execution, "refund", "bob");
+    world.approve("proxy", &vote).await.is(Code::NoOpenBlock);
 }
 
 /// The request that is stored first wins, and the response to the other reflects that.

@@ -161,6 +161,7 @@ fn build_filter(principal: &Principal, input: ListInput) -> ExecutionFilter {
         sort: input.sort.unwrap_or_default(),
         skill: input.skill_key,
         actor: input.actor_id,
+        actor_or_via: input.owner_id,
         owner: ownership::limit(principal, OperationName::ExecutionList).cloned(),
         channel: input.channel_key,
         schedule: input.schedule_id,

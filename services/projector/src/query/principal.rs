@@ -79,7 +79,7 @@ impl Steps {
 }
 
 async fn votes(api: &Api, workspace: &WorkspaceId, voter: &PrincipalId) -> Result<Steps, Problem> {
-    let mut votes = Steps::default();
+    let mut steps = Steps::default();
     for id in api.reader.approved_by(workspace, voter).await? {
         let aggregate = AggregateId::execution(workspace.clone(), id);
         let history = log::history(&api.host, &aggregate, ReadConsistency::Nearest).await?;
@@ -87,10 +87,10 @@ async fn votes(api: &Api, workspace: &WorkspaceId, voter: &PrincipalId) -> Resul
         let execution = Execution::fold(&events);
         let states = execution.valid_state().into_iter();
         for step in states.flat_map(|known| unused_votes(known, voter)) {
-            votes.add(id, step);
+            steps.add(id, step);
         }
     }
-    Ok(votes)
+    Ok(steps)
 }
 
 async fn work(

@@ -144,8 +144,8 @@ impl Vote {
         };
         let (by, step, at) = (describe_actor(&self.by), &self.step_id, self.at);
         add_line("vote", format!("{by} {label} `{step}` at {at}"));
-        if let Some(cause) = self.lapsed {
-            add_line("  lapsed", format!("the approver {}", cause.describe()));
+        if let Some(reason) = &self.lapse_reason {
+            add_line("  lapsed", reason.clone());
         }
         if let Some(reason) = &self.reason {
             add_line("  reason", reason.clone());

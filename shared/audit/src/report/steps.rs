@@ -228,8 +228,7 @@ impl Execution {
             Event::VoteLapsed(it) => {
                 let step = self.steps.get(&it.step_id);
                 let voter = actor_cells(step.and_then(|step| step.approvers.get(&it.voter)));
-                let cause = format!("the approver {}", it.cause.describe());
-                (&it.step_id, "lapsed", voter, Some(cause))
+                (&it.step_id, "lapsed", voter, Some(it.describe()))
             }
             _ => return None,
         };

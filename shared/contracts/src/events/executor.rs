@@ -64,6 +64,9 @@ payload! {
         block_id: BlockId,
         voter: PrincipalId,
         cause: LapseCause,
+        /// The principal that `cause` applies to, if that is not `voter` but the approver on whose behalf it voted.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        approver: Option<PrincipalId>,
         lapsed_at: Timestamp,
         catalogue: u64,
     }
@@ -345,12 +348,13 @@ pub enum LapseCause {
     GrantRemoved,
 }
 
-impl LapseCause {
-    /// Returns the predicate of a sentence about the approver.
-    pub const fn describe(self) -> &'static str {
-        match self {
-            Self::Revoked => "was revoked",
-            Self::GrantRemoved => "is no longer an eligible approver",
+impl VoteLapsed {
+    /// Describes why the vote lapsed, such as "`ann` was revoked".
+    pub fn describe(&self) -> String {
+        let principal = self.approver.as_ref().unwrap_or(&self.voter);
+        match self.cause {
+            LapseCause::Revoked => format!("`{principal}` was revoked"),
+            LapseCause::GrantRemoved => format!("`{principal}` is no longer an eligible approver"),
         }
     }
 }

@@ -53,6 +53,8 @@ message! {
     }, optional {
         /// The requester, who cannot vote on the execution.
         actor_id: PrincipalId,
+        /// The principal that submitted the request on behalf of `actorId`, if any. It cannot vote either.
+        actor_via: PrincipalId,
         #[schemars(extend("x-pii" = true))]
         text: String,
         uses: Pin,
@@ -74,7 +76,7 @@ message! {
         /// The time the requester disconnected, if it has not reconnected. The requester might no longer be waiting
         /// for the result.
         caller_disconnected_at: Timestamp,
-        /// True if the requester has been revoked.
+        /// True if `actorId` or `actorVia` has been revoked.
         requester_revoked: bool,
         /// True if the step will not start after its approval, because a hold covers it.
         held: bool,

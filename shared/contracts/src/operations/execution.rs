@@ -392,6 +392,8 @@ message! {
         skill_key: SkillKey,
         /// Filters by requester.
         actor_id: PrincipalId,
+        /// Filters by requester, and also matches what this principal requested on behalf of others.
+        owner_id: PrincipalId,
         /// Filters by the intent's channel.
         channel_key: String,
         /// Filters by the schedule that submitted the execution.

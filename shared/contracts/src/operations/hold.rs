@@ -32,7 +32,7 @@ message! {
         scope: HoldScope,
     }, optional {
         /// The hold's `revocation`, if it has one. Required to lift the hold on a revoked principal's work.
-        #[schemars(extend("minimum" = 1))]
+        #[schemars(extend("minimum" = 1, "maximum" = u32::MAX))]
         revocation: u32,
         #[schemars(extend("maxLength" = REASON_CHARS_MAX))]
         reason: String,

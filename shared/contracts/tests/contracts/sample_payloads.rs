@@ -104,6 +104,7 @@ fn fields(event: EventName) -> Value {
         }),
         EventName::VoteLapsed => of_step(json!({
             "blockId": BLOCK, "voter": "grace@example.org", "cause": "revoked", "lapsedAt": AT, "catalogue": 17,
+            "approver": "ada",
         })),
         EventName::DraftRequested
         | EventName::PlanCompiled

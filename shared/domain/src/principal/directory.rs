@@ -120,6 +120,23 @@ impl Directory {
         entries.map(|(id, entry)| (id, entry.as_ref()))
     }
 
+    /// Returns an active principal whose ID differs from the unknown `id` only in letter case.
+    pub fn similar_name(&self, workspace: &WorkspaceId, id: &PrincipalId) -> Option<&PrincipalId> {
+        let entries = self
+            .entries
+            .get(workspace)
+            .filter(|it| !it.contains_key(id))?;
+        let mut active = entries
+            .iter()
+            .filter(|(_, it)| it.history.active().is_some());
+        active.find_map(|(other, _)| {
+            other
+                .as_str()
+                .eq_ignore_ascii_case(id.as_str())
+                .then_some(other)
+        })
+    }
+
     pub fn workspaces(&self) -> impl Iterator<Item = &WorkspaceId> {
         self.entries.keys()
     }

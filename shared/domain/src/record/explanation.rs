@@ -37,7 +37,13 @@ pub fn explain_execution(record: &ExecutionRecord) -> Vec<Explained> {
         }
         Status::Stopping => {
             all.push(explain_stopping(record));
-            all.extend(record.held.iter().flatten().map(explain_hold));
+            all.extend(
+                record
+                    .held
+                    .iter()
+                    .flatten()
+                    .map(|it| explain_hold(record, it)),
+            );
             all.extend(steps().filter_map(|step| {
                 explain_queue(step).or_else(|| explain_step_wait(record, step))
             }));
@@ -51,7 +57,13 @@ pub fn explain_execution(record: &ExecutionRecord) -> Vec<Explained> {
         | Status::Blocked
         | Status::Paused => {
             all.extend(record.paused.as_ref().map(explain_pause));
-            all.extend(record.held.iter().flatten().map(explain_hold));
+            all.extend(
+                record
+                    .held
+                    .iter()
+                    .flatten()
+                    .map(|it| explain_hold(record, it)),
+            );
             all.extend(explain_execution_wait(record));
             all.extend(steps().filter_map(|step| {
                 explain_queue(step).or_else(|| explain_step_wait(record, step))
@@ -158,7 +170,7 @@ fn explain_pause(Pause { by, at, reason }: &Pause) -> Explained {
 }
 
 /// Explains the steps blocked by one hold.
-fn explain_hold(HeldSteps { hold, steps }: &HeldSteps) -> Explained {
+fn explain_hold(record: &ExecutionRecord, HeldSteps { hold, steps }: &HeldSteps) -> Explained {
     let (by, at) = (&hold.placed_by, hold.placed_at);
     let description = match &hold.scope {
         HoldScope::All => "All new work".to_owned(),
@@ -186,7 +198,7 @@ fn explain_hold(HeldSteps { hold, steps }: &HeldSteps) -> Explained {
             format!("{description} has been on hold since {at}, placed by `{by}`{reason_text}."),
         )
     };
-    if hold.revocation.is_some() {
+    if hold.revocation.is_some() && record.status != Status::Stopping {
         let advice =
             "Cancel the execution, or lift the hold to let the principal's executions continue.";
         return with_next_action(
@@ -252,7 +264,8 @@ fn explain_queue(step: &StepSummary) -> Option<Explained> {
         Some(queued.since),
         None,
     );
-    let next = "Wait for the earlier calls to finish, or raise the limit in the policy bundle's `concurrency` field.";
+    let next = "Wait for a free slot, or raise the limit in the policy bundle's `concurrency` field. A call that got no \
+                response keeps its slot for at least 30 seconds.";
     Some(with_next_action(explained, next, []))
 }
 

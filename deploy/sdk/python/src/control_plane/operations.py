@@ -339,6 +339,8 @@ class ApprovalSummary(TypedDict):
     action: NotRequired[str]
     # The requester, who cannot vote on the execution.
     actorId: NotRequired[str]
+    # The principal that submitted the request on behalf of `actorId`, if any. It cannot vote either.
+    actorVia: NotRequired[str]
     # Possible duplicates: up to ten other steps in the workspace from the last seven days with the same action and
     # inputs, newest first.
     alike: NotRequired[list[AlikeStep]]
@@ -374,7 +376,7 @@ class ApprovalSummary(TypedDict):
     # True if fewer principals can approve the step than its quorum requires. Absent if users of an identity provider
     # may be eligible, because their number is unknown.
     quorumUnreachable: NotRequired[bool]
-    # True if the requester has been revoked.
+    # True if `actorId` or `actorVia` has been revoked.
     requesterRevoked: NotRequired[bool]
     riskTier: RiskTier
     stepId: str
@@ -1062,6 +1064,8 @@ class ExecutionListInput(TypedDict):
     mode: NotRequired[Mode | list[Mode]]
     # The number of items to skip. Cannot be combined with `cursor`.
     offset: NotRequired[int]
+    # Filters by requester, and also matches what this principal requested on behalf of others.
+    ownerId: NotRequired[str]
     riskTier: NotRequired[RiskTier | list[RiskTier]]
     # Filters by the schedule that submitted the execution.
     scheduleId: NotRequired[str]

@@ -41,6 +41,9 @@ pub struct Filter {
     /// Filter by requester
     #[arg(long, value_name = "PRINCIPAL")]
     actor: Option<PrincipalId>,
+    /// Like `--actor`, but also match what the principal requested on behalf of others
+    #[arg(long, value_name = "PRINCIPAL")]
+    owner: Option<PrincipalId>,
     /// Filter by the channel specified in the intent
     #[arg(long, value_name = "CHANNEL")]
     channel: Option<String>,
@@ -48,8 +51,7 @@ pub struct Filter {
     #[arg(long, value_name = "SCHEDULE")]
     schedule: Option<ScheduleId>,
     /// Filter by what the execution is waiting for: draft, start, approval, resume, retry, completion, time, hold,
-    /// capacity
-    /// or signal; may be repeated
+    /// capacity or signal; may be repeated
     #[arg(long, value_name = "WHAT", value_delimiter = ',', value_parser = parse_waiting_for)]
     waiting_for: Vec<WaitingFor>,
     /// Filter by mode: autonomous, assist or observe; may be repeated
@@ -135,6 +137,7 @@ impl Filter {
             risk_tier: Several::of(self.tier),
             skill_key: self.skill,
             actor_id: self.actor,
+            owner_id: self.owner,
             channel_key: self.channel,
             schedule_id: self.schedule,
             waiting_for: Several::of(self.waiting_for),

@@ -87,7 +87,7 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
             let revocation =
                 revocation.map_or_else(String::new, |it| format!(" --revocation {it}"));
             lines.push(format!(
-                "to cancel the executions: {prefix} execution cancel --actor {id} --until {now}\n\
+                "to cancel the executions: {prefix} execution cancel --owner {id} --until {now}\n\
                  to let them continue: {prefix} hold lift --revoked {id}{revocation}"
             ));
         }

@@ -263,6 +263,7 @@ fn summary(row: &SqliteRow) -> Result<ApprovalSummary, ReadError> {
         },
         may_vote: row.try_get("may_vote")?,
         actor_id: parse_optional(row.try_get("actor")?)?,
+        actor_via: parse_optional(row.try_get("via")?)?,
         text: row.try_get("text")?,
         uses: subject.map(|subject| subject.uses.clone()),
         action: subject.map(|subject| subject.action.clone()),

@@ -32,6 +32,8 @@ pub struct ExecutionFilter {
     pub errors: Vec<String>,
     pub skill: Option<SkillKey>,
     pub actor: Option<PrincipalId>,
+    /// Matches the requester, or the principal that acted on its behalf.
+    pub actor_or_via: Option<PrincipalId>,
     /// Limits the list to the executions that this principal owns. See [`Actor::owns`].
     pub owner: Option<Actor>,
     pub channel: Option<String>,
@@ -64,6 +66,7 @@ impl ExecutionFilter {
             errors: Vec::new(),
             skill: None,
             actor: None,
+            actor_or_via: None,
             owner: None,
             channel: None,
             schedule: None,
@@ -264,6 +267,10 @@ pub(super) fn filtered_query(select: &str, filter: &ExecutionFilter) -> QueryBui
     }
     if let Some(actor) = &filter.actor {
         query.push(" AND actor = ").push_bind(actor.as_str());
+    }
+    if let Some(name) = &filter.actor_or_via {
+        query.push(" AND ").push_bind(name.as_str());
+        query.push(" IN (actor, via)");
     }
     if let Some(owner) = &filter.owner {
         query.push(" AND ").push_bind(owner.id.as_str());

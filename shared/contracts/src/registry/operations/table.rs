@@ -703,7 +703,7 @@ operations! {
         command(Grant::PrincipalManage) {
             section: Section::Extension,
             idempotent: true,
-            errors: &[Code::PrincipalNotFound],
+            errors: &[Code::PrincipalNotFound, Code::PrincipalUnchangeable],
             emits: &[EventName::PrincipalRevoked, EventName::VoteLapsed, EventName::ExecutionHeld],
             example: || json!({ "principalId": EXAMPLE_USER, "reason": "left the company" }),
         }

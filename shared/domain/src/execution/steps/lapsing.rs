@@ -9,6 +9,7 @@ use contracts::{
         RULES_VERSION,
         executor::{LapseCause, VoteLapsed},
     },
+    facts::Actor,
     ids::{PrincipalId, StepId},
     registry::Grant,
 };
@@ -32,6 +33,10 @@ pub(super) fn lapse_event(
 ) -> Option<Event> {
     let block = state.block.as_ref()?;
     let (voter, cause) = lapsed_vote(known, block, context.catalogue)?;
+    let by = &block.votes.get(voter)?.by;
+    let approver = by
+        .on_behalf_of()
+        .filter(|_| has_approver_changed(known, by, cause, context.catalogue));
     let event = VoteLapsed {
         execution_id: known.id,
         run_id: run.id(known.id),
@@ -39,11 +44,34 @@ pub(super) fn lapse_event(
         block_id: block.opened.block_id,
         voter: voter.clone(),
         cause,
+        approver: approver.cloned(),
         lapsed_at: context.now,
         catalogue: context.catalogue.sequence(),
         rules: RULES_VERSION,
     };
     Some(event.into())
+}
+
+/// Returns whether `cause` applies to the approver, and not only to a principal that voted on their behalf.
+fn has_approver_changed(
+    known: &ExecutionState,
+    by: &Actor,
+    cause: LapseCause,
+    catalogue: &Catalogue,
+) -> bool {
+    let (principals, workspace) = (catalogue.principals(), &known.workspace);
+    let approver = Actor {
+        via: None,
+        ..by.clone()
+    };
+    match cause {
+        LapseCause::Revoked => principals.is_revoked(workspace, &approver),
+        LapseCause::GrantRemoved => {
+            let grants = by.grants.iter().map(String::as_str);
+            let mut grants = grants.chain([Grant::ExecutionApprove.as_str()]);
+            grants.any(|grant| principals.has_lost(workspace, &approver, grant))
+        }
+    }
 }
 
 /// Returns the first voter whose vote has lapsed according to `catalogue`.
@@ -65,8 +93,8 @@ pub fn unused_votes<'a>(
     steps.into_iter().flatten().filter_map(move |(id, step)| {
         let is_waiting =
             step.is_waiting_to_start() || matches!(step.state, StepState::Proposed { .. });
-        let mut votes = step.block.as_ref()?.votes.values();
-        let has_voted = votes.any(|vote| vote.by.names().any(|name| name == voter));
+        let mut cast = step.block.as_ref()?.votes.values();
+        let has_voted = cast.any(|vote| vote.by.names().any(|name| name == voter));
         (has_voted && is_waiting && known.may_progress(step)).then_some(id)
     })
 }

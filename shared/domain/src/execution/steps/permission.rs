@@ -226,8 +226,7 @@ fn block_reason(run: &Run, step: &PlanStep, state: &Step, verdict: &StepVerdict)
     let Some(lapse) = &state.lapse else {
         return policy_reason(run, step, state, verdict);
     };
-    let (voter, cause) = (&lapse.voter, lapse.cause.describe());
-    let lapsed = format!("the earlier approval lapsed because `{voter}` {cause}");
+    let lapsed = format!("the earlier approval lapsed because {}", lapse.describe());
     if verdict.verdict == Verdict::Autonomous {
         return lapsed;
     }

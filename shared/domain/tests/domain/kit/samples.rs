@@ -346,6 +346,7 @@ pub fn sample(name: EventName, world: &World) -> Event {
         }
         .into(),
         EventName::VoteLapsed => executor::VoteLapsed {
+            approver: None,
             execution_id,
             run_id,
             step_id,
