@@ -94,3 +94,11 @@ impl Call<'_> {
         self.traceparent.as_deref()
     }
 }
+
+impl Intake {
+    /// Returns the catalog, including everything that this process has appended so far.
+    pub(crate) async fn latest_catalogue(&self) -> Result<Arc<Catalogue>, Problem> {
+        let confirmed = self.host.catalogue.catalogue_since(Instant::now());
+        confirmed.await.map_err(|error| catalogue_error(&error))
+    }
+}

@@ -71,7 +71,7 @@ pub(crate) async fn lift(call: &Call<'_>, input: LiftInput) -> Result<LiftOutput
                 Some(number) => Problem::new(
                     Code::HoldNotFound,
                     format!(
-                        "{error}: to lift the hold of its revocation, specify revocation {number}"
+                        "{error}: to lift the hold of its revocation, specify revocation {number} (`hold lift --revoked`)"
                     ),
                 ),
                 None => error.problem(),

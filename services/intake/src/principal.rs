@@ -157,7 +157,9 @@ fn is_from_provider(call: &Call<'_>, id: &PrincipalId) -> bool {
 
 /// Fails unless someone else can manage users, so that a revocation does not lock everyone out.
 async fn check_other_administrator(call: &Call<'_>) -> Result<(), Problem> {
-    let (catalogue, own) = (call.catalogue().await?, &call.actor().id);
+    file::record(call.intake, true).await?;
+    let catalogue = call.intake.latest_catalogue().await?;
+    let own = &call.actor().id;
     let entries = catalogue
         .principals()
         .in_workspace(&call.principal.workspace);

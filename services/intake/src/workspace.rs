@@ -16,13 +16,11 @@ use contracts::{
     subject::AggregateId,
 };
 use domain::{
-    catalogue::Catalogue,
     principal::PrincipalHistory,
     workspace::{self, Exists, WorkspaceCreation},
 };
-use tokio::time::Instant;
 
-use crate::{call::Call, commit::Committed, error_response::catalogue_error, principal};
+use crate::{call::Call, commit::Committed, principal};
 
 pub(crate) async fn create(call: &Call<'_>, input: CreateInput) -> Result<CreateOutput, Problem> {
     call.principal.require_global()?;
@@ -34,7 +32,7 @@ pub(crate) async fn create(call: &Call<'_>, input: CreateInput) -> Result<Create
     host::failpoint::reach("intake.workspace.created");
     let admin = add_admin(call, &input, hash).await?;
     Ok(CreateOutput {
-        workspace: workspace::summary(&*latest_catalogue(call).await?, &input.name),
+        workspace: workspace::summary(&*call.intake.latest_catalogue().await?, &input.name),
         changed: creation.appended || admin.appended,
         position: Some(admin.history.position()),
     })
@@ -66,7 +64,7 @@ async fn record_creation(
     input: &CreateInput,
     hash: Digest,
 ) -> Result<Committed<WorkspaceCreation>, Problem> {
-    let (name, catalogue) = (&input.name, latest_catalogue(call).await?);
+    let (name, catalogue) = (&input.name, call.intake.latest_catalogue().await?);
     let principals = call.intake.authenticator.principals();
     let is_in_use = catalogue.workspaces().contains_key(name)
         || principals
@@ -127,10 +125,4 @@ async fn add_admin(
         Ok(vec![added.into()])
     })
     .await
-}
-
-/// Returns the catalog including the events that this request has appended.
-async fn latest_catalogue(call: &Call<'_>) -> Result<std::sync::Arc<Catalogue>, Problem> {
-    let confirmed = call.intake.host.catalogue.catalogue_since(Instant::now());
-    confirmed.await.map_err(|error| catalogue_error(&error))
 }

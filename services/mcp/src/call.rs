@@ -325,6 +325,13 @@ impl Request {
             Failure::Rejected(rejection) if matches!(rejection.status, 403 | 404) => {
                 ErrorData::invalid_params(failure.to_string(), None)
             }
+            Failure::Rejected(rejection) if rejection.status == 401 => {
+                let message = format!(
+                    "the credential was revoked or has expired, so the result of execution {execution_id} is \
+                     not available. Do not repeat the call: ask an operator to check the execution."
+                );
+                ErrorData::internal_error(message, None)
+            }
             Failure::Rejected(_)
             | Failure::Unreachable { .. }
             | Failure::Unsuccessful(_)
@@ -372,7 +379,7 @@ impl Request {
         let mut reported = f64::NEG_INFINITY;
         loop {
             let item = tokio::select! {
-                item = items.next() => item,
+                item = items.next() => item.flatten(),
                 () = sleep_until(check_at) => None,
             };
             let is_end = matches!(&item, Some((Item::Event(event), _)) if event.is_terminal());
@@ -531,16 +538,20 @@ fn has_plan_syntax(value: &Value) -> bool {
 }
 
 /// Streams the messages of an execution's feed, each with its log position. Retries if the feed cannot be opened,
-/// for example because the caller has too many open feeds.
-fn feed_items(api: &Api, id: ExecutionId) -> impl Stream<Item = (Item, Option<Positions>)> {
+/// for example because the caller has too many open feeds. Yields `None` if the credential was rejected, so that
+/// the call can end at once.
+fn feed_items(api: &Api, id: ExecutionId) -> impl Stream<Item = Option<(Item, Option<Positions>)>> {
     stream::unfold(Feed::with_progress(api, id), move |mut feed| async move {
         loop {
-            if let Ok(Some(item)) = feed.next_item().await {
-                let position = feed.position();
-                return Some(((item, position), feed));
-            }
+            let failure = match feed.next_item().await {
+                Ok(Some(item)) => return Some((Some((item, feed.position())), feed)),
+                ended => ended.err(),
+            };
             sleep(FEED_RETRY).await;
             feed = Feed::with_progress(api, id);
+            if failure.is_some_and(|it| it.status() == Some(401)) {
+                return Some((None, feed));
+            }
         }
     })
 }

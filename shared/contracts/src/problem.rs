@@ -139,7 +139,7 @@ codes! {
     Forbidden = "FORBIDDEN", 403, "permission denied",
         "ask your administrator for the grant that this operation requires";
     ActorMismatch = "ACTOR_MISMATCH", 403, "actor does not match the credential",
-        "specify the credential's own principal, or request the `act-as` grant";
+        "specify the credential's own principal, or an active one that it may act for with the `act-as` grant";
     ForgedRequest = "FORGED_REQUEST", 403, "request did not originate from the console",
         "open the console at its own URL, or send a token as `Authorization: Bearer <token>`";
     WorkspaceMismatch = "WORKSPACE_MISMATCH", 403, "workspace does not match the credential",
@@ -260,7 +260,7 @@ codes! {
     NotSupportedYet = "NOT_SUPPORTED_YET", 422, "not supported yet",
         "remove the unsupported features listed in the findings";
     RateLimited = "RATE_LIMITED", 429, "too many requests",
-        "retry after the delay in the `Retry-After` header";
+        "wait and retry: HTTP responses state the delay in the `Retry-After` header";
     NotSigned = "NOT_SIGNED", 501, "log signing is not configured",
         "ask the operator to set `CONTROL_PLANE_CHECKPOINT_KEY_FILE` for the projector";
     Internal = "INTERNAL", 500, "internal error",

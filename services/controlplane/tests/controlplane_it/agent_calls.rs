@@ -366,3 +366,19 @@ async fn a_waiting_call_receives_its_execution_id_at_shutdown() {
     let message = response["error"]["message"].as_str().unwrap();
     assert_contains(message, "is shutting down, and execution ");
 }
+
+#[tokio::test]
+async fn a_waiting_call_ends_when_its_agent_is_revoked() {
+    let office = Office::open().await;
+    let patient = office.patient_agent().await;
+    let call = json!({ "name": "office__set", "arguments": { "slow": true } });
+    let response = tokio::spawn(async move { patient.request("tools/call", call).await });
+    let slow_call = std::sync::Arc::clone(&office.slow_call);
+    let started = tokio::task::spawn_blocking(move || slow_call.wait());
+    started.await.unwrap();
+    office.world.ask(&["user", "revoke", "submitter"]);
+    let response = response.await.unwrap();
+    office.slow_call.wait();
+    let message = response["error"]["message"].as_str().unwrap();
+    assert_contains(message, "was revoked or has expired");
+}

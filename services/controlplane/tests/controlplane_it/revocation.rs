@@ -147,6 +147,9 @@ async fn a_revoked_agents_work_is_held_and_its_successor_inherits_nothing() {
         .type_in(&["hold", "list"])
         .stdout_has_all(&["actor:bot (revocation 1)", "it loops"]);
     world
+        .type_in(&["execution", "explain", &id])
+        .stdout_has("hold lift --revoked bot --revocation 1");
+    world
         .type_in(&["schedule", "list"])
         .stdout_has("owner revoked");
     world

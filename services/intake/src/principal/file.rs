@@ -12,12 +12,9 @@ use contracts::{
     subject::AggregateId,
 };
 use domain::principal::{PrincipalHistory, directory::Directory, file};
-use tokio::{
-    sync::Mutex,
-    time::{Instant, sleep},
-};
+use tokio::{sync::Mutex, time::sleep};
 
-use crate::{Intake, error_response::catalogue_error};
+use crate::Intake;
 
 /// How often an idle process checks the file. File notifications are unreliable for mounted secrets.
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
@@ -58,8 +55,7 @@ pub(crate) async fn record(intake: &Intake, is_urgent: bool) -> Result<(), Probl
     {
         return Ok(());
     }
-    let catalogue = intake.host.catalogue.catalogue_since(Instant::now()).await;
-    let catalogue = catalogue.map_err(|error| catalogue_error(&error))?;
+    let catalogue = intake.latest_catalogue().await?;
     let (directory, never_added) = (catalogue.principals(), PrincipalHistory::default());
     for key in candidates(recorded.as_deref(), &declared, directory) {
         let ((workspace, id), declaration) = (&key, declared.get(&key));

@@ -264,19 +264,23 @@ impl SnapshotClient {
             state: Value,
         }
         let failed = |error: CallError| broker_error(&format!("back up `{stream}`"), error);
-        let mut reconnections = self.link.reconnections();
-        let (inbox, mut chunks) = self.link.inbox("").await.map_err(failed)?;
-        let request = json!({
-            "deliver_subject": inbox,
-            "no_consumers": true,
-            "window_size": UNACKNOWLEDGED_BYTES_MAX,
-        });
         let subject = format!("$JS.API.STREAM.SNAPSHOT.{stream}");
-        let request = request.to_string().into();
-        // Do not retry, because a second request would send a second snapshot to the same subject.
-        let response = self.link.call_within(RESPONSE_TIMEOUT, &subject, request);
-        let response = parse_response(&response.await.map_err(failed)?.payload);
-        let Begun { config, state } = response.map_err(failed)?;
+        // Each attempt has its own inbox, so that the chunks of two snapshots cannot mix.
+        let begun = with_retries(RESPONSE_TIMEOUT, async || {
+            let reconnections = self.link.reconnections();
+            let (inbox, chunks) = self.link.inbox("").await?;
+            let request = json!({
+                "deliver_subject": inbox,
+                "no_consumers": true,
+                "window_size": UNACKNOWLEDGED_BYTES_MAX,
+            });
+            let request = request.to_string().into();
+            let response = self.link.call_within(RESPONSE_TIMEOUT, &subject, request);
+            let begun: Begun = parse_response(&response.await?.payload)?;
+            Ok((begun, chunks, reconnections))
+        });
+        let (Begun { config, state }, mut chunks, mut reconnections) =
+            begun.await.map_err(failed)?;
         loop {
             let chunk = tokio::select! {
                 chunk = timeout(RESPONSE_TIMEOUT, chunks.next()) => chunk.ok().flatten(),

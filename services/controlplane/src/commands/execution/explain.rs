@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use client::{calls, failure::Failure};
 use contracts::{
+    hold::{Hold, HoldScope},
     ids::ExecutionId,
     operations::{
         execution::ExecutionRecord,
@@ -14,7 +15,7 @@ use contracts::{
 };
 use serde::Serialize;
 use terminal::{
-    screen::sanitize_text,
+    screen::{sanitize_text, shell_quote},
     session::{GlobalArgs, Session},
 };
 
@@ -102,6 +103,10 @@ fn render_explanation(
                 };
                 format!("execution resolve {execution} {step} {choice} --reason …")
             }
+            OperationName::HoldLift => {
+                let mut holds = record.held.iter().flatten().map(|it| &it.hold);
+                lift_arguments(holds.find(|it| Some(it.placed_at) == explained.since)?)
+            }
             OperationName::IncidentList => format!("incident list --execution {execution}"),
             _ => return None,
         };
@@ -110,4 +115,19 @@ fn render_explanation(
     });
     lines.extend(commands);
     lines.join("\n")
+}
+
+/// Returns the arguments of the command that lifts `hold`.
+fn lift_arguments(hold: &Hold) -> String {
+    let scope = match (&hold.scope, hold.revocation) {
+        (HoldScope::Actor(id), Some(number)) => format!(
+            "--revoked {} --revocation {number}",
+            shell_quote(id.as_str())
+        ),
+        (HoldScope::Actor(id), None) => format!("--actor {}", shell_quote(id.as_str())),
+        (HoldScope::Skill(key), _) => format!("--skill {key}"),
+        (HoldScope::Publisher(id), _) => format!("--publisher {}", shell_quote(id)),
+        (HoldScope::All, _) => "--all".to_owned(),
+    };
+    format!("hold lift {scope}")
 }
