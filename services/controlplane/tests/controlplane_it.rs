@@ -51,6 +51,8 @@ mod every_operation;
 mod evidence_export;
 #[path = "controlplane_it/gateway.rs"]
 mod gateway;
+#[path = "controlplane_it/input_rules.rs"]
+mod input_rules;
 #[path = "controlplane_it/installing.rs"]
 mod installing;
 #[path = "controlplane_it/isolation.rs"]

@@ -11,6 +11,7 @@ use crate::{
     limit::{InputType, Limit},
     plan::Finding,
     time::Timestamp,
+    visible::VisibleInput,
 };
 
 /// A policy bundle. Its ID is the SHA-256 digest of its canonical JSON.
@@ -32,6 +33,12 @@ pub struct Bundle {
     /// manifest maps the inputs of its actions to these names.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub inputs: BTreeMap<String, InputType>,
+    /// Inputs that this bundle locates itself, by name. Policies and budgets use them like those in `inputs`.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub visible: BTreeMap<String, VisibleInput>,
+    /// Labels to add to those in the manifest, by `skill.key` or `skill.key/action`.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub labels: BTreeMap<String, BTreeSet<String>>,
     /// Budgets: counts and sums over a time window. Policies read them as `context.limits.<name>`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub limits: BTreeMap<String, Limit>,

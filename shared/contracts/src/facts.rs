@@ -17,6 +17,7 @@ use crate::{
     limit::{LimitStanding, LocalTime, Tally, VisibleInputs},
     manifest::{DeclaredRisk, Effect},
     plan::{Mode, RiskTier, Verdict},
+    visible::InputReading,
 };
 
 /// The version of the facts in this build.
@@ -112,6 +113,9 @@ pub struct StepFacts {
     pub effect: Effect,
     pub declared_risk: DeclaredRisk,
     pub labels: BTreeSet<String>,
+    /// The labels among `labels` that only the policy bundle assigns.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub bundle_labels: BTreeSet<String>,
     pub uses_secrets: bool,
     /// Whether the step is a compensation for another step of the plan.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -131,6 +135,12 @@ pub struct StepFacts {
     /// The inputs that the manifest exposes to policies.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub inputs: VisibleInputs,
+    /// The inputs that the policy bundle makes visible, by name.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub bundle_inputs: BTreeMap<String, InputReading>,
+    /// The plan's data flow according to the labels of the active bundle. Omitted if it equals the plan's `flow`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub flow: Option<PlanFlow>,
     /// The local time. Present if a policy that applies to the step reads the time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub time: Option<LocalTime>,
@@ -145,6 +155,13 @@ pub struct StepFacts {
     /// approval regardless of policy.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub requires_approval: bool,
+}
+
+impl Facts {
+    /// Returns the plan's data flow as it applies to a verdict on `step`.
+    pub fn flow_for(&self, step: &StepFacts) -> PlanFlow {
+        step.flow.unwrap_or(self.flow)
+    }
 }
 
 impl StepFacts {

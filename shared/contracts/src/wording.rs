@@ -78,6 +78,18 @@ pub fn redact_quoted(reason: &str) -> String {
     redacted + rest
 }
 
+/// Like [`redact_quoted`], but also redacts a worker's error message, which often repeats the inputs.
+pub fn redact_quoted_and_errors(reason: &str) -> String {
+    match reason.split_once("was: “") {
+        // The message may itself contain quotation marks.
+        Some((before, message)) => {
+            let after = message.rsplit_once("”)").map_or("", |(_, after)| after);
+            format!("{}was: “…”){}", redact_quoted(before), redact_quoted(after))
+        }
+        None => redact_quoted(reason),
+    }
+}
+
 fn is_hidden(c: char) -> bool {
     c.is_control()
         || matches!(

@@ -8,6 +8,7 @@ use contracts::{
     operations::trace::{Stage, TraceEntry},
     plan::Status,
     record::RecordedEvent,
+    wording::redact_quoted_and_errors,
 };
 use serde_json::{Map, Value};
 
@@ -45,6 +46,9 @@ fn entry(recorded: &RecordedEvent, status: Status, payloads: Payloads) -> TraceE
     let name = recorded.event.name();
     let payload = payload(&recorded.event);
     let mut metadata = select(&payload, unmasked_fields(name));
+    if payloads == Payloads::Masked {
+        redact_reasons(&mut metadata);
+    }
     if let Some(causation) = recorded.attributes.causation {
         metadata.insert("causationId".to_owned(), causation.to_string().into());
     }
@@ -84,7 +88,28 @@ fn masked_payload(event: &Event) -> Map<String, Value> {
     let payload = payload(event);
     let mut masked = select(&payload, unmasked_fields(event.name()));
     masked.extend(select(&payload, ALWAYS));
+    redact_reasons(&mut masked);
     masked
+}
+
+/// Removes the inputs and error messages that the reasons of verdicts and approval requests quote.
+fn redact_reasons(fields: &mut Map<String, Value>) {
+    for (name, value) in fields {
+        let reasons = match (name.as_str(), value) {
+            ("verdict", Value::Object(verdict)) => {
+                redact_reasons(verdict);
+                continue;
+            }
+            ("reasons", Value::Array(reasons)) => reasons.as_mut_slice(),
+            ("reason", reason) => std::slice::from_mut(reason),
+            _ => continue,
+        };
+        for reason in reasons {
+            if let Value::String(text) = reason {
+                *text = redact_quoted_and_errors(text);
+            }
+        }
+    }
 }
 
 fn select(payload: &Map<String, Value>, fields: &[&str]) -> Map<String, Value> {

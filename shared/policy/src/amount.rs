@@ -4,7 +4,7 @@
 //! a valid amount. The mismatch is then recorded as a fact, so that an unreadable amount is never mistaken for no
 //! amount.
 
-use compiler::binding::{self, Binding, BindingForms};
+use compiler::binding::{self, BindingForms};
 use contracts::{
     facts::{Amount, Misfit, Unread},
     manifest::AmountPointer,
@@ -37,11 +37,7 @@ pub fn extract_planned(pointer: &AmountPointer, with: &Value) -> ExtractedAmount
     if extracted.unreadable.is_empty() && pointer.default_currency.is_none() {
         return extracted;
     }
-    let bound: Vec<String> = binding::find(with)
-        .into_iter()
-        .filter(|bound| !matches!(bound.binding, Ok(Binding::Secret(_) | Binding::Literal(_))))
-        .map(|bound| bound.path)
-        .collect();
+    let bound = crate::facts::pending_inputs(with);
     // If an earlier step will supply the currency, the default currency does not apply, so the amount is still
     // unknown.
     let is_bound = |input: &String| bound.iter().any(|path| is_pointer_prefix(path, input));

@@ -93,6 +93,12 @@ pub enum BundleError {
          or be a Cedar keyword, `actor`, `skill` or `currency`"
     )]
     InputName { name: String },
+    #[error("invalid visible input: {problem}")]
+    VisibleInput { problem: &'static str },
+    #[error("invalid JSON pointer `{pointer}`: use a form such as `/path` or `/edits/*/path`")]
+    Pointer { pointer: String },
+    #[error("invalid label: use 1 to {max} characters without spaces")]
+    Label { max: usize },
     /// A limit name must be an identifier, so that policies can read the limit as `context.limits.<name>`.
     #[error(
         "invalid limit name `{name}`: use 1 to 64 letters, digits and `_`; it must not start with a digit \
@@ -172,6 +178,8 @@ impl BundleError {
             Self::ThresholdRange { .. } => "THRESHOLD_RANGE",
             Self::TimeZone { .. } => "TIME_ZONE_UNKNOWN",
             Self::InputName { .. } => "INPUT_NAME",
+            Self::VisibleInput { .. } | Self::Pointer { .. } => "VISIBLE_INPUT",
+            Self::Label { .. } => "LABEL_MALFORMED",
             Self::LimitName { .. } => "LIMIT_NAME",
             Self::LimitScopeEmpty | Self::LimitScopeInvalid { .. } => "LIMIT_OF",
             Self::ConcurrencyRange { .. } => "CONCURRENCY_RANGE",

@@ -37,7 +37,7 @@ pub fn default_bundle() -> Bundle {
 /// Generates the Cedar types for a bundle's thresholds, inputs and limits. A policy that references an undeclared
 /// one fails validation.
 pub fn generated_types(bundle: &Bundle) -> String {
-    thresholds_schema(&bundle.thresholds) + &limits::check::schema(&bundle.inputs, &bundle.limits)
+    thresholds_schema(&bundle.thresholds) + &limits::check::schema(bundle)
 }
 
 /// Returns a bundle with only the thresholds, inputs and limits that can be declared in a Cedar schema. Entries
@@ -46,11 +46,16 @@ pub(crate) fn declarable_part(bundle: &Bundle, is_identifier: impl Fn(&str) -> b
     let mut usable = Bundle {
         thresholds: bundle.thresholds.clone(),
         inputs: bundle.inputs.clone(),
+        visible: bundle.visible.clone(),
         limits: bundle.limits.clone(),
         ..Bundle::default()
     };
     usable.thresholds.retain(|name, _| is_identifier(name));
     usable.inputs.retain(|name, _| is_identifier(name));
+    usable.visible.retain(|name, _| is_identifier(name));
+    usable
+        .inputs
+        .retain(|name, _| !bundle.visible.contains_key(name));
     usable.limits.retain(|name, _| is_identifier(name));
     usable
 }
@@ -61,4 +66,9 @@ pub(crate) fn thresholds_schema(thresholds: &BTreeMap<String, i64>) -> String {
         schema.extend(["  ", name, ": Long,\n"]);
     }
     schema + "};\n"
+}
+
+/// Returns whether the bundle needs the generated types `Inputs` and `Limits`.
+pub(crate) fn declares_inputs_or_limits(bundle: &Bundle) -> bool {
+    !(bundle.inputs.is_empty() && bundle.visible.is_empty() && bundle.limits.is_empty())
 }

@@ -32,7 +32,8 @@ pub fn all_facts(bundle: &Bundle) -> BTreeSet<InputFact> {
         InputFact::Secrets,
         InputFact::Time,
     ];
-    let inputs = bundle.inputs.keys().cloned().map(InputFact::Input);
+    let inputs = bundle.inputs.keys().chain(bundle.visible.keys());
+    let inputs = inputs.cloned().map(InputFact::Input);
     let limits = bundle.limits.keys().flat_map(|name| limit_facts(name));
     built_in.into_iter().chain(inputs).chain(limits).collect()
 }
@@ -206,6 +207,8 @@ impl Engine {
         }
         let inputs = self.inputs.keys();
         let inputs = inputs.filter(|name| !step.inputs.contains_key(*name));
+        let located = self.overlay.names();
+        let inputs = inputs.chain(located.filter(|name| !step.bundle_inputs.contains_key(*name)));
         unknown.extend(inputs.cloned().map(InputFact::Input));
         unknown.extend(self.unknown_totals(step));
         unknown

@@ -17,7 +17,9 @@ use crate::{
     annotations::Annotations,
     approval::APPROVE_GRANT,
     dependencies::{self, InputFact},
+    limits::context::BundleFacts,
     load,
+    overlay::Overlay,
     request::{CedarAction, InputContext, PreparedRequest, RequestBuildError, Vocabulary},
     slices::Slices,
     verdict_cache::VerdictCache,
@@ -37,6 +39,7 @@ pub struct Engine {
     pub(crate) publishers: BTreeSet<String>,
     /// The step inputs that the bundle exposes to policies, by name.
     pub(crate) inputs: BTreeMap<String, InputType>,
+    pub(crate) overlay: Overlay,
     pub(crate) limits: BTreeMap<String, Limit>,
     pub(crate) zone: TimeZone,
     /// Whether any policy reads the time.
@@ -63,14 +66,34 @@ pub(crate) struct Ruling {
     pub definite: BTreeSet<String>,
     /// The deciding policies that read facts that are not known yet.
     pub provisional: BTreeSet<String>,
-    /// The policies that permit the step to run with approval. Empty if it is not permitted.
-    pub assisted_by: BTreeSet<String>,
+    /// Further policies whose annotations apply, because they match or may match one of the step's other values.
+    pub constraining: BTreeSet<String>,
+    /// Whether the deciding policies may differ between the values of a visible input.
+    pub is_mixed: bool,
+    /// For each evaluation, the policies that permit the step to run with approval. Empty if it is not permitted.
+    pub assisted_by: Vec<BTreeSet<String>>,
     /// The policies that forbid the step even with approval.
     pub denied_by: BTreeSet<String>,
     /// The policies that would let the step run automatically, unless something else prevents that.
     pub automatic_by: BTreeSet<String>,
     /// Reasons that do not come from a policy's `@reason`.
     pub reasons: Vec<String>,
+}
+
+impl Ruling {
+    pub fn empty(verdict: Verdict) -> Self {
+        Self {
+            verdict,
+            definite: BTreeSet::new(),
+            provisional: BTreeSet::new(),
+            constraining: BTreeSet::new(),
+            is_mixed: false,
+            assisted_by: Vec::new(),
+            denied_by: BTreeSet::new(),
+            automatic_by: BTreeSet::new(),
+            reasons: Vec::new(),
+        }
+    }
 }
 
 /// The result of one Cedar authorization request.
@@ -87,6 +110,15 @@ impl Engine {
     /// Validates and loads a bundle. All errors are reported at once.
     pub fn load(bundle: &Bundle) -> Result<Self, Vec<BundleFinding>> {
         load::build_engine(bundle)
+    }
+
+    pub const fn overlay(&self) -> &Overlay {
+        &self.overlay
+    }
+
+    /// Returns the names under `context.inputs`, whether manifests or the bundle make them visible.
+    pub(crate) fn input_names(&self) -> impl Iterator<Item = &String> {
+        self.inputs.keys().chain(self.overlay.names())
     }
 
     /// Returns the quorum and the eligible approvers of each policy that specifies either.
@@ -165,7 +197,7 @@ impl Engine {
         self.syntax_trees().flat_map(move |(id, tree)| {
             let names = dependencies::accessed_names(&tree).into_iter();
             let undeclared = names.filter(move |(group, name)| match group.as_str() {
-                "inputs" => !self.inputs.contains_key(name),
+                "inputs" => !self.input_names().any(|it| it == name),
                 _ => !self.limits.contains_key(name),
             });
             undeclared.map(move |(group, name)| {
@@ -187,8 +219,7 @@ impl Engine {
         self.policies.iter().flat_map(|(id, policy)| {
             let is_read =
                 |name: &&String| policy.reads.contains(&InputFact::Input((*name).clone()));
-            self.inputs
-                .keys()
+            self.input_names()
                 .filter(is_read)
                 .map(|name| (id.as_str(), name.as_str()))
         })
@@ -236,13 +267,12 @@ impl Engine {
         &self,
         facts: &Facts,
         moved: Option<&Amount>,
-        step: &StepFacts,
+        (step, bundle_facts): (&StepFacts, &BundleFacts<'_>),
         provisional: bool,
     ) -> Result<Ruling, RequestBuildError> {
-        let bundle_facts = self.bundle_facts(step);
         let prepared =
             self.vocabulary
-                .prepare(facts, moved, step, &bundle_facts, &self.thresholds, None)?;
+                .prepare(facts, moved, step, bundle_facts, &self.thresholds, None)?;
         let context = self
             .vocabulary
             .context(&prepared, &InputContext::of(step))?;
@@ -333,13 +363,13 @@ impl Engine {
             result.max(Verdict::Assist)
         };
         Ok(Ruling {
-            verdict,
             definite: settled,
             provisional: unsettled,
-            assisted_by,
+            assisted_by: vec![assisted_by],
             denied_by,
             automatic_by,
             reasons,
+            ..Ruling::empty(verdict)
         })
     }
 
@@ -392,13 +422,12 @@ impl Engine {
         let forbids = ids
             .into_iter()
             .find(|id| reads(id).is_some_and(|policy| policy.effect == Effect::Forbid));
-        let permits = || {
-            let mut permits = ruling.assisted_by.iter();
-            // If any matching `permit` does not read `facts`, the step is permitted regardless of their values.
-            let all_read = permits.clone().all(|id| reads(id).is_some());
-            all_read.then(|| permits.next()).flatten()
-        };
-        forbids.or_else(|| permits().map(String::as_str))
+        // If any matching `permit` does not read `facts`, the step is permitted regardless of their values.
+        let mut permits = ruling
+            .assisted_by
+            .iter()
+            .filter(|ids| ids.iter().all(|id| reads(id).is_some()));
+        forbids.or_else(|| permits.find_map(BTreeSet::first).map(String::as_str))
     }
 
     fn slices(&self, cedar_action: CedarAction) -> &Slices {

@@ -6,7 +6,7 @@
 //! * In mode `assist`, every step requires approval.
 //! * A skill runs only while the active bundle trusts its publisher.
 //! * Text with hidden content cannot be approved.
-//! * If a policy depends on an amount or limit that cannot be determined, an approver cannot override it.
+//! * If a policy depends on an amount, input or limit that cannot be determined, an approver cannot override it.
 //! * If the policies, facts and plan are inconsistent, the step is blocked.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -197,7 +197,7 @@ fn evaluate_uncached(
             ..blocked(step, vec![reason])
         };
     }
-    match engine.evaluate_policies(facts, moved, step, dynamic) {
+    match engine.evaluate_values(facts, moved, step, dynamic) {
         Ok(ruling) => verdict_from_ruling(engine, facts, step, dynamic, &ruling),
         Err(error) => StepVerdict {
             dynamic,
@@ -282,8 +282,12 @@ fn verdict_from_ruling(
         reasons: [policy_reasons(engine, ruling, verdict), reasons].concat(),
         policy_ids: ruling
             .definite
-            .union(&ruling.provisional)
+            .iter()
+            .chain(&ruling.provisional)
+            .chain(&ruling.constraining)
             .cloned()
+            .collect::<BTreeSet<_>>()
+            .into_iter()
             .collect(),
         approval,
         dynamic,
@@ -298,17 +302,20 @@ fn approval_rule(
     ruling: &Ruling,
     tier: RiskTier,
 ) -> Result<contracts::facts::ApprovalRule, approval::UnsatisfiableApproval> {
-    let settled = || ruling.definite.iter();
+    let settled = || ruling.definite.union(&ruling.constraining);
     let annotations_of = |id: &String| engine.policies.get(id).map(|policy| &policy.annotations);
     let all = settled()
         .chain(&ruling.provisional)
         .filter_map(annotations_of);
-    approval::strictest(all, tier, &facts.actor).or_else(|error| {
+    let mut rule = approval::strictest(all, tier, &facts.actor).or_else(|error| {
         if ruling.provisional.is_empty() {
             return Err(error);
         }
         approval::strictest(settled().filter_map(annotations_of), tier, &facts.actor)
-    })
+    })?;
+    // A policy that matches one value must not relax the rule for the others.
+    rule.edit_and_approve &= !ruling.is_mixed;
+    Ok(rule)
 }
 
 fn describe_unsatisfiable(
@@ -320,7 +327,10 @@ fn describe_unsatisfiable(
         let policy = engine.policies.get(*id);
         policy.is_some_and(|it| it.annotations.approvers.is_some())
     };
-    let ids = ruling.definite.iter().filter(lists_approvers);
+    let ids = ruling
+        .definite
+        .union(&ruling.constraining)
+        .filter(lists_approvers);
     let ids: Vec<_> = ids.map(|id| format!("`{id}`")).collect();
     format!("{error} (see `@approvers` in {})", ids.join(", "))
 }

@@ -13,7 +13,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use compiler::{
-    binding::{self, BindingForms},
+    binding::{self, Binding, BindingForms},
     rules::Rules,
 };
 use contracts::{
@@ -34,7 +34,7 @@ use crate::{
 };
 
 /// Labels that indicate risk. If either the pinned or the current version of an action has one, the step gets it.
-pub(crate) const RISK_LABELS: [&str; 5] = [
+pub const RISK_LABELS: [&str; 5] = [
     "external",
     "money",
     "personal",
@@ -226,6 +226,9 @@ fn step_facts(
         limits: BTreeMap::new(),
         other_payments: None,
         requires_approval: false,
+        bundle_labels: BTreeSet::new(),
+        bundle_inputs: BTreeMap::new(),
+        flow: None,
     })
 }
 
@@ -251,18 +254,30 @@ fn restrict_to_rules(mut step: StepFacts, rules: Rules) -> StepFacts {
     step
 }
 
-/// Returns whether a field on the path to `pointer` has a sibling whose name differs only in case or separators.
-/// Many JSON decoders, such as Go's, would use that sibling instead of the value that policy sees.
-fn has_lookalike(inputs: &Value, pointer: &str) -> bool {
+/// Returns the JSON pointers to the planned inputs that depend on the outputs of other steps.
+pub(crate) fn pending_inputs(with: &Value) -> Vec<String> {
+    let bindings = binding::find(with).into_iter();
+    let pending =
+        bindings.filter(|it| !matches!(it.binding, Ok(Binding::Secret(_) | Binding::Literal(_))));
+    pending.map(|it| it.path).collect()
+}
+
+/// Returns whether two field names differ only in case or separators. Many JSON decoders, such as Go's, would use
+/// either field, and so perhaps not the one that policy sees.
+pub(crate) fn is_lookalike(one: &str, other: &str) -> bool {
     let folded = |name: &str| name.replace(['_', '-'], "").to_lowercase().to_uppercase();
+    one != other && folded(one) == folded(other)
+}
+
+/// Returns whether a field on the path to `pointer` has a lookalike sibling.
+fn has_lookalike(inputs: &Value, pointer: &str) -> bool {
     pointer.match_indices('/').any(|(at, _)| {
         let (parent, rest) = pointer.split_at(at);
         let name = rest.split('/').nth(1).unwrap_or_default();
         let name = name.replace("~1", "/").replace("~0", "~");
         let siblings = inputs.pointer(parent).and_then(Value::as_object);
         let mut siblings = siblings.into_iter().flat_map(|fields| fields.keys());
-        let wanted = folded(&name);
-        siblings.any(|other| *other != name && folded(other) == wanted)
+        siblings.any(|other| is_lookalike(other, &name))
     })
 }
 

@@ -5,6 +5,7 @@
 //! clock, no catalog fold (that is in `domain`), and no source of facts other than those recorded in the event.
 //!
 //! * [`facts`], [`amount`], [`signals`]: the facts that policies see, derived from a plan, its inputs and its text
+//! * [`overlay`]: the labels and visible inputs that a bundle adds to those of the manifests
 //! * [`limits`]: budgets, which are counts and sums over time
 //! * [`engine`]: a validated bundle, ready for evaluation
 //! * [`bundle_error`]: bundle validation errors
@@ -31,6 +32,7 @@ mod flow;
 pub mod limits;
 mod load;
 mod nesting;
+pub mod overlay;
 mod probe;
 mod reason_text;
 mod request;

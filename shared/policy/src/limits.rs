@@ -119,6 +119,9 @@ impl Engine {
             ACTOR => Some(actor.id.to_string()),
             SKILL => Some(step.uses.key.to_string()),
             CURRENCY => step.amount.as_ref().map(|it| it.currency.clone()),
+            input if !self.inputs.contains_key(input) => {
+                Some(self.overlay.single_value(input, step)?.text())
+            }
             input => self.input(input, step).map(|value| match value {
                 InputValue::Boolean(value) => value.to_string(),
                 InputValue::Integer(value) => value.to_string(),

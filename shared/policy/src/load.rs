@@ -17,6 +17,7 @@ use crate::{
     engine::{Engine, LoadedPolicy},
     limits::{check, window},
     nesting,
+    overlay::{self, Overlay},
     probe::{incompatible_schema, probe},
     request::{CedarAction, Vocabulary},
     slices::Slices,
@@ -52,6 +53,7 @@ pub fn build_engine(bundle: &Bundle) -> Result<Engine, Vec<BundleFinding>> {
     let mut findings = check_thresholds(bundle);
     findings.extend(check::findings(bundle, is_identifier));
     findings.extend(check::concurrency_findings(bundle));
+    findings.extend(overlay::check::findings(bundle));
     findings.extend(trust::findings(&bundle.trust));
     let schema = load_schema(bundle)
         .map_err(|finding| findings.push(finding))
@@ -101,7 +103,7 @@ fn check_thresholds(bundle: &Bundle) -> Vec<BundleFinding> {
     findings
 }
 
-fn is_identifier(name: &str) -> bool {
+pub(crate) fn is_identifier(name: &str) -> bool {
     const KEYWORDS: [&str; 10] = [
         "true", "false", "if", "then", "else", "in", "is", "like", "has", "__cedar",
     ];
@@ -124,8 +126,7 @@ pub(crate) fn load_schema(bundle: &Bundle) -> Result<Schema, BundleFinding> {
     let usable = defaults::declarable_part(bundle, is_identifier);
     // The schema of an older bundle declares neither inputs nor limits, and may define its own types with those
     // names.
-    let declares_none = bundle.inputs.is_empty() && bundle.limits.is_empty();
-    if !bundle.schema.is_empty() && declares_none {
+    if !bundle.schema.is_empty() && !defaults::declares_inputs_or_limits(bundle) {
         let declared = defaults::thresholds_schema(&usable.thresholds);
         match parse_schema(text, &declared) {
             Err(error) if ["Inputs", "Limits"].iter().any(|name| error.contains(name)) => {}
@@ -399,6 +400,7 @@ fn assemble(
         vocabulary: vocabulary.with_actions(actions),
         thresholds: bundle.thresholds.clone(),
         inputs: bundle.inputs.clone(),
+        overlay: Overlay::of(bundle).unwrap_or_default(),
         limits: bundle.limits.clone(),
         zone: window::bundle_zone(bundle),
         uses_time: found

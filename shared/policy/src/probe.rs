@@ -15,7 +15,9 @@ use contracts::{
 
 use crate::{
     bundle_error::BundleError,
+    defaults,
     limits::context::BundleFacts,
+    overlay,
     request::{CedarAction, InputContext, Vocabulary},
 };
 
@@ -30,7 +32,7 @@ pub(crate) fn probe(
     for (time, plan_amount) in [(true, true), (true, false), (false, true), (false, false)] {
         // The schema of an older bundle may lack `time` and `planAmount`. That is valid, because its policies do
         // not read them.
-        let is_older = !time && bundle.inputs.is_empty() && bundle.limits.is_empty();
+        let is_older = !time && !defaults::declares_inputs_or_limits(bundle);
         if time || is_older {
             let optional = OptionalAttributes { plan_amount, time };
             result = probe_with(&optional, vocabulary, bundle, schema);
@@ -77,8 +79,12 @@ fn sample_bundle_facts<'a>(
     };
     let inputs = bundle.inputs.iter().filter(|_| full).map(input);
     let limits = bundle.limits.keys().filter(|_| full);
+    let visible = bundle.visible.iter().filter(|_| full);
     BundleFacts {
         inputs: inputs.collect(),
+        visible: visible
+            .map(|(name, it)| (name.as_str(), overlay::context::sample(it.kind)))
+            .collect(),
         time: optional.time.then_some(time),
         limits: limits.map(|name| (name.as_str(), STANDING)).collect(),
     }
@@ -169,6 +175,9 @@ fn sample(
     let step = StepFacts {
         other_payments: None,
         requires_approval: false,
+        bundle_labels: BTreeSet::new(),
+        bundle_inputs: BTreeMap::new(),
+        flow: None,
         undoes: false,
         uses: pin.clone(),
         action: "probe".parse()?,

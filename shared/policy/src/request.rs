@@ -161,7 +161,7 @@ impl Vocabulary {
             .map(|(name, value)| (name.clone(), Value::new_long(*value)));
         let mut settled = vec![
             pair("mode", entity_value(&self.mode, facts.mode.as_str())),
-            pair("flow", flow(facts.flow)?),
+            pair("flow", flow(facts.flow_for(step))?),
             pair("intentSignals", self.signals(&facts.signals)),
             pair("thresholds", record(thresholds)?),
         ];

@@ -84,7 +84,7 @@ pub fn causes_from_facts(facts: &Facts, step: &StepFacts) -> Vec<Cause> {
             "it moves an unspecified amount of money",
         ));
     }
-    if facts.flow.sensitive_data_leaves && flow::sends_externally(step) {
+    if facts.flow_for(step).sensitive_data_leaves && flow::sends_externally(step) {
         causes.push(Cause::new(
             RiskTier::High,
             "the plan sends data derived from secrets or personal data to an external system",
@@ -134,7 +134,8 @@ pub(crate) fn causes_from_policies(engine: &Engine, ruling: &Ruling) -> Vec<Caus
         Some(Cause::new(tier, format!("policy `{id}` sets this risk")))
     };
     let definite = ruling.definite.iter().filter_map(of);
-    let provisional = ruling.provisional.iter().filter_map(of).map(|cause| Cause {
+    let uncertain = ruling.provisional.union(&ruling.constraining);
+    let provisional = uncertain.filter_map(of).map(|cause| Cause {
         tier: cause.tier.min(RiskTier::High),
         ..cause
     });

@@ -39,6 +39,8 @@ mod limits;
 mod measured;
 #[path = "policy/released.rs"]
 mod released;
+#[path = "policy/shell.rs"]
+mod shell;
 #[path = "policy/signals.rs"]
 mod signals;
 #[path = "policy/sums.rs"]
@@ -50,6 +52,8 @@ mod unknown_inputs;
 mod verdict_cache;
 #[path = "policy/verdicts.rs"]
 mod verdicts;
+#[path = "policy/visible.rs"]
+mod visible;
 // Another private module of the library, like `verdict_cache`.
 #[allow(dead_code, reason = "the library uses the rest")]
 #[path = "../src/limits/window.rs"]

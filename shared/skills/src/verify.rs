@@ -12,7 +12,7 @@ use contracts::{
     time::Timestamp,
 };
 
-pub use self::{compatibility::Runtime, trust::Origin};
+pub use self::{compatibility::Runtime, content::is_json_pointer, trust::Origin};
 use crate::{
     canonical,
     manifest_error::{Code, ManifestError},

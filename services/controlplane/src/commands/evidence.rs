@@ -142,15 +142,13 @@ async fn update_checkpoint(global: &GlobalArgs, file: &Path, keys: &Keys) -> Res
 }
 
 /// Builds the error for a new checkpoint that does not extend the saved one. Leaves the saved file unchanged and
-/// writes the new checkpoint to `<file>.refused`.
+/// writes the new checkpoint next to it.
 fn inconsistency_error(
     file: &Path,
     output: &CheckpointOutput,
     inconsistencies: &[Inconsistency],
 ) -> Failure {
-    let mut rejected_path = file.as_os_str().to_owned();
-    rejected_path.push(".refused");
-    let rejected_path = PathBuf::from(rejected_path);
+    let rejected_path = unused_rejection_path(file);
     if let Err(failure) = write(&rejected_path, &output.checkpoint) {
         return failure;
     }
@@ -170,6 +168,18 @@ fn inconsistency_error(
     let lines = inconsistencies.iter().map(ToString::to_string);
     let lines: Vec<_> = lines.chain([advice]).collect();
     Failure::Unsuccessful(lines.join("\n"))
+}
+
+/// Returns `<file>.refused` or, if that exists, a numbered variant. An earlier file may be the only proof of a
+/// contradiction.
+fn unused_rejection_path(file: &Path) -> PathBuf {
+    let first = file.with_added_extension("refused");
+    let (mut path, mut number) = (first.clone(), 1_u64);
+    while path.exists() {
+        number += 1;
+        path = first.with_added_extension(number.to_string());
+    }
+    path
 }
 
 /// Writes the file atomically, because it may hold the only copy of a checkpoint.

@@ -1,6 +1,8 @@
 //! Finds rules that can never match because they refer to a skill or action that is not installed, or read an input
 //! that their actions do not expose.
 
+mod overlay;
+
 use std::{collections::BTreeSet, time::Duration};
 
 use client::api::Api;
@@ -11,6 +13,7 @@ use mcp::catalogue;
 use policy::{
     engine::Engine,
     limits::{BUILT_IN_KEYS, resets},
+    overlay::entries_for,
 };
 use terminal::session::GlobalArgs;
 
@@ -44,7 +47,8 @@ fn unchecked_warnings(bundle: &Bundle) -> Vec<String> {
     let has_names = names_any
         || !bundle.concurrency.is_empty()
         || !bundle.limits.is_empty()
-        || !bundle.inputs.is_empty();
+        || !bundle.inputs.is_empty()
+        || overlay::referenced_names(bundle).next().is_some();
     let warning = "skill, action and input names were not checked, because the installed skills could not be listed";
     has_names.then(|| warning.to_owned()).into_iter().collect()
 }
@@ -95,7 +99,11 @@ async fn unmatched_rule_warnings(api: &Api, bundle: &Bundle) -> Vec<String> {
     });
     let limited = bundle.concurrency.keys();
     let by_concurrency = limited.map(|name| ("`concurrency`".to_owned(), name.clone()));
-    let named: BTreeSet<_> = by_policies.chain(by_limits).chain(by_concurrency).collect();
+    let named: BTreeSet<_> = by_policies
+        .chain(by_limits)
+        .chain(by_concurrency)
+        .chain(overlay::referenced_names(bundle))
+        .collect();
     if named.is_empty()
         && bundle.inputs.is_empty()
         && engine.compared_with("name").next().is_none()
@@ -134,6 +142,7 @@ async fn unmatched_rule_warnings(api: &Api, bundle: &Bundle) -> Vec<String> {
         .chain(engine.misused_resources(action_of_tool))
         .chain(omitted_parts(&named, &skills))
         .chain(hidden_inputs(&engine, bundle, &installed))
+        .chain(overlay::warnings(&engine, bundle, &installed))
         .collect()
 }
 
@@ -156,9 +165,17 @@ fn unknown_action_names(engine: &Engine, installed: &[ActionSummary]) -> Vec<Str
 /// Returns warnings about inputs that are missing from an action's `visible` list: inputs that a policy reads but
 /// none of the policy's actions exposes, and inputs that a budget is grouped by.
 fn hidden_inputs(engine: &Engine, bundle: &Bundle, installed: &[ActionSummary]) -> Vec<String> {
-    let exposes =
-        |action: &ActionSummary, input: &str| action.visible.iter().flatten().any(|it| it == input);
-    let remedy = "add it to `visible` in the action's manifest";
+    let exposes = |action: &ActionSummary, input: &str| match bundle.visible.get(input) {
+        Some(it) => !entries_for(&it.from, &action.skill_key, &action.action).is_empty(),
+        None => action.visible.iter().flatten().any(|it| it == input),
+    };
+    let remedy = |input: &str| {
+        if bundle.visible.contains_key(input) {
+            format!("add the action to `visible.{input}.from` in `bundle.json`")
+        } else {
+            "move it from `inputs` to `visible` in `bundle.json`, or add it to `visible` in the action's manifest".to_owned()
+        }
+    };
     let mut warnings = Vec::new();
     for (id, input) in engine.referenced_inputs() {
         let mut exposing = installed.iter().filter(|it| exposes(it, input));
@@ -169,7 +186,7 @@ fn hidden_inputs(engine: &Engine, bundle: &Bundle, installed: &[ActionSummary]) 
         }) {
             warnings.push(format!(
                 "policy `{id}` reads the input `{input}`, but none of the actions it covers exposes that \
-                 input: {remedy}"
+                 input: {}", remedy(input)
             ));
         }
     }
@@ -184,8 +201,9 @@ fn hidden_inputs(engine: &Engine, bundle: &Bundle, installed: &[ActionSummary]) 
                 .filter(|by| !BUILT_IN_KEYS.contains(&by.as_str()));
             warnings.extend(inputs.filter(|by| !exposes(action, by)).map(|by| {
                 format!(
-                    "limit `{name}` counts by `{by}`, which `{}` does not expose: {remedy}",
-                    action.uses
+                    "limit `{name}` counts by `{by}`, which `{}` does not expose: {}",
+                    action.uses,
+                    remedy(by)
                 )
             }));
         }

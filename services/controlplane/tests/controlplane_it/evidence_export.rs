@@ -45,6 +45,10 @@ async fn a_saved_checkpoint_detects_a_replaced_log() {
     assert_eq!(fs::read_to_string(&kept).unwrap(), before);
     let other = fs::read_to_string(kept.with_extension("checkpoint.refused")).unwrap();
     assert!(other.contains("CONTROL_PLANE_CATALOGUE"), "{other}");
+    world.run_hello();
+    world.type_in(&keep).exits(1).stderr_has(".refused.2");
+    let first = fs::read_to_string(kept.with_extension("checkpoint.refused"));
+    assert_eq!(first.unwrap(), other);
     world
         .type_in(&replay)
         .exits(1)

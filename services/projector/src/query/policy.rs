@@ -3,11 +3,13 @@
 //! * [`reevaluate`]: re-evaluation, to check that the result is unchanged
 //! * [`bundles`]: bundle activation requests
 //! * `budget_usage`: the budget usage of past steps under a different bundle
+//! * `candidate_facts`: the facts of past steps under a different bundle
 //! * [`engines`]: the cache of loaded bundles, and the threads that evaluate them
 //! * [`simulation`]: the verdicts that a different bundle would have produced
 
 mod budget_usage;
 pub mod bundles;
+mod candidate_facts;
 pub mod engines;
 mod reevaluate;
 pub mod simulation;
@@ -37,6 +39,7 @@ use self::{engines::Bundle, reevaluate::Basis};
 use crate::{
     api::Api,
     log::{self, History},
+    payload_access::{PayloadAccess, Target},
 };
 
 pub async fn explain(
@@ -58,17 +61,43 @@ pub async fn explain(
         position,
         permit: _permit,
     } = history;
+    let requester = last_verdict(&events).map(|it| it.facts.actor.clone());
     let explain_with = move |engine: Option<&Engine>| {
         let basis = Basis::of(hash, engine);
         build_explanation(&events, input.step_id, engine, &basis)
     };
-    Ok(ExplainOutput {
-        position: Some(position),
-        ..api
-            .engines
-            .evaluate(evaluation_permit, bundle, explain_with)
-            .await??
-    })
+    let explained = api
+        .engines
+        .evaluate(evaluation_permit, bundle, explain_with);
+    let mut output = explained.await??;
+    let (access, target) = (
+        PayloadAccess::of(principal),
+        Target::Execution(input.execution_id),
+    );
+    protect_input_values(&mut output, || {
+        access.read(requester.as_ref(), target).is_ok()
+    });
+    output.position = Some(position);
+    Ok(output)
+}
+
+/// Removes the values of the bundle's visible inputs from the facts unless `may_read`, because they are payloads.
+fn protect_input_values(output: &mut ExplainOutput, may_read: impl FnOnce() -> bool) {
+    const FIELD: &str = "bundleInputs";
+    let steps = output
+        .facts
+        .as_mut()
+        .and_then(|it| it.get_mut("steps")?.as_object_mut());
+    let steps = steps
+        .into_iter()
+        .flat_map(Map::values_mut)
+        .filter_map(Value::as_object_mut);
+    let with_values: Vec<_> = steps.filter(|it| it.contains_key(FIELD)).collect();
+    if !with_values.is_empty() && !may_read() {
+        for step in with_values {
+            step.shift_remove(FIELD);
+        }
+    }
 }
 
 /// The bundle that produced a verdict, and the catalog position at which it was active. The hash is `None` if no

@@ -1,26 +1,26 @@
 //! Validates a bundle's inputs, limits and time zone, and generates their Cedar types.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use contracts::{
     bundle::{Bundle, BundleFinding},
     ids::{ActionName, SkillKey},
-    limit::{InputType, Limit},
+    limit::InputType,
 };
 
 use super::{BUILT_IN_KEYS, window};
-use crate::{bundle_error::BundleError, dependencies::InputFact};
+use crate::{bundle_error::BundleError, dependencies::InputFact, overlay::context::cedar_type};
 
 /// Maximum number of limits in a bundle. Each limit that covers a step is read and written before the step starts.
 const LIMITS_MAX: usize = 32;
 
 /// Generates the Cedar types for inputs and limits.
-pub(crate) fn schema(
-    inputs: &BTreeMap<String, InputType>,
-    limits: &BTreeMap<String, Limit>,
-) -> String {
+pub(crate) fn schema(bundle: &Bundle) -> String {
     let mut schema = "type Inputs = {\n".to_owned();
-    for (name, kind) in inputs {
+    for (name, input) in &bundle.visible {
+        schema.extend(["  ", name, "?: ", cedar_type(input.kind), ",\n"]);
+    }
+    for (name, kind) in &bundle.inputs {
         let kind = match kind {
             InputType::String => "String",
             InputType::Integer => "Long",
@@ -29,7 +29,7 @@ pub(crate) fn schema(
         schema.extend(["  ", name, "?: ", kind, ",\n"]);
     }
     schema += "};\ntype Limits = {\n";
-    for name in limits.keys() {
+    for name in bundle.limits.keys() {
         // Inline the record type, because the schema of an older bundle may not define `Amount`.
         let limit = "{ count: Long, amount?: { minor: Long, currency: String } }";
         schema.extend(["  ", name, "?: ", limit, ",\n"]);
@@ -86,7 +86,7 @@ pub(crate) fn findings(
         }
         for (index, by) in limit.by.iter().enumerate() {
             let is_built_in = BUILT_IN_KEYS.contains(&by.as_str());
-            if !is_built_in && !bundle.inputs.contains_key(by) {
+            if !is_built_in && !bundle.inputs.contains_key(by) && !bundle.visible.contains_key(by) {
                 let by = by.chars().take(200).collect();
                 add(
                     BundleError::LimitKeyInvalid { by },
@@ -122,12 +122,12 @@ pub(crate) fn unused_limit_findings<'a>(
         .collect()
 }
 
-fn json_pointer(field: &str, name: &str) -> String {
+pub(crate) fn json_pointer(field: &str, name: &str) -> String {
     let name = name.replace('~', "~0").replace('/', "~1");
     format!("/{field}/{name}")
 }
 
-fn is_skill_or_action(text: &str) -> bool {
+pub(crate) fn is_skill_or_action(text: &str) -> bool {
     let is_skill = |key: &str| key.parse::<SkillKey>().is_ok();
     match text.split_once('/') {
         None => is_skill(text),

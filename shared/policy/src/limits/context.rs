@@ -6,10 +6,12 @@ use cedar_policy::RestrictedExpression as Value;
 use contracts::{
     facts::StepFacts,
     limit::{InputValue, LimitStanding, LocalTime},
+    visible::NormalizedValue,
 };
 
 use crate::{
     engine::Engine,
+    overlay::context::cedar_value,
     request::{RequestBuildError, amount, pair, record, string_value},
 };
 
@@ -17,6 +19,8 @@ use crate::{
 #[derive(Debug, Default)]
 pub(crate) struct BundleFacts<'a> {
     pub inputs: BTreeMap<&'a str, &'a InputValue>,
+    /// One value of each input that the bundle makes visible.
+    pub visible: BTreeMap<&'a str, NormalizedValue>,
     pub time: Option<LocalTime>,
     pub limits: BTreeMap<&'a str, &'a LimitStanding>,
 }
@@ -29,6 +33,7 @@ impl Engine {
         let limits = limits.filter_map(|(name, _)| Some((name.as_str(), step.limits.get(name)?)));
         BundleFacts {
             inputs: inputs.collect(),
+            visible: BTreeMap::new(),
             time: step.time,
             limits: limits.collect(),
         }
@@ -39,9 +44,14 @@ impl BundleFacts<'_> {
     /// Returns the context attributes. A bundle that uses no inputs, time or limits gets none.
     pub(crate) fn attributes(&self) -> Result<Vec<(String, Value)>, RequestBuildError> {
         let mut fields = Vec::new();
-        if !self.inputs.is_empty() {
+        if !self.inputs.is_empty() || !self.visible.is_empty() {
             let inputs = self.inputs.iter();
-            let inputs = inputs.map(|(name, value)| pair(name, input_to_cedar(value)));
+            let mut inputs: Vec<_> = inputs
+                .map(|(name, value)| pair(name, input_to_cedar(value)))
+                .collect();
+            for (name, value) in &self.visible {
+                inputs.push(pair(name, cedar_value(value)?));
+            }
             fields.push(pair("inputs", record(inputs)?));
         }
         if let Some(LocalTime {

@@ -201,6 +201,7 @@ impl EvaluationContext<'_> {
                     let engine = evaluator.active_engine(&known.workspace, catalogue);
                     let (mut facts, mut verdicts) = (as_recorded(facts), BTreeMap::new());
                     if let Some(engine) = &engine {
+                        facts = engine.overlay.apply_to_plan(facts, &compiled.plan);
                         facts = with_budgets(engine, facts, record, ledger, now);
                         if !ledger.is_complete() {
                             return Vec::new();
@@ -310,6 +311,13 @@ impl EvaluationContext<'_> {
             None => facts,
         };
         let engine = evaluator.active_engine(&known.workspace, catalogue);
+        let planned = (&evaluated.compiled.plan, &evaluated.verdict.facts);
+        let facts = match &engine {
+            Some(engine) => engine
+                .overlay
+                .apply_to_step(facts, proposed.inputs, planned),
+            None => facts,
+        };
         let actor = &evaluated.verdict.facts.actor;
         let step = known.effective(proposed.step)?;
         let mut facts = match (&engine, record) {

@@ -58,7 +58,14 @@ fn step_share(execution: &ExecutionState, step: EffectiveStep<'_>, catalogue: &C
         .ok()
     };
     let current = step.facts().map(StepFacts::share);
-    let current = current.or_else(|| Some(unevaluated()?.share()));
+    let current = current.or_else(|| {
+        // The plan's facts include the labels of the policy bundle.
+        let mut facts = unevaluated()?;
+        facts
+            .labels
+            .extend(step.planned_facts()?.bundle_labels.iter().cloned());
+        Some(facts.share())
+    });
     // Fall back to the plan's facts, which contain the amount if it is a literal, even if other inputs are
     // unknown.
     current

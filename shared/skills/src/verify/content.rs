@@ -274,7 +274,7 @@ fn json_pointer(path: String, pointer: &str, errors: &mut Vec<ManifestError>) {
 }
 
 /// Returns true for a valid JSON pointer (RFC 6901, section 3).
-fn is_json_pointer(text: &str) -> bool {
+pub fn is_json_pointer(text: &str) -> bool {
     let escapes = || {
         text.split('~')
             .skip(1)

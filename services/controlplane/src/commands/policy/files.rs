@@ -1,7 +1,7 @@
 //! Reads and writes bundles, either as a directory of policy files or as a single file.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     ffi::OsStr,
     fs,
     io::Write as _,
@@ -12,6 +12,7 @@ use client::failure::Failure;
 use contracts::{
     bundle::{Bundle, Trust},
     limit::{InputType, Limit},
+    visible::VisibleInput,
     wording::edit_distance,
 };
 use serde::Serialize;
@@ -129,6 +130,8 @@ fn write_to(directory: &Path, bundle: &Bundle) -> std::io::Result<()> {
         thresholds,
         trust,
         inputs,
+        visible,
+        labels,
         limits,
         concurrency,
         time_zone,
@@ -138,6 +141,8 @@ fn write_to(directory: &Path, bundle: &Bundle) -> std::io::Result<()> {
         thresholds,
         trust,
         inputs,
+        visible,
+        labels,
         limits,
         concurrency,
         time_zone: time_zone.as_deref(),
@@ -156,6 +161,10 @@ struct Settings<'a> {
     trust: &'a Trust,
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     inputs: &'a BTreeMap<String, InputType>,
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    visible: &'a BTreeMap<String, VisibleInput>,
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    labels: &'a BTreeMap<String, BTreeSet<String>>,
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     limits: &'a BTreeMap<String, Limit>,
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]

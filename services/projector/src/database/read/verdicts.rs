@@ -25,6 +25,15 @@ pub const REEVALUATION_EVENTS: &[EventName] = &[
     EventName::StepStarted,
 ];
 
+/// [`REEVALUATION_EVENTS`], and the inputs of the steps that were evaluated again.
+pub const EVENTS_WITH_INPUTS: &[EventName] = &[
+    EventName::PlanCompiled,
+    EventName::PlanVerified,
+    EventName::StepProposed,
+    EventName::StepJudged,
+    EventName::StepStarted,
+];
+
 /// [`REEVALUATION_EVENTS`] without `PlanCompiled`, which is large.
 pub const EVENTS_WITHOUT_PLAN: &[EventName] = &[
     EventName::PlanVerified,

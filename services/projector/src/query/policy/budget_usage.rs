@@ -20,10 +20,14 @@ use journal::stored::Raw;
 use policy::{
     engine::Engine,
     limits::backtest::{PastStep, UsageByStep, required_time_range, simulate_usage},
+    overlay::Overlay,
 };
 use tokio::task::spawn_blocking;
 
-use super::{evaluated_at, last_verdict, latest_reevaluations, step_start_times};
+use super::{
+    candidate_facts::CandidateFacts, evaluated_at, last_verdict, latest_reevaluations,
+    reevaluate::plan_of, step_start_times,
+};
 use crate::{
     api::Api,
     database::read::{
@@ -74,7 +78,7 @@ impl BudgetData {
     pub async fn load(
         api: &Api,
         hash: Digest,
-        bundle: &Bundle,
+        (bundle, overlay): (&Bundle, &Arc<Overlay>),
         workspace: &WorkspaceId,
         executions: &[RecordedExecution],
     ) -> Result<Self, Problem> {
@@ -100,6 +104,11 @@ impl BudgetData {
         let skills = limits.filter_map(|of| of.split('/').next()?.parse().ok());
         let skills: BTreeSet<SkillKey> = skills.collect();
         let (mut steps, mut seen) = (Vec::new(), BTreeSet::new());
+        let events = if overlay.is_empty() {
+            EVENTS_WITHOUT_PLAN
+        } else {
+            CandidateFacts::required_events(overlay)
+        };
         for skill in skills {
             let of = ExecutionFilter {
                 skill: Some(skill),
@@ -107,10 +116,7 @@ impl BudgetData {
             };
             let mut after: Option<ExecutionCursor> = None;
             loop {
-                let found = api
-                    .reader
-                    .verdicts(EVENTS_WITHOUT_PLAN, &of, after, PAGE)
-                    .await?;
+                let found = api.reader.verdicts(events, &of, after, PAGE).await?;
                 after = found.executions.last().map(|last| last.cursor);
                 // Skip duplicates, because an execution that uses several of the skills is returned once for each.
                 let new = found.executions.into_iter();
@@ -118,8 +124,12 @@ impl BudgetData {
                 if seen.len() > EXECUTIONS_MAX {
                     return Ok(Self::TooMany);
                 }
-                let read =
-                    spawn_blocking(move || new.iter().flat_map(steps_of).collect::<Vec<_>>());
+                let overlay = Arc::clone(overlay);
+                let read = spawn_blocking(move || {
+                    new.iter()
+                        .flat_map(|it| steps_of(it, &overlay))
+                        .collect::<Vec<_>>()
+                });
                 steps.extend(read.await.map_err(|_| Problem::of(Code::Internal))?);
                 if !found.more {
                     break;
@@ -182,21 +192,20 @@ impl UsageCache {
 }
 
 /// Returns the steps of an execution, each with its latest verdict.
-fn steps_of(execution: &RecordedExecution) -> Vec<PastStep> {
+fn steps_of(execution: &RecordedExecution, overlay: &Overlay) -> Vec<PastStep> {
     let events: Vec<RecordedEvent> = execution.events.iter().flat_map(Raw::decode).collect();
     let Some(verified) = last_verdict(&events) else {
         return Vec::new();
     };
     let (reevaluated, started) = (latest_reevaluations(&events), step_start_times(&events));
-    let plan = Arc::new(verified.facts.clone());
-    let steps = verified.facts.steps.iter().filter_map(|(id, facts)| {
+    let derived = plan_of(&events, verified)
+        .and_then(|plan| CandidateFacts::derive(overlay, &events, verified, plan));
+    let candidate = derived.unwrap_or_else(|| CandidateFacts::recorded(&events, verified));
+    let plan = Arc::new(candidate.plan);
+    let steps = plan.steps.iter().filter_map(|(id, facts)| {
         let first = verified.steps.get(id)?;
-        let (facts, at, recorded) = match reevaluated.get(id) {
-            Some(reevaluated) => (
-                &reevaluated.facts,
-                reevaluated.judged_at,
-                &reevaluated.verdict,
-            ),
+        let (facts, at, recorded) = match candidate.reevaluated.get(id).zip(reevaluated.get(id)) {
+            Some((facts, verdict)) => (facts, verdict.judged_at, &verdict.verdict),
             None => (facts, verified.verified_at, first),
         };
         let start = started.get(id).copied();

@@ -23,19 +23,21 @@ use policy::{
     engine::Engine,
     evaluation::{evaluate_plan, evaluate_step},
     limits::backtest::UsageByStep,
+    overlay::Overlay,
 };
 use tokio::time::Instant;
 
 use super::{
-    budget_usage::BudgetData, evaluated_at, last_verdict, latest_reevaluations, reevaluate,
-    step_start_times,
+    budget_usage::BudgetData, candidate_facts::CandidateFacts, evaluated_at, last_verdict,
+    latest_reevaluations, reevaluate, step_start_times,
 };
 use crate::{
     api::Api,
     database::read::{
         executions::{ExecutionCursor, ExecutionFilter, TimeRange},
-        verdicts::{REEVALUATION_EVENTS, RecordedExecution},
+        verdicts::RecordedExecution,
     },
+    payload_access::{PayloadAccess, Target},
     query::{Findings, cursor::ListId, execution},
 };
 
@@ -66,6 +68,12 @@ pub async fn simulate(
     );
     findings.finish()?;
     let hash = hash.map_err(|_| Problem::of(Code::Internal))?;
+    // Loading the bundle reports the errors of an invalid overlay.
+    let overlay = Arc::new(Overlay::of(&input.bundle).unwrap_or_default());
+    if overlay.reads_inputs() {
+        // The simulated verdicts would reveal any input to the author of the bundle.
+        PayloadAccess::of(principal).read(None, Target::Any)?;
+    }
     api.read_position.wait_for(input.at_least.as_ref()).await?;
     let execution_filter = ExecutionFilter {
         ids: input.execution_id.into_iter().collect(),
@@ -79,7 +87,12 @@ pub async fn simulate(
     let permit = api.engines.acquire_for_simulation(principal).await?;
     let found = api
         .reader
-        .verdicts(REEVALUATION_EVENTS, &execution_filter, after, limit)
+        .verdicts(
+            CandidateFacts::required_events(&overlay),
+            &execution_filter,
+            after,
+            limit,
+        )
         .await?;
     let is_filtered =
         execution_filter.skill.is_some() || execution_filter.created != TimeRange::default();
@@ -92,7 +105,8 @@ pub async fn simulate(
     }
     let (executions, more) = (found.executions, found.more);
     let workspace = &principal.workspace;
-    let budget_data = BudgetData::load(api, hash, &input.bundle, workspace, &executions).await?;
+    let budget_data =
+        BudgetData::load(api, hash, (&input.bundle, &overlay), workspace, &executions).await?;
     let usage_cache = Arc::clone(&api.engines.budget_cache);
     let evaluate_page = move |engine: &Engine| {
         let candidate = CandidateBundle {
@@ -206,15 +220,17 @@ impl CandidateBundle<'_> {
             ));
         }
         let (reevaluated, started) = (latest_reevaluations(events), step_start_times(events));
-        let mut facts = verified.facts.clone();
+        let Some(CandidateFacts {
+            plan: mut facts,
+            reevaluated: later_facts,
+        }) = CandidateFacts::derive(self.engine.overlay(), events, verified, plan)
+        else {
+            return Some(Err("the inputs of a step are unreadable"));
+        };
         let mut last = BTreeMap::new();
         for (id, first) in &mut facts.steps {
-            let (step, at, policy) = match reevaluated.get(id) {
-                Some(reevaluated) => (
-                    &reevaluated.facts,
-                    reevaluated.judged_at,
-                    reevaluated.policy_version,
-                ),
+            let (step, at, policy) = match later_facts.get(id).zip(reevaluated.get(id)) {
+                Some((step, verdict)) => (step, verdict.judged_at, verdict.policy_version),
                 None => (&*first, verified.verified_at, verified.policy_version),
             };
             let at = evaluated_at(step, at, started.get(id).copied());

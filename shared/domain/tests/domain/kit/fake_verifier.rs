@@ -171,6 +171,9 @@ pub fn step_facts(step: &PlanStep, inputs_known: bool) -> StepFacts {
     StepFacts {
         other_payments: None,
         requires_approval: false,
+        bundle_labels: BTreeSet::new(),
+        bundle_inputs: BTreeMap::new(),
+        flow: None,
         uses: step.uses.clone(),
         action: step.action.clone(),
         publisher: "acme".to_owned(),

@@ -1,0 +1,122 @@
+//! Finds mistakes in a bundle's `visible` and `labels` that would make a rule match less than its author expects.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use contracts::{
+    bundle::Bundle,
+    operations::action::ActionSummary,
+    wording::{edit_distance, sanitize_text},
+};
+use policy::{engine::Engine, facts::RISK_LABELS};
+use serde_json::Value;
+
+/// Returns the skills and actions that `visible` and `labels` refer to, each with the setting that does.
+pub(super) fn referenced_names(bundle: &Bundle) -> impl Iterator<Item = (String, String)> {
+    let visible = bundle.visible.iter().flat_map(|(name, input)| {
+        let scopes = input.from.keys();
+        scopes.map(move |of| (format!("visible input `{name}`"), of.clone()))
+    });
+    visible.chain(
+        bundle
+            .labels
+            .keys()
+            .map(|of| ("`labels`".to_owned(), of.clone())),
+    )
+}
+
+pub(super) fn warnings(
+    engine: &Engine,
+    bundle: &Bundle,
+    installed: &[ActionSummary],
+) -> Vec<String> {
+    let mut warnings = misspelled_labels(bundle);
+    let read: BTreeSet<&str> = engine.referenced_inputs().map(|(_, name)| name).collect();
+    for (name, input) in &bundle.visible {
+        let is_budget_key = bundle.limits.values().any(|it| it.by.contains(name));
+        if !read.contains(name.as_str()) && !is_budget_key {
+            warnings.push(format!(
+                "no policy reads `context.inputs.{name}`, so the visible input has no effect"
+            ));
+        }
+        warnings.extend(unknown_fields(name, &input.from, installed));
+    }
+    warnings
+}
+
+fn misspelled_labels(bundle: &Bundle) -> Vec<String> {
+    let labels: BTreeSet<&String> = bundle.labels.values().flatten().collect();
+    let warning = |label: &String| {
+        let is_similar =
+            |known: &&str| *known != label && edit_distance(known, &label.to_lowercase()) <= 1;
+        let meant = RISK_LABELS.into_iter().find(is_similar)?;
+        Some(format!(
+            "the label `{}` has no built-in meaning: did you mean `{meant}`?",
+            sanitize_text(label)
+        ))
+    };
+    labels.into_iter().filter_map(warning).collect()
+}
+
+/// Returns a warning for each pointer that matches the input schema of none of its actions.
+fn unknown_fields(
+    name: &str,
+    from: &BTreeMap<String, BTreeSet<String>>,
+    installed: &[ActionSummary],
+) -> Vec<String> {
+    let mut warnings = Vec::new();
+    for (of, pointers) in from {
+        let actions = installed
+            .iter()
+            .filter(|it| it.uses == *of || it.skill_key.as_str() == of);
+        for pointer in pointers {
+            let alternatives = actions
+                .clone()
+                .map(|it| fields_instead_of(&it.input, pointer));
+            let Some(alternatives) = alternatives
+                .collect::<Option<Vec<_>>>()
+                .filter(|it| !it.is_empty())
+            else {
+                continue;
+            };
+            let closest = alternatives
+                .into_iter()
+                .flatten()
+                .min_by_key(|it| edit_distance(it, pointer));
+            let hint = closest.map_or_else(String::new, |it| {
+                format!(": did you mean `{}`?", sanitize_text(&it))
+            });
+            let pointer = sanitize_text(pointer);
+            warnings.push(format!(
+                "visible input `{name}` reads `{pointer}`, which is not an input of `{of}`{hint}"
+            ));
+        }
+    }
+    warnings
+}
+
+/// Returns the pointers that `schema` offers where `pointer` leaves it. Returns `None` if `pointer` may be valid.
+fn fields_instead_of(mut schema: &Value, pointer: &str) -> Option<Vec<String>> {
+    let mut parent = String::new();
+    for segment in pointer.split('/').skip(1) {
+        if let Some(items) = schema.get("items") {
+            if segment != "*" && segment.parse::<usize>().is_err() {
+                return Some(vec![format!("{parent}/*/{segment}")]);
+            }
+            schema = items;
+        } else {
+            let fields = schema.get("properties")?;
+            let Some(field) = fields.pointer(&format!("/{segment}")) else {
+                return Some(
+                    fields
+                        .as_object()?
+                        .keys()
+                        .map(|it| format!("{parent}/{it}"))
+                        .collect(),
+                );
+            };
+            schema = field;
+        }
+        parent = format!("{parent}/{segment}");
+    }
+    None
+}

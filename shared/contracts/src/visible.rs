@@ -1,0 +1,104 @@
+//! Inputs that a policy bundle makes visible to its own policies, and the values that a step has for them.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+/// An input that policies read as `context.inputs.<name>`, without a change to any manifest.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub struct VisibleInput {
+    #[serde(rename = "type")]
+    pub kind: ValueType,
+    /// JSON pointers into a step's inputs, by `skill.key` or `skill.key/action`. The segment `*` matches every item
+    /// of a list.
+    pub from: BTreeMap<String, BTreeSet<String>>,
+    /// For the type `path`: the directory that the tool resolves relative paths against. Without it, a relative
+    /// path is unreadable.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub base: Option<String>,
+}
+
+/// How the values of a visible input are parsed and normalized.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum ValueType {
+    String,
+    Integer,
+    Boolean,
+    /// A POSIX file path.
+    Path,
+    /// An absolute URL.
+    Url,
+    /// One or more email addresses.
+    Email,
+    /// A shell script, or a list that contains a program and its arguments.
+    Command,
+}
+
+/// What a step's inputs contain for one visible input.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct InputReading {
+    /// The values that could be read. Policy is evaluated once for each.
+    pub values: Vec<LocatedValue>,
+    /// The first value that could not be read, if any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unreadable: Option<UnreadableValue>,
+}
+
+/// A value and its location.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct LocatedValue {
+    /// A JSON pointer into the step's inputs.
+    pub at: String,
+    pub value: NormalizedValue,
+}
+
+/// A value in the form that policies see.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum NormalizedValue {
+    String(String),
+    Integer(i64),
+    Boolean(bool),
+    Path(String),
+    Url(String),
+    Email(String),
+    /// One command of a script: the program, followed by its arguments.
+    Command(Vec<String>),
+}
+
+/// A value that policy cannot evaluate.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct UnreadableValue {
+    /// A JSON pointer into the step's inputs.
+    pub at: String,
+    /// The problem with the value. It never quotes the value.
+    pub cause: String,
+}
+
+impl NormalizedValue {
+    /// Returns the value as one string. The words of a command are quoted if they would otherwise be ambiguous.
+    pub fn text(&self) -> String {
+        let quote = |word: &String| {
+            let is_special = |c: char| c.is_whitespace() || matches!(c, '\'' | '"' | '\\');
+            if word.is_empty() || word.contains(is_special) {
+                format!("'{}'", word.replace('\'', r"'\''"))
+            } else {
+                word.clone()
+            }
+        };
+        match self {
+            Self::String(text) | Self::Path(text) | Self::Url(text) | Self::Email(text) => {
+                text.clone()
+            }
+            Self::Integer(value) => value.to_string(),
+            Self::Boolean(value) => value.to_string(),
+            Self::Command(words) => words.iter().map(quote).collect::<Vec<_>>().join(" "),
+        }
+    }
+}

@@ -1,0 +1,165 @@
+//! The labels and visible inputs that a bundle adds to what the manifests declare.
+//!
+//! * `check`: validates them
+//! * `extract`: finds the values of an input in a step's inputs
+//! * `path`, `url`, `email`, `command`: the normalized form of each type
+//! * `context`: the Cedar types and values
+//! * `rulings`: evaluates a step once for each value
+
+pub(crate) mod check;
+mod command;
+pub(crate) mod context;
+mod email;
+mod extract;
+mod path;
+pub(crate) mod rulings;
+mod url;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use compiler::binding::{self, BindingForms};
+use contracts::{
+    bundle::Bundle,
+    facts::{Facts, StepFacts},
+    ids::{ActionName, SkillKey},
+    plan::Plan,
+    visible::{InputReading, NormalizedValue, VisibleInput},
+};
+use serde_json::Value;
+
+use crate::{facts::pending_inputs, flow, request::resource_id};
+
+/// A bundle's `labels` and `visible`. Applying it to facts replaces what any other bundle added to them.
+#[derive(Debug, Clone, Default)]
+pub struct Overlay {
+    labels: BTreeMap<String, BTreeSet<String>>,
+    visible: BTreeMap<String, VisibleInput>,
+}
+
+impl Overlay {
+    /// Returns `None` if the bundle's labels or visible inputs are invalid.
+    pub fn of(bundle: &Bundle) -> Option<Self> {
+        check::findings(bundle).is_empty().then(|| Self {
+            labels: bundle.labels.clone(),
+            visible: bundle.visible.clone(),
+        })
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.labels.is_empty() && self.visible.is_empty()
+    }
+
+    /// Returns whether applying the overlay requires the inputs of steps.
+    pub fn reads_inputs(&self) -> bool {
+        !self.visible.is_empty()
+    }
+
+    pub(crate) fn names(&self) -> impl Iterator<Item = &String> {
+        self.visible.keys()
+    }
+
+    /// Applies the overlay to the facts of a plan before any step has run.
+    #[must_use]
+    pub fn apply_to_plan(&self, mut facts: Facts, plan: &Plan) -> Facts {
+        for planned in &plan.steps {
+            if let Some(step) = facts.steps.get_mut(&planned.id) {
+                step.bundle_inputs.clear();
+                if self.reads_inputs() {
+                    let inputs = binding::resolve_constants(BindingForms::All, &planned.with);
+                    step.bundle_inputs = self.read(step, &inputs, &pending_inputs(&planned.with));
+                }
+            }
+        }
+        self.relabel_plan(facts, plan)
+    }
+
+    /// Applies the overlay to the facts of a step whose inputs are all known. `planned` may come from another bundle.
+    #[must_use]
+    pub fn apply_to_step(
+        &self,
+        mut step: StepFacts,
+        inputs: &Value,
+        (plan, planned): (&Plan, &Facts),
+    ) -> StepFacts {
+        self.relabel(&mut step);
+        step.bundle_inputs = self.read(&step, inputs, &[]);
+        let flow = self
+            .changes_labels(planned)
+            .then(|| self.relabel_plan(planned.clone(), plan).flow);
+        step.flow = flow.filter(|it| *it != planned.flow);
+        step
+    }
+
+    fn changes_labels(&self, facts: &Facts) -> bool {
+        let mut steps = facts.steps.values();
+        steps.any(|step| self.added_labels(step) != step.bundle_labels)
+    }
+
+    fn relabel_plan(&self, mut facts: Facts, plan: &Plan) -> Facts {
+        if self.changes_labels(&facts) {
+            facts.steps.values_mut().for_each(|step| self.relabel(step));
+            facts.flow = flow::analyze(plan, &facts.steps);
+        }
+        facts
+    }
+
+    fn relabel(&self, step: &mut StepFacts) {
+        let added = self.added_labels(step);
+        step.labels.retain(|it| !step.bundle_labels.contains(it));
+        step.labels.extend(added.iter().cloned());
+        step.bundle_labels = added;
+    }
+
+    /// Returns the labels that this bundle assigns to the step and its manifest does not.
+    fn added_labels(&self, step: &StepFacts) -> BTreeSet<String> {
+        let is_added =
+            |it: &&String| !step.labels.contains(*it) || step.bundle_labels.contains(*it);
+        let assigned = entries_for(&self.labels, &step.uses.key, &step.action);
+        assigned.into_iter().filter(is_added).cloned().collect()
+    }
+
+    fn read(
+        &self,
+        step: &StepFacts,
+        inputs: &Value,
+        pending: &[String],
+    ) -> BTreeMap<String, InputReading> {
+        let readings = self.visible.iter().filter_map(|(name, input)| {
+            let pointers = entries_for(&input.from, &step.uses.key, &step.action);
+            Some((
+                name.clone(),
+                extract::read(input, &pointers, inputs, pending)?,
+            ))
+        });
+        extract::limit_combinations(readings.collect())
+    }
+
+    /// Returns the value of a visible input, if the step has exactly one and nothing unreadable.
+    pub(crate) fn single_value<'a>(
+        &self,
+        name: &str,
+        step: &'a StepFacts,
+    ) -> Option<&'a NormalizedValue> {
+        let reading = step.bundle_inputs.get(name)?;
+        let (first, others) = reading.values.split_first()?;
+        let is_single =
+            reading.unreadable.is_none() && others.iter().all(|it| it.value == first.value);
+        (is_single && self.visible.contains_key(name)).then_some(&first.value)
+    }
+}
+
+/// Returns the entries for an action, together with those for its whole skill.
+pub fn entries_for<'a>(
+    entries: &'a BTreeMap<String, BTreeSet<String>>,
+    skill: &SkillKey,
+    action: &ActionName,
+) -> BTreeSet<&'a String> {
+    if entries.is_empty() {
+        return BTreeSet::new();
+    }
+    let found = [
+        entries.get(skill.as_str()),
+        entries.get(&resource_id(skill, action)),
+    ];
+    found.into_iter().flatten().flatten().collect()
+}

@@ -1,0 +1,128 @@
+//! The Cedar types and values of visible inputs.
+
+use std::iter::once;
+
+use cedar_policy::RestrictedExpression as Value;
+use contracts::visible::{NormalizedValue, ValueType};
+use url::Url;
+
+use super::url::is_ip_address;
+use crate::request::{RequestBuildError, pair, record, string_value};
+
+pub(crate) const fn cedar_type(kind: ValueType) -> &'static str {
+    match kind {
+        ValueType::String => "String",
+        ValueType::Integer => "Long",
+        ValueType::Boolean => "Bool",
+        ValueType::Path => {
+            "{ text: String, within: Set<String>, parts: Set<String>, extension: String }"
+        }
+        ValueType::Url => {
+            "{ text: String, scheme: String, host: String, domains: Set<String>, isIp: Bool, port: Long, \
+             path: String, query: String }"
+        }
+        ValueType::Email => "{ text: String, domain: String, domains: Set<String> }",
+        ValueType::Command => {
+            "{ text: String, program: String, subcommand: String, arguments: Set<String>, options: Set<String> }"
+        }
+    }
+}
+
+pub(crate) fn cedar_value(value: &NormalizedValue) -> Result<Value, RequestBuildError> {
+    let fields = match value {
+        NormalizedValue::String(text) => return Ok(string_value(text)),
+        NormalizedValue::Integer(value) => return Ok(Value::new_long(*value)),
+        NormalizedValue::Boolean(value) => return Ok(Value::new_bool(*value)),
+        NormalizedValue::Path(path) => path_fields(path),
+        NormalizedValue::Url(url) => {
+            url_fields(&Url::parse(url).map_err(|error| RequestBuildError::new(&error))?)
+        }
+        NormalizedValue::Email(address) => {
+            let domain = address.rsplit('@').next().unwrap_or_default();
+            vec![
+                pair("domain", string_value(domain)),
+                pair("domains", domains(domain)),
+            ]
+        }
+        NormalizedValue::Command(words) => command_fields(words),
+    };
+    record(once(pair("text", string_value(&value.text()))).chain(fields))
+}
+
+fn path_fields(path: &str) -> Vec<(String, Value)> {
+    let parents = path
+        .match_indices('/')
+        .filter_map(|(at, _)| path.get(..at.max(1)));
+    let lowercase = path.to_lowercase();
+    let name = lowercase.rsplit('/').next().unwrap_or_default();
+    let extension = name.rsplit_once('.').map_or("", |(_, extension)| extension);
+    vec![
+        pair("within", strings(parents.chain([path]))),
+        pair(
+            "parts",
+            strings(lowercase.split('/').filter(|it| !it.is_empty())),
+        ),
+        pair("extension", string_value(extension)),
+    ]
+}
+
+fn url_fields(url: &Url) -> Vec<(String, Value)> {
+    let host = url.host_str().unwrap_or_default();
+    vec![
+        pair("scheme", string_value(url.scheme())),
+        pair("host", string_value(host)),
+        pair("domains", domains(host)),
+        pair("isIp", Value::new_bool(is_ip_address(host))),
+        pair(
+            "port",
+            Value::new_long(url.port_or_known_default().unwrap_or(0).into()),
+        ),
+        pair("path", string_value(url.path())),
+        pair("query", string_value(url.query().unwrap_or_default())),
+    ]
+}
+
+/// Returns a host and all of its parent domains.
+fn domains(host: &str) -> Value {
+    let dots = host.match_indices('.').filter(|_| !is_ip_address(host));
+    strings(dots.filter_map(|(at, _)| host.get(at + 1..)).chain([host]))
+}
+
+fn command_fields(words: &[String]) -> Vec<(String, Value)> {
+    let word = |index: usize| string_value(words.get(index).map_or("", String::as_str));
+    let arguments = words.get(1..).unwrap_or_default();
+    let options = arguments
+        .iter()
+        .filter(|it| it.starts_with('-'))
+        .flat_map(|option| {
+            let name = option.split('=').next().unwrap_or_default();
+            // `-rf` is also `-r` and `-f`.
+            let letters = name.chars().skip(1).take_while(char::is_ascii_alphanumeric);
+            letters
+                .map(|letter| format!("-{letter}"))
+                .chain([name.to_owned()])
+        });
+    vec![
+        pair("program", word(0)),
+        pair("subcommand", word(1)),
+        pair("arguments", strings(arguments)),
+        pair("options", strings(options)),
+    ]
+}
+
+fn strings(items: impl IntoIterator<Item = impl AsRef<str>>) -> Value {
+    Value::new_set(items.into_iter().map(|it| string_value(it.as_ref())))
+}
+
+/// Returns a value of the type, for validating a bundle's schema.
+pub(crate) fn sample(kind: ValueType) -> NormalizedValue {
+    match kind {
+        ValueType::String => NormalizedValue::String(String::new()),
+        ValueType::Integer => NormalizedValue::Integer(1),
+        ValueType::Boolean => NormalizedValue::Boolean(true),
+        ValueType::Path => NormalizedValue::Path("/a".to_owned()),
+        ValueType::Url => NormalizedValue::Url("https://example.com/".to_owned()),
+        ValueType::Email => NormalizedValue::Email("a@example.com".to_owned()),
+        ValueType::Command => NormalizedValue::Command(vec!["a".to_owned(), "-b".to_owned()]),
+    }
+}

@@ -1,0 +1,231 @@
+//! Finds and normalizes the values of a visible input.
+//!
+//! A missing field, `null` and an empty list have no value. Anything else that cannot be normalized is recorded as
+//! unreadable, because omitting it would let it pass a `forbid` policy.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use contracts::{
+    canonical::decimal,
+    visible::{
+        InputReading, LocatedValue, NormalizedValue, UnreadableValue, ValueType, VisibleInput,
+    },
+};
+use serde_json::{Map, Value};
+
+use super::{command, email, path, url};
+use crate::facts::is_lookalike;
+
+/// The maximum number of values of one input, and of combinations of the values of several inputs. Policy is
+/// evaluated once for each.
+const VALUES_MAX: usize = 64;
+
+/// The maximum combined size of an input's values. Every verdict records them.
+const BYTES_MAX: usize = 16 * 1024;
+
+const TOO_MANY: &str = "the step has more than 64 values to evaluate; split the call";
+const TOO_LONG: &str = "the input is longer than 16 KiB";
+const WRONG_STRUCTURE: &str = "it does not have the structure that the policy expects";
+
+/// Returns the values at `pointers`. Returns `None` if there are none, or if some depend on the `pending` inputs.
+pub(super) fn read(
+    input: &VisibleInput,
+    pointers: &BTreeSet<&String>,
+    inputs: &Value,
+    pending: &[String],
+) -> Option<InputReading> {
+    let segments =
+        |pointer: &'_ &'_ String| pointer.split('/').skip(1).map(str::to_owned).collect();
+    let pointers: Vec<Vec<String>> = pointers.iter().map(segments).collect();
+    let mut reader = Reader {
+        input,
+        pointers: &pointers,
+        pending,
+        is_pending: false,
+        bytes: 0,
+        reading: InputReading::default(),
+    };
+    for pointer in &pointers {
+        reader.follow(inputs, "", pointer, 0);
+    }
+    (!reader.is_pending && reader.reading != InputReading::default()).then_some(reader.reading)
+}
+
+/// Keeps only the first value of each input if the inputs have too many combinations of values.
+pub(super) fn limit_combinations(
+    mut readings: BTreeMap<String, InputReading>,
+) -> BTreeMap<String, InputReading> {
+    let counts = readings.values().map(|it| it.values.len().max(1));
+    if counts.fold(1, usize::saturating_mul) > VALUES_MAX {
+        for reading in readings.values_mut() {
+            if let Some(dropped) = reading.values.get(1) {
+                let (at, cause) = (dropped.at.clone(), TOO_MANY.to_owned());
+                reading
+                    .unreadable
+                    .get_or_insert(UnreadableValue { at, cause });
+            }
+            reading.values.truncate(1);
+        }
+    }
+    readings
+}
+
+struct Reader<'a> {
+    input: &'a VisibleInput,
+    /// The segments of each pointer, still escaped.
+    pointers: &'a [Vec<String>],
+    pending: &'a [String],
+    is_pending: bool,
+    bytes: usize,
+    reading: InputReading,
+}
+
+impl Reader<'_> {
+    /// Follows the segments of `pointer` from `depth` on. `value` is located at `at`.
+    fn follow(&mut self, value: &Value, at: &str, pointer: &[String], depth: usize) {
+        if self.pending.iter().any(|it| it == at) {
+            self.is_pending = true;
+            return;
+        }
+        match (value, pointer.get(depth).map(String::as_str)) {
+            (Value::Null, _) => {}
+            (Value::Array(words), None) if self.input.kind == ValueType::Command => {
+                self.read_words(words, at);
+            }
+            (Value::Array(items), None | Some("*")) => {
+                for (index, item) in items.iter().enumerate() {
+                    if self.is_full() {
+                        break;
+                    }
+                    self.follow(item, &format!("{at}/{index}"), pointer, depth + 1);
+                }
+            }
+            (Value::Array(items), Some(segment)) => match segment
+                .parse::<usize>()
+                .map(|it| items.get(it))
+            {
+                Ok(Some(item)) => self.follow(item, &format!("{at}/{segment}"), pointer, depth + 1),
+                Ok(None) => {}
+                Err(_) => self.reject(at, WRONG_STRUCTURE),
+            },
+            (Value::Object(fields), Some(segment))
+                if segment != "*" && !fields.contains_key("$secret") =>
+            {
+                let (name, at) = (unescape(segment), format!("{at}/{segment}"));
+                if self.has_lookalike(fields, &name, depth) {
+                    self.reject(&at, "another field has almost the same name");
+                }
+                if let Some(field) = fields.get(&name) {
+                    self.follow(field, &at, pointer, depth + 1);
+                }
+            }
+            (_, Some(_)) => self.reject(at, WRONG_STRUCTURE),
+            (_, None) => {
+                if let Err(cause) = self.read_value(value, at) {
+                    self.reject(at, cause);
+                }
+            }
+        }
+    }
+
+    /// Returns whether a tool could use another field instead of `name`. Fields that the input also reads do not count.
+    fn has_lookalike(&self, fields: &Map<String, Value>, name: &str, depth: usize) -> bool {
+        let is_read = |other: &str| {
+            let mut segments = self.pointers.iter().filter_map(|it| it.get(depth));
+            segments.any(|it| unescape(it) == other)
+        };
+        fields
+            .keys()
+            .any(|other| is_lookalike(other, name) && !is_read(other))
+    }
+
+    fn read_value(&mut self, value: &Value, at: &str) -> Result<(), &'static str> {
+        let text = || match value.as_str() {
+            Some(text) if text.len() > BYTES_MAX => Err(TOO_LONG),
+            Some(text) if decimal::digits(text).is_none() => Ok(text),
+            Some(_) | None => Err("it is not a string"),
+        };
+        let normalized = match self.input.kind {
+            ValueType::String => NormalizedValue::String(text()?.to_owned()),
+            ValueType::Integer => {
+                NormalizedValue::Integer(value.as_i64().ok_or("it is not an integer")?)
+            }
+            ValueType::Boolean => {
+                NormalizedValue::Boolean(value.as_bool().ok_or("it is not a boolean")?)
+            }
+            ValueType::Path => {
+                NormalizedValue::Path(path::normalize(text()?, self.input.base.as_deref())?)
+            }
+            ValueType::Url => NormalizedValue::Url(url::normalize(text()?)?),
+            ValueType::Email => {
+                for address in email::addresses(text()?) {
+                    match address {
+                        Ok(address) => self.add(at, NormalizedValue::Email(address)),
+                        Err(cause) => self.reject(at, cause),
+                    }
+                }
+                return Ok(());
+            }
+            ValueType::Command => {
+                self.add_script(at, command::parse_script(text()?));
+                return Ok(());
+            }
+        };
+        self.add(at, normalized);
+        Ok(())
+    }
+
+    /// Reads a command that is given as a program and its arguments.
+    fn read_words(&mut self, words: &[Value], at: &str) {
+        let prefix = format!("{at}/");
+        self.is_pending |= self.pending.iter().any(|it| it.starts_with(&prefix));
+        let words: Option<Vec<&str>> = words.iter().map(Value::as_str).collect();
+        match words {
+            None => self.reject(at, "it is not a list of strings"),
+            Some(words) if words.iter().map(|it| it.len() + 1).sum::<usize>() > BYTES_MAX => {
+                self.reject(at, TOO_LONG);
+            }
+            Some(words) => self.add_script(at, command::parse_words(&words)),
+        }
+    }
+
+    fn add_script(&mut self, at: &str, script: command::Script) {
+        if let Some(cause) = script.incomplete {
+            self.reject(at, cause);
+        }
+        for words in script.commands {
+            self.add(at, NormalizedValue::Command(words));
+        }
+    }
+
+    fn add(&mut self, at: &str, value: NormalizedValue) {
+        self.bytes += value.text().len();
+        if self.bytes > BYTES_MAX {
+            self.reject(at, TOO_LONG);
+        } else if self.reading.values.len() == VALUES_MAX {
+            self.reject(at, TOO_MANY);
+        } else {
+            let at = at.to_owned();
+            self.reading.values.push(LocatedValue { at, value });
+        }
+    }
+
+    fn reject(&mut self, at: &str, cause: &str) {
+        self.reading
+            .unreadable
+            .get_or_insert_with(|| UnreadableValue {
+                at: at.to_owned(),
+                cause: cause.to_owned(),
+            });
+    }
+
+    /// Returns whether further values cannot change the result.
+    fn is_full(&self) -> bool {
+        let is_at_limit = self.reading.values.len() == VALUES_MAX || self.bytes > BYTES_MAX;
+        self.is_pending || (is_at_limit && self.reading.unreadable.is_some())
+    }
+}
+
+fn unescape(segment: &str) -> String {
+    segment.replace("~1", "/").replace("~0", "~")
+}

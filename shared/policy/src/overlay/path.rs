@@ -1,0 +1,51 @@
+//! Normalizes POSIX paths, without access to a file system. A path that tools interpret in different ways is rejected.
+
+use unicode_normalization::UnicodeNormalization as _;
+
+/// The maximum number of names in a path. Policies see every parent directory, which takes quadratic space.
+const DEPTH_MAX: usize = 64;
+
+/// Returns the absolute path, in Unicode NFC and without `.`, `..` and repeated or trailing slashes.
+pub(super) fn normalize(text: &str, base: Option<&str>) -> Result<String, &'static str> {
+    let is_trimmed = |c: char| c.is_whitespace() || matches!(c, '"' | '\'' | '\u{feff}');
+    let lowercase = text.to_ascii_lowercase();
+    if text.contains(|c: char| c.is_control() || c == '\\') {
+        return Err("the path contains a backslash or a control character");
+    }
+    if text.starts_with(is_trimmed) || text.ends_with(is_trimmed) {
+        return Err("the path starts or ends with a space or a quote");
+    }
+    if ["%2e", "%2f", "%5c", "%25"]
+        .iter()
+        .any(|it| lowercase.contains(it))
+    {
+        return Err("the path is percent-encoded");
+    }
+    if text.contains("${") || text.contains("$(") {
+        return Err("the path contains a variable");
+    }
+    let base = match base {
+        _ if text.starts_with('/') => "",
+        Some(base) if is_plain_relative(text) => base,
+        Some(_) | None => return Err("the path is not absolute; start it with `/`"),
+    };
+    let mut names = Vec::new();
+    for name in base.split('/').chain(text.split('/')) {
+        match name {
+            "" | "." => {}
+            ".." => drop(names.pop()),
+            name => names.push(name),
+        }
+    }
+    if names.len() > DEPTH_MAX {
+        return Err("the path is more than 64 directories deep");
+    }
+    Ok(format!("/{}", names.join("/")).nfc().collect())
+}
+
+/// Returns false for what a tool may treat as a home directory, variable, option, drive, URL or JSON document.
+fn is_plain_relative(text: &str) -> bool {
+    let first = text.split('/').next().unwrap_or_default();
+    let is_plain = |c: char| c.is_alphanumeric() || matches!(c, '.' | '_');
+    text.is_empty() || (first.starts_with(is_plain) && !first.contains(':'))
+}

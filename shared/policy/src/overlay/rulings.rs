@@ -1,0 +1,190 @@
+//! Evaluates a step once for each combination of the values of its visible inputs. The strictest result applies.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use contracts::{
+    facts::{Amount, Facts, StepFacts},
+    plan::Verdict,
+    visible::{InputReading, ValueType},
+};
+
+use crate::{
+    dependencies::InputFact,
+    engine::{Engine, Ruling},
+    request::RequestBuildError,
+};
+
+/// The maximum number of values that a reason lists.
+const LISTED_MAX: usize = 3;
+
+/// The index of one value of each input.
+type Combination<'a> = BTreeMap<&'a str, usize>;
+
+impl Engine {
+    /// Like [`Self::evaluate_policies`], for all values of the visible inputs that the step's policies read.
+    pub(crate) fn evaluate_values(
+        &self,
+        facts: &Facts,
+        moved: Option<&Amount>,
+        step: &StepFacts,
+        provisional: bool,
+    ) -> Result<Ruling, RequestBuildError> {
+        let readings = step
+            .bundle_inputs
+            .iter()
+            .map(|(name, it)| (name.as_str(), it));
+        let readings: BTreeMap<&str, &InputReading> = readings
+            .filter(|(name, _)| {
+                self.overlay.visible.contains_key(*name) && self.reads(step, &fact(name))
+            })
+            .collect();
+        let mut rulings = Vec::new();
+        for combination in combinations(&readings) {
+            let mut bundle_facts = self.bundle_facts(step);
+            let values = combination.iter().filter_map(|(name, index)| {
+                Some((*name, readings.get(name)?.values.get(*index)?.value.clone()))
+            });
+            bundle_facts.visible = values.collect();
+            let ruling =
+                self.evaluate_policies(facts, moved, (step, &bundle_facts), provisional)?;
+            rulings.push((combination, ruling));
+        }
+        let causes = describe_causes(&readings, &rulings);
+        let mut ruling = strictest(rulings.into_iter().map(|(_, ruling)| ruling).collect());
+        ruling.reasons.extend(causes);
+        for (name, reading) in readings {
+            self.apply_unreadable(&mut ruling, step, name, reading);
+        }
+        Ok(ruling)
+    }
+
+    /// Tightens a ruling for a value that policy could not evaluate. The value might match any policy that reads the
+    /// input, so the approval requirements of all of them apply.
+    fn apply_unreadable(
+        &self,
+        ruling: &mut Ruling,
+        step: &StepFacts,
+        name: &str,
+        reading: &InputReading,
+    ) {
+        let Some(unreadable) = &reading.unreadable else {
+            return;
+        };
+        let (fact, input) = (fact(name), self.overlay.visible.get(name));
+        // Many ordinary scripts cannot be analyzed in full, so an approver may decide on them.
+        let is_command = input.is_some_and(|it| it.kind == ValueType::Command);
+        let dependent = self
+            .find_dependent_policy(&fact, step, ruling)
+            .filter(|_| !is_command)
+            .map(str::to_owned);
+        let (at, cause) = (&unreadable.at, &unreadable.cause);
+        let (verdict, reason) = match &dependent {
+            Some(id) => (
+                Verdict::Blocked,
+                format!("policy `{id}` cannot check the input `{at}`: {cause}"),
+            ),
+            None => (
+                Verdict::Assist,
+                format!("policy cannot fully check the input `{at}`: {cause}"),
+            ),
+        };
+        ruling.verdict = ruling.verdict.max(verdict);
+        ruling.reasons.insert(0, reason);
+        ruling.denied_by.extend(dependent);
+        let applicable = self
+            .applicable_policies(&step.uses.key, &step.action)
+            .into_iter();
+        let reading = applicable.filter(|id| {
+            self.policies
+                .get(*id)
+                .is_some_and(|it| !it.reads.is_disjoint(&fact))
+        });
+        ruling.constraining.extend(reading.map(str::to_owned));
+        ruling.is_mixed = true;
+    }
+}
+
+fn fact(name: &str) -> BTreeSet<InputFact> {
+    BTreeSet::from([InputFact::Input(name.to_owned())])
+}
+
+/// Returns at least one combination. An input without values is absent from all of them.
+fn combinations<'a>(readings: &BTreeMap<&'a str, &InputReading>) -> Vec<Combination<'a>> {
+    let mut all = vec![Combination::new()];
+    for (name, reading) in readings.iter().filter(|(_, it)| !it.values.is_empty()) {
+        let extend = |earlier: Combination<'a>| {
+            (0..reading.values.len()).map(move |index| {
+                let mut combination = earlier.clone();
+                combination.insert(name, index);
+                combination
+            })
+        };
+        all = all.into_iter().flat_map(extend).collect();
+    }
+    all
+}
+
+/// Merges the rulings. Only the strictest ones explain the result, but the annotations of all of them apply.
+fn strictest(rulings: Vec<Ruling>) -> Ruling {
+    let verdict = rulings.iter().map(|it| it.verdict).max();
+    let mut merged = Ruling::empty(verdict.unwrap_or(Verdict::Blocked));
+    merged.is_mixed = rulings
+        .iter()
+        .zip(rulings.iter().skip(1))
+        .any(|(a, b)| a.definite != b.definite);
+    for ruling in rulings {
+        merged.assisted_by.extend(ruling.assisted_by);
+        if ruling.verdict < merged.verdict {
+            merged.constraining.extend(ruling.definite);
+            continue;
+        }
+        merged.definite.extend(ruling.definite);
+        merged.provisional.extend(ruling.provisional);
+        merged.denied_by.extend(ruling.denied_by);
+        merged.automatic_by.extend(ruling.automatic_by);
+        for reason in ruling.reasons {
+            if !merged.reasons.contains(&reason) {
+                merged.reasons.push(reason);
+            }
+        }
+    }
+    merged
+}
+
+/// Locates the values that cause the strictest verdict, unless all values do. Reasons are visible without access to
+/// payloads, so they never quote a value.
+fn describe_causes(
+    readings: &BTreeMap<&str, &InputReading>,
+    rulings: &[(Combination<'_>, Ruling)],
+) -> Option<String> {
+    let verdict = rulings.iter().map(|(_, it)| it.verdict).max()?;
+    let mut locations = Vec::new();
+    for (name, reading) in readings {
+        let is_cause = |index: &usize| {
+            let mut with_value = rulings.iter().filter(|(it, _)| it.get(name) == Some(index));
+            with_value.all(|(_, it)| it.verdict == verdict)
+        };
+        let causes: Vec<usize> = (0..reading.values.len()).filter(is_cause).collect();
+        if causes.len() < reading.values.len() {
+            locations.extend(
+                causes
+                    .into_iter()
+                    .filter_map(|index| locate(reading, index)),
+            );
+        }
+    }
+    let others = locations.len().saturating_sub(LISTED_MAX);
+    locations.truncate(LISTED_MAX);
+    locations.extend((others > 0).then(|| format!("{others} more")));
+    (!locations.is_empty()).then(|| format!("the verdict is caused by {}", locations.join(", ")))
+}
+
+fn locate(reading: &InputReading, index: usize) -> Option<String> {
+    let at = &reading.values.get(index)?.at;
+    let shares_location = || reading.values.iter().map(|it| it.at == *at);
+    let number = shares_location().take(index + 1).filter(|it| *it).count();
+    Some(match shares_location().filter(|it| *it).count() {
+        1 => format!("the input `{at}`"),
+        total => format!("item {number} of {total} in the input `{at}`"),
+    })
+}
