@@ -385,6 +385,7 @@ impl BenchEnvironment {
                     roles: roles.iter().copied().collect(),
                     grants: BTreeSet::new(),
                     token_hash: token_hash(&token),
+                    added_at: None,
                     not_after: None,
                 });
                 identities.push(Identity {

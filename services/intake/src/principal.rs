@@ -59,6 +59,7 @@ pub(crate) async fn add(call: &Call<'_>, input: AddInput) -> Result<TokenOutput,
     }
     let committed = commit(call, id, |history, now| {
         let added = PrincipalAdded {
+            declared_at: None,
             principal_id: id.clone(),
             kind,
             source: PrincipalSource::Api,

@@ -110,6 +110,7 @@ async fn add_admin(
             return Ok(Vec::new());
         }
         let added = PrincipalAdded {
+            declared_at: None,
             principal_id: input.admin_id.clone(),
             kind,
             source: PrincipalSource::Api,

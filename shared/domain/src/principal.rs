@@ -49,6 +49,8 @@ pub struct Account {
     pub permissions: Permissions,
     pub tokens: BTreeMap<Digest, StoredToken>,
     pub added_at: Timestamp,
+    /// The `addedAt` of its entry in the principals file.
+    pub declared_at: Option<Timestamp>,
     /// The grants that the principal once held and no longer does.
     pub lost_grants: BTreeSet<String>,
 }
@@ -171,8 +173,14 @@ impl Account {
             permissions: event.permissions.clone(),
             tokens: event.tokens.iter().map(|it| (it.hash, *it)).collect(),
             added_at: event.added_at,
+            declared_at: event.declared_at,
             lost_grants: BTreeSet::new(),
         }
+    }
+
+    /// Returns whether an entry of the principals file with this `addedAt` belongs to a later principal.
+    pub fn is_replaced_by(&self, declared_at: Option<Timestamp>) -> bool {
+        declared_at > self.declared_at
     }
 
     fn change(&mut self, new: &Permissions) {
@@ -295,6 +303,7 @@ pub fn reinstate(
     now: Timestamp,
 ) -> Vec<Event> {
     let event = PrincipalAdded {
+        declared_at: None,
         principal_id: id.clone(),
         kind: ActorType::User,
         source: PrincipalSource::Provider,

@@ -166,6 +166,7 @@ fn credential(person: Person) -> Option<Credential> {
         roles: BTreeSet::new(),
         grants: grants.iter().map(ToString::to_string).collect(),
         token_hash: token_hash(&token_of(person)?),
+        added_at: None,
         not_after: None,
     })
 }

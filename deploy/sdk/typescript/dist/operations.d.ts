@@ -1632,6 +1632,22 @@ export interface TrustedPublisher {
 export interface Trust {
     publishers?: TrustedPublisher[];
 }
+/** How the values of a visible input are parsed and normalized. */
+export type ValueType = "string" | "integer" | "boolean" | "path" | "url" | "email" | "command";
+/** An input that policies read as `context.inputs.<name>`, without a change to any manifest. */
+export interface VisibleInput {
+    /**
+     * For the type `path`: the directory that the tool resolves relative paths against. Without it, a relative path is
+     * unreadable.
+     */
+    base?: string;
+    /**
+     * JSON pointers into a step's inputs, by `skill.key` or `skill.key/action`. The segment `*` matches every item of a
+     * list.
+     */
+    from: Record<string, string[]>;
+    type: ValueType;
+}
 /** A policy bundle. Its ID is the SHA-256 digest of its canonical JSON. */
 export interface Bundle {
     /**
@@ -1644,6 +1660,8 @@ export interface Bundle {
      * the inputs of its actions to these names.
      */
     inputs?: Record<string, InputType>;
+    /** Labels to add to those in the manifest, by `skill.key` or `skill.key/action`. */
+    labels?: Record<string, string[]>;
     /** Budgets: counts and sums over a time window. Policies read them as `context.limits.<name>`. */
     limits?: Record<string, Limit>;
     /** Cedar policies, keyed by file name. */
@@ -1655,6 +1673,8 @@ export interface Bundle {
     /** The time zone for `context.time` and budgets, such as `Europe/Berlin`. Defaults to UTC. */
     timeZone?: string;
     trust?: Trust;
+    /** Inputs that this bundle locates itself, by name. Policies and budgets use them like those in `inputs`. */
+    visible?: Record<string, VisibleInput>;
 }
 /** `controlPlane.policy.activate`: Activates a policy bundle. Not in the reference contract. */
 export interface PolicyActivateInput {

@@ -154,7 +154,7 @@ const SIGNS = { same: ' ', added: '+', removed: '−', skipped: '⋯' };
 /** Returns the diff of each policy file, and of the bundle's other content. */
 function textsOf(now: Bundle, before: Bundle): Record<string, Line[]> {
   const rest = ({ policies: _, schema = '', ...others }: Bundle) => ({
-    'thresholds and trust': printJson(others),
+    settings: printJson(others),
     schema,
   });
   const texts = (bundle: Bundle): Record<string, string> => ({ ...bundle.policies, ...rest(bundle) });

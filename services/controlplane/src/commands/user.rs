@@ -1,9 +1,10 @@
 //! `user add|list|change|rotate|revoke|reinstate`: manages the principals that may use the API.
 //!
 //! * [`target`]: whether a command edits the principals file or calls the API
-//! * [`file`]: editing the file
+//! * [`file`], [`confirmation`]: editing the file, and waiting until the change is recorded
 //! * [`list`], [`revoke`]: those commands
 
+mod confirmation;
 mod file;
 mod list;
 mod revoke;
@@ -31,7 +32,10 @@ use serde_json::json;
 use terminal::{screen::Screen, session::GlobalArgs};
 use tokio::time::sleep;
 
-use self::target::{Target, TargetArgs};
+use self::{
+    confirmation::confirm,
+    target::{Target, TargetArgs},
+};
 
 #[derive(Debug, clap::Subcommand)]
 pub enum Command {
@@ -188,6 +192,9 @@ async fn add(args: AddArgs, global: &GlobalArgs) -> Result<(), Failure> {
                 .await
                 .map(|it| it.principal);
             let is_revoked = recorded.as_ref().is_some_and(|it| it.revoked_at.is_some());
+            let is_reused = recorded
+                .as_ref()
+                .is_some_and(|it| it.source == PrincipalSource::File);
             let is_in_log = recorded.is_some_and(|it| it.source == PrincipalSource::Api);
             let is_new_workspace = api.is_none()
                 && location.belongs_to_context(global)
@@ -215,11 +222,12 @@ async fn add(args: AddArgs, global: &GlobalArgs) -> Result<(), Failure> {
                     roles,
                     grants,
                     token_hash: token_hash(&token),
+added_at: Some(System.now()),
                     not_after: args.expires,
                 }];
                 Ok(())
             })?;
-            if is_revoked {
+            if is_revoked || is_reused {
                 // The name is rejected until intake has recorded the change to the file.
                 sleep(PROPAGATION_DELAY_MAX).await;
             }
@@ -257,22 +265,28 @@ async fn change(args: ChangeArgs, global: &GlobalArgs) -> Result<(), Failure> {
             let output: ChangeOutput = api.call(OperationName::PrincipalChange, &input).await?;
             result = (output.principal.roles, output.principal.grants);
         }
-        Target::File(location, _) => location.edit(id, |credentials| {
-            for credential in credentials {
-                if let Some(roles) = &roles {
-                    credential.roles = roles.iter().copied().collect();
+        Target::File(location, api) => {
+            location.edit(id, |credentials| {
+                for credential in credentials {
+                    if let Some(roles) = &roles {
+                        credential.roles = roles.iter().copied().collect();
+                    }
+                    if let Some(grants) = &grants {
+                        credential.grants = grants.iter().cloned().collect();
+                    }
+                    require_permissions(&credential.roles, &credential.grants)?;
+                    result
+                        .0
+                        .extend(credential.roles.iter().map(ToString::to_string));
+                    result.1.extend(credential.grants.clone());
                 }
-                if let Some(grants) = &grants {
-                    credential.grants = grants.iter().cloned().collect();
-                }
-                require_permissions(&credential.roles, &credential.grants)?;
-                result
-                    .0
-                    .extend(credential.roles.iter().map(ToString::to_string));
-                result.1.extend(credential.grants.clone());
-            }
-            Ok(())
-        })?,
+                Ok(())
+            })?;
+            confirm(api.as_ref(), id, global, |it| {
+                (&it.roles, &it.grants) == (&result.0, &result.1)
+            })
+            .await?;
+        }
     }
     if global.context().is_ok() {
         sleep(PROPAGATION_DELAY_MAX).await;

@@ -6,9 +6,9 @@ use crate::{
     agent::eventually,
     cli::{HELLO, HELLO_MESSAGE},
     remote_users::{add, remotely},
-    users::as_user,
+    users::{as_user, token_of},
     world::provider::approver_token,
-    world::{Answer, World},
+    world::{Answer, World, type_in},
 };
 
 const TWO_VOTES: &str = r#"@id("two") @quorum("2") @reason("two people review it")
@@ -342,4 +342,62 @@ async fn a_vote_through_a_portal_belongs_to_its_approver() {
     let report = world.type_in(&["--as", "admin", "report", "approvals"]);
     report.stdout_has_all(&["`ann` was revoked", "`portal` was revoked"]);
     world.replays_without_differences();
+}
+
+#[tokio::test]
+async fn a_name_that_is_reused_while_the_control_plane_is_down_inherits_nothing() {
+    let mut world = World::up().await;
+    let old = token_of(&world.ask(&["user", "add", "bot", "--type", "agent"]));
+    let submit = [
+        "--json",
+        "intent",
+        "submit",
+        "Later",
+        "--draft",
+        SIGNAL_THEN_ECHO,
+    ];
+    let submitted =
+        eventually(|| Some(as_user(&world, "bot", &old, &submit)).filter(|it| it.code == 0)).await;
+    let id = submitted.json()["executionId"].as_str().unwrap().to_owned();
+    world.wait_until(&id, "execution.step.started").await;
+
+    world.stop().await;
+    let file = world.path("principals.json");
+    let offline = |words: &[&str]| {
+        let options = [
+            "--json",
+            "--principals",
+            file.to_str().unwrap(),
+            "--workspace",
+            "demo",
+        ];
+        type_in(&[words, &options].concat())
+    };
+    offline(&["user", "revoke", "bot"])
+        .exits(0)
+        .stderr_has("only after intake has recorded it");
+    let new = token_of(
+        &offline(&["user", "add", "bot", "--type", "agent"])
+            .exits(0)
+            .json(),
+    );
+    world.again().await;
+
+    let list = || as_user(&world, "bot", &new, &["--json", "execution", "list"]);
+    let listed = eventually(|| Some(list()).filter(|it| it.code == 0)).await;
+    assert_eq!(listed.json()["total"], 0);
+    world
+        .type_in(&["hold", "list"])
+        .stdout_has("actor:bot (revocation 1)");
+    // A rotation keeps the principal, even though it replaces every token.
+    world.ask(&["user", "rotate", "bot", "--overlap", "0"]);
+    world.ask(&["user", "change", "bot", "--role", "viewer"]);
+    let recorded = world.ask(&[
+        "--as",
+        "admin",
+        "ask",
+        "principal.get",
+        r#"{"principalId":"bot"}"#,
+    ]);
+    assert_eq!(recorded["principal"]["revocations"], 1);
 }

@@ -72,6 +72,7 @@ fn write_principals(
             roles: roles.iter().copied().collect(),
             grants: [].into(),
             token_hash: token_hash(&identity.token),
+            added_at: None,
             not_after: None,
         })
     };
@@ -99,6 +100,7 @@ pub fn restore_principals(directory: &Directory, recorded: &Recorded) -> Result<
                 roles: account.permissions.known_roles(),
                 grants: account.permissions.grants.clone(),
                 token_hash: token.hash,
+                added_at: None,
                 not_after: token.not_after,
             }));
         }
@@ -137,6 +139,7 @@ pub fn workspace_admin(data: &Path) -> Result<Identity, Failure> {
         roles: [role].into(),
         grants: [].into(),
         token_hash: token_hash(&identity.token),
+        added_at: None,
         not_after: None,
     };
     edit_principals(&data.join(PRINCIPALS), |principals| {

@@ -129,6 +129,7 @@ impl Document {
                 kind,
                 permissions: Permissions::new(kind, &roles.collect(), grants.collect()),
                 tokens: credentials.iter().map(|it| it.token()).collect(),
+                declared_at: credentials.iter().filter_map(|it| it.added_at).max(),
             };
             Some((key, declaration))
         };
@@ -170,6 +171,9 @@ pub struct Credential {
     pub token_hash: Digest,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub not_after: Option<Timestamp>,
+    /// When the principal was created. A later time than before means that the name belongs to a new principal.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub added_at: Option<Timestamp>,
 }
 
 impl Credential {

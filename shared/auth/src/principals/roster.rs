@@ -105,6 +105,8 @@ impl Roster {
         entry.is_some_and(|entry| {
             entry.history.revoked.is_some()
                 || entry.api_account().is_some()
+                // Until the replacement is recorded, the new principal would see the work of the earlier one.
+                || entry.history.active().is_some_and(|it| it.is_replaced_by(credential.added_at))
                 || entry.history.is_token_blocked(&credential.token_hash)
         })
     }
@@ -139,6 +141,7 @@ fn credential(
         grants: effective_grants(account.kind, &roles, &account.permissions.grants),
         roles,
         token_hash: token.hash,
+        added_at: None,
         not_after: token.not_after,
     }
 }

@@ -20,6 +20,9 @@ payload! {
         #[serde(default, skip_serializing_if = "Option::is_none")]
         by: Option<Actor>,
         added_at: Timestamp,
+        /// The `addedAt` of the principal's entry in the principals file.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        declared_at: Option<Timestamp>,
     }
 
     /// A principal's roles or grants were replaced.

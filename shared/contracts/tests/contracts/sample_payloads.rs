@@ -550,6 +550,7 @@ fn principals(event: EventName) -> Value {
     let specific = match event {
         EventName::PrincipalAdded => json!({
             "type": "service", "source": "api", "permissions": permissions, "tokens": [token("first")], "addedAt": AT,
+            "declaredAt": AT,
         }),
         EventName::PrincipalChanged => json!({ "permissions": permissions, "changedAt": AT }),
         EventName::PrincipalTokensChanged => json!({

@@ -20,6 +20,7 @@ pub struct Declaration {
     pub kind: ActorType,
     pub permissions: Permissions,
     pub tokens: Vec<StoredToken>,
+    pub declared_at: Option<Timestamp>,
 }
 
 /// Returns the events that record `declared`, which is `None` if the file does not contain the ID.
@@ -44,7 +45,9 @@ pub fn record(
     match (account.source, declared) {
         (PrincipalSource::Api, _) | (PrincipalSource::Provider, None) => Vec::new(),
         (PrincipalSource::File, None) => revocation("removed from the principals file"),
-        (PrincipalSource::File, Some(declared)) if declared.kind == account.kind => {
+        (PrincipalSource::File, Some(declared))
+            if declared.kind == account.kind && !account.is_replaced_by(declared.declared_at) =>
+        {
             changes(account, id, declared, now)
         }
         (PrincipalSource::File | PrincipalSource::Provider, Some(declared)) => {
@@ -64,6 +67,7 @@ fn added(id: &PrincipalId, declared: Declaration, now: Timestamp) -> Event {
         tokens: declared.tokens,
         by: None,
         added_at: now,
+        declared_at: declared.declared_at,
         rules: RULES_VERSION,
     }
     .into()

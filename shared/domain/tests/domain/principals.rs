@@ -46,6 +46,7 @@ fn store(history: &mut PrincipalHistory, events: Vec<Event>) -> Vec<&'static str
 
 fn added(token: StoredToken) -> PrincipalAdded {
     PrincipalAdded {
+        declared_at: None,
         principal_id: id(),
         kind: ActorType::User,
         source: PrincipalSource::Api,
@@ -65,6 +66,7 @@ fn from_api(token: StoredToken) -> PrincipalHistory {
 
 fn declared(role: Role, token_name: &str) -> Declaration {
     Declaration {
+        declared_at: None,
         kind: ActorType::User,
         permissions: permissions(role),
         tokens: vec![token(token_name, None)],

@@ -45,6 +45,7 @@ fn ann() -> Document {
         roles: BTreeSet::new(),
         grants: BTreeSet::new(),
         token_hash: token_hash(&own_token()),
+        added_at: None,
         not_after: None,
     };
     Document {

@@ -1751,6 +1751,15 @@ class Trust(TypedDict):
 
     publishers: NotRequired[list[TrustedPublisher]]
 
+# How the values of a visible input are parsed and normalized.
+ValueType = Literal["string", "integer", "boolean", "path", "url", "email", "command"]
+
+VisibleInput = TypedDict("VisibleInput", {
+    "base": "NotRequired[str]",
+    "from": "dict[str, list[str]]",
+    "type": "ValueType",
+})
+
 
 class Bundle(TypedDict):
     """A policy bundle. Its ID is the SHA-256 digest of its canonical JSON."""
@@ -1761,6 +1770,8 @@ class Bundle(TypedDict):
     # The inputs that policies can read as `context.inputs.<name>` and that budgets can count by. A skill's manifest
     # maps the inputs of its actions to these names.
     inputs: NotRequired[dict[str, InputType]]
+    # Labels to add to those in the manifest, by `skill.key` or `skill.key/action`.
+    labels: NotRequired[dict[str, list[str]]]
     # Budgets: counts and sums over a time window. Policies read them as `context.limits.<name>`.
     limits: NotRequired[dict[str, Limit]]
     # Cedar policies, keyed by file name.
@@ -1772,6 +1783,8 @@ class Bundle(TypedDict):
     # The time zone for `context.time` and budgets, such as `Europe/Berlin`. Defaults to UTC.
     timeZone: NotRequired[str]
     trust: NotRequired[Trust]
+    # Inputs that this bundle locates itself, by name. Policies and budgets use them like those in `inputs`.
+    visible: NotRequired[dict[str, VisibleInput]]
 
 
 class PolicyActivateInput(TypedDict):

@@ -17,6 +17,7 @@ use terminal::{
 };
 
 use super::{
+    confirmation::confirm,
     file::Location,
     password_file,
     target::{self, Target, TargetArgs},
@@ -134,6 +135,9 @@ async fn revoke_in_file(
         lines.push(format!(
             "if it has a broker user, delete the password file `{password}` and regenerate the broker configuration"
         ));
+    }
+    if !is_attributed {
+        confirm(api, id, global, |it| it.revoked_at.is_some()).await?;
     }
     Ok(lines)
 }

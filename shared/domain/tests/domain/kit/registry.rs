@@ -165,6 +165,7 @@ impl Registry {
     pub fn declare(&mut self, name: &str, grants: Option<&[&str]>) {
         let (id, kind) = (actor(name).id, actor(name).kind);
         let declared = grants.map(|grants| Declaration {
+            declared_at: None,
             kind,
             permissions: Permissions::new(
                 kind,

@@ -286,6 +286,7 @@ pub fn sample(name: EventName, world: &World) -> Event {
         }
         .into(),
         EventName::PrincipalAdded => principal::PrincipalAdded {
+            declared_at: None,
             principal_id: by.id,
             kind: by.kind,
             source: PrincipalSource::File,
