@@ -103,18 +103,31 @@ fn nodes(tree: &Value) -> impl Iterator<Item = &Value> {
 /// `==`, `!=` or `[…].contains(…)`.
 pub fn strings_compared_with(tree: &Value, attribute: &str) -> BTreeSet<String> {
     let access = serde_json::json!({ ".": { "left": { "Var": "resource" }, "attr": attribute } });
-    let mut strings = BTreeSet::new();
-    for node in nodes(tree) {
-        let operands = ["==", "!=", "contains"].iter().find_map(|it| node.get(it));
-        if let Some(operands) = operands.and_then(Value::as_object)
-            && operands.values().any(|it| *it == access)
-        {
-            let sets = operands.values().filter_map(|it| it.get("Set")?.as_array());
-            let literals = operands.values().chain(sets.flatten());
-            strings.extend(literals.filter_map(|it| Some(it.get("Value")?.as_str()?.to_owned())));
-        }
-    }
-    strings
+    let comparisons = string_comparisons(tree).filter(|(operand, _)| **operand == access);
+    comparisons.map(|(_, text)| text.to_owned()).collect()
+}
+
+/// Returns the (input, attribute, literal) of each comparison of `context.inputs.<input>.<attribute>` with a string.
+pub fn compared_input_attributes(tree: &Value) -> BTreeSet<(String, String, String)> {
+    let comparisons = string_comparisons(tree).filter_map(|(operand, text)| {
+        let ["inputs", name, attribute] = *accessed_path(operand.get(".")?)? else {
+            return None;
+        };
+        Some((name.to_owned(), attribute.to_owned(), text.to_owned()))
+    });
+    comparisons.collect()
+}
+
+/// Returns each operand of an equality or membership test, paired with each string literal of that test.
+fn string_comparisons(tree: &Value) -> impl Iterator<Item = (&Value, &str)> {
+    const OPERATORS: [&str; 5] = ["==", "!=", "contains", "containsAny", "containsAll"];
+    let tests = nodes(tree).filter_map(|node| OPERATORS.iter().find_map(|it| node.get(it)));
+    tests.filter_map(Value::as_object).flat_map(|operands| {
+        let sets = operands.values().filter_map(|it| it.get("Set")?.as_array());
+        let literals = operands.values().chain(sets.flatten());
+        let strings = literals.filter_map(|it| it.get("Value")?.as_str());
+        strings.flat_map(|text| operands.values().map(move |operand| (operand, text)))
+    })
 }
 
 /// Returns the attribute path, if `operands` belongs to an attribute access rooted at `context`. For example,

@@ -207,7 +207,7 @@ impl Engine {
     }
 
     /// Returns each policy in Cedar's JSON format, with its ID.
-    fn syntax_trees(&self) -> impl Iterator<Item = (&str, serde_json::Value)> {
+    pub(crate) fn syntax_trees(&self) -> impl Iterator<Item = (&str, serde_json::Value)> {
         self.policies.iter().filter_map(|(id, policy)| {
             let parsed = cedar_policy::Policy::parse(None, &policy.text).ok()?;
             Some((id.as_str(), parsed.to_json().ok()?))

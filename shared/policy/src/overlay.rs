@@ -4,6 +4,7 @@
 //! * `extract`: finds the values of an input in a step's inputs
 //! * `path`, `url`, `email`, `command`: the normalized form of each type
 //! * `context`: the Cedar types and values
+//! * `literals`: finds comparisons that can never match
 //! * `rulings`: evaluates a step once for each value
 
 pub(crate) mod check;
@@ -11,6 +12,7 @@ mod command;
 pub(crate) mod context;
 mod email;
 mod extract;
+mod literals;
 mod path;
 pub(crate) mod rulings;
 mod url;

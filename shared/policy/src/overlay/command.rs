@@ -93,6 +93,16 @@ pub(super) fn parse_words(words: &[&str]) -> Script {
     script
 }
 
+/// Returns a program as policies see it: without its directory, if that is a system directory.
+pub(super) fn program_name(program: &str) -> String {
+    let name = program.rsplit_once('/').filter(|(directory, _)| {
+        let names = directory.split('/').filter(|it| !matches!(*it, "" | "."));
+        let is_same = |system: &&str| system.split('/').skip(1).eq(names.clone());
+        program.starts_with('/') && SYSTEM_DIRECTORIES.iter().any(is_same)
+    });
+    name.map_or(program, |(_, name)| name).to_owned()
+}
+
 impl Script {
     fn mark_incomplete(&mut self, cause: &'static str) {
         self.incomplete.get_or_insert(cause);
@@ -113,10 +123,9 @@ impl Script {
         if depth > DEPTH_MAX {
             return self.mark_incomplete(RUNS_COMMANDS);
         }
-        if let Some((directory, name)) = program.rsplit_once('/')
-            && SYSTEM_DIRECTORIES.contains(&directory)
-        {
-            *program = name.to_owned();
+        *program = program_name(program);
+        if program.contains(char::is_whitespace) {
+            self.mark_incomplete("the name of the program contains a space");
         }
         if let [option, script] = &*arguments
             && POSIX_SHELLS.contains(&program.as_str())

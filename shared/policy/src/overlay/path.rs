@@ -21,13 +21,21 @@ pub(super) fn normalize(text: &str, base: Option<&str>) -> Result<String, &'stat
     {
         return Err("the path is percent-encoded");
     }
-    if text.contains("${") || text.contains("$(") {
+    let starts_variable = |c: char| c.is_alphanumeric() || matches!(c, '_' | '{' | '(');
+    if text
+        .split('$')
+        .skip(1)
+        .any(|it| it.starts_with(starts_variable))
+    {
         return Err("the path contains a variable");
     }
     let base = match base {
         _ if text.starts_with('/') => "",
         Some(base) if is_plain_relative(text) => base,
-        Some(_) | None => return Err("the path is not absolute; start it with `/`"),
+        Some(_) => {
+            return Err("the start of the relative path is ambiguous; start it with `./` or `/`");
+        }
+        None => return Err("the path is not absolute; start it with `/`"),
     };
     let mut names = Vec::new();
     for name in base.split('/').chain(text.split('/')) {

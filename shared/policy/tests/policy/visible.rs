@@ -128,6 +128,7 @@ fn paths_are_normalized_or_unreadable() {
         "~/.ssh/id",
         "$HOME/x",
         "/work/${HOME}",
+        "/work/..$HOME",
         "-rf",
         "file:///etc/passwd",
         "C:/x",
@@ -670,4 +671,48 @@ fn invalid_settings_are_reported() {
         /visible/relative: invalid visible input: `base` must be an absolute path, such as `/srv/work`
         /visible/twice: invalid visible input: the name is also declared in `inputs`: remove it there
     "#]].assert_eq(&lines.concat());
+}
+
+#[test]
+fn a_literal_that_is_not_normalized_gets_a_warning() {
+    let input = |kind: &str| json!({ "type": kind, "from": { "notes": ["/v"] } });
+    let visible = json!({ "p": input("path"), "u": input("url"), "e": input("email"), "c": input("command") });
+    let advice = |test: &str| {
+        let policy = format!(
+            "@id(\"a\") forbid (principal, action, resource) when {{ context has inputs.{} && context.inputs.{test} }};",
+            test.split('.').next().unwrap()
+        );
+        let warnings =
+            engine(&bundle(json!({ "visible": visible }), &policy)).unmatchable_literals();
+        warnings
+            .first()
+            .map(|it| it.split_once("matches: ").unwrap().1.to_owned())
+    };
+    for (test, expected) in [
+        (r#"p.within.contains("/srv/a/")"#, Some(r#"write "/srv/a""#)),
+        (
+            r#"p.within.containsAny(["/a", "~/.ssh"])"#,
+            Some("the path is not absolute; start it with `/`"),
+        ),
+        (r#"p.parts.contains("Vault")"#, Some(r#"write "vault""#)),
+        (r#"p.extension == ".pem""#, Some(r#"write "pem""#)),
+        (r#"u.scheme != "https:""#, Some(r#"write "https""#)),
+        (
+            r#"u.domains.contains("*.Example.com")"#,
+            Some(r#"write "example.com""#),
+        ),
+        (
+            r#"e.domain == "bücher.test""#,
+            Some(r#"write "xn--bcher-kva.test""#),
+        ),
+        (r#"c.program == "/usr//bin/rm""#, Some(r#"write "rm""#)),
+        (
+            r#"c.options.contains("force")"#,
+            Some("an option starts with `-`"),
+        ),
+        (r#"p.within.contains("/srv/Docs")"#, None),
+        (r#"c.program == "./run""#, None),
+    ] {
+        assert_eq!(advice(test).as_deref(), expected, "{test}");
+    }
 }

@@ -30,6 +30,7 @@ pub(super) fn warnings(
     installed: &[ActionSummary],
 ) -> Vec<String> {
     let mut warnings = misspelled_labels(bundle);
+    warnings.extend(engine.unmatchable_literals());
     let read: BTreeSet<&str> = engine.referenced_inputs().map(|(_, name)| name).collect();
     for (name, input) in &bundle.visible {
         let is_budget_key = bundle.limits.values().any(|it| it.by.contains(name));
