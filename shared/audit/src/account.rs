@@ -3,7 +3,7 @@
 
 mod text;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 
 use compiler::binding::{self, StepResult};
 use contracts::{
@@ -14,9 +14,9 @@ use contracts::{
         planner::PlanCompiled,
     },
     facts::{Actor, StepVerdict, is_digest_of},
-    ids::{BlockId, StepId},
+    ids::{BlockId, StepId, WorkspaceId},
     operations::execution::{ExecutionRecord, StepSummary},
-    plan::{RiskTier, Verdict},
+    plan::{Mode, RiskTier, Verdict},
     record::RecordedEvent,
     time::Timestamp,
 };
@@ -47,6 +47,7 @@ pub struct AuditReport {
 struct Request {
     by: Actor,
     text: String,
+    mode: Mode,
     at: Timestamp,
 }
 
@@ -65,6 +66,14 @@ struct PlanEvaluation {
     verdict: Verdict,
     risk_tier: RiskTier,
     at: Timestamp,
+    #[serde(flatten)]
+    policy: AppliedPolicy,
+}
+
+/// The policy that produced a verdict.
+#[derive(Clone, Default, PartialEq, Serialize)]
+#[serde(rename_all = "camelCase")]
+struct AppliedPolicy {
     #[serde(skip_serializing_if = "Option::is_none")]
     policy_version: Option<Digest>,
     /// Who activated this policy version, and when.
@@ -72,26 +81,54 @@ struct PlanEvaluation {
     policy_activated: Option<PolicyActivation>,
 }
 
-#[derive(Clone, Serialize)]
+#[derive(Clone, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
 struct PolicyActivation {
     by: Actor,
     at: Timestamp,
 }
 
-/// Policy activations by bundle hash. Only the latest activation of each bundle is kept.
+/// The policy activations of a catalog.
 #[derive(Default)]
-pub struct Activations(BTreeMap<Digest, PolicyActivation>);
+pub struct Activations {
+    /// The requests that the verifier has not decided yet, oldest first.
+    requested: BTreeMap<(WorkspaceId, Digest), VecDeque<PolicyActivation>>,
+    /// The accepted requests, by the catalog sequence at which they took effect.
+    accepted: BTreeMap<(WorkspaceId, Digest), BTreeMap<u64, PolicyActivation>>,
+}
 
 impl Activations {
-    /// Records a policy activation. Ignores all other events.
-    pub fn apply(&mut self, recorded: &RecordedEvent) {
-        if let Event::PolicyActivationRequested(event) = &recorded.event {
-            let activated = PolicyActivation {
+    /// Applies the catalog event with this sequence number. Ignores all events but those of activations.
+    pub fn apply(&mut self, sequence: u64, recorded: &RecordedEvent) {
+        let key = |hash| (recorded.subject.aggregate.workspace().clone(), hash);
+        let mut take = |hash| self.requested.get_mut(&key(hash))?.pop_front();
+        if let Event::PolicyActivated(event) = &recorded.event {
+            let request = take(event.hash);
+            let accepted = self.accepted.entry(key(event.hash)).or_default();
+            accepted.extend(request.map(|it| (sequence, it)));
+        } else if let Event::PolicyRefused(event) = &recorded.event {
+            take(event.hash);
+        } else if let Event::PolicyActivationRequested(event) = &recorded.event {
+            let requests = self.requested.entry(key(event.hash)).or_default();
+            requests.push_back(PolicyActivation {
                 by: event.by.clone(),
                 at: event.requested_at,
-            };
-            self.0.insert(event.hash, activated);
+            });
+        }
+    }
+
+    /// Returns the policy of a verdict that used the catalog up to `sequence`.
+    fn policy(
+        &self,
+        workspace: &WorkspaceId,
+        hash: Option<Digest>,
+        sequence: u64,
+    ) -> AppliedPolicy {
+        let accepted = hash.and_then(|hash| self.accepted.get(&(workspace.clone(), hash)));
+        let in_force = accepted.and_then(|it| it.range(..=sequence).next_back());
+        AppliedPolicy {
+            policy_version: hash,
+            policy_activated: in_force.map(|(_, it)| it.clone()),
         }
     }
 }
@@ -103,6 +140,9 @@ struct Step {
     summary: StepSummary,
     /// The policies that determined the step's verdict.
     policy_ids: Vec<String>,
+    /// The policy of the step's latest verdict.
+    #[serde(flatten)]
+    policy: AppliedPolicy,
     /// The inputs with all output references resolved. Secrets appear by name only.
     #[serde(skip_serializing_if = "Option::is_none")]
     inputs: Option<Value>,
@@ -143,8 +183,8 @@ struct ReportBuilder<'a> {
     request: Option<Request>,
     plan: Option<&'a PlanCompiled>,
     verdict: Option<PlanEvaluation>,
-    activations: BTreeMap<Digest, PolicyActivation>,
-    rules: BTreeMap<StepId, &'a StepVerdict>,
+    activations: Activations,
+    rules: BTreeMap<StepId, (&'a StepVerdict, AppliedPolicy)>,
     inputs: BTreeMap<Digest, Value>,
     /// The digest of each step's latest inputs.
     input_digests: BTreeMap<StepId, Digest>,
@@ -158,11 +198,11 @@ impl AuditReport {
     /// Builds the report from all events of the execution, in log order.
     pub fn build(activations: Activations, execution: &[RecordedEvent]) -> Self {
         let mut builder = ReportBuilder {
-            activations: activations.0,
+            activations,
             ..ReportBuilder::default()
         };
         for recorded in execution {
-            builder.apply(&recorded.event);
+            builder.apply(recorded.subject.aggregate.workspace(), &recorded.event);
         }
         let record = record::from_events(execution);
         builder.finish(record)
@@ -174,28 +214,29 @@ impl<'a> ReportBuilder<'a> {
         clippy::wildcard_enum_match_arm,
         reason = "the execution record already covers the other events"
     )]
-    fn apply(&mut self, event: &'a Event) {
+    fn apply(&mut self, workspace: &WorkspaceId, event: &'a Event) {
         match event {
             Event::IntentReceived(event) => {
                 self.request = Some(Request {
                     by: event.actor.clone(),
                     text: event.text.clone(),
+                    mode: event.mode,
                     at: event.received_at,
                 });
             }
             Event::PlanCompiled(event) => self.plan = Some(event),
             Event::PlanVerified(event) => {
+                let policy =
+                    self.activations
+                        .policy(workspace, event.policy_version, event.catalogue);
                 for (step, verdict) in &event.steps {
-                    self.rules.insert(step.clone(), verdict);
+                    self.rules.insert(step.clone(), (verdict, policy.clone()));
                 }
                 self.verdict = Some(PlanEvaluation {
                     verdict: event.verdict,
                     risk_tier: event.risk_tier,
                     at: event.verified_at,
-                    policy_version: event.policy_version,
-                    policy_activated: event
-                        .policy_version
-                        .and_then(|hash| self.activations.get(&hash).cloned()),
+                    policy,
                 });
             }
             Event::StepProposed(event) => {
@@ -203,7 +244,11 @@ impl<'a> ReportBuilder<'a> {
                     .insert(event.inputs_digest, event.inputs.clone());
             }
             Event::StepJudged(event) => {
-                self.rules.insert(event.step_id.clone(), &event.verdict);
+                let policy =
+                    self.activations
+                        .policy(workspace, event.policy_version, event.catalogue);
+                self.rules
+                    .insert(event.step_id.clone(), (&event.verdict, policy));
             }
             Event::StepBlocked(event) => {
                 self.record_inputs(&event.step_id, event.inputs_digest);
@@ -302,7 +347,10 @@ impl<'a> ReportBuilder<'a> {
             let rule = self.rules.get(&summary.id);
             let digest = self.input_digests.get(&summary.id);
             Step {
-                policy_ids: rule.map(|rule| rule.policy_ids.clone()).unwrap_or_default(),
+                policy_ids: rule
+                    .map(|(it, _)| it.policy_ids.clone())
+                    .unwrap_or_default(),
+                policy: rule.map(|(_, it)| it.clone()).unwrap_or_default(),
                 inputs: digest.and_then(|digest| self.inputs.get(digest).cloned()),
                 output: match self.outputs.get(&summary.id) {
                     Some(StepResult::Output(output)) => Some((*output).clone()),

@@ -90,7 +90,7 @@ impl Recording {
         while let Some(Message { entry, is_modified }) = self.next().await? {
             if !is_named(&entry.raw.subject) {
                 if let Ok(recorded) = &entry.recorded {
-                    activations.apply(recorded);
+                    activations.apply(entry.position.sequence, recorded);
                 }
                 continue;
             }

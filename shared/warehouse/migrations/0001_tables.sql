@@ -41,6 +41,7 @@ CREATE TABLE steps (
     status          text NOT NULL,
     verdict         text,
     risk_tier       text,
+    policy_version  text,
     attempts        bigint NOT NULL,
     error_code      text,
     outcome_unknown boolean NOT NULL,

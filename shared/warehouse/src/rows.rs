@@ -95,6 +95,7 @@ pub struct StepRow {
     pub status: StepStatus,
     pub verdict: Option<Verdict>,
     pub risk_tier: Option<RiskTier>,
+    pub policy_version: Option<Digest>,
     pub attempts: u32,
     pub error_code: Option<String>,
     pub outcome_unknown: bool,
@@ -112,6 +113,15 @@ impl StepRow {
         let facts = state
             .effective(&step.id)
             .and_then(domain::execution::EffectiveStep::planned_facts);
+        let evaluation = state
+            .steps()
+            .and_then(|it| it.get(&step.id)?.evaluation.as_ref());
+        let policy_version = match evaluation {
+            Some(evaluation) => evaluation.event.policy_version,
+            None => state
+                .evaluated_plan()
+                .and_then(|it| it.verdict.policy_version),
+        };
         Self {
             workspace: state.workspace.clone(),
             execution_id: state.id,
@@ -124,6 +134,7 @@ impl StepRow {
             status: step.status,
             verdict: step.verdict,
             risk_tier: step.tier,
+            policy_version,
             attempts: step.attempts,
             error_code: step.error_code,
             outcome_unknown: step.may_have_been_done.is_some(),

@@ -1,10 +1,10 @@
 //! Renders an audit report as human-readable text.
 
-use contracts::{facts::Actor, operations::execution::StepSummary};
+use contracts::{facts::Actor, operations::execution::StepSummary, plan::Mode};
 use serde_json::Value;
 use terminal::screen::{Screen, single_line_json, truncate_text};
 
-use super::{AuditReport, PlanEvaluation, PlanRecord, PolicyActivation, Step, Vote};
+use super::{AppliedPolicy, AuditReport, PlanRecord, PolicyActivation, Step, Vote};
 
 /// The maximum length of a value in text output. JSON output is not truncated.
 const VALUE_CHARS_MAX: usize = 2000;
@@ -18,6 +18,9 @@ impl AuditReport {
             add_line("request", format!("“{}”", request.text));
             let (by, at) = (describe_actor(&request.by), request.at);
             add_line("requester", format!("{by}, at {at}"));
+            if request.mode == Mode::Observe {
+                add_line("mode", "observe: a preview, which runs no step".to_owned());
+            }
         }
         if let Some(PlanRecord { plan_hash, at, .. }) = &self.plan {
             add_line("plan", format!("{plan_hash}, compiled at {at}"));
@@ -26,10 +29,14 @@ impl AuditReport {
             let (verdict, tier) = (evaluation.verdict.as_str(), evaluation.risk_tier.as_str());
             let at = evaluation.at;
             add_line("verdict", format!("{verdict}, risk {tier}, at {at}"));
-            add_line("policy", evaluation.rules());
+            add_line("policy", evaluation.policy.describe());
         }
         for step in &self.steps {
             step.render(&mut add_line);
+            let planned = self.verdict.as_ref().map(|it| &it.policy);
+            if planned.is_some_and(|it| *it != step.policy) {
+                add_line("  policy", step.policy.describe());
+            }
         }
         for vote in &self.votes {
             vote.render(&mut add_line);
@@ -44,8 +51,8 @@ impl AuditReport {
     }
 }
 
-impl PlanEvaluation {
-    fn rules(&self) -> String {
+impl AppliedPolicy {
+    fn describe(&self) -> String {
         match (&self.policy_version, &self.policy_activated) {
             (None, _) => "no active policy (denied by default)".to_owned(),
             (Some(hash), None) => format!("version {hash}"),
@@ -166,10 +173,16 @@ impl Vote {
 }
 
 fn describe_actor(actor: &Actor) -> String {
-    match &actor.via {
-        Some(via) => format!("{} (via {via})", actor.id),
-        None => actor.id.to_string(),
-    }
+    let via = actor.via.as_ref().map(|via| format!(" (via {via})"));
+    let reused = actor
+        .name_since
+        .map(|since| format!(" (reused name, since catalog event {since})"));
+    format!(
+        "{}{}{}",
+        actor.id,
+        via.unwrap_or_default(),
+        reused.unwrap_or_default()
+    )
 }
 
 fn format_value(value: &Value) -> String {

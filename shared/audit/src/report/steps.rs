@@ -5,10 +5,10 @@ use std::{collections::BTreeMap, sync::Arc};
 use contracts::{
     canonical::Digest,
     event::{Event, EventName},
-    events::executor::StepBlocked,
+    events::executor::{FailureCode, StepBlocked},
     facts::{Actor, Amount, StepFacts, StepVerdict},
     ids::{PrincipalId, StepId},
-    plan::Verdict,
+    plan::{Mode, Verdict},
     record::RecordedEvent,
     subject::AggregateId,
 };
@@ -17,7 +17,7 @@ use terminal::screen::truncate_text;
 use super::{Cells, RowSource, actor_cells, cell, period::Period};
 
 /// The events that the rows are built from.
-pub const EVENTS: [EventName; 10] = [
+pub const EVENTS: [EventName; 11] = [
     EventName::IntentReceived,
     EventName::PlanVerified,
     EventName::PlanRejected,
@@ -28,6 +28,7 @@ pub const EVENTS: [EventName; 10] = [
     EventName::VoteLapsed,
     EventName::StepStarted,
     EventName::ExecutionCompleted,
+    EventName::ExecutionFailed,
 ];
 
 pub const STEP_COLUMNS: [&str; 13] = [
@@ -152,7 +153,8 @@ impl Execution {
                 self.request = truncate_text(&it.text, REQUEST_CHARS_MAX);
                 self.requester = Some(it.actor.clone());
             }
-            Event::PlanVerified(it) => {
+            // A preview is not an attempt, so its denials are not decisions about a call.
+            Event::PlanVerified(it) if it.facts.mode != Mode::Observe => {
                 for (id, verdict) in &it.steps {
                     let facts = it.facts.steps.get(id);
                     let denial = self.step(id).evaluate(verdict, facts, it.policy_version);
@@ -229,6 +231,9 @@ impl Execution {
                 let step = self.steps.get(&it.step_id);
                 let voter = actor_cells(step.and_then(|step| step.approvers.get(&it.voter)));
                 (&it.step_id, "lapsed", voter, Some(it.describe()))
+            }
+            Event::ExecutionFailed(it) if it.error_code == FailureCode::ApprovalExpired => {
+                (it.step_id.as_ref()?, "expired", actor_cells(None), None)
             }
             _ => return None,
         };

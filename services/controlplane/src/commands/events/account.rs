@@ -82,8 +82,10 @@ async fn read(
     let reader = StreamReader::open(journal, StreamId::Catalogue, end).await;
     let mut reader = reader.map_err(failed)?;
     while let Some(entries) = reader.next().await.map_err(failed)? {
-        for recorded in entries.iter().flat_map(|entry| entry.recorded.as_ref()) {
-            activations.apply(recorded);
+        for entry in &entries {
+            if let Ok(recorded) = &entry.recorded {
+                activations.apply(entry.position.sequence, recorded);
+            }
         }
     }
     let events = events.into_iter().map(|(_, recorded)| recorded);

@@ -81,18 +81,16 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<ExitCode, Failure> {
     let recorded = entries
         .iter()
         .filter_map(|item| item.entry.recorded.as_ref().ok());
-    let (catalogue, others): (Vec<_>, Vec<_>) =
-        recorded.partition(|it| it.event.name().aggregate().in_catalogue());
     // Exclude incident events: incidents are separate aggregates with their own version numbers.
-    let own = others
-        .into_iter()
-        .filter(|it| it.event.name().aggregate() == AggregateKind::Execution);
+    let own = recorded.filter(|it| it.event.name().aggregate() == AggregateKind::Execution);
     let own: Vec<RecordedEvent> = own.cloned().collect();
     let last_version = own.last().map_or(0, RecordedEvent::version);
     let last_event = own.last().map(|last| last.event.name().as_str());
     let mut activations = Activations::default();
-    for recorded in catalogue {
-        activations.apply(recorded);
+    for entry in entries.iter().map(|item| &item.entry) {
+        if let Ok(recorded) = &entry.recorded {
+            activations.apply(entry.position.sequence, recorded);
+        }
     }
     let account = AuditReport::build(activations, &own);
     let unproved = entries
