@@ -54,11 +54,15 @@ pub(crate) async fn create(call: &Call<'_>, input: CreateInput) -> Result<Create
     let aggregate = AggregateId::schedule(workspace, &definition.schedule_id);
     let committed = call
         .commit::<Schedule, _>(&aggregate, |history, now| {
-            let limit = disabling.owner_limit(call.actor()).filter(|_| replaces);
-            if let (Some(caller), Some(active)) = (limit, history.state().active())
-                && !caller.owns(&active.created.by)
+            let limit = disabling.owner_limit(call.actor());
+            if let (Some(caller), Some(last)) = (limit, &history.state().last)
+                && !caller.owns(&last.created.by)
             {
-                return Err(Problem::missing_grant(Grant::ScheduleDisable));
+                if replaces {
+                    return Err(Problem::missing_grant(Grant::ScheduleDisable));
+                }
+                let (id, owner) = (definition.schedule_id.clone(), last.created.by.id.clone());
+                return Err(schedule::Rejection::Exists { id, owner }.problem());
             }
             let definition = ScheduleCreated {
                 created_at: now,

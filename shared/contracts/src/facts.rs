@@ -155,6 +155,9 @@ pub struct StepFacts {
     /// approval regardless of policy.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub requires_approval: bool,
+    /// The grants that the requester has lost since it submitted the intent. Policies do not see them.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub lost_grants: BTreeSet<String>,
 }
 
 impl Facts {

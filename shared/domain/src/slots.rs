@@ -45,6 +45,8 @@ const NO_RESPONSE_CODES: [&str; 7] = [
 pub enum Release {
     Now,
     At(Timestamp),
+    /// An operator has recorded the call's outcome at this time. Unlike [`Self::Now`], this also ends a scheduled wait.
+    Resolved(Timestamp),
 }
 
 #[derive(Debug, Clone, PartialEq, Default)]
@@ -65,16 +67,16 @@ impl Slots {
 
     /// Schedules the releases that `release` returns, and removes the holders whose time has come.
     pub fn release(&mut self, release: impl Fn(&SlotHolder) -> Option<Release>, now: Timestamp) {
-        self.holders.retain_mut(|holder| {
-            match holder.until.map(Release::At).or_else(|| release(holder)) {
-                None => true,
-                Some(Release::Now) => false,
-                Some(Release::At(until)) => {
+        self.holders
+            .retain_mut(|holder| match (holder.until, release(holder)) {
+                (None, None) => true,
+                (None, Some(Release::Now | Release::Resolved(_))) => false,
+                (Some(_), Some(Release::Resolved(at))) if at >= holder.since => false,
+                (Some(until), _) | (None, Some(Release::At(until))) => {
                     holder.until = Some(until);
                     now < until
                 }
-            }
-        });
+            });
     }
 
     /// Returns the number of free slots.
@@ -165,6 +167,11 @@ pub fn release_of(
         return None;
     }
     let failure = step.and_then(|step| step.failure.as_deref());
+    let resolution = step.and_then(|step| step.resolved.as_deref());
+    let resolved_at = resolution.map(|it| it.resolved_at);
+    if let Some(at) = resolved_at.filter(|at| failure.is_none_or(|it| it.failed_at <= *at)) {
+        return Some(Release::Resolved(at));
+    }
     let unanswered =
         failure.filter(|it| !it.unsent && NO_RESPONSE_CODES.contains(&it.error_code.as_str()));
     Some(unanswered.map_or(Release::Now, |failure| {

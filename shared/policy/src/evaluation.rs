@@ -5,6 +5,7 @@
 //! * Tier `high` is never autonomous, and tier `blocked` is always blocked.
 //! * In mode `assist`, every step requires approval.
 //! * A skill runs only while the active bundle trusts its publisher.
+//! * Only compensations run for a requester that has lost the grant to submit intents.
 //! * Text with hidden content cannot be approved.
 //! * If a policy depends on an amount, input or limit that cannot be determined, an approver cannot override it.
 //! * If the policies, facts and plan are inconsistent, the step is blocked.
@@ -15,6 +16,7 @@ use contracts::{
     facts::{Amount, FACTS_VERSION, Facts, StepFacts, StepVerdict},
     ids::StepId,
     plan::{Mode, Plan, PlanStep, RiskTier, Verdict},
+    registry::Grant,
 };
 use serde::Serialize;
 
@@ -196,6 +198,10 @@ fn evaluate_uncached(
             dynamic,
             ..blocked(step, vec![reason])
         };
+    }
+    if !step.undoes && step.lost_grants.contains(Grant::IntentSubmit.as_str()) {
+        let reason = "the requester no longer has the grant `intent.submit`";
+        return blocked(step, vec![reason.to_owned()]);
     }
     match engine.evaluate_values(facts, moved, step, dynamic) {
         Ok(ruling) => verdict_from_ruling(engine, facts, step, dynamic, &ruling),

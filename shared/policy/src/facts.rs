@@ -76,12 +76,14 @@ pub fn for_plan(
     workspace: &WorkspaceId,
     catalogue: &Catalogue,
 ) -> Result<Facts, UnknownPin> {
+    let lost_grants = catalogue.principals().lost_grants(workspace, &intent.actor);
     let mut steps = BTreeMap::new();
     for step in &plan.steps {
         // Unwrap literals, so that policy sees the data as the worker will, regardless of field names.
         let inputs = binding::resolve_constants(BindingForms::All, &step.with);
         let extract_amount = |pointer: &_| amount::extract_planned(pointer, &step.with);
-        let facts = step_facts(rules, step, &inputs, workspace, catalogue, extract_amount)?;
+        let mut facts = step_facts(rules, step, &inputs, workspace, catalogue, extract_amount)?;
+        facts.lost_grants.clone_from(&lost_grants);
         steps.insert(step.id.clone(), facts);
     }
     let sightings = signals::in_text(&intent.text);
@@ -227,6 +229,7 @@ fn step_facts(
         other_payments: None,
         requires_approval: false,
         bundle_labels: BTreeSet::new(),
+        lost_grants: BTreeSet::new(),
         bundle_inputs: BTreeMap::new(),
         flow: None,
     })

@@ -176,6 +176,7 @@ fn sample(
         other_payments: None,
         requires_approval: false,
         bundle_labels: BTreeSet::new(),
+        lost_grants: BTreeSet::new(),
         bundle_inputs: BTreeMap::new(),
         flow: None,
         undoes: false,

@@ -147,7 +147,7 @@ impl Vocabulary {
         thresholds: &BTreeMap<String, i64>,
         schema: Option<&Schema>,
     ) -> Result<PreparedRequest, RequestBuildError> {
-        let (principal, requester) = self.requester(&facts.actor)?;
+        let (principal, requester) = self.requester(&facts.actor, &step.lost_grants)?;
         let (resource, skill_action) = self.skill_action(step)?;
         let skill = Entity::with_uid(uid(&self.skill, step.uses.key.as_str()));
         // When Cedar is given a schema, it adds the action entities itself. Add them here only if there is no
@@ -214,14 +214,18 @@ impl Vocabulary {
         .map_err(|error| RequestBuildError::new(&error))
     }
 
-    fn requester(&self, actor: &Actor) -> Result<(EntityUid, Entity), RequestBuildError> {
+    fn requester(
+        &self,
+        actor: &Actor,
+        lost_grants: &BTreeSet<String>,
+    ) -> Result<(EntityUid, Entity), RequestBuildError> {
         let kind = match actor.kind {
             ActorType::User => &self.user,
             ActorType::Service => &self.service,
             ActorType::Agent => &self.agent,
         };
         let uid = uid(kind, actor.id.as_str());
-        let attributes = [pair("grants", string_set(&actor.grants))];
+        let attributes = [pair("grants", string_set(&(&actor.grants - lost_grants)))];
         Ok((uid.clone(), entity(uid, attributes, [])?))
     }
 

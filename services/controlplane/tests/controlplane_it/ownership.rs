@@ -97,6 +97,21 @@ async fn an_agent_reaches_only_its_own_work() {
         .ask("bot", Op::ScheduleCreate, &schedule("submitter", "Mine"))
         .await;
     assert_eq!(takeover.code(), "FORBIDDEN");
+    let (mut retired, name) = (
+        schedule("retired", "Old"),
+        json!({ "scheduleId": "retired" }),
+    );
+    plane
+        .ask("submitter", Op::ScheduleCreate, &retired)
+        .await
+        .ok();
+    plane
+        .ask("submitter", Op::ScheduleDisable, &name)
+        .await
+        .ok();
+    retired["replace"] = json!(false);
+    let takeover = plane.ask("bot", Op::ScheduleCreate, &retired).await;
+    assert_eq!(takeover.code(), "SCHEDULE_EXISTS");
     let (theirs, own) = (
         submit(&plane, "submitter", SECRET).await,
         submit(&plane, "bot", "Mine").await,

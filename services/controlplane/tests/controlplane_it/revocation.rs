@@ -401,3 +401,72 @@ async fn a_name_that_is_reused_while_the_control_plane_is_down_inherits_nothing(
     ]);
     assert_eq!(recorded["principal"]["revocations"], 1);
 }
+
+#[tokio::test]
+async fn a_removed_grant_no_longer_applies_to_unfinished_executions() {
+    const TEAM_ONLY: &str = r#"@id("team") forbid (principal, action == Action::"runAutonomous",
+        resource == SkillAction::"core.echo/echo") unless { principal.grants.contains("team.auto") };"#;
+    let world = World::up().await;
+    let bundle = world.write_default_bundle();
+    std::fs::write(bundle.join("team.cedar"), TEAM_ONLY).unwrap();
+    world.ask(&["policy", "activate", bundle.to_str().unwrap()]);
+    for (name, role, event) in [
+        ("sam", "submitter", "execution.step.blocked"),
+        ("sue", "viewer", "execution.failed"),
+    ] {
+        let token = add(
+            &world,
+            name,
+            &["--role", "submitter", "--grant", "team.auto"],
+        );
+        let submit = [
+            "--json",
+            "intent",
+            "submit",
+            "Wait",
+            "--draft",
+            SIGNAL_THEN_ECHO,
+        ];
+        let submitted = as_user(&world, name, &token, &submit).exits(0).json();
+        let id = submitted["executionId"].as_str().unwrap();
+        world.wait_until(id, "execution.step.started").await;
+        remotely(
+            &world,
+            &["user", "change", name, "--role", role, "--no-grants"],
+        )
+        .exits(0);
+        world.ask(&["execution", "signal", id, "go"]);
+        world.wait_until(id, event).await;
+        let record = world.ask(&["execution", "get", id]);
+        assert_eq!(record["execution"]["steps"][0]["attempts"], 0, "{record}");
+    }
+    world.replays_without_differences();
+}
+
+#[tokio::test]
+async fn an_account_names_the_activation_behind_each_verdict() {
+    const LATE: &str = r#"@id("late") forbid (principal, action, resource in Skill::"core.echo");"#;
+    let world = World::up().await;
+    let (earlier, later) = (world.scratch("earlier"), world.scratch("later"));
+    for directory in [&earlier, &later] {
+        world.ask(&["policy", "get", "--write", directory]);
+    }
+    std::fs::write(format!("{later}/late.cedar"), LATE).unwrap();
+    let id = world.submit(&["Say hello", "--draft", HELLO_MESSAGE, "--mode", "assist"]);
+    world.wait_until(&id, "execution.step.blocked").await;
+    let denying = world.ask(&["policy", "activate", &later])["hash"].clone();
+    world.type_in(&["execution", "approve", &id, "--yes"]);
+    world.wait_until(&id, "execution.failed").await;
+    let preview = world.submit(&["Preview", "--draft", HELLO_MESSAGE, "--mode", "observe"]);
+    world.wait_until(&preview, "plan.rejected").await;
+
+    let before = world.ask(&["events", "account", &id]);
+    assert!(denying.is_string() && before["verdict"]["policyActivated"].is_object());
+    assert_eq!(before["steps"][0]["policyVersion"], denying);
+    world.ask(&["policy", "activate", &earlier]);
+    assert_eq!(world.ask(&["events", "account", &id]), before);
+
+    let report = || world.type_in(&["--as", "admin", "report", "decisions", "--since", "1h"]);
+    let report = eventually(|| Some(report()).filter(|it| it.out.contains(&id))).await;
+    assert!(!report.out.contains(&preview), "{}", report.out);
+}

@@ -254,8 +254,8 @@ payload! {
 pub enum ProposalReason {
     /// The step's inputs depend on the outputs of other steps and are now known.
     InputsKnown,
-    /// The step's last verdict used a bundle that is not the active one, or a newer version of its skill classifies
-    /// its action differently.
+    /// The step's last verdict used a bundle that is not the active one, a newer version of its skill classifies
+    /// its action differently, or the requester has lost a grant.
     PolicyChanged,
     /// The step is about to start, and its verdict depends on the time or on a budget.
     AboutToStart,

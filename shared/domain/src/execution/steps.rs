@@ -232,9 +232,12 @@ fn try_start(
     let inputs_digest = known.rules.inputs_digest(&inputs);
     let run_id = run.id(known.id);
     let reclassified_at = catalogue.reclassified_at(&known.workspace, &step.uses, &step.action);
+    let principals = catalogue.principals();
+    let demoted_at = principals.demoted_at(&known.workspace, known.requester());
+    let reclassified_at = reclassified_at.filter(|_| known.rules.inherit_raised_effects());
     let basis = permission::Basis {
         policy_version: read.policy_version,
-        reclassified_at: reclassified_at.filter(|_| known.rules.inherit_raised_effects()),
+        facts_changed_at: reclassified_at.max(demoted_at),
         needs_approvers: run.needs_approvers(step, known.rules),
     };
     let event = match permission::evaluate(run, step, state, inputs_digest, basis, context.now) {

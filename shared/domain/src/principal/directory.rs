@@ -3,7 +3,11 @@
 //! An actor in an event is revoked if one of its names was revoked at a later catalog sequence than the actor's
 //! `name_since`. The rule uses no clock, and stays correct when the name is given to someone else.
 
-use std::{collections::BTreeMap, mem, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    mem,
+    sync::Arc,
+};
 
 use contracts::{
     canonical::Digest,
@@ -36,6 +40,8 @@ pub struct Entry {
     pub name_since: Option<u64>,
     /// The revocations of this ID, oldest first.
     revocations: Vec<Revocation>,
+    /// The catalog sequence of the last change to the permissions.
+    changed_at: Option<u64>,
 }
 
 #[derive(Debug, Clone)]
@@ -94,6 +100,8 @@ impl Directory {
             entry.revocations.push(Revocation { sequence, hold });
         } else if let Event::PrincipalAdded(_) = &recorded.event {
             entry.name_since = entry.revocations.last().map(|_| sequence);
+        } else if let Event::PrincipalChanged(_) = &recorded.event {
+            entry.changed_at = Some(sequence);
         }
     }
 
@@ -165,8 +173,24 @@ impl Directory {
     /// Returns whether the actor, or the principal that acted on its behalf, has lost a grant.
     pub fn has_lost(&self, workspace: &WorkspaceId, actor: &Actor, grant: &str) -> bool {
         let entries = self.entries_of(workspace, actor);
+        // The permissions of a later principal with the same name are irrelevant.
+        let entries = entries.filter(|entry| entry.revocation_of(actor).is_none());
         let mut accounts = entries.filter_map(|entry| entry.history.active());
         accounts.any(|account| account.lost_grants.contains(grant))
+    }
+
+    /// Returns the actor's grants that it has lost.
+    pub fn lost_grants(&self, workspace: &WorkspaceId, actor: &Actor) -> BTreeSet<String> {
+        let grants = actor.grants.iter();
+        let lost = grants.filter(|grant| self.has_lost(workspace, actor, grant));
+        lost.cloned().collect()
+    }
+
+    /// Returns the catalog sequence of the last change to the actor's permissions, if it has lost a grant.
+    pub fn demoted_at(&self, workspace: &WorkspaceId, actor: &Actor) -> Option<u64> {
+        let changes = self.entries_of(workspace, actor);
+        let last = changes.filter_map(|entry| entry.changed_at).max();
+        last.filter(|_| !self.lost_grants(workspace, actor).is_empty())
     }
 
     fn entries_of<'a>(

@@ -124,6 +124,21 @@ fn a_slot_stays_occupied_after_a_timeout_however_short() {
 }
 
 #[test]
+fn a_resolution_ends_the_wait_for_an_unanswered_call() {
+    let limit = ConcurrencyLimit {
+        of: "ops".to_owned(),
+        max: 1,
+    };
+    let mut slots = Slots::default();
+    assert!(slots.claim(&limit, ExecutionId::of(Uuid::nil()), &call("a", 1), at(5)));
+    slots.release(|_| Some(Release::At(at(1000))), at(6));
+    slots.release(|_| Some(Release::Resolved(at(4))), at(7));
+    assert_eq!(slots.free(&limit), 0);
+    slots.release(|_| Some(Release::Resolved(at(8))), at(8));
+    assert_eq!(slots.free(&limit), 1);
+}
+
+#[test]
 fn the_queue_gets_free_slots_before_a_newcomer() {
     let [first, second, newcomer] = [1, 2, 3].map(|it| ExecutionId::of(Uuid::from_u128(it)));
     let (mut slots, limit) = (

@@ -334,6 +334,7 @@ impl EvaluationContext<'_> {
             facts.other_payments = payments::other_payments_total(known, proposed.step, catalogue);
         }
         facts.requires_approval = proposed.requires_approval(known.rules);
+        facts.lost_grants = catalogue.principals().lost_grants(&known.workspace, actor);
         let verdict = evaluation::evaluate_step(
             engine.as_deref(),
             &evaluated.verdict.facts,

@@ -34,8 +34,8 @@ pub(super) enum Permission {
 #[derive(Clone, Copy)]
 pub(super) struct Basis {
     pub policy_version: Option<Digest>,
-    /// See [`crate::catalogue::Catalogue::reclassified_at`].
-    pub reclassified_at: Option<u64>,
+    /// The catalog sequence at which the action was last reclassified, or the requester last lost a grant.
+    pub facts_changed_at: Option<u64>,
     /// See [`Run::needs_approvers`].
     pub needs_approvers: bool,
 }
@@ -175,7 +175,7 @@ fn proposal_reason(
         Some(ProposalReason::AboutToStart)
     } else if !inputs_known || state.needs_verdict || named_approvers != basis.needs_approvers {
         Some(ProposalReason::InputsKnown)
-    } else if evaluated_under != basis.policy_version || basis.reclassified_at > Some(catalogue) {
+    } else if evaluated_under != basis.policy_version || basis.facts_changed_at > Some(catalogue) {
         Some(ProposalReason::PolicyChanged)
     } else {
         None

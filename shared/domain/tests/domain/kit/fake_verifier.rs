@@ -172,6 +172,7 @@ pub fn step_facts(step: &PlanStep, inputs_known: bool) -> StepFacts {
         other_payments: None,
         requires_approval: false,
         bundle_labels: BTreeSet::new(),
+        lost_grants: BTreeSet::new(),
         bundle_inputs: BTreeMap::new(),
         flow: None,
         uses: step.uses.clone(),
