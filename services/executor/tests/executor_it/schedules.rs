@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 
 use contracts::{
-    event::{Event, EventName},
+    event::{Event, EventName, Service},
     events::{
         RULES_VERSION,
         host::IncidentRaised,
@@ -17,6 +17,7 @@ use contracts::{
     subject::AggregateId,
     time::Timestamp,
 };
+use journal::timer::Timer;
 use serde_json::{Value, json};
 use testkit::{assert_contains, process::WAIT_TIMEOUT, time::now};
 
@@ -139,6 +140,37 @@ async fn run_is_skipped_while_an_earlier_one_is_in_progress() {
             "{events:#?}"
         );
     }
+}
+
+#[tokio::test]
+async fn the_timer_of_a_restore_skips_a_run_while_an_earlier_one_is_in_progress() {
+    let (world, _services) = World::running(1).await;
+    let failpoint = world.sandbox.failpoint("schedule.submitted");
+    let doomed = Api::open_with(&world, "doomed", &failpoint.kill()).await;
+    let wait = json!({ "id": "wait", "uses": "core.wait/wait", "with": { "ms": 3_600_000 } });
+    let schedule = ScheduleCreated {
+        overlap: Overlap::Skip,
+        ..every_minute(&wait, 4)
+    };
+    let aggregate = AggregateId::schedule(workspace(), &schedule.schedule_id);
+    create(&world, schedule).await;
+    doomed.process.wait(WAIT_TIMEOUT).await;
+    let (at, first) = runs(&world).await.pop_first().unwrap();
+
+    let restored = Timer {
+        service: Service::Intake,
+        aggregate,
+        key: "restored".to_owned(),
+        version: 1,
+        due: at.plus_ms(1),
+        after_ms: 0,
+        wake: None,
+        keep_existing: false,
+    };
+    world.journal.arm(&restored).await.unwrap();
+    let _api = Api::open(&world, "intake").await;
+    let second = first_runs(&world, 2).await.remove(1);
+    assert_eq!(second.schedule.unwrap().after, Some(first.execution_id));
 }
 
 /// Waits for an incident about the schedule.

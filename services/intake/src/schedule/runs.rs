@@ -98,11 +98,11 @@ impl MessageHandler for Runs {
             cause: error.to_string(),
         })?;
         if wake.event.is_some() {
-            let last = replaced_last_run(&wake.aggregate, &schedule);
             let first = timing.after(definition.created.created_at);
             // This event may be a late redelivery, so do not overwrite an existing timer.
-            return arm(host, &wake, first, last, true).await;
+            return arm(host, &wake, first, None, true).await;
         }
+        let wake = with_last_run(host, wake, &schedule, definition).await?;
         let due = run::due(&definition.created, &timing, wake.time, host.now());
         if let Some(missed) = &due.missed
             && !has_run(host, &wake.aggregate, definition, missed.first).await?
@@ -166,15 +166,30 @@ fn execution(schedule: &AggregateId, definition: &Definition, at: Timestamp) -> 
     run::derive_execution_id(schedule.workspace(), id, definition.event, at)
 }
 
-/// Returns the last run of the replaced definition, which may still be active.
-fn replaced_last_run(aggregate: &AggregateId, schedule: &Schedule) -> Option<EventId> {
-    let replaced = schedule.replaced.as_ref()?;
-    let until = match &replaced.disabled {
-        Some(disabled) => disabled.disabled_at,
-        None => schedule.last.as_ref()?.created.created_at,
-    };
-    let last = Timing::of(&replaced.created).ok()?.last(until)?;
-    Some(EventId::of(execution(aggregate, replaced, last).uuid()))
+/// Makes a timer identify the schedule's last run, if it does not already. The first timer of a definition and the
+/// timer that a restore sets identify none, although an earlier run may still be active.
+async fn with_last_run(
+    host: &Host,
+    wake: Wake,
+    schedule: &Schedule,
+    definition: &Definition,
+) -> Result<Wake, ProcessingError> {
+    if definition.created.overlap == Overlap::Allow {
+        return Ok(wake);
+    }
+    let workspace = wake.aggregate.workspace();
+    let aggregate = |id| AggregateId::execution(workspace.clone(), id);
+    let named = aggregate(ExecutionId::of(wake.id.uuid()));
+    if host.journal.exists(&named).await? {
+        return Ok(wake);
+    }
+    for id in run::recent_runs(workspace, schedule, wake.time) {
+        if host.journal.exists(&aggregate(id)).await? {
+            let id = EventId::of(id.uuid());
+            return Ok(Wake { id, ..wake });
+        }
+    }
+    Ok(wake)
 }
 
 /// Checks whether an occurrence has an execution. After an outage, a redelivered message can make runs appear

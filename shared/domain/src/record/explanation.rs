@@ -265,7 +265,7 @@ fn explain_queue(step: &StepSummary) -> Option<Explained> {
         None,
     );
     let next = "Wait for a free slot, or raise the limit in the policy bundle's `concurrency` field. A call that got no \
-                response keeps its slot for at least 30 seconds.";
+                response keeps its slot for the action's timeout, or until `execution resolve` records its outcome.";
     Some(with_next_action(explained, next, []))
 }
 

@@ -20,7 +20,7 @@ use contracts::{
 use serde_json::Value;
 use uuid::Uuid;
 
-use super::timing::Timing;
+use super::{Schedule, timing::Timing};
 use crate::{
     catalogue::Catalogue,
     execution::{
@@ -37,6 +37,9 @@ pub const CATCH_UP_RUNS_MAX: usize = 10;
 /// Missed runs are counted only up to this number. An outage may have lasted months, and an exact count is not
 /// needed.
 const MISSED_COUNT_MAX: usize = 1000;
+
+/// The number of scheduled times per definition that [`recent_runs`] considers.
+const RECENT_RUNS_MAX: usize = 32;
 
 /// The work that is due when a schedule's timer fires.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -143,6 +146,33 @@ pub fn derive_execution_id(
         &at.to_string(),
     ];
     ExecutionId::of(derive_uuid(&NAMESPACE, parts))
+}
+
+/// Returns the execution IDs of the most recent scheduled times before `before`, newest first. They include those
+/// of the replaced definition. A time that was missed or rejected has an ID, but no execution.
+pub fn recent_runs(
+    workspace: &WorkspaceId,
+    schedule: &Schedule,
+    before: Timestamp,
+) -> Vec<ExecutionId> {
+    let earlier = |time: Timestamp| Timestamp::from_millis(time.as_millis() - 1);
+    let mut until = earlier(before);
+    let mut ids = Vec::new();
+    for definition in schedule.last.iter().chain(&schedule.replaced) {
+        let created = &definition.created;
+        if let Some(disabled) = &definition.disabled {
+            until = until.min(disabled.disabled_at);
+        }
+        if let Ok(timing) = Timing::of(created) {
+            let times = std::iter::successors(timing.last(until), |at| timing.last(earlier(*at)));
+            let times = times.take_while(|at| *at > created.created_at);
+            ids.extend(times.take(RECENT_RUNS_MAX).map(|at| {
+                derive_execution_id(workspace, &created.schedule_id, definition.event, at)
+            }));
+        }
+        until = created.created_at;
+    }
+    ids
 }
 
 /// Builds the intent for the run at `at`. If the run must be skipped because an earlier run is still active,

@@ -113,6 +113,26 @@ fn a_disabled_schedule_is_replaced_by_the_next_one() {
 }
 
 #[test]
+fn recent_runs_cover_the_times_at_which_each_definition_was_active() {
+    let mut later = hourly();
+    later.created_at = at(3 * HOUR + MINUTE);
+    let schedule = created(disabled(created(Schedule::default(), hourly())), later);
+    let id = |definition: &Option<Definition>, hour: i64| {
+        let Definition { created, event, .. } = definition.as_ref().unwrap();
+        run::derive_execution_id(&workspace(), &created.schedule_id, *event, at(hour * HOUR))
+    };
+    let (last, replaced) = (&schedule.last, &schedule.replaced);
+    assert_eq!(
+        run::recent_runs(&workspace(), &schedule, at(6 * HOUR)),
+        [id(last, 5), id(last, 4), id(replaced, 1)]
+    );
+    assert_eq!(
+        run::recent_runs(&workspace(), &schedule, at(365 * DAY)).len(),
+        33
+    );
+}
+
+#[test]
 fn disabling_is_idempotent_and_an_unknown_schedule_is_rejected() {
     let id = "hourly".parse().unwrap();
     let disable =
