@@ -154,17 +154,19 @@ fn paths_are_normalized_or_unreadable() {
         "/café"
           /café
         "~/.ssh/id"
-          unreadable at /v: the path is not absolute; start it with `/`
+          unreadable at /v: the start of the relative path is ambiguous; start it with `./` or `/`
         "$HOME/x"
-          unreadable at /v: the path is not absolute; start it with `/`
+          unreadable at /v: the path contains a variable
         "/work/${HOME}"
           unreadable at /v: the path contains a variable
+        "/work/..$HOME"
+          unreadable at /v: the path contains a variable
         "-rf"
-          unreadable at /v: the path is not absolute; start it with `/`
+          unreadable at /v: the start of the relative path is ambiguous; start it with `./` or `/`
         "file:///etc/passwd"
-          unreadable at /v: the path is not absolute; start it with `/`
+          unreadable at /v: the start of the relative path is ambiguous; start it with `./` or `/`
         "C:/x"
-          unreadable at /v: the path is not absolute; start it with `/`
+          unreadable at /v: the start of the relative path is ambiguous; start it with `./` or `/`
         "..\\x"
           unreadable at /v: the path contains a backslash or a control character
         " /etc/passwd"
@@ -172,7 +174,7 @@ fn paths_are_normalized_or_unreadable() {
         "'/etc/passwd'"
           unreadable at /v: the path starts or ends with a space or a quote
         "[\"/etc/passwd\"]"
-          unreadable at /v: the path is not absolute; start it with `/`
+          unreadable at /v: the start of the relative path is ambiguous; start it with `./` or `/`
         "/work/%2E%2e/x"
           unreadable at /v: the path is percent-encoded
         "/work/a\u0000b"
@@ -392,30 +394,30 @@ fn every_path_must_pass() {
         "notes/merge",
         inputs,
         expect![[r#"
-        {"path":"a/b.txt"}
-          autonomous medium by other-writes-need-a-human, write-in-the-work-directory
-            writes in /srv/work run automatically
-        {"path":"/srv/work"}
-          autonomous medium by other-writes-need-a-human, write-in-the-work-directory
-            writes in /srv/work run automatically
-        {"path":"/srv/workshop/x"}
-          assist medium [1 of grant:execution.approve in 24 h] by other-writes-need-a-human
-            medium-risk and high-risk writes require approval
-        {"paths":["a","../x","b"]}
-          assist medium [1 of grant:execution.approve in 24 h] by other-writes-need-a-human, write-in-the-work-directory
-            medium-risk and high-risk writes require approval
-            the verdict is caused by the input `/paths/1`
-        {"source":"a","destination":"x/.SSH/../.Ssh/id"}
-          blocked medium by no-credentials, other-writes-need-a-human, write-in-the-work-directory
-            credential files are off limits
-            the verdict is caused by the input `/destination`
-        {"path":"~/x"}
-          blocked medium by no-credentials, other-writes-need-a-human, write-in-the-work-directory
-            policy `no-credentials` cannot check the input `/path`: the path is not absolute; start it with `/`
-        {}
-          assist medium [1 of grant:execution.approve in 24 h] by other-writes-need-a-human
-            medium-risk and high-risk writes require approval
-    "#]],
+            {"path":"a/b.txt"}
+              autonomous medium by other-writes-need-a-human, write-in-the-work-directory
+                writes in /srv/work run automatically
+            {"path":"/srv/work"}
+              autonomous medium by other-writes-need-a-human, write-in-the-work-directory
+                writes in /srv/work run automatically
+            {"path":"/srv/workshop/x"}
+              assist medium [1 of grant:execution.approve in 24 h] by other-writes-need-a-human
+                medium-risk and high-risk writes require approval
+            {"paths":["a","../x","b"]}
+              assist medium [1 of grant:execution.approve in 24 h] by other-writes-need-a-human, write-in-the-work-directory
+                medium-risk and high-risk writes require approval
+                the verdict is caused by the input `/paths/1`
+            {"source":"a","destination":"x/.SSH/../.Ssh/id"}
+              blocked medium by no-credentials, other-writes-need-a-human, write-in-the-work-directory
+                credential files are off limits
+                the verdict is caused by the input `/destination`
+            {"path":"~/x"}
+              blocked medium by no-credentials, other-writes-need-a-human, write-in-the-work-directory
+                policy `no-credentials` cannot check the input `/path`: the start of the relative path is ambiguous; start it with `./` or `/`
+            {}
+              assist medium [1 of grant:execution.approve in 24 h] by other-writes-need-a-human
+                medium-risk and high-risk writes require approval
+        "#]],
     );
 }
 
