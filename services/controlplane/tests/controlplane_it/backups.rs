@@ -147,6 +147,45 @@ async fn restore_rejects_a_corrupt_backup_and_can_cancel_unfinished_executions()
 }
 
 #[tokio::test]
+async fn a_restore_keeps_the_revocations_and_roles_of_the_generated_identities() {
+    let world = World::up().await;
+    world.ask(&["user", "revoke", "desktop-agent"]);
+    world.ask(&[
+        "user",
+        "change",
+        "approver",
+        "--role",
+        "viewer",
+        "--grant",
+        "team.finance",
+    ]);
+    world.run_hello();
+    let users = |world: &World| {
+        let listed = world.ask(&["ask", "principal.list", "{}"]);
+        let items = listed["items"].as_array().unwrap().iter();
+        items
+            .map(|it| json!([it["id"], it["roles"], it["grants"]]))
+            .collect::<Vec<_>>()
+    };
+    let before = users(&world);
+    assert!(
+        before.len() >= 3 && json!(before).to_string().contains("team.finance"),
+        "{before:?}"
+    );
+    let place = directory();
+    let kept = place.path().join("backup");
+    backup(&world, &kept).exits(0);
+    world.stop().await;
+
+    restore(&kept, &data_in(place.path()), &[]).exits(0);
+    let world = World::up_in(place).await;
+    world.run_hello();
+    assert_eq!(users(&world), before);
+    let revoked = world.type_in(&["--as", "desktop-agent", "execution", "list"]);
+    revoked.exits(1).stderr_has("UNAUTHENTICATED");
+}
+
+#[tokio::test]
 async fn a_restore_that_cancels_an_execution_rolls_it_back_only_with_approval() {
     let world = World::up().await;
     let draft = json!({ "steps": [

@@ -83,8 +83,8 @@ fn write_principals(
     })
 }
 
-/// Adds the principals that a restored log records for the principals file, except for the generated ones. Intake
-/// would otherwise record them as revoked.
+/// Adds the principals that a restored log records for the principals file. Intake would otherwise record them as
+/// revoked. The generated identities keep their new tokens, but are otherwise as the log records them.
 pub fn restore_principals(directory: &Directory, recorded: &Recorded) -> Result<(), Failure> {
     let mut restored = Vec::new();
     for workspace in recorded.workspaces() {
@@ -106,9 +106,28 @@ pub fn restore_principals(directory: &Directory, recorded: &Recorded) -> Result<
         }
     }
     edit_principals(&directory.principals(), |principals| {
+        principals.retain_mut(|it| adopt_recorded_account(it, recorded));
         restored.retain(|it| !contains(principals, it));
         principals.extend(restored);
     })
+}
+
+/// Gives a generated credential the permissions and expiry that the log records. Returns false if its principal was
+/// revoked.
+fn adopt_recorded_account(generated: &mut Credential, recorded: &Recorded) -> bool {
+    let Some(entry) = recorded.get(&generated.workspace, &generated.id) else {
+        return true;
+    };
+    let account = entry.history.active();
+    let Some(account) = account.filter(|it| it.source == PrincipalSource::File) else {
+        return false;
+    };
+    let expiries: Option<Vec<_>> = account.tokens.values().map(|it| it.not_after).collect();
+    generated.kind = account.kind;
+    generated.roles = account.permissions.known_roles();
+    generated.grants.clone_from(&account.permissions.grants);
+    generated.not_after = expiries.into_iter().flatten().max();
+    true
 }
 
 fn contains(credentials: &[Credential], other: &Credential) -> bool {
