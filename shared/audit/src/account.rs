@@ -244,6 +244,7 @@ impl<'a> ReportBuilder<'a> {
                     .insert(event.inputs_digest, event.inputs.clone());
             }
             Event::StepJudged(event) => {
+                self.record_inputs(&event.step_id, event.inputs_digest);
                 let policy =
                     self.activations
                         .policy(workspace, event.policy_version, event.catalogue);

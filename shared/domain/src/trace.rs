@@ -12,7 +12,7 @@ use contracts::{
 };
 use serde_json::{Map, Value};
 
-use crate::execution::Execution;
+use crate::execution::{Execution, steps::CONDITION_IS_FALSE};
 
 mod cloud_event;
 
@@ -47,7 +47,7 @@ fn entry(recorded: &RecordedEvent, status: Status, payloads: Payloads) -> TraceE
     let payload = payload(&recorded.event);
     let mut metadata = select(&payload, unmasked_fields(name));
     if payloads == Payloads::Masked {
-        redact_reasons(&mut metadata);
+        mask_reasons(name, &mut metadata);
     }
     if let Some(causation) = recorded.attributes.causation {
         metadata.insert("causationId".to_owned(), causation.to_string().into());
@@ -88,8 +88,25 @@ fn masked_payload(event: &Event) -> Map<String, Value> {
     let payload = payload(event);
     let mut masked = select(&payload, unmasked_fields(event.name()));
     masked.extend(select(&payload, ALWAYS));
-    redact_reasons(&mut masked);
+    mask_reasons(event.name(), &mut masked);
     masked
+}
+
+/// Removes payloads from an event's reasons. The reason for skipping or compensating a step can repeat a condition, a
+/// note or a worker's error message, so only its kind remains.
+fn mask_reasons(event: EventName, fields: &mut Map<String, Value>) {
+    if !matches!(event, EventName::StepSkipped | EventName::StepCompensated) {
+        return redact_reasons(fields);
+    }
+    if let Some(Value::String(reason)) = fields.get_mut("reason") {
+        let is_false = reason.starts_with(CONDITION_IS_FALSE);
+        let kind = if is_false {
+            CONDITION_IS_FALSE
+        } else {
+            "another step or the run did not complete"
+        };
+        kind.clone_into(reason);
+    }
 }
 
 /// Removes the inputs and error messages that the reasons of verdicts and approval requests quote.

@@ -17,7 +17,7 @@ use terminal::screen::truncate_text;
 use super::{Cells, RowSource, actor_cells, cell, period::Period};
 
 /// The events that the rows are built from.
-pub const EVENTS: [EventName; 11] = [
+pub const EVENTS: [EventName; 13] = [
     EventName::IntentReceived,
     EventName::PlanVerified,
     EventName::PlanRejected,
@@ -27,6 +27,8 @@ pub const EVENTS: [EventName; 11] = [
     EventName::ExecutionRejected,
     EventName::VoteLapsed,
     EventName::StepStarted,
+    EventName::StepResolved,
+    EventName::RetryRequested,
     EventName::ExecutionCompleted,
     EventName::ExecutionFailed,
 ];
@@ -84,7 +86,8 @@ struct Step {
     /// The latest approval request, and who approved it.
     block: Option<Arc<StepBlocked>>,
     approvers: BTreeMap<PrincipalId, Actor>,
-    /// Whether an attempt has started since the latest verdict. Further attempts are not new decisions.
+    /// Whether an attempt has started since the latest verdict or intervention. Automatic retries are not new
+    /// decisions.
     has_started: bool,
 }
 
@@ -176,6 +179,12 @@ impl Execution {
                 self.step(&it.step_id)
                     .approvers
                     .insert(voter, it.by.clone());
+            }
+            Event::StepResolved(it) => self.step(&it.step_id).has_started = false,
+            Event::RetryRequested(_) => {
+                for step in self.steps.values_mut() {
+                    step.has_started = false;
+                }
             }
             Event::StepStarted(it) => {
                 let allowed = self.step(&it.step_id).start(it.inputs_digest);

@@ -62,6 +62,9 @@ use super::{
 use crate::catalogue::Catalogue;
 pub use crate::execution::step::idempotency_key;
 
+/// The start of the reason for skipping a step because of its `when`.
+pub(crate) const CONDITION_IS_FALSE: &str = "its condition is false";
+
 /// The next transition of a step.
 pub(super) enum Transition {
     Idle,

@@ -97,7 +97,13 @@ fn masked_events_contain_no_user_written_text() {
         let schema = name.schema().to_value();
         let shown = masked["data"].as_object().unwrap();
         for (field, value) in shown {
-            assert_eq!(whole["data"][field], *value, "{name}: {field}");
+            let is_replaced = field == "reason"
+                && matches!(name, EventName::StepSkipped | EventName::StepCompensated);
+            assert_eq!(
+                whole["data"][field] != *value,
+                is_replaced,
+                "{name}: {field}"
+            );
             let described = &schema["properties"][field];
             let known = SYSTEM_TEXT.contains(&field.as_str()) || PEOPLE.contains(&field.as_str());
             if !known && !is_closed(&schema, described) {

@@ -201,3 +201,64 @@ async fn reports_list_the_votes_decisions_and_changes_of_a_period() {
         rejected.exits(2).stderr_has(message);
     }
 }
+
+#[tokio::test]
+async fn audit_output_follows_corrections_and_retries_and_masks_stop_reasons() {
+    const SECRET: &str = "pin-4711";
+    let office = crate::agent::Office::open().await;
+    let world = &office.world;
+    let draft = serde_json::json!({ "steps": [
+        { "id": "set", "uses": "office/set", "with": {}, "compensate": { "uses": "office/set", "with": {} } },
+        { "id": "never", "uses": "office/set", "when": format!("'{SECRET}' == ''"), "with": {} },
+        { "id": "send", "uses": "office/send", "needs": ["set"], "with": {} },
+    ] });
+    let rejected = world.submit(&["Set and send", "--draft", &draft.to_string()]);
+    world.wait_until(&rejected, "execution.step.blocked").await;
+    world.ask(&[
+        "execution",
+        "reject",
+        &rejected,
+        "--reason",
+        SECRET,
+        "--yes",
+    ]);
+    world.wait_until(&rejected, "execution.failed").await;
+    let file = world.scratch("events.jsonl");
+    world
+        .type_in(&["events", "forward", "--output", &file])
+        .exits(0);
+    let lines = std::fs::read_to_string(file).unwrap();
+    assert!(
+        lines.contains("step.compensated") && !lines.contains(SECRET),
+        "{lines}"
+    );
+
+    let corrected = world
+        .submit_blocked("Say hello", crate::cli::HELLO_MESSAGE)
+        .await;
+    let hidden = r#"{"message": "corrected\udb40\udc61\udb40\udc6c\udb40\udc6c\udb40\udc21"}"#;
+    world.type_in(&crate::cli::correction(
+        &corrected, "hello", hidden, "worse",
+    ));
+    world.wait_until(&corrected, "execution.failed").await;
+    let account = world.ask(&["events", "account", &corrected]);
+    assert!(
+        account["steps"][0]["inputs"]
+            .to_string()
+            .contains("corrected"),
+        "{account}"
+    );
+
+    let failing = r#"{"steps": [{"id": "get", "uses": "office/get", "with": {"reply": {"content": [], "isError": true}}}]}"#;
+    let retried = world.submit(&["Get it", "--draft", failing]);
+    world.wait_until(&retried, "execution.failed").await;
+    world.ask(&["execution", "retry", &retried]);
+    let rows = || {
+        world
+            .type_in(&["report", "decisions"])
+            .out
+            .matches(&retried)
+            .count()
+    };
+    crate::agent::eventually(|| (rows() == 2).then_some(())).await;
+}

@@ -11,6 +11,7 @@ use contracts::{
     plan::PlanStep,
 };
 
+use super::CONDITION_IS_FALSE;
 use crate::execution::{
     context::{Context, StopReason},
     state::{ExecutionState, Run},
@@ -38,7 +39,7 @@ pub(super) fn skip_reason(
     };
     match condition::evaluate_with_rules(rules, when, |id| run.step_result(id)) {
         Ok(true) => Ok(None),
-        Ok(false) => Ok(Some(format!("its condition is false: {}", when.cel))),
+        Ok(false) => Ok(Some(format!("{CONDITION_IS_FALSE}: {}", when.cel))),
         Err(error) => {
             let message = format!(
                 "cannot evaluate the condition of step `{}`: {error}: {}",
