@@ -37,6 +37,9 @@ struct StepTimeline {
     started_at: Option<Timestamp>,
     ended_at: Option<Timestamp>,
     is_finished: bool,
+    /// The progress of an earlier run, until the current run gets to the step. A run that only resumes a rollback never
+    /// does.
+    earlier: Option<Box<Self>>,
 }
 
 impl Progress {
@@ -54,6 +57,16 @@ impl Progress {
         reason = "only events that change a step's progress matter here"
     )]
     pub fn apply(&mut self, event: &Event) {
+        if let Some(step) = crate::trace::step_of(event).and_then(|id| self.steps.get_mut(id)) {
+            let is_attempted = matches!(
+                event,
+                Event::StepProposed(_)
+                    | Event::StepBlocked(_)
+                    | Event::StepStarted(_)
+                    | Event::StepFailed(_)
+            );
+            step.earlier.take_if(|_| is_attempted);
+        }
         match event {
             Event::PlanCompiled(it) => self.steps = initial_timelines(&it.plan),
             Event::StepBlocked(it) => {
@@ -138,6 +151,10 @@ impl Progress {
             let Some(timeline) = self.steps.get(&step.id) else {
                 continue;
             };
+            let earlier = timeline.earlier.as_deref();
+            let timeline = earlier
+                .filter(|_| step.status == StepStatus::Failed)
+                .unwrap_or(timeline);
             step.order = Some(timeline.order);
             step.needs = Some(timeline.needs.clone());
             step.blocked_at = timeline.blocked_at;
@@ -162,14 +179,13 @@ impl Progress {
 
     /// Resets the steps that the next run repeats. Completed and skipped steps keep their progress.
     fn reset_for_retry(&mut self) {
-        self.stopped_at = None;
+        let stopped_at = self.stopped_at.take();
         self.paused = None;
         for step in self.steps.values_mut().filter(|step| !step.is_finished) {
-            *step = StepTimeline {
-                order: step.order,
-                needs: std::mem::take(&mut step.needs),
-                ..StepTimeline::default()
-            };
+            let mut last = std::mem::take(step);
+            last.ended_at = last.ended_at.or(stopped_at);
+            (step.order, step.needs) = (last.order, last.needs.clone());
+            step.earlier = last.earlier.take().or_else(|| Some(Box::new(last)));
         }
     }
 }

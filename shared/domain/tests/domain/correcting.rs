@@ -210,8 +210,18 @@ fn a_retry_from_a_compensation_resumes_the_rollback() {
         .after_failure("b")
         .after_rejection("a-undo", "ann")
         .then(["failed: STEP_FAILED"]);
+    let times_of_failed_step = |log: &[contracts::record::RecordedEvent]| {
+        let mut record = domain::record::from_events(log).unwrap();
+        domain::record::progress::Progress::of(log).annotate(&mut record);
+        let mut steps = record.steps.unwrap().into_iter();
+        steps
+            .find(|it| it.id.as_str() == "b")
+            .map(|it| (it.started_at.unwrap(), it.ended_at.unwrap()))
+    };
+    let before = times_of_failed_step(&world.log);
     retried(&mut world, &[], Some("a-undo"), &json!({})).unwrap();
     assert_eq!(world.execution().status(), Status::Stopping);
+    assert_eq!(times_of_failed_step(&world.log), before);
 }
 
 #[test]
