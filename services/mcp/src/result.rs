@@ -145,7 +145,11 @@ impl<'a> Response<'a> {
                 || step.earlier_effects.is_some()
                 || matches!(step.status, StepStatus::Completed | StepStatus::Compensated)
         };
-        if is_cancelled(self.output) && !record.steps.iter().flatten().any(has_run) {
+        let cause = record.failure.as_ref().and_then(|it| it.message.as_deref());
+        let is_restored =
+            cause.is_some_and(|it| it.contains(contracts::wording::CANCELLED_BY_RESTORE));
+        if is_cancelled(self.output) && !is_restored && !record.steps.iter().flatten().any(has_run)
+        {
             let text = format!(
                 "Execution {} was cancelled. Nothing was executed.",
                 record.execution_id

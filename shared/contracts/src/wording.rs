@@ -5,6 +5,9 @@ pub use strsim::levenshtein as edit_distance;
 
 use crate::facts::Amount;
 
+/// The reason with which a restore cancels an unfinished execution.
+pub const CANCELLED_BY_RESTORE: &str = "restored from a backup: its steps may have run since, so check the target system before you resubmit";
+
 /// Formats a number with a singular or plural noun: `1 execution`, `2 policies`.
 pub fn count(number: u64, singular: &str) -> String {
     if number == 1 {

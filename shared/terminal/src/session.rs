@@ -91,6 +91,11 @@ impl GlobalArgs {
         }
     }
 
+    /// Returns the workspace of the context file, whichever one `-w` selects.
+    pub fn home_workspace(&self) -> Option<WorkspaceId> {
+        Some(Context::read(&self.context_file()).ok()?.workspace)
+    }
+
     /// Finds the context for another workspace on the same control plane. A token is valid for only one workspace.
     fn context_for_workspace(
         &self,

@@ -46,7 +46,7 @@ pub struct Args {
         hide_env_values = true
     )]
     data: PathBuf,
-    /// Workspace of the identities that `up` creates [default: the workspace used for `backup`]
+    /// Workspace of the identities that `up` creates [default: that of the context used for `backup`]
     #[arg(long, conflicts_with = "nats_url")]
     workspace: Option<WorkspaceId>,
     /// Path to nats-server 2.15 or newer; defaults to the one on PATH, or downloads one

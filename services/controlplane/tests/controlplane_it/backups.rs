@@ -174,7 +174,9 @@ async fn a_restore_keeps_the_revocations_and_roles_of_the_generated_identities()
     );
     let place = directory();
     let kept = place.path().join("backup");
-    backup(&world, &kept).exits(0);
+    // The selected workspace has no effect on a backup.
+    world.ask(&["workspace", "create", "red"]);
+    world.ask(&["-w", "red", "backup", kept.to_str().unwrap()]);
     world.stop().await;
 
     restore(&kept, &data_in(place.path()), &[]).exits(0);
@@ -183,6 +185,30 @@ async fn a_restore_keeps_the_revocations_and_roles_of_the_generated_identities()
     assert_eq!(users(&world), before);
     let revoked = world.type_in(&["--as", "desktop-agent", "execution", "list"]);
     revoked.exits(1).stderr_has("UNAUTHENTICATED");
+}
+
+#[tokio::test]
+async fn an_agent_is_warned_that_a_call_cancelled_by_a_restore_may_have_run() {
+    let mut office = crate::agent::Office::open().await;
+    let id = office.world.submit_blocked("Say hello", HELLO).await;
+    let place = directory();
+    let kept = place.path().join("backup");
+    backup(&office.world, &kept).exits(0);
+    office.world.stop().await;
+
+    restore(&kept, &data_in(place.path()), &["--unfinished", "cancel"]).exits(0);
+    office.world = World::up_in(place).await;
+    office.world.wait_until(&id, "execution.failed").await;
+    let result = office
+        .agent(0)
+        .await
+        .cancel_execution(&id)
+        .await
+        .to_string();
+    assert!(
+        result.contains("may have run since") && !result.contains("Nothing was"),
+        "{result}"
+    );
 }
 
 #[tokio::test]

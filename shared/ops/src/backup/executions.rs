@@ -111,13 +111,18 @@ async fn cancel_one(
     by: &Actor,
     execution: &Unfinished,
 ) -> Result<(), Failure> {
-    const REASON: &str = "restored from a backup: its steps may have run since, so check the target system before you resubmit";
     let (aggregate, id) = aggregate(execution)?;
     let state = load(journal.as_ref(), &aggregate, execution.version).await;
     let state: Execution = state.map_err(anyhow::Error::new)?;
     let now = System.now();
-    let events = intake::require_existing(&state, id)
-        .and_then(|known| intake::cancel(known, by, Some(REASON), now));
+    let events = intake::require_existing(&state, id).and_then(|known| {
+        intake::cancel(
+            known,
+            by,
+            Some(contracts::wording::CANCELLED_BY_RESTORE),
+            now,
+        )
+    });
     let events = match events {
         // The execution is already stopping and cannot resume, so there is nothing to cancel.
         Err(intake::Rejection::Finished(_)) => Vec::new(),
