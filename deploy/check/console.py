@@ -60,6 +60,7 @@ BANK = {
                 "effect": "money",
                 "risk": "medium",
                 "amount": {"minor": "/amountMinor", "currency": "/currency"},
+                "sensitiveInputs": {"/to": "account"},
             }
         },
     },

@@ -86,6 +86,12 @@ spec:
             value: /v1/controlPlane.hold.list
         - path:
             type: Exact
+            value: /v1/task.get
+        - path:
+            type: Exact
+            value: /v1/controlPlane.task.get
+        - path:
+            type: Exact
             value: /v1/incident.list
         - path:
             type: Exact

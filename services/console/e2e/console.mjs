@@ -18,6 +18,7 @@ import { parseArgs } from 'node:util';
 import { chromium } from 'playwright-core';
 import { identitySteps } from './identity.mjs';
 import { paymentSteps } from './payments.mjs';
+import { taskSteps } from './tasks.mjs';
 
 const { values: options } = parseArgs({
   options: {
@@ -492,6 +493,8 @@ const scenarios = {
     await page.waitForURL('**/sign-in');
     assert.equal((await context.request.get(`${base}/v1/me`)).status(), 401);
   },
+
+  ...taskSteps({ base, contextFile: options.context, action: options.payment, openInNewContext, checkPage }),
 
   ...identitySteps({ base, run, contextFile: options.context, newContext, watchErrors, checkPage }),
 };

@@ -14,6 +14,7 @@ import { PolicySimulation } from './pages/policy-simulation';
 import { Schedules } from './pages/schedules';
 import { SignIn } from './pages/sign-in';
 import { Skills } from './pages/skills';
+import { Task } from './pages/task';
 import { ErrorBoundary } from './parts/error-boundary';
 import { EmptyState, ErrorState, useLoad } from './parts/load';
 import { mayOpen, NoAccess, pageAt } from './parts/pages';
@@ -52,9 +53,11 @@ function page(url: URL) {
   const current = pageAt(url.pathname);
   if (current ? !mayOpen(current) : url.pathname === '/') return <NoAccess page={current} />;
   const id = url.pathname.split('/')[2];
+  const task = url.searchParams.get('task');
   switch (current?.path.slice(1)) {
     case 'executions':
-      return id ? <Execution key={id} id={id} /> : <Executions />;
+      if (id) return <Execution key={id} id={id} />;
+      return task ? <Task key={task} id={task} /> : <Executions />;
     case 'approvals':
       return <Approvals />;
     case 'skills':

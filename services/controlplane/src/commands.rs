@@ -24,6 +24,7 @@ pub mod restore;
 pub mod schedule;
 pub mod service;
 pub mod skill;
+pub mod task;
 pub mod trace;
 pub mod up;
 pub mod user;
@@ -72,6 +73,9 @@ enum Command {
     /// Inspect, approve, reject and cancel executions
     #[command(subcommand)]
     Execution(execution::Command),
+    /// Open, show and close the tasks that group an agent's calls
+    #[command(subcommand)]
+    Task(task::Command),
     /// List pending approvals and show which ones you can vote on
     Approvals(approvals::Args),
     /// Show the event history of an execution
@@ -197,6 +201,7 @@ async fn dispatch(command: Command, global: &GlobalArgs) -> Result<ExitCode, Fai
         Command::AccessLog(args) => access::run(args, global).await?,
         Command::Incident(command) => incident::run(command, global).await?,
         Command::Hold(command) => hold::run(command, global).await?,
+        Command::Task(command) => task::run(command, global).await?,
         Command::Schedule(command) => schedule::run(command, global).await?,
         Command::Inbox(command) => inbox::run(command, global).await?,
         Command::Intent(command) => intent::run(command, global).await?,

@@ -101,6 +101,8 @@ mod stalling;
 mod submitting;
 #[path = "controlplane_it/supervision.rs"]
 mod supervision;
+#[path = "controlplane_it/tasks.rs"]
+mod tasks;
 #[path = "controlplane_it/transports.rs"]
 mod transports;
 #[path = "controlplane_it/two_workspaces.rs"]

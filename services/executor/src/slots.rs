@@ -291,15 +291,7 @@ async fn overdue_release(
     })
 }
 
-/// Unreadable slots do not make an execution corrupt. It waits until they are repaired.
 fn unreadable(error: LoadError) -> ProcessingError {
-    match ProcessingError::from(error) {
-        ProcessingError::Poison { cause, .. } => ProcessingError::Stuck(format!(
-            "{cause}: restore the log from a backup, or remove the concurrency limit"
-        )),
-        other @ (ProcessingError::Transient(_)
-        | ProcessingError::Newer(_)
-        | ProcessingError::Stuck(_)
-        | ProcessingError::Fatal(_)) => other,
-    }
+    let remedy = "restore the log from a backup, or remove the concurrency limit";
+    ProcessingError::from(error).of_other_aggregate(remedy)
 }

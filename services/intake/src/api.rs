@@ -33,7 +33,7 @@ use crate::{
     call::Call,
     command_response::{created, execution_path, respond_ok},
     correct, event, execution, hold, incident, intent, many, message, notice, plan, policy,
-    principal, quota, repeat, resolve, run, schedule, size, skill, step, workspace,
+    principal, quota, repeat, resolve, run, schedule, size, skill, step, task, workspace,
 };
 
 pub(crate) fn routes(intake: Arc<Intake>) -> Router {
@@ -213,6 +213,11 @@ async fn dispatch_command(
         OperationName::PrincipalRevoke => execute(call, input, principal::revoke).await,
         OperationName::PrincipalReinstate => execute(call, input, principal::reinstate).await,
         OperationName::WorkspaceCreate => execute(call, input, workspace::create).await,
+        OperationName::TaskOpen => execute(call, input, task::open).await,
+        OperationName::TaskSubtaskOpen => execute(call, input, task::open_subtask).await,
+        OperationName::TaskDeclare => execute(call, input, task::declare).await,
+        OperationName::TaskApprovalRevoke => execute(call, input, task::revoke).await,
+        OperationName::TaskClose => execute(call, input, task::close).await,
         OperationName::ScheduleCreate => execute(call, input, schedule::create).await,
         OperationName::ScheduleDisable => execute(call, input, schedule::disable).await,
         OperationName::NoticeSet => execute(call, input, notice::set).await,

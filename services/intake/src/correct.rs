@@ -29,6 +29,7 @@ pub(crate) async fn correct(
     let (execution_id, step_id) = (input.execution_id, input.step_id);
     let (inputs, reason) = (Value::Object(input.inputs), input.reason);
     let ballot = Ballot {
+        standing: None,
         step: step_id.clone(),
         block: input.block_id,
         by: call.actor().clone(),

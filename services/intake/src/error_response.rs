@@ -65,6 +65,12 @@ impl IntoProblem for schedule::Rejection {
     }
 }
 
+impl IntoProblem for domain::task::requests::Rejection {
+    fn problem(self) -> Problem {
+        Problem::new(self.code(), self.to_string())
+    }
+}
+
 fn problem_with_code(code: &str, detail: String) -> Problem {
     match code.parse::<Code>() {
         Ok(code) => Problem::new(code, detail),

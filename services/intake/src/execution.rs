@@ -88,7 +88,12 @@ pub(crate) async fn approve(
     call: &Call<'_>,
     input: ApproveInput,
 ) -> Result<ApproveOutput, Problem> {
+    input
+        .standing
+        .iter()
+        .try_for_each(crate::task::check_standing)?;
     let ballot = Ballot {
+        standing: input.standing,
         step: input.step_id.clone(),
         block: input.block_id,
         by: call.resolve_actor(Some(&input.approved_by))?,
@@ -141,6 +146,7 @@ async fn check_approver_keeps_grant(call: &Call<'_>, by: &Actor) -> Result<(), P
 
 pub(crate) async fn reject(call: &Call<'_>, input: RejectInput) -> Result<RejectOutput, Problem> {
     let ballot = Ballot {
+        standing: None,
         step: input.step_id.clone(),
         block: input.block_id,
         by: call.resolve_actor(Some(&input.rejected_by))?,

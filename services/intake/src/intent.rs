@@ -76,11 +76,21 @@ pub(crate) async fn submit(
     let trace_id = input.trace_id.as_deref();
     match (idempotency_key, input.join) {
         (Some(idempotency_key), _) => {
+            let ScopedIdempotencyKey {
+                endpoint,
+                sender,
+                value,
+            } = idempotency_key;
+            // The tasks of one agent choose their keys independently.
+            let in_task = call
+                .actor()
+                .task
+                .map(|task| format!("{sender}\n{}", task.id));
             let id = intake::keyed_id(
                 workspace,
-                idempotency_key.endpoint,
-                idempotency_key.sender,
-                idempotency_key.value,
+                endpoint,
+                in_task.as_deref().unwrap_or(sender),
+                value,
             );
             store(call, id, &submission, trace_id, true).await
         }

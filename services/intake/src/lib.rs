@@ -17,7 +17,8 @@
 //! * [`outcome`]: waits for events that another service will append
 //! * [`event`], [`cloud_event`]: intents sent as `CloudEvents`; [`inbox`]: those queued on the broker
 //! * [`intent`], [`plan`], [`execution`], [`run`], [`resolve`], [`correct`], [`message`], [`many`], [`step`],
-//!   [`skill`], [`policy`], [`incident`], [`notice`], [`hold`], [`schedule`], [`principal`], [`workspace`]: the commands
+//!   [`skill`], [`policy`], [`incident`], [`notice`], [`hold`], [`schedule`], [`principal`], [`task`],
+//!   [`workspace`]: the commands
 //! * [`error_response`]: converts rejections and failures to responses
 
 mod api;
@@ -50,6 +51,7 @@ mod schedule;
 mod size;
 mod skill;
 mod step;
+mod task;
 mod workspace;
 
 use std::{sync::Arc, time::Duration};

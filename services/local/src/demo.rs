@@ -1,4 +1,4 @@
-//! `demo`: runs a control plane, a worker and six intents in real processes, and reports what happens.
+//! `demo`: runs a control plane, a worker and eight intents in real processes, and reports what happens.
 //!
 //! * [`embedded`]: the files of `deploy/demo`, embedded in the binary
 //! * [`script`]: the scenario that those files describe

@@ -22,7 +22,7 @@ use tokio_util::sync::CancellationToken;
 use crate::{
     call::{Request, check_call_id_spelling},
     catalogue::{self, protocol_error},
-    plans,
+    declaration, plans,
     requests::{self, Requests, SessionKey},
     resources,
     result::{self, Response},
@@ -233,6 +233,11 @@ impl ServerHandler for AgentServer {
         let (name, arguments) = (params.name, params.arguments.unwrap_or_default());
         if plans::is_built_in(&name) {
             return plans::call(request, &name, arguments).await;
+        }
+        if name == declaration::TOOL && request.api.is_in_task() {
+            return declaration::call(&request.api, arguments)
+                .await
+                .map(Into::into);
         }
         let action = catalogue::find(&request.api, &name).await?;
         let Some((tool, action)) = action.and_then(|it| Some((tools::tool(&it)?, it))) else {

@@ -6,7 +6,7 @@
 //!   tools
 //! * [`call`]: runs a call from intent to outcome; [`result`]: builds the response
 //! * [`staleness`]: detects replayed results that later changes have made stale
-//! * [`plans`]: the built-in tools
+//! * [`plans`], `declaration`: the built-in tools
 //! * [`resources`]: resources and prompts of imported MCP servers
 //! * [`requests`]: cancelled requests and closed sessions
 //! * [`http`]: the HTTP endpoint, where each caller has its own token; [`stdio`]: a single local client
@@ -16,6 +16,7 @@
 
 pub mod call;
 pub mod catalogue;
+mod declaration;
 pub mod handler;
 pub mod http;
 pub mod numbers;

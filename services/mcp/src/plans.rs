@@ -97,7 +97,7 @@ pub fn tools() -> [Tool; 5] {
     ]
 }
 
-fn schema(properties: &Value, required: &[&str]) -> Arc<Arguments> {
+pub fn schema(properties: &Value, required: &[&str]) -> Arc<Arguments> {
     let schema = json!({ "type": "object", "properties": properties, "required": required });
     Arc::new(schema.as_object().cloned().unwrap_or_default())
 }

@@ -13,7 +13,7 @@ use rmcp::{
 };
 use serde_json::{Value, json};
 
-use crate::{catalogue, plans, schema};
+use crate::{catalogue, declaration, plans, schema};
 
 /// The `_meta` field of a tool that holds the action name used in plans.
 const ACTION: &str = "control-plane/action";
@@ -29,6 +29,7 @@ pub async fn list(api: &Api, mut cursor: Option<String>) -> Result<ListToolsResu
     let mut tools = Vec::new();
     if cursor.is_none() {
         tools.extend(plans::tools());
+        tools.extend(api.is_in_task().then(declaration::tool));
     }
     loop {
         let page = catalogue::page(api, None, cursor).await?;

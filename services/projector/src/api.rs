@@ -304,6 +304,7 @@ async fn dispatch_query(
     Ok(match name {
         OperationName::ExecutionGet => respond!(query::execution::get),
         OperationName::ExecutionList => respond!(query::execution::list),
+        OperationName::TaskGet => respond!(query::task::get),
         OperationName::TraceGet => respond!(query::trace::get),
         OperationName::PolicyExplain => respond!(query::policy::explain),
         OperationName::PolicyGet => respond!(query::policy::bundles::get),

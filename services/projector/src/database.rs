@@ -277,6 +277,7 @@ fn migrations() -> Migrator {
             "reused names",
             include_str!("../migrations/0015_reused_names.sql"),
         ),
+        migration(16, "tasks", include_str!("../migrations/0016_tasks.sql")),
     ])
 }
 

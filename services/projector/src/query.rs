@@ -19,6 +19,7 @@ pub mod principal;
 mod quorum;
 pub mod schedule;
 pub mod skill;
+pub mod task;
 pub mod trace;
 pub mod values;
 pub mod workspace;

@@ -8,16 +8,14 @@ use std::{
     sync::Arc,
 };
 
-use async_trait::async_trait;
 use contracts::{
     canonical::Digest, event::Event, ids::WorkspaceId, limit::Tally, record::Cause,
     subject::AggregateId, time::Timestamp,
 };
-use domain::{budget::Budget, catalogue::Catalogue, execution::Execution};
+use domain::{budget::Budget, catalogue::Catalogue, execution::Execution, task::Task};
 use futures::future::{try_join, try_join_all};
 use host::{
     aggregate_cache::AggregateCache,
-    engine::Decide,
     failpoint,
     process::Host,
     processing_error::ProcessingError,
@@ -26,7 +24,7 @@ use host::{
 };
 use policy::{
     limits::BudgetCounter,
-    verifier::{Budgets, MissingBudgets, PolicyEvaluator},
+    verifier::{Budgets, MissingBudgets, PolicyEvaluator, executions::Decision},
 };
 use telemetry::trace::event_span::Parent;
 use tokio::sync::OwnedMutexGuard;
@@ -74,25 +72,23 @@ impl BudgetEvaluator {
         }
         locked
     }
-}
 
-#[async_trait]
-impl Decide<Execution> for BudgetEvaluator {
-    async fn decide(
+    /// Decides, and stores the budget events of the decision.
+    pub async fn decide(
         &self,
         host: &Host,
-        state: &Execution,
+        (state, task): (&Execution, &Task),
         catalogue: &Catalogue,
         now: Timestamp,
-    ) -> Result<Vec<Event>, ProcessingError> {
+    ) -> Result<Decision, ProcessingError> {
         let evaluate = |budgets: &_| {
             self.evaluator
-                .decide_execution(state, catalogue, now, budgets)
+                .decide_execution(state, catalogue, now, (budgets, task))
         };
         let (MissingBudgets(counters), execution) =
             match (evaluate(&Budgets::new()), state.valid_state()) {
-                (Ok(decision), _) => return Ok(decision.events),
-                (Err(_), None) => return Ok(Vec::new()),
+                (Ok(decision), _) => return Ok(decision),
+                (Err(_), None) => return Ok(Decision::default()),
                 (Err(missing), Some(execution)) => (missing, execution),
             };
         let mut locked = self.lock(host, &execution.workspace, &counters).await;
@@ -108,17 +104,17 @@ impl Decide<Execution> for BudgetEvaluator {
                 .map(|(id, it)| (*id, it.tracked.state.clone()));
             let mut budgets: Budgets = states.collect();
             let mut updates = import(&mut budgets, &counters, &legacy, now);
-            let decision = evaluate(&budgets).map_err(|_| {
+            let mut decision = evaluate(&budgets).map_err(|_| {
                 ProcessingError::Transient(
                     "the step's budgets changed during evaluation".to_owned(),
                 )
             })?;
-            updates.extend(decision.budget_updates);
+            updates.append(&mut decision.budget_updates);
             if store(host, &mut locked, updates, now).await? {
                 if may_reserve {
                     failpoint::reach("limits-taken");
                 }
-                return Ok(decision.events);
+                return Ok(decision);
             }
         }
         Err(ProcessingError::Transient(
@@ -132,20 +128,10 @@ async fn catch_up(
     locked: &mut BTreeMap<Digest, LockedBudget>,
 ) -> Result<(), ProcessingError> {
     let reads = locked.values_mut().map(async |it| {
-        // An unreadable budget does not make the execution corrupt. The execution waits until the budget is
-        // repaired.
-        it.tracked
-            .catch_up(host, &it.aggregate)
-            .await
-            .map_err(|error| match error.into() {
-                ProcessingError::Poison { cause, .. } => {
-                    ProcessingError::Stuck(format!("{cause}: restore the log from a backup"))
-                }
-                other @ (ProcessingError::Transient(_)
-                | ProcessingError::Newer(_)
-                | ProcessingError::Stuck(_)
-                | ProcessingError::Fatal(_)) => other,
-            })
+        let read = it.tracked.catch_up(host, &it.aggregate).await;
+        read.map_err(|error| {
+            ProcessingError::from(error).of_other_aggregate("restore the log from a backup")
+        })
     });
     try_join_all(reads).await.map(drop)
 }

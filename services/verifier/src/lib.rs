@@ -1,9 +1,10 @@
 //! The verifier, which issues verdicts on plans and steps, and decides skill installations and policy activations.
 //!
 //! Decisions are made in `policy::verifier`, which replay also uses. This crate determines which messages trigger
-//! the verifier, and reads and stores budgets (`budgets`).
+//! the verifier, and reads and stores budgets (`budgets`) and tasks (`tasks`).
 
 mod budgets;
+mod tasks;
 
 use std::sync::Arc;
 
@@ -23,7 +24,7 @@ use journal::delivery::{ConsumerSpec, Purpose};
 use policy::verifier::PolicyEvaluator;
 use tokio::time::Instant;
 
-use crate::budgets::BudgetEvaluator;
+use crate::tasks::TaskEvaluator;
 
 /// The version from which an execution's state is cached between messages, and the number of executions in that
 /// cache. A `forEach` step proposes each of its items separately, so reloading the history for each item would take
@@ -56,10 +57,10 @@ pub async fn start_with(
     ];
     anyhow::ensure!(
         host.journal.stores_budgets(),
-        "the log was created by an earlier release and cannot store budgets: run `controlplane install`"
+        "the log was created by an earlier release and cannot store budgets and tasks: run `controlplane install`"
     );
     let verifier = Arc::new(Verifier {
-        budget_evaluator: BudgetEvaluator::new(Arc::clone(&policy_evaluator)),
+        task_evaluator: TaskEvaluator::new(Arc::clone(&policy_evaluator)),
         evaluator: policy_evaluator,
         executions: AggregateCache::new(CACHED_EXECUTIONS_MAX),
     });
@@ -75,7 +76,7 @@ pub async fn start_with(
 
 struct Verifier {
     evaluator: Arc<PolicyEvaluator>,
-    budget_evaluator: BudgetEvaluator,
+    task_evaluator: TaskEvaluator,
     executions: AggregateCache<Execution>,
 }
 
@@ -100,15 +101,8 @@ impl MessageHandler for Verifier {
                     own = Tracked::unloaded(host);
                     &mut own
                 };
-                engine::settle_with(
-                    host,
-                    &wake,
-                    received,
-                    tracked,
-                    &self.budget_evaluator,
-                    timers,
-                )
-                .await
+                engine::settle_with(host, &wake, received, tracked, &self.task_evaluator, timers)
+                    .await
             }
             AggregateKind::Skill => {
                 let decide = |state: &Skill, catalogue: &_, now| {
@@ -123,6 +117,7 @@ impl MessageHandler for Verifier {
             }
             AggregateKind::Incident
             | AggregateKind::Budget
+            | AggregateKind::Task
             | AggregateKind::Hold
             | AggregateKind::Schedule
             | AggregateKind::Principal => Err(ProcessingError::Poison {

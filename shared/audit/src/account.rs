@@ -18,6 +18,7 @@ use contracts::{
     operations::execution::{ExecutionRecord, StepSummary},
     plan::{Mode, RiskTier, Verdict},
     record::RecordedEvent,
+    task::StandingRequest,
     time::Timestamp,
 };
 use domain::record;
@@ -170,6 +171,9 @@ struct Vote {
     /// The voter's note or rejection reason.
     #[serde(skip_serializing_if = "Option::is_none")]
     note: Option<String>,
+    /// Present if the approval also covers later calls of the task.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    standing: Option<StandingRequest>,
     /// Present if the vote stopped counting before it was used.
     #[serde(skip_serializing_if = "Option::is_none")]
     lapsed: Option<LapseCause>,
@@ -273,6 +277,7 @@ impl<'a> ReportBuilder<'a> {
             Event::ExecutionApproved(event) => {
                 let vote = Vote {
                     note: event.note.clone(),
+                    standing: event.standing.clone(),
                     names_inputs: event.inputs_digest.is_some(),
                     names_plan: event.plan_hash.is_some(),
                     ..self.vote(&event.step_id, event.block_id, &event.by, event.approved_at)
@@ -334,6 +339,7 @@ impl<'a> ReportBuilder<'a> {
             names_inputs: false,
             names_plan: false,
             note: None,
+            standing: None,
             lapsed: None,
             lapse_reason: None,
         }

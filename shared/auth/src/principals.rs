@@ -12,6 +12,7 @@
 //! * [`header`]: the token of a request, and the reasons for rejecting it
 //! * [`assignable`]: the grants that can be assigned to a principal
 //! * [`sessions`]: signed-in browser sessions
+//! * [`tasks`]: tokens that are limited to one task
 //! * [`voters`]: checks that policies have enough eligible approvers
 
 pub mod assignable;
@@ -20,6 +21,7 @@ mod header;
 mod recorded;
 pub mod roster;
 mod sessions;
+mod tasks;
 pub mod voters;
 
 use std::{
@@ -41,10 +43,11 @@ use contracts::{
 use host::process::Host;
 use serde_json::{Map, Value};
 
-use self::{document::File, recorded::Recorded, roster::Roster};
+use self::{document::File, recorded::Recorded, roster::Roster, tasks::TaskTokens};
 pub use self::{
     document::{Credential, Declarations, Document, PrincipalsError, token, token_hash},
     header::{Unauthenticated, bearer},
+    tasks::task_token,
 };
 use crate::{
     identity::{self, InvalidToken, Providers},
@@ -104,6 +107,7 @@ pub struct Principals {
     path: Option<PathBuf>,
     watched: Watched<File>,
     recorded: Option<Recorded>,
+    tasks: Option<TaskTokens>,
     providers: Option<Providers>,
     /// The keys that encrypt the session cookies of users authenticated by a provider.
     seal: Option<Seal>,
@@ -121,6 +125,7 @@ impl Principals {
             path: path.map(Path::to_owned),
             watched,
             recorded: None,
+            tasks: None,
             providers: None,
             seal: None,
         })
@@ -160,6 +165,7 @@ impl Principals {
                 declarations: None,
             }),
             recorded: None,
+            tasks: None,
             providers: None,
             seal: None,
         }
@@ -168,6 +174,7 @@ impl Principals {
     /// Also accepts the principals that the log records, and rejects those that it has revoked.
     #[must_use]
     pub async fn with_log(mut self, host: Arc<Host>) -> Self {
+        self.tasks = Some(TaskTokens::new(Arc::clone(&host)));
         let recorded = Recorded::new(host);
         recorded.directory(Duration::ZERO).await;
         self.recorded = Some(recorded);
@@ -186,6 +193,16 @@ impl Principals {
         let token = &*header::request_token(headers)?;
         let is_signed = identity::looks_like_jwt(token);
         let mut roster = self.roster().await?;
+        if let Some((tasks, task)) = self.tasks.as_ref().zip(tasks::named_task(token)) {
+            return match tasks.authenticate(&roster, &task, token, now).await {
+                // The agent may have been added since the last check.
+                Err(Unauthenticated::Revoked) => {
+                    let latest = self.latest_roster().await?;
+                    tasks.authenticate(&latest, &task, token, now).await
+                }
+                authenticated => authenticated,
+            };
+        }
         // Hash the token only if it is short enough to be a local one.
         let hash = (token.len() <= identity::TOKEN_BYTES_MAX).then(|| token_hash(token));
         let find = |roster: &Roster| roster.by_token(&hash.ok_or(Unauthenticated::Unknown)?);
@@ -251,7 +268,11 @@ impl Principals {
         id: &PrincipalId,
         now: Timestamp,
     ) -> Result<Option<Principal>, Problem> {
-        Ok(self.roster().await?.principal(workspace, id, now))
+        match self.roster().await?.principal(workspace, id, now) {
+            // The principal may have been added since the last check.
+            None => Ok(self.latest_roster().await?.principal(workspace, id, now)),
+            found => Ok(found),
+        }
     }
 
     /// Returns the principal for an identity that the broker has authenticated.
@@ -350,6 +371,7 @@ impl Principals {
         let shared = valid.flat_map(|it| it.grants.intersection(&principal.actor.grants));
         let name_since = entry.and_then(|entry| entry.name_since);
         Ok(Actor {
+            task: None,
             via: Some(principal.actor.id.clone()),
             name_since: name_since.max(principal.actor.name_since),
             kind: if principal.actor.kind == ActorType::Agent {

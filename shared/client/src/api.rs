@@ -111,6 +111,11 @@ pub struct Api {
 }
 
 impl Api {
+    /// Returns whether the client's token is limited to a task.
+    pub fn is_in_task(&self) -> bool {
+        self.client.token.starts_with(contracts::task::TOKEN_PREFIX)
+    }
+
     pub fn new(
         context: &Context,
         identity: &str,

@@ -16,6 +16,7 @@ use contracts::{
     position::Positions,
     problem::Code,
     registry::OperationName,
+    task::StandingRequest,
 };
 use serde::Deserialize as _;
 use serde_json::Value;
@@ -134,12 +135,14 @@ pub async fn cast_approval(
     api: &Api,
     ballot: &Ballot,
     note: Option<String>,
+    standing: Option<StandingRequest>,
 ) -> Result<ApproveOutput, Failure> {
     let input = ApproveInput {
         execution_id: ballot.record.execution_id,
         step_id: ballot.step.id.clone(),
         approved_by: api.principal.clone(),
         note,
+        standing,
         plan_hash: Some(ballot.approval.plan_hash),
         inputs_digest: Some(ballot.approval.inputs_digest),
         block_id: Some(ballot.approval.block_id),

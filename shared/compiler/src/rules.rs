@@ -242,6 +242,11 @@ impl Rules {
         self.0 >= 3
     }
 
+    /// Rules 3 and later evaluate the calls of agents within tasks.
+    pub const fn track_tasks(self) -> bool {
+        self.0 >= 3
+    }
+
     /// Returns the evaluator version that new plans record for their conditions.
     pub const fn condition_engine(self) -> u32 {
         if self.0 < 3 {

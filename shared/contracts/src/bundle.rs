@@ -10,6 +10,7 @@ use crate::{
     canonical::{Digest, NotCanonical, Version},
     limit::{InputType, Limit},
     plan::Finding,
+    task::TaskSettings,
     time::Timestamp,
     visible::VisibleInput,
 };
@@ -39,6 +40,9 @@ pub struct Bundle {
     /// Labels to add to those in the manifest, by `skill.key` or `skill.key/action`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub labels: BTreeMap<String, BTreeSet<String>>,
+    /// Settings for the tasks that policies read as `context.task`.
+    #[serde(default, skip_serializing_if = "TaskSettings::is_empty")]
+    pub tasks: TaskSettings,
     /// Budgets: counts and sums over a time window. Policies read them as `context.limits.<name>`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub limits: BTreeMap<String, Limit>,

@@ -7,7 +7,7 @@ use schemars::Schema;
 use serde::{Serialize, de::DeserializeOwned};
 
 use crate::{
-    events::{executor, host, intake, notifier, planner, principal, verifier},
+    events::{executor, host, intake, notifier, planner, principal, task, verifier},
     subject::AggregateKind,
 };
 
@@ -227,6 +227,11 @@ events! {
     PrincipalChanged(principal::PrincipalChanged) = "principal.changed", Principal, [Intake];
     PrincipalTokensChanged(principal::PrincipalTokensChanged) = "principal.tokens.changed", Principal, [Intake];
     PrincipalRevoked(principal::PrincipalRevoked) = "principal.revoked", Principal, [Intake];
+    TaskOpened(task::TaskOpened) = "task.opened", Task, [Intake];
+    SubtaskOpened(task::SubtaskOpened) = "task.subtask.opened", Task, [Intake];
+    TaskDeclared(task::TaskDeclared) = "task.declared", Task, [Intake];
+    TaskApprovalRevoked(task::TaskApprovalRevoked) = "task.approval.revoked", Task, [Intake];
+    TaskClosed(task::TaskClosed) = "task.closed", Task, [Intake];
     IncidentResolved(intake::IncidentResolved) = "incident.resolved", Incident, [Intake];
 
     DraftRequested(planner::DraftRequested) = "plan.draft.requested", Execution, [Planner];
@@ -236,6 +241,8 @@ events! {
     PlanVerified(verifier::PlanVerified) = "plan.verified", Execution, [Verifier];
     StepJudged(verifier::StepJudged) = "execution.step.judged", Execution, [Verifier];
     BudgetUpdated(verifier::BudgetUpdated) = "budget.updated", Budget, [Verifier];
+    TaskCallRecorded(task::TaskCallRecorded) = "task.call.recorded", Task, [Verifier];
+    TaskResultRecorded(task::TaskResultRecorded) = "task.result.recorded", Task, [Verifier];
     SkillInstalled(verifier::SkillInstalled) = "skill.installed", Skill, [Verifier];
     SkillRejected(verifier::SkillRejected) = "skill.rejected", Skill, [Verifier];
     PolicyActivated(verifier::PolicyActivated) = "policy.activated", Policy, [Verifier];

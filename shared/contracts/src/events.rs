@@ -29,5 +29,6 @@ pub mod intake;
 pub mod notifier;
 pub mod planner;
 pub mod principal;
+pub mod task;
 pub mod verifier;
 pub mod workspace;

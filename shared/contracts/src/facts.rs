@@ -17,6 +17,7 @@ use crate::{
     limit::{LimitStanding, LocalTime, Tally, VisibleInputs},
     manifest::{DeclaredRisk, Effect},
     plan::{Mode, RiskTier, Verdict},
+    task::{TaskFacts, TaskScope},
     visible::InputReading,
 };
 
@@ -38,6 +39,9 @@ pub struct Actor {
     /// was last reassigned. It distinguishes this actor from earlier ones with the same name.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub name_since: Option<u64>,
+    /// Present if the actor used a task token. `id` is then the agent, and `via` is the host that opened the task.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub task: Option<TaskScope>,
 }
 
 impl Actor {
@@ -47,15 +51,22 @@ impl Actor {
     }
 
     /// Returns whether work that `requester` requested belongs to this caller. If one principal acted on behalf of
-    /// another, it belongs to both. It does not belong to a later principal with the same name.
+    /// another, it belongs to both. It does not belong to a later principal with the same name, or to the token
+    /// of another task.
     pub fn owns(&self, requester: &Self) -> bool {
-        requester.names().any(|name| *name == self.id) && requester.name_since >= self.name_since
+        let task_id = |actor: &Self| actor.task.map(|it| it.id);
+        requester.names().any(|name| *name == self.id)
+            && requester.name_since >= self.name_since
+            && (self.task.is_none() || task_id(self) == task_id(requester))
     }
 
     /// Returns the principal that sent the request: `via` if it acted on behalf of another principal, and otherwise
-    /// `id`.
+    /// `id`. The requests of a task are sent by its agent.
     pub fn acting_principal(&self) -> &PrincipalId {
-        self.via.as_ref().unwrap_or(&self.id)
+        self.via
+            .as_ref()
+            .filter(|_| self.task.is_none())
+            .unwrap_or(&self.id)
     }
 
     /// Returns `id` if another principal acted on its behalf.
@@ -158,6 +169,9 @@ pub struct StepFacts {
     /// The grants that the requester has lost since it submitted the intent. Policies do not see them.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub lost_grants: BTreeSet<String>,
+    /// Present if the step belongs to a task.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub task: Option<Box<TaskFacts>>,
 }
 
 impl Facts {
@@ -185,7 +199,7 @@ impl StepFacts {
 
     /// Returns whether some facts change over time, so that a verdict based on them quickly becomes stale.
     pub fn are_time_dependent(&self) -> bool {
-        self.time.is_some() || !self.limits.is_empty()
+        self.time.is_some() || !self.limits.is_empty() || self.task.is_some()
     }
 }
 

@@ -12,6 +12,8 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use sha1::{Digest as _, Sha1};
 use uuid::Uuid;
 
+use crate::canonical::Digest;
+
 /// A string that is not a valid identifier of the expected kind.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("`{text}` is not {expected}")]
@@ -139,6 +141,8 @@ uuid_id! {
     Incarnation
     /// The ID of a request to install a skill.
     InstallationId
+    /// The ID of a task, which groups the calls of an agent.
+    TaskId
 }
 
 macro_rules! text_id {
@@ -208,9 +212,32 @@ text_id! {
     /// The ID of a schedule, chosen by its creator.
     ScheduleId("a valid schedule ID: use 1 to 63 characters from `a-z`, `0-9` and `-`", 63, "^[a-z0-9-]+$")
         |text| text.bytes().all(|b| matches!(b, b'a'..=b'z' | b'0'..=b'9' | b'-'));
+    /// The kind of a sensitive or trusted value. A qualifier, as in `id:file`, separates values of the same kind.
+    ValueKind("a kind of value: use `recipient`, `account`, `url`, `path`, `id` or `links`, optionally with a qualifier as in `id:file`", 64, "^(recipient|account|url|path|id|links)(:[a-z0-9_-]+)?$")
+        |text| {
+            let (base, qualifier) = text.split_once(':').unwrap_or((text, "none"));
+            let is_plain = |b: u8| matches!(b, b'a'..=b'z' | b'0'..=b'9' | b'_' | b'-');
+            matches!(base, "recipient" | "account" | "url" | "path" | "id" | "links")
+                && !qualifier.is_empty() && qualifier.bytes().all(is_plain)
+        };
+    /// A shortened SHA-256 digest.
+    Fingerprint("a fingerprint of up to 32 lowercase hexadecimal digits", 32, "^[0-9a-f]+$")
+        |text| text.bytes().all(|b| matches!(b, b'0'..=b'9' | b'a'..=b'f'));
     /// A semantic version, preserved as written.
     SkillVersion("a semantic version such as `1.4.0`", 64, "^[0-9]+\\.[0-9]+\\.[0-9]+")
         |text| semver::Version::parse(text).is_ok();
+}
+
+impl Fingerprint {
+    /// Returns the first 128 bits of a digest, which is enough to resist a search for a second preimage.
+    pub fn of(digest: Digest) -> Self {
+        Self(digest.to_string().chars().take(32).collect())
+    }
+
+    /// Returns the first 64 bits of a digest. Use it only where a collision cannot make a value trusted.
+    pub fn short(digest: Digest) -> Self {
+        Self(digest.to_string().chars().take(16).collect())
+    }
 }
 
 /// Returns whether `c` is a Unicode format character, which joins, splits or reorders adjacent characters.

@@ -8,8 +8,8 @@
 //! * [`subject`], [`envelope`]: where an event is stored, and its wire format
 //! * [`position`], [`record`]: reader positions, and events as read from the log
 //! * [`event`], [`events`]: the closed set of events, one module per writer
-//! * [`plan`], [`facts`], [`limit`], [`bundle`], [`manifest`], [`notice`], [`hold`], [`schedule`], [`visible`]:
-//!   documents contained in events
+//! * [`plan`], [`facts`], [`limit`], [`bundle`], [`manifest`], [`notice`], [`hold`], [`schedule`], [`task`],
+//!   [`visible`]: documents contained in events
 //! * [`draft`]: the schema of a plan draft, for authors
 //! * [`operations`], [`problem`]: commands and queries, and their error responses
 //! * [`registry`]: a table of all operations, with their grants, errors and capabilities
@@ -40,6 +40,7 @@ pub mod registry;
 pub mod schedule;
 pub mod size;
 pub mod subject;
+pub mod task;
 mod text;
 pub mod time;
 pub mod visible;

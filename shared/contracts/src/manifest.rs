@@ -9,7 +9,7 @@ use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::{Map, Value, json};
 
-use crate::{ids::ActionName, plan::RetryPolicy, time::Timestamp};
+use crate::{ids::ActionName, plan::RetryPolicy, task::FieldKinds, time::Timestamp};
 
 /// The label for an action whose inputs can reach an arbitrary external party, such as a read that fetches a URL.
 /// Data-flow policies treat such an action as sending data externally.
@@ -146,6 +146,13 @@ document! {
         /// How the action is presented to MCP clients, if it was imported from an MCP server.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         mcp: Option<McpListing>,
+        /// The inputs that select a target, such as a recipient. Maps a JSON pointer to the kind of value. An empty
+        /// object states that there are none.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        sensitive_inputs: Option<FieldKinds>,
+        /// The output fields that outsiders cannot write. Maps a JSON pointer to the kind of value.
+        #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+        trusted_outputs: FieldKinds,
     }
 
     /// The location of an amount of money in an action's inputs. Specify either `minor` or

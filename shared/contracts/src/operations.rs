@@ -56,5 +56,6 @@ pub mod schedule;
 pub mod several;
 pub mod skill;
 pub mod step;
+pub mod task;
 pub mod trace;
 pub mod workspace;

@@ -161,6 +161,8 @@ codes! {
         "check `executionId` and `intentId` against the response from `controlPlane.intent.submit`";
     ExecutionNotFound = "EXECUTION_NOT_FOUND", 404, "execution not found",
         "check `executionId`; executions in other workspaces are not visible";
+    TaskNotFound = "TASK_NOT_FOUND", 404, "task or standing approval not found",
+        "check `taskId`; a caller that is limited to its own work sees only its own tasks";
     StepNotFound = "STEP_NOT_FOUND", 404, "step not found",
         "check `stepId` against the steps returned by `execution.get`";
     PlanNotFound = "PLAN_NOT_FOUND", 404, "plan not found",
@@ -239,6 +241,12 @@ codes! {
         "choose a different `principalId`, or issue a new token with `principal.rotate`";
     PrincipalUnchangeable = "PRINCIPAL_UNCHANGEABLE", 409, "the change to the principal is not possible",
         "follow the advice in `detail`, such as editing the principals file instead";
+    TaskEnded = "TASK_ENDED", 409, "task has ended",
+        "open a new task";
+    DeclarationClosed = "DECLARATION_CLOSED", 409, "steps can no longer be declared",
+        "continue without the declaration; undeclared steps may require approval";
+    StandingNotPossible = "STANDING_NOT_POSSIBLE", 409, "a standing approval is not possible",
+        "approve the step without `standing`";
     WorkspaceExists = "WORKSPACE_EXISTS", 409, "workspace already exists",
         "choose a different `name`, or request access from a user administrator of that workspace";
     ScheduleExists = "SCHEDULE_EXISTS", 409, "schedule already exists",

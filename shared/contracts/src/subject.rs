@@ -17,7 +17,7 @@ use crate::{
     canonical::Digest,
     event::EventName,
     hold::HoldScope,
-    ids::{ExecutionId, InvalidId, PrincipalId, ScheduleId, SkillKey, WorkspaceId},
+    ids::{ExecutionId, InvalidId, PrincipalId, ScheduleId, SkillKey, TaskId, WorkspaceId},
 };
 
 /// The number of shards. The first six bits of an ID's SHA-256 digest select its shard.
@@ -59,10 +59,11 @@ pub enum AggregateKind {
     Hold,
     Schedule,
     Principal,
+    Task,
 }
 
 impl AggregateKind {
-    pub const ALL: [Self; 8] = [
+    pub const ALL: [Self; 9] = [
         Self::Execution,
         Self::Incident,
         Self::Budget,
@@ -71,6 +72,7 @@ impl AggregateKind {
         Self::Hold,
         Self::Schedule,
         Self::Principal,
+        Self::Task,
     ];
 
     pub const fn as_str(self) -> &'static str {
@@ -83,6 +85,7 @@ impl AggregateKind {
             Self::Hold => "hold",
             Self::Schedule => "schedule",
             Self::Principal => "principal",
+            Self::Task => "task",
         }
     }
 
@@ -187,6 +190,10 @@ impl AggregateId {
         )
     }
 
+    pub fn task(workspace: WorkspaceId, id: TaskId) -> Self {
+        Self::new(workspace, AggregateKind::Task, id.to_string())
+    }
+
     pub fn skill(workspace: WorkspaceId, key: &SkillKey) -> Self {
         Self::new(workspace, AggregateKind::Skill, key.as_str().to_owned())
     }
@@ -258,7 +265,8 @@ impl AggregateId {
             | AggregateKind::Policy
             | AggregateKind::Hold
             | AggregateKind::Schedule
-            | AggregateKind::Principal => None,
+            | AggregateKind::Principal
+            | AggregateKind::Task => None,
         }
     }
 

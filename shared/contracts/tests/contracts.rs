@@ -23,6 +23,7 @@ mod contracts {
     mod routing;
     mod sample_documents;
     mod sample_payloads;
+    mod sample_tasks;
     mod samples;
     mod schemas;
     mod subjects;

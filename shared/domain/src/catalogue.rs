@@ -266,6 +266,13 @@ impl Catalogue {
             | Event::ExecutionStopping(_)
             | Event::ExecutionCompleted(_)
             | Event::ExecutionFailed(_)
+            | Event::TaskOpened(_)
+            | Event::SubtaskOpened(_)
+            | Event::TaskDeclared(_)
+            | Event::TaskApprovalRevoked(_)
+            | Event::TaskClosed(_)
+            | Event::TaskCallRecorded(_)
+            | Event::TaskResultRecorded(_)
             | Event::BudgetUpdated(_)
             | Event::IncidentRaised(_) => {}
         }
@@ -459,7 +466,9 @@ impl Catalogue {
             self.action(workspace, pin, action)?,
         );
         let is_same = (new.effect, new.risk) == (old.effect, old.risk)
-            && (&new.labels, &new.amount, &new.visible) == (&old.labels, &old.amount, &old.visible);
+            && (&new.labels, &new.amount, &new.visible) == (&old.labels, &old.amount, &old.visible)
+            && (&new.sensitive_inputs, &new.trusted_outputs)
+                == (&old.sensitive_inputs, &old.trusted_outputs);
         (!is_same).then_some(newer.sequence)
     }
 

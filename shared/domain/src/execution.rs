@@ -30,7 +30,7 @@ mod reservation;
 mod rollback;
 pub mod running;
 mod state;
-mod step;
+pub(crate) mod step;
 pub mod steps;
 pub mod verification;
 pub mod waits;

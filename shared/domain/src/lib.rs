@@ -7,6 +7,7 @@
 //! * [`skill`], [`policy`], [`notices`], [`hold`], [`schedule`], [`principal`], [`workspace`]: the catalog's aggregates
 //! * [`execution`]: the execution and its deciders, one module per writer
 //! * [`budget`]: budget totals; [`slots`]: the holders of a concurrency limit
+//! * [`task`]: what an agent has read, declared and been allowed across its calls
 //! * [`diff`]: the differences between two values
 //! * [`incident`]: errors that need an operator's attention
 //! * [`record`], [`trace`]: read views of an execution and its history
@@ -26,5 +27,6 @@ pub mod record;
 pub mod schedule;
 pub mod skill;
 pub mod slots;
+pub mod task;
 pub mod trace;
 pub mod workspace;

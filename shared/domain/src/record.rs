@@ -116,6 +116,7 @@ pub fn record(known: &ExecutionState) -> ExecutionRecord {
         mode: Some(mode(known)),
         deadline_at: intent.deadline_at,
         schedule: intent.schedule.clone(),
+        task_id: known.task_id(),
         plan_hash: compiled.map(|compiled| compiled.deterministic_hash),
         verdict: strictest.map(|(verdict, _)| verdict),
         policy_version: known

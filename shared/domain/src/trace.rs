@@ -209,6 +209,12 @@ const fn unmasked_fields(event: EventName) -> &'static [&'static str] {
         EventName::WorkspaceCreated => &["adminId"],
         EventName::NoticesReported => &["answers"],
         EventName::BudgetUpdated => &["updatedAt"],
+        EventName::TaskOpened => &["taskId", "agentId", "expiresAt"],
+        EventName::SubtaskOpened => &["taskId", "agentId", "number"],
+        EventName::TaskDeclared | EventName::TaskClosed => &["taskId"],
+        EventName::TaskApprovalRevoked => &["taskId", "approvalId"],
+        EventName::TaskCallRecorded => &["taskId", "call", "labels", "declared", "standing"],
+        EventName::TaskResultRecorded => &["taskId", "call"],
         EventName::IncidentRaised => &["code", "about", "eventId", "service"],
         EventName::IncidentResolved => &["code"],
         EventName::DraftRequested => &["attempt", "expiresAt"],
@@ -331,9 +337,16 @@ pub fn actor(event: &Event) -> Option<&Actor> {
         Event::PrincipalTokensChanged(event) => event.by.as_ref(),
         Event::PrincipalRevoked(event) => event.by.as_ref(),
         Event::IncidentResolved(event) => Some(&event.by),
+        Event::TaskOpened(event) => Some(&event.by),
+        Event::SubtaskOpened(event) => Some(&event.by),
+        Event::TaskDeclared(event) => Some(&event.by),
+        Event::TaskApprovalRevoked(event) => Some(&event.by),
+        Event::TaskClosed(event) => Some(&event.by),
         // The services append these events. `StepReported` has no actor either, because a worker is identified by
         // its completion token.
         Event::StepReported(_)
+        | Event::TaskCallRecorded(_)
+        | Event::TaskResultRecorded(_)
         | Event::DraftRequested(_)
         | Event::PlanCompiled(_)
         | Event::PlanRejected(_)
@@ -419,6 +432,13 @@ pub fn step_of(event: &Event) -> Option<&StepId> {
         | Event::PlanVerified(_)
         | Event::SkillInstalled(_)
         | Event::SkillRejected(_)
+        | Event::TaskOpened(_)
+        | Event::SubtaskOpened(_)
+        | Event::TaskDeclared(_)
+        | Event::TaskApprovalRevoked(_)
+        | Event::TaskClosed(_)
+        | Event::TaskCallRecorded(_)
+        | Event::TaskResultRecorded(_)
         | Event::BudgetUpdated(_)
         | Event::SlotsUpdated(_)
         | Event::PolicyActivated(_)

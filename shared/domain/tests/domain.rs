@@ -52,6 +52,7 @@ mod domain {
     mod signals;
     mod stopping;
     mod takeover;
+    mod task_values;
     mod tools;
     mod tracing;
     mod unknown_outcomes;

@@ -151,6 +151,7 @@ fn visible_feed(
 fn principal_with(grants: &[Grant]) -> Principal {
     Principal {
         actor: Actor {
+            task: None,
             via: None,
             name_since: None,
             kind: ActorType::User,

@@ -7,8 +7,15 @@ use contracts::{
     subject::AggregateId,
 };
 use domain::{
-    budget::Budget, execution::Execution, hold::Holds, incident::Incidents, notices::Notices,
-    policy::Policy, schedule::Schedule, skill::Skill,
+    budget::Budget,
+    execution::Execution,
+    hold::Holds,
+    incident::Incidents,
+    notices::Notices,
+    policy::Policy,
+    schedule::Schedule,
+    skill::Skill,
+    task::{ImplicitTask, Task, access::TaskAccess},
 };
 use journal::{
     Journal, Unavailable,
@@ -128,6 +135,50 @@ impl Aggregate for Incidents {
 impl Aggregate for Budget {
     const RESTORED_FROM_LAST: Option<usize> = Some(domain::budget::RECENT_MAX);
 
+    fn empty() -> Self {
+        Self::default()
+    }
+
+    fn evolve(self, recorded: &RecordedEvent) -> Self {
+        Self::evolve(self, recorded)
+    }
+
+    fn head(&self) -> Option<&Head> {
+        self.head.as_ref()
+    }
+}
+
+impl Aggregate for Task {
+    fn empty() -> Self {
+        Self::default()
+    }
+
+    fn evolve(self, recorded: &RecordedEvent) -> Self {
+        Self::evolve(self, recorded)
+    }
+
+    fn head(&self) -> Option<&Head> {
+        Self::head(self)
+    }
+}
+
+impl Aggregate for ImplicitTask {
+    const RESTORED_FROM_LAST: Option<usize> = Some(1);
+
+    fn empty() -> Self {
+        Self::default()
+    }
+
+    fn evolve(self, recorded: &RecordedEvent) -> Self {
+        Self(self.0.evolve(recorded))
+    }
+
+    fn head(&self) -> Option<&Head> {
+        self.0.head()
+    }
+}
+
+impl Aggregate for TaskAccess {
     fn empty() -> Self {
         Self::default()
     }

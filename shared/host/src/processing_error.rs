@@ -56,6 +56,18 @@ pub enum ProcessingError {
 }
 
 impl ProcessingError {
+    /// Adapts an error from an aggregate that an execution depends on, such as a budget. An unreadable one does not
+    /// make the execution corrupt: the execution waits until it is repaired.
+    #[must_use]
+    pub fn of_other_aggregate(self, remedy: &str) -> Self {
+        match self {
+            Self::Poison { cause, .. } => Self::Stuck(format!("{cause}: {remedy}")),
+            Self::Transient(_) | Self::Newer(_) | Self::Stuck(_) | Self::Fatal(_) => self,
+        }
+    }
+}
+
+impl ProcessingError {
     /// Returns the error kind, as a metric label.
     pub const fn kind(&self) -> &'static str {
         match self {

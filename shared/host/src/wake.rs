@@ -77,6 +77,7 @@ impl Wake {
             }
             AggregateKind::Incident
             | AggregateKind::Budget
+            | AggregateKind::Task
             | AggregateKind::Execution
             | AggregateKind::Skill
             | AggregateKind::Policy

@@ -119,6 +119,8 @@ pub enum BundleError {
         contracts::concurrency::CALLS_MAX
     )]
     ConcurrencyRange { max: u32 },
+    #[error("invalid lifetime of implicit tasks: use 1 to 168 hours")]
+    TaskLifetime,
     #[error(
         "cannot count by `{by}`; use `actor`, `skill`, `currency`, or an input declared in the bundle's `inputs`"
     )]
@@ -183,6 +185,7 @@ impl BundleError {
             Self::LimitName { .. } => "LIMIT_NAME",
             Self::LimitScopeEmpty | Self::LimitScopeInvalid { .. } => "LIMIT_OF",
             Self::ConcurrencyRange { .. } => "CONCURRENCY_RANGE",
+            Self::TaskLifetime => "TASK_LIFETIME",
             Self::LimitKeyInvalid { .. } => "LIMIT_BY",
             Self::LimitUnused { .. } => "LIMIT_UNREAD",
             Self::TooManyPolicies { .. } => "TOO_MANY_POLICIES",

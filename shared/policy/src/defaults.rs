@@ -9,11 +9,12 @@ use crate::limits;
 /// The schema for a bundle that has none of its own. It excludes the types from [`generated_types`].
 pub const SCHEMA: &str = include_str!("../../../schemas/policy/controlplane.cedarschema");
 
-const POLICIES: [(&str, &str); 5] = [
+const POLICIES: [(&str, &str); 6] = [
     ("effects.cedar", include_str!("../bundle/effects.cedar")),
     ("flow.cedar", include_str!("../bundle/flow.cedar")),
     ("reads.cedar", include_str!("../bundle/reads.cedar")),
     ("signals.cedar", include_str!("../bundle/signals.cedar")),
+    ("tasks.cedar", include_str!("../bundle/tasks.cedar")),
     ("writes.cedar", include_str!("../bundle/writes.cedar")),
 ];
 

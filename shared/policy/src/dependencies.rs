@@ -16,6 +16,8 @@ pub enum InputFact {
     Secrets,
     /// The time of day, which will have changed by the time the step starts.
     Time,
+    /// The step's task, which earlier steps of the plan can change.
+    Task,
     /// An input declared in the bundle.
     Input(String),
     /// The number of steps counted in a limit.
@@ -31,6 +33,7 @@ pub fn all_facts(bundle: &Bundle) -> BTreeSet<InputFact> {
         InputFact::Signals,
         InputFact::Secrets,
         InputFact::Time,
+        InputFact::Task,
     ];
     let inputs = bundle.inputs.keys().chain(bundle.visible.keys());
     let inputs = inputs.cloned().map(InputFact::Input);
@@ -170,6 +173,7 @@ fn facts_under_path(path: &[&str], all: &BTreeSet<InputFact>) -> Vec<InputFact> 
         | (InputFact::Signals, ["inputSignals", ..])
         | (InputFact::Secrets, ["usesSecrets", ..])
         | (InputFact::Time, ["time", ..])
+        | (InputFact::Task, ["task", ..])
         | (InputFact::Input(_), ["inputs"])
         | (InputFact::Count(_) | InputFact::Sum(_), ["limits"]) => true,
         (InputFact::Input(name), ["inputs", read, ..])
@@ -198,6 +202,7 @@ fn facts_mentioned_by(policy: &Value, all: &BTreeSet<InputFact>) -> Vec<InputFac
     let is_read = |fact: &&InputFact| match fact {
         InputFact::Amount | InputFact::Signals | InputFact::Secrets => true,
         InputFact::Time => mentions("time"),
+        InputFact::Task => mentions("task"),
         InputFact::Input(name) => mentions("inputs") && mentions(name),
         InputFact::Count(name) | InputFact::Sum(name) => mentions("limits") && mentions(name),
     };
@@ -212,6 +217,7 @@ impl Engine {
             return unknown;
         }
         unknown.insert(InputFact::Signals);
+        unknown.extend(step.task.as_ref().map(|_| InputFact::Task));
         if step.amount.is_none() {
             unknown.insert(InputFact::Amount);
         }

@@ -9,6 +9,7 @@ use contracts::{
     ids::{ActionName, SkillKey},
     limit::{InputType, Limit},
     plan::Verdict,
+    task::TaskSettings,
 };
 use jiff::tz::TimeZone;
 use skills::entry_point::is_reserved;
@@ -44,6 +45,9 @@ pub struct Engine {
     pub(crate) zone: TimeZone,
     /// Whether any policy reads the time.
     pub(crate) uses_time: bool,
+    /// Whether any policy reads `context.task`.
+    pub(crate) uses_task: bool,
+    pub(crate) tasks: TaskSettings,
     pub(crate) verdict_cache: VerdictCache,
 }
 
@@ -256,8 +260,23 @@ impl Engine {
         self.covering_limits(step).next().is_some() || self.reads_time(step)
     }
 
+    /// Returns whether one of these policies depends on the total of a budget.
+    pub(crate) fn any_reads_a_budget(&self, ids: &[String]) -> bool {
+        let mut reads = ids
+            .iter()
+            .filter_map(|id| self.policies.get(id))
+            .flat_map(|it| &it.reads);
+        reads.any(|it| matches!(it, InputFact::Count(_) | InputFact::Sum(_)))
+    }
+
     pub(crate) fn reads_time(&self, step: &StepFacts) -> bool {
         self.uses_time && self.reads(step, &BTreeSet::from([InputFact::Time]))
+    }
+
+    pub(crate) fn reads_task(&self, step: &StepFacts) -> bool {
+        self.uses_task
+            && step.task.is_some()
+            && self.reads(step, &BTreeSet::from([InputFact::Task]))
     }
 
     /// Evaluates the policies for a step. `provisional` means that the step will be re-evaluated because some facts

@@ -26,7 +26,7 @@ use crate::{
     engine::{Engine, Ruling},
     flow,
     limits::describe,
-    reason_text, tier,
+    reason_text, tasks, tier,
 };
 
 /// The verdict on a plan, which is that of its strictest step.
@@ -149,8 +149,12 @@ pub(crate) fn initial_verdict(
     }
     let dynamic = !step.inputs_known
         || planned.has_bindings()
-        || engine.is_some_and(|engine| engine.is_time_dependent(step));
-    evaluate_cached(engine, facts, &planned.id, step, dynamic)
+        || engine.is_some_and(|engine| engine.is_time_dependent(step))
+        || tasks::changes_task(step);
+    let mut verdict = evaluate_cached(engine, facts, &planned.id, step, dynamic);
+    // The task may change while approvers decide.
+    verdict.dynamic |= step.task.is_some() && verdict.verdict == Verdict::Assist;
+    verdict
 }
 
 fn evaluate_cached(
@@ -204,7 +208,21 @@ fn evaluate_uncached(
         return blocked(step, vec![reason.to_owned()]);
     }
     match engine.evaluate_values(facts, moved, step, dynamic) {
-        Ok(ruling) => verdict_from_ruling(engine, facts, step, dynamic, &ruling),
+        Ok(ruling) => {
+            let verdict = verdict_from_ruling(engine, facts, step, dynamic, &ruling);
+            let is_readable = step
+                .bundle_inputs
+                .values()
+                .all(|it| it.unreadable.is_none());
+            if is_readable
+                && !step.requires_approval
+                && !engine.any_reads_a_budget(&verdict.policy_ids)
+            {
+                tasks::standing::apply(facts, step, verdict)
+            } else {
+                verdict
+            }
+        }
         Err(error) => StepVerdict {
             dynamic,
             ..blocked(step, vec![error.to_string()])
@@ -271,6 +289,9 @@ fn verdict_from_ruling(
     }
     if step.requires_approval {
         verdict = verdict.max(Verdict::Assist);
+    }
+    if verdict != Verdict::Autonomous && step.inputs_known && engine.reads_task(step) {
+        reasons.extend(tasks::context::reasons(step));
     }
     let mut approval = None;
     if verdict == Verdict::Assist {

@@ -210,6 +210,7 @@ fn step_facts(
     } = readings.reduce(stricter_amount).unwrap_or_default();
     let sightings = signals::in_inputs(inputs, &step.with);
     Ok(StepFacts {
+        task: None,
         uses: step.uses.clone(),
         action: step.action.clone(),
         publisher: skill.publisher.clone(),

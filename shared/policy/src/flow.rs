@@ -65,11 +65,11 @@ pub fn sends_externally(step: &StepFacts) -> bool {
         || step.labels.contains(OPEN_WORLD)
 }
 
-fn reads_secrets(step: &StepFacts) -> bool {
+pub fn reads_secrets(step: &StepFacts) -> bool {
     step.uses_secrets || step.labels.contains("secret")
 }
 
-fn reads_personal_data(step: &StepFacts) -> bool {
+pub fn reads_personal_data(step: &StepFacts) -> bool {
     step.labels.contains("personal")
 }
 

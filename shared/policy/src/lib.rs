@@ -7,6 +7,7 @@
 //! * [`facts`], [`amount`], [`signals`]: the facts that policies see, derived from a plan, its inputs and its text
 //! * [`overlay`]: the labels and visible inputs that a bundle adds to those of the manifests
 //! * [`limits`]: budgets, which are counts and sums over time
+//! * [`tasks`]: what policies see of the other calls of an agent
 //! * [`engine`]: a validated bundle, ready for evaluation
 //! * [`bundle_error`]: bundle validation errors
 //! * [`bounds`]: size limits for a submitted bundle
@@ -38,6 +39,7 @@ mod reason_text;
 mod request;
 pub mod signals;
 mod slices;
+pub mod tasks;
 pub mod tier;
 mod trust;
 mod verdict_cache;

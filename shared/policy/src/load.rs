@@ -21,7 +21,7 @@ use crate::{
     probe::{incompatible_schema, probe},
     request::{CedarAction, Vocabulary},
     slices::Slices,
-    trust,
+    tasks, trust,
     verdict_cache::VerdictCache,
 };
 
@@ -54,6 +54,7 @@ pub fn build_engine(bundle: &Bundle) -> Result<Engine, Vec<BundleFinding>> {
     findings.extend(check::findings(bundle, is_identifier));
     findings.extend(check::concurrency_findings(bundle));
     findings.extend(overlay::check::findings(bundle));
+    findings.extend(tasks::check::findings(&bundle.tasks));
     findings.extend(trust::findings(&bundle.trust));
     let schema = load_schema(bundle)
         .map_err(|finding| findings.push(finding))
@@ -406,6 +407,10 @@ fn assemble(
         uses_time: found
             .iter()
             .any(|(_, reads)| reads.contains(&InputFact::Time)),
+        uses_task: found
+            .iter()
+            .any(|(_, reads)| reads.contains(&InputFact::Task)),
+        tasks: bundle.tasks.clone(),
         verdict_cache: VerdictCache::default(),
         autonomous,
         assisted,

@@ -25,7 +25,7 @@ use contracts::{
     facts::{Facts, StepFacts},
     ids::{ActionName, SkillKey},
     plan::Plan,
-    visible::{InputReading, NormalizedValue, VisibleInput},
+    visible::{InputReading, NormalizedValue, ValueType, VisibleInput},
 };
 use serde_json::Value;
 
@@ -148,6 +148,26 @@ impl Overlay {
             reading.unreadable.is_none() && others.iter().all(|it| it.value == first.value);
         (is_single && self.visible.contains_key(name)).then_some(&first.value)
     }
+}
+
+/// Returns the strings, or else the integers, at a pointer into a step's inputs.
+pub(crate) fn read_scalars(pointer: &String, inputs: &Value) -> InputReading {
+    let read = |kind| {
+        let input = VisibleInput {
+            kind,
+            from: BTreeMap::new(),
+            base: None,
+        };
+        extract::read(&input, &BTreeSet::from([pointer]), inputs, &[]).unwrap_or_default()
+    };
+    let strings = read(ValueType::String);
+    let integers = strings
+        .unreadable
+        .as_ref()
+        .map(|_| read(ValueType::Integer));
+    integers
+        .filter(|it| it.unreadable.is_none())
+        .unwrap_or(strings)
 }
 
 /// Returns the entries for an action, together with those for its whole skill.

@@ -87,6 +87,7 @@ fn sample_bundle_facts<'a>(
             .collect(),
         time: optional.time.then_some(time),
         limits: limits.map(|name| (name.as_str(), STANDING)).collect(),
+        task: None,
     }
 }
 
@@ -159,6 +160,7 @@ fn sample(
     let facts = Facts {
         version: FACTS_VERSION,
         actor: Actor {
+            task: None,
             via: None,
             name_since: None,
             kind,
@@ -173,6 +175,7 @@ fn sample(
         steps: BTreeMap::new(),
     };
     let step = StepFacts {
+        task: None,
         other_payments: None,
         requires_approval: false,
         bundle_labels: BTreeSet::new(),

@@ -3,6 +3,7 @@
 //!
 //! * [`executions`]: verdicts on plans and steps
 //! * `ledger`: the budgets that verdicts read and reserve from
+//! * `tasks`: the task that verdicts read and record calls in
 //! * `forecast`: the combined budget usage of one plan's steps
 //! * `payments`: the total money moved by one execution's effects
 //! * `claims`: protects installed skills from conflicting installations
@@ -12,6 +13,7 @@ pub mod executions;
 pub(crate) mod forecast;
 pub(crate) mod ledger;
 mod payments;
+mod tasks;
 
 use std::{
     collections::BTreeMap,
@@ -33,7 +35,10 @@ use domain::{
 };
 use skills::verify::{Request, Runtime, verify_on};
 
-pub use self::ledger::{Budgets, MissingBudgets};
+pub use self::{
+    ledger::{Budgets, MissingBudgets},
+    tasks::TaskCitation,
+};
 use crate::{ENGINE_VERSION, engine::Engine};
 
 /// The number of loaded bundles to cache. In most deployments, this is enough for the active bundle of every

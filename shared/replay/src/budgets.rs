@@ -19,9 +19,9 @@ use domain::budget;
 
 use crate::report::{Difference, DifferenceKind, EventLocation};
 
-/// The grace period for missing budget events. The streams of a live log are read one at a time, so the newest
+/// The grace period for missing budget and task events. The streams of a live log are read one at a time, so the newest
 /// verdicts may cite events that were stored after their stream was read.
-const IN_FLIGHT_MS: u64 = 60_000;
+pub const IN_FLIGHT_MS: u64 = 60_000;
 
 #[derive(Default)]
 pub struct Citations {

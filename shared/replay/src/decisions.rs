@@ -1,5 +1,7 @@
 //! Derives each event of an execution from the preceding state.
 
+use std::cell::Cell;
+
 use contracts::{event::Event, record::RecordedEvent};
 use domain::{
     budget::Budget,
@@ -81,10 +83,15 @@ fn derive_verdict(
     catalogue: Option<u64>,
     context: &mut DecisionContext<'_>,
 ) -> Derivation {
-    context.derive_decision(catalogue, recorded, |evaluator, catalogue| {
-        let now = recorded.time();
-        keep_first(evaluator.replay_verdict(state, &recorded.event, catalogue, now))
-    })
+    let cited = Cell::default();
+    let derived = context.derive_decision(catalogue, recorded, |evaluator, catalogue| {
+        let (events, citations) =
+            evaluator.replay_verdict(state, &recorded.event, catalogue, recorded.time());
+        cited.set(citations);
+        keep_first(events)
+    });
+    context.task_citations = cited.into_inner();
+    derived
 }
 
 /// Derives a budget's new total from the previous one.

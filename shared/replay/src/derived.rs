@@ -3,7 +3,10 @@
 use compiler::rules::Rules;
 use contracts::{event::Event, events::RULES_VERSION, record::RecordedEvent};
 use domain::{catalogue::Catalogue, execution::intake::Decision};
-use policy::{ENGINE_VERSION, can_reproduce, verifier::PolicyEvaluator};
+use policy::{
+    ENGINE_VERSION, can_reproduce,
+    verifier::{PolicyEvaluator, TaskCitation},
+};
 
 use crate::{
     catalogue_history::{CatalogueHistory, CatalogueLookupError},
@@ -31,6 +34,8 @@ pub struct DecisionContext<'a> {
     /// The highest catalog sequence that the execution's events have referenced so far. Later decisions must not
     /// use an older catalog.
     pub min_catalogue: u64,
+    /// Receives what a verdict states about its task.
+    pub task_citations: Vec<TaskCitation>,
 }
 
 /// The possible results of a decision whose inputs are not all recorded.

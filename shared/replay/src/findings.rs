@@ -12,12 +12,14 @@ use crate::{
         Summary, Unfinished,
     },
     selection::Check,
+    tasks::Tasks,
 };
 
 #[derive(Default)]
 pub struct Findings {
     pub summary: Summary,
     pub citations: Citations,
+    pub tasks: Tasks,
     pub omitted: u64,
     /// The ordinal of the current message, in read order.
     number: u64,
@@ -112,9 +114,11 @@ impl Findings {
             all.not_rederived.extend(walk.not_rederived);
             all.unfinished.extend(walk.unfinished);
             all.citations.merge(walk.citations);
+            all.tasks.merge(walk.tasks);
         }
         let before = differences.len();
         differences.extend(all.citations.differences());
+        differences.extend(all.tasks.differences());
         all.summary.differences += (differences.len() - before) as u64;
         Report {
             summary: all.summary,

@@ -44,7 +44,7 @@ pub enum Fold {
     Hold(Holds),
     Schedule(Schedule),
     Budget(Budget),
-    /// Incidents and notifications. Replay keeps no state for them, because it re-derives none of their events.
+    /// An aggregate whose events are not re-derived during the walk.
     Unfolded,
     /// A permanently finished execution. The only event that may follow records that its result was collected.
     Finished,
@@ -179,7 +179,9 @@ impl Fold {
             AggregateKind::Hold => Self::Hold(Holds::default()),
             AggregateKind::Schedule => Self::Schedule(Schedule::default()),
             AggregateKind::Budget => Self::Budget(Budget::default()),
-            AggregateKind::Incident | AggregateKind::Principal => Self::Unfolded,
+            AggregateKind::Incident | AggregateKind::Principal | AggregateKind::Task => {
+                Self::Unfolded
+            }
         }
     }
 

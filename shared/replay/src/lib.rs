@@ -17,7 +17,7 @@
 //! * [`integrity`], [`diff`]: compare an event's headers and payload
 //! * [`blame`]: identifies the modified event when two events are inconsistent
 //! * [`decisions`], [`executor`], [`requests`], [`installations`]: call the deciders, grouped by decision type
-//! * [`budgets`]: compares the totals in verdicts with the budget events
+//! * [`budgets`], [`tasks`]: compare the facts in verdicts with the events of budgets and tasks
 //! * [`origin`]: an event's writer and request time
 //! * [`catalogue_history`], [`decision_time`], [`derived`]: a decision's catalog, time and result
 //! * [`signed_checkpoint`]: compares the log with a signed checkpoint
@@ -52,6 +52,7 @@ mod requests;
 mod selection;
 mod signed_checkpoint;
 mod source;
+mod tasks;
 mod walk;
 
 use std::sync::Arc;

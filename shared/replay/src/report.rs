@@ -142,6 +142,8 @@ pub enum DifferenceKind {
     Decision,
     /// The total that a verdict used does not match the events of its budget.
     Budget,
+    /// What a verdict states about its task does not match the task's events, or one of those events is invalid.
+    Task,
     /// The external request would be rejected or recorded differently.
     Request,
     /// The vote would be rejected.
@@ -233,6 +235,7 @@ impl DifferenceKind {
             Self::Catalogue => "catalogue",
             Self::Decision => "decision",
             Self::Budget => "budget",
+            Self::Task => "task",
             Self::Request => "request",
             Self::Vote => "vote",
             Self::Outcome => "outcome",

@@ -127,6 +127,7 @@ fn derive_corrected(state: &Execution, event: &StepCorrected, catalogue: &Catalo
     derive_request(state, |execution| {
         if !execution.is_finished() {
             let ballot = Ballot {
+                standing: None,
                 step: event.step_id.clone(),
                 block: None,
                 by: event.by.clone(),
@@ -241,6 +242,7 @@ fn has_scheduled_id(event: &IntentReceived, recorded: &RecordedEvent) -> bool {
 
 fn decide_approval(state: &Execution, event: &ExecutionApproved) -> Decision {
     let ballot = Ballot {
+        standing: event.standing.clone(),
         step: event.step_id.clone(),
         block: Some(event.block_id),
         by: event.by.clone(),
@@ -253,6 +255,7 @@ fn decide_approval(state: &Execution, event: &ExecutionApproved) -> Decision {
 
 fn decide_rejection(state: &Execution, event: &ExecutionRejected) -> Decision {
     let ballot = Ballot {
+        standing: None,
         step: event.step_id.clone(),
         block: Some(event.block_id),
         by: event.by.clone(),

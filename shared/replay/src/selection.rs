@@ -39,8 +39,8 @@ impl Selection {
                     AggregateKind::Execution | AggregateKind::Incident => {
                         owner == workspace && aggregate.execution_id() == Some(*execution)
                     }
-                    // A budget can be checked only against all verdicts that cite it, so it is excluded.
-                    AggregateKind::Budget => false,
+                    // A budget or a task can be checked only against all verdicts that cite it, so it is excluded.
+                    AggregateKind::Budget | AggregateKind::Task => false,
                     AggregateKind::Skill
                     | AggregateKind::Policy
                     | AggregateKind::Hold

@@ -231,6 +231,7 @@ impl Walk {
             AggregateKind::Execution => summary.executions += 1,
             AggregateKind::Incident
             | AggregateKind::Budget
+            | AggregateKind::Task
             | AggregateKind::Skill
             | AggregateKind::Policy
             | AggregateKind::Hold
@@ -329,6 +330,14 @@ impl Walk {
             self.findings
                 .citations
                 .observe(number, || located.location(), recorded);
+            let execution = if let Fold::Execution(state) = &history.fold {
+                Some(state)
+            } else {
+                None
+            };
+            self.findings
+                .tasks
+                .observe(|| (number, located.location()), execution, recorded);
         }
         let rules = rules_of(&recorded.event);
         match (decision_time, &rules) {
@@ -397,6 +406,7 @@ impl Walk {
             catalogues: &mut self.catalogues,
             decision_time: decided_at,
             min_catalogue: least,
+            task_citations: Vec::new(),
         };
         let derived = match fold {
             Fold::Execution(state) => decisions::derive(state, recorded, context),
@@ -407,9 +417,18 @@ impl Walk {
             Fold::Budget(state) => decisions::derive_budget(state, recorded),
             Fold::Unfolded | Fold::Finished | Fold::Broken(_) => Derivation::Unvalidated,
         };
+        let citations = std::mem::take(&mut context.task_citations);
         match derived {
             Derivation::Decision(event) => {
                 let is_same = self.is_same(event, DifferenceKind::Decision, located);
+                if is_same && self.selection == Selection::All {
+                    for citation in citations {
+                        let place = (self.findings.number(), located.location());
+                        self.findings
+                            .tasks
+                            .cite(place, &recorded.subject.aggregate, citation);
+                    }
+                }
                 self.findings.summary.decisions += u64::from(is_same);
                 return is_same;
             }

@@ -51,6 +51,8 @@ mod sources;
 mod sweep;
 #[path = "replay/tampering.rs"]
 mod tampering;
+#[path = "replay/tasks.rs"]
+mod tasks;
 #[path = "replay/worker.rs"]
 mod worker;
 #[path = "replay/world.rs"]

@@ -91,10 +91,16 @@ pub enum Bug {
     BulkIgnoresOwner,
     /// A step starts only after its claim on a slot of the concurrency limit is stored.
     SlotConflictIgnored,
+    /// A task records a call before the verdict that allows it.
+    CallAfterVerdict,
+    /// Each use of a standing approval counts.
+    StandingIsUnlimited,
+    /// A declared step covers only its number of calls.
+    DeclaredStepIsReusable,
 }
 
 impl Bug {
-    pub const ALL: [Self; 39] = [
+    pub const ALL: [Self; 42] = [
         Self::AckBeforeRest,
         Self::LostTimer,
         Self::ForeignWakeUp,
@@ -134,6 +140,9 @@ impl Bug {
         Self::RevokedVoteCounts,
         Self::BulkIgnoresOwner,
         Self::SlotConflictIgnored,
+        Self::CallAfterVerdict,
+        Self::StandingIsUnlimited,
+        Self::DeclaredStepIsReusable,
     ];
 
     pub const fn as_str(self) -> &'static str {
@@ -177,6 +186,9 @@ impl Bug {
             Self::RevokedVoteCounts => "revoked-vote-counts",
             Self::BulkIgnoresOwner => "bulk-ignores-owner",
             Self::SlotConflictIgnored => "slot-conflict-ignored",
+            Self::CallAfterVerdict => "call-after-verdict",
+            Self::StandingIsUnlimited => "standing-is-unlimited",
+            Self::DeclaredStepIsReusable => "declared-step-is-reusable",
         }
     }
 }

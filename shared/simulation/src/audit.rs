@@ -15,6 +15,7 @@
 //! * [`holds`]: holds at each position, and the steps that wait for them
 //! * [`principals`]: tokens, revocations and ownership
 //! * [`concurrency`]: concurrency limits, and the steps that wait for them
+//! * [`tasks`]: recorded calls, declared steps and standing approvals
 //! * [`lists`]: the steps that `forEach` expands to
 //! * [`schedules`]: the runs of each schedule
 //! * [`compensation`]: the rollback of a stopping run
@@ -44,6 +45,7 @@ mod shared_state;
 mod starts;
 mod step;
 mod step_outcomes;
+mod tasks;
 mod termination;
 mod votes;
 

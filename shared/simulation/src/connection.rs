@@ -168,6 +168,9 @@ impl Aggregates for FaultyJournal {
         if stored.is_ok() && envelope.subject.event == EventName::SlotsUpdated {
             self.link.crash_if_armed(CrashSite::AfterSlotsStored);
         }
+        if stored.is_ok() && envelope.subject.event == EventName::TaskCallRecorded {
+            self.link.crash_if_armed(CrashSite::AfterCallRecorded);
+        }
         let call = if stored.is_ok() {
             CallKind::Append
         } else {

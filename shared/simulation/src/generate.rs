@@ -6,6 +6,7 @@
 //! * [`combined`]: executions that use many features at once
 //! * [`principals`]: revocations, and agents that send commands to other principals' executions
 //! * [`concurrency`]: concurrency limits
+//! * [`tasks`]: declared steps and standing approvals
 
 mod combined;
 mod concurrency;
@@ -13,6 +14,7 @@ mod faults;
 mod principals;
 mod rare;
 mod schedules;
+mod tasks;
 
 use contracts::{
     event::{EventName, Service},
@@ -169,6 +171,9 @@ fn additional_executions(seed: u64, executions: u64) -> Vec<TimedAction> {
     }
     if let Some(mut rng) = chosen("concurrency", 6) {
         actions.extend(concurrency::contention(executions + 13, &mut rng));
+    }
+    if let Some(mut rng) = chosen("tasks", 8) {
+        actions.extend(tasks::task(executions + 16, &mut rng));
     }
     actions
 }
@@ -458,6 +463,7 @@ fn vote(rng: &mut SeededRng) -> Vote {
     use Person::{Ada, Bob, Bot, Grace, Heidi};
     use ReviewedContent::{Everything, Nothing, OtherBlock, OtherInputs, OtherPlan};
     Vote {
+        is_standing: false,
         by: rng.pick(&[Grace, Grace, Grace, Heidi, Heidi, Ada, Bob, Bot]),
         approves: rng.percent(88),
         delay_ms: rng.pick(&[0, 0, 5, 200, 2500]),

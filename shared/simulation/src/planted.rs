@@ -54,4 +54,7 @@ pub const PLANTED_BUGS: [PlantedBug; Bug::ALL.len()] = [
     planted_bug(Bug::RevokedVoteCounts, 2000),
     planted_bug(Bug::BulkIgnoresOwner, 2000),
     planted_bug(Bug::SlotConflictIgnored, 2000),
+    planted_bug(Bug::CallAfterVerdict, 2000),
+    planted_bug(Bug::StandingIsUnlimited, 2000),
+    planted_bug(Bug::DeclaredStepIsReusable, 2000),
 ];

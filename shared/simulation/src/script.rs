@@ -137,6 +137,20 @@ pub enum CatalogueRequest {
     },
     Unschedule,
     Principal(PrincipalRequest, Person),
+    Task(TaskRequest),
+}
+
+/// A request about a task of the agent Tod. Only the latest task is addressed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum TaskRequest {
+    Open,
+    /// Declares one call of `shop/change`.
+    Declare,
+    /// Replaces Tod's token with that of a subtask.
+    Subtask,
+    /// Revokes the latest standing approval.
+    Revoke,
+    Close,
 }
 
 /// A request about a principal that is managed through the API.
@@ -218,6 +232,8 @@ pub struct Vote {
     /// The delay between reading the approval request and voting.
     pub delay_ms: u64,
     pub reviewed: ReviewedContent,
+    /// Whether an approval also covers later calls in the task.
+    pub is_standing: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -271,6 +287,8 @@ pub enum CrashSite {
     BeforeAck,
     /// After a change to the slots of a concurrency limit, and before the event or timer that follows from it.
     AfterSlotsStored,
+    /// After a task has recorded a call, and before the verdict that allows it.
+    AfterCallRecorded,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -295,6 +313,8 @@ pub enum Person {
     Ivy,
     /// An agent with the role `agent`, which is added through the API.
     Kit,
+    /// An agent that uses the token of a task.
+    Tod,
 }
 
 /// The work that an intent requests.
@@ -342,6 +362,8 @@ pub enum Plan {
     Saga,
     /// A payment that is never compensated, and a step that depends on an error rate.
     Payout,
+    /// One `shop/change` step, always with the value that the request of Tod's tasks contains.
+    Call,
 }
 
 /// The kind of message that is sent to an execution.
@@ -406,7 +428,7 @@ pub enum HoldTarget {
 
 impl Action {
     /// The keyword that starts each action in a script's text form.
-    pub const VERBS: [&str; 44] = [
+    pub const VERBS: [&str; 45] = [
         "submit",
         "repeat",
         "offer-draft",
@@ -438,6 +460,7 @@ impl Action {
         "revoke",
         "lift-revoked",
         "try-tokens",
+        "task",
         "crash",
         "pause",
         "hesitate",
@@ -468,6 +491,7 @@ impl Vote {
             approves: true,
             delay_ms: 0,
             reviewed: ReviewedContent::Everything,
+            is_standing: false,
         }
     }
 }

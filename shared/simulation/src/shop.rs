@@ -15,6 +15,7 @@ use contracts::{
     ids::{PrincipalId, WorkspaceId},
     limit::{Limit, Window},
     manifest::SkillManifest,
+    task::TaskSettings,
 };
 use serde_json::{Map, Value, json};
 use skills::{
@@ -45,6 +46,12 @@ pub const SCHEDULE: &str = "minutely";
 
 /// The ID of the step that a worker always accepts for asynchronous completion.
 pub const DEFERRED_STEP: &str = "later";
+
+/// The value that the request of every task contains.
+pub const REQUESTED_VALUE: &str = "order-7";
+
+/// The number of later calls that a standing approval covers.
+pub const STANDING_USES: u32 = 2;
 
 pub struct Shop {
     pub workspace: WorkspaceId,
@@ -152,10 +159,13 @@ fn credential(person: Person) -> Option<Credential> {
                 "skill.install",
                 "skill.disable",
                 "principal.manage",
+                "task.open",
+                "task.close",
             ],
         ),
         Person::Bot => (ActorType::Agent, &["intent.submit", "execution.start"]),
         Person::Olga => (ActorType::User, &["hold.set"]),
+        Person::Tod => (ActorType::Agent, &["intent.submit"]),
         Person::Walt => (ActorType::Service, &["step.report"]),
         Person::Ivy | Person::Kit => return None,
     };
@@ -265,6 +275,11 @@ fn bundle(kind: Bundle) -> bundle::Bundle {
         thresholds: BTreeMap::from([("large_amount_minor".to_owned(), large)]),
         limits,
         concurrency,
+        tasks: TaskSettings {
+            sensitive_inputs: serde_json::from_value(json!({ "shop/change": { "/text": "id" } }))
+                .unwrap_or_default(),
+            ..TaskSettings::default()
+        },
         trust: Trust {
             publishers: vec![TrustedPublisher {
                 id: "acme".to_owned(),
@@ -556,6 +571,7 @@ pub fn draft(plan: Plan, salt: &str) -> Option<Value> {
         Plan::Undo => compensated_steps(salt),
         Plan::Saga => payments::saga(salt),
         Plan::Payout => payments::payout(salt),
+        Plan::Call => vec![json!({ "id": "change", "uses": "shop/change", "with": { "text": REQUESTED_VALUE } })],
         Plan::Gate => vec![
             json!({ "id": "gate", "uses": "core.signal/wait", "with": { "name": GATE, "withinMs": 7000 } }),
             json!({ "id": "note", "uses": "shop/note", "with": { "text": { "$text": "door {{/steps/gate/output/data/door|?}}" } } }),

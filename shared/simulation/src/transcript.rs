@@ -60,6 +60,9 @@ fn describe_crash_site(at: CrashSite) -> String {
     if at == CrashSite::AfterSlotsStored {
         return "after its next change to slots".to_owned();
     }
+    if at == CrashSite::AfterCallRecorded {
+        return "after it next records a call in a task".to_owned();
+    }
     at.as_str().replace('-', " its next ")
 }
 
@@ -113,6 +116,16 @@ fn describe_slots(event: &SlotsUpdated) -> String {
     format!("{taken} of {} slots of {} are taken", limit.max, limit.of)
 }
 
+fn describe_call(event: &contracts::events::task::TaskCallRecorded) -> String {
+    let using = match (event.standing, event.declared) {
+        (Some(_), _) => ", using a standing approval",
+        (None, Some(_)) => ", using a declared step",
+        (None, None) => "",
+    };
+    format!("{} is recorded{using}", event.call.describe())
+}
+
+#[expect(clippy::too_many_lines, reason = "one arm for each event")]
 fn describe_payload(event: &Event) -> String {
     match event {
         Event::IntentReceived(e) => by(&e.actor, format!("submits: {}", e.text)),
@@ -207,6 +220,13 @@ fn describe_payload(event: &Event) -> String {
         Event::VoteLapsed(e) => format!("the vote of {} on `{}` lapses", e.voter, e.step_id),
         Event::StepQueued(e) => format!("`{}` is queued for {}", e.step_id, e.limit.of),
         Event::SlotsUpdated(e) => describe_slots(e),
+        Event::TaskOpened(e) => by(&e.by, format!("opens the task for {}", e.agent_id)),
+        Event::SubtaskOpened(e) => by(&e.by, format!("opens subtask {}", e.number)),
+        Event::TaskDeclared(e) => by(&e.by, "declares the steps"),
+        Event::TaskApprovalRevoked(e) => by(&e.by, "revokes a standing approval"),
+        Event::TaskClosed(e) => by(&e.by, "closes the task"),
+        Event::TaskCallRecorded(e) => describe_call(e),
+        Event::TaskResultRecorded(e) => format!("the result of call {} is recorded", e.call),
         Event::ScheduleCreated(e) => by(&e.by, format!("creates the schedule {}", e.schedule_id)),
         Event::ScheduleDisabled(e) => by(&e.by, format!("disables the schedule {}", e.schedule_id)),
         Event::BudgetUpdated(e) => format!("budget `{}`: {} reserved", e.name, e.reserved.count),

@@ -3,10 +3,12 @@
 //! * [`catalogue`]: policies, skills, holds and schedules
 //! * [`interventions`]: corrections and resolutions
 //! * [`principals`]: changes to principals, and an agent's commands
+//! * [`tasks`]: the host of an agent's tasks
 
 pub mod catalogue;
 mod interventions;
 mod principals;
+mod tasks;
 
 use std::{
     collections::BTreeMap,
@@ -19,7 +21,7 @@ use axum::{
 };
 use contracts::{
     canonical::Digest,
-    ids::{BlockId, ExecutionId, RunId, StepId},
+    ids::{BlockId, ExecutionId, RunId, StepId, TaskId},
     plan::Mode,
     subject::AggregateId,
 };
@@ -63,6 +65,8 @@ pub struct SimulatedUsers {
     pub observer: Arc<Observer>,
     /// The tokens that the API has issued under each name, oldest first.
     pub tokens: Mutex<BTreeMap<Person, Vec<String>>>,
+    /// Tod's latest task.
+    pub task: Mutex<Option<TaskId>>,
 }
 
 /// The result of a call, as a worker reports it.
@@ -354,6 +358,12 @@ impl SimulatedUsers {
             ("execution.reject", "rejectedBy")
         };
         body.insert(name.to_owned(), json!(vote.by.as_str()));
+        if vote.is_standing {
+            body.insert(
+                "standing".to_owned(),
+                json!({ "uses": shop::STANDING_USES }),
+            );
+        }
         let reviewed = block
             .as_ref()
             .filter(|_| vote.reviewed != ReviewedContent::Nothing);

@@ -168,6 +168,7 @@ async fn simulate(
         memory: memory.clone(),
         observer: Arc::clone(&observer),
         tokens: Mutex::default(),
+        task: Mutex::default(),
     });
     workers::serve(&memory, script, &users).await;
     processes.start_all().await;

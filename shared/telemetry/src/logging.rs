@@ -88,6 +88,7 @@ pub fn aggregate_span(aggregate: &AggregateId, traceparent: Option<&str>) -> Spa
             error_span!("on", execution = aggregate.id(), trace)
         }
         AggregateKind::Budget
+        | AggregateKind::Task
         | AggregateKind::Skill
         | AggregateKind::Policy
         | AggregateKind::Hold

@@ -52,8 +52,8 @@ pub struct GlobalArgs {
     config_home: Option<PathBuf>,
     #[arg(long, global = true, hide = true, env = "HOME", hide_env = true)]
     home: Option<PathBuf>,
-    /// Identity to act as: `submitter`, `approver`, `admin` or `desktop-agent` [default: the one suited to the
-    /// command, or the only one]
+    /// Identity to act as: `submitter`, `approver`, `admin`, `desktop-agent` or `agent-host` [default: the one
+    /// suited to the command, or the only one]
     #[arg(long = "as", global = true, help_heading = COMMON_HEADING, value_name = "IDENTITY")]
     identity: Option<String>,
     /// Transport for API calls; live feeds always use HTTP

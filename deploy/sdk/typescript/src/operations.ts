@@ -8,21 +8,21 @@ export type Code =
   "INVALID_INPUT" | "INVALID_JSON" | "TOO_DEEP" | "INVALID_IDEMPOTENCY_KEY" | "UNAUTHENTICATED" | "FORBIDDEN" |
   "ACTOR_MISMATCH" | "FORGED_REQUEST" | "WORKSPACE_MISMATCH" | "NOT_ELIGIBLE" | "REQUESTER_CANNOT_APPROVE" |
   "MAY_NOT_RESOLVE" | "OWNER_UNKNOWN" | "TOKEN_INVALID" | "NOT_FOUND" | "INTENT_NOT_FOUND" | "EXECUTION_NOT_FOUND" |
-  "STEP_NOT_FOUND" | "PLAN_NOT_FOUND" | "RUN_NOT_FOUND" | "SKILL_NOT_FOUND" | "POLICY_NOT_FOUND" |
+  "TASK_NOT_FOUND" | "STEP_NOT_FOUND" | "PLAN_NOT_FOUND" | "RUN_NOT_FOUND" | "SKILL_NOT_FOUND" | "POLICY_NOT_FOUND" |
   "INCIDENT_NOT_FOUND" | "HOLD_NOT_FOUND" | "PRINCIPAL_NOT_FOUND" | "SCHEDULE_NOT_FOUND" | "METHOD_NOT_ALLOWED" |
   "IDEMPOTENCY_CONFLICT" | "ALREADY_STARTED" | "EXECUTION_ENDED" | "EXECUTION_CORRUPT" | "NOT_AWAITING_DRAFT" |
   "DRAFT_REQUIRED" | "NOT_VERIFIED" | "MODE_NOT_PERMITTED" | "RUN_ENDED" | "NOT_RUNNING" | "NOT_PAUSED" | "NOT_FAILED"
   | "RETRY_NOT_PERMITTED" | "MAY_HAVE_BEEN_DONE" | "NOTHING_TO_RESOLVE" | "ALREADY_RESOLVED" | "ALREADY_SIGNALLED" |
   "STEP_NOT_IN_FLIGHT" | "ALREADY_REPORTED" | "NO_OPEN_BLOCK" | "APPROVAL_EXPIRED" | "PLAN_HASH_REQUIRED" |
   "PLAN_HASH_MISMATCH" | "INPUTS_DIGEST_MISMATCH" | "POLICY_NOT_ACTIVE" | "SKILL_VERSION_CONFLICT" |
-  "PRINCIPAL_EXISTS" | "PRINCIPAL_UNCHANGEABLE" | "WORKSPACE_EXISTS" | "SCHEDULE_EXISTS" | "TOO_MANY_SCHEDULES" |
-  "ANSWER_TOO_LARGE" | "BODY_TOO_LARGE" | "UNSUPPORTED_MEDIA_TYPE" | "PLAN_REJECTED" | "POLICY_REFUSED" |
-  "BATCH_INCOMPLETE" | "NOT_SUPPORTED_YET" | "RATE_LIMITED" | "NOT_SIGNED" | "INTERNAL" | "LOG_UNAVAILABLE" |
-  "SERVICE_UNAVAILABLE" | "TOKEN_UNVERIFIABLE" | "POSITION_NOT_REACHED" | "OUTCOME_PENDING" | "SIGNATURE_INVALID" |
-  "SIGNATURE_MISSING" | "SIGNATURE_EXPIRED" | "MANIFEST_INVALID" | "SCHEMA_VERSION_INVALID" | "PUBLISHER_UNTRUSTED" |
-  "KEY_UNTRUSTED" | "PROVENANCE_UNTRUSTED" | "ARTIFACT_DIGEST_MISMATCH" | "CONTRACTS_SPEC_VERSION_MISSING" |
-  "CONTRACTS_SPEC_TOO_OLD" | "CONTRACTS_SPEC_TOO_NEW" | "CONTROL_PLANE_VERSION_MISSING" | "CONTROL_PLANE_TOO_OLD" |
-  "CONTROL_PLANE_TOO_NEW" | "CAPABILITY_MISSING";
+  "PRINCIPAL_EXISTS" | "PRINCIPAL_UNCHANGEABLE" | "TASK_ENDED" | "DECLARATION_CLOSED" | "STANDING_NOT_POSSIBLE" |
+  "WORKSPACE_EXISTS" | "SCHEDULE_EXISTS" | "TOO_MANY_SCHEDULES" | "ANSWER_TOO_LARGE" | "BODY_TOO_LARGE" |
+  "UNSUPPORTED_MEDIA_TYPE" | "PLAN_REJECTED" | "POLICY_REFUSED" | "BATCH_INCOMPLETE" | "NOT_SUPPORTED_YET" |
+  "RATE_LIMITED" | "NOT_SIGNED" | "INTERNAL" | "LOG_UNAVAILABLE" | "SERVICE_UNAVAILABLE" | "TOKEN_UNVERIFIABLE" |
+  "POSITION_NOT_REACHED" | "OUTCOME_PENDING" | "SIGNATURE_INVALID" | "SIGNATURE_MISSING" | "SIGNATURE_EXPIRED" |
+  "MANIFEST_INVALID" | "SCHEMA_VERSION_INVALID" | "PUBLISHER_UNTRUSTED" | "KEY_UNTRUSTED" | "PROVENANCE_UNTRUSTED" |
+  "ARTIFACT_DIGEST_MISMATCH" | "CONTRACTS_SPEC_VERSION_MISSING" | "CONTRACTS_SPEC_TOO_OLD" | "CONTRACTS_SPEC_TOO_NEW"
+  | "CONTROL_PLANE_VERSION_MISSING" | "CONTROL_PLANE_TOO_OLD" | "CONTROL_PLANE_TOO_NEW" | "CAPABILITY_MISSING";
 
 /** A validation error in a draft. All errors are reported together. */
 export interface Finding {
@@ -540,6 +540,16 @@ export interface ExecutionAbortOutput {
   status: Status;
 }
 
+/** An approver's request to also allow later calls of the same action in the same task. */
+export interface StandingRequest {
+  /** How long after the vote to allow them. Defaults to 24 hours. */
+  forMs?: number;
+  /** The number of later calls to allow. Defaults to 1,000. */
+  uses?: number;
+  /** The top-level inputs that may differ. Sensitive values never may, and an amount may only be lower. */
+  vary?: string[];
+}
+
 /** `controlPlane.execution.approve`: Casts a vote to approve a blocked step. */
 export interface ExecutionApproveInput {
   /** The approver. Specifying anyone other than the caller requires the `act-as` grant. */
@@ -552,6 +562,11 @@ export interface ExecutionApproveInput {
   note?: string;
   /** The hash of the plan that the approver reviewed. Required if the risk tier is `high`. */
   planHash?: string;
+  /**
+   * Also allows later calls of the action in the same task, if every approver of this step requests that. Rejected if
+   * the step is high risk or belongs to no task.
+   */
+  standing?: StandingRequest;
   stepId: string;
 }
 
@@ -693,6 +708,13 @@ export interface ExecutionGetInput {
   includePayloads?: boolean;
 }
 
+/** The task that a credential is limited to. */
+export interface TaskScope {
+  id: string;
+  /** The number of the subtask, starting at 1. */
+  subtask?: number;
+}
+
 export type ActorType = "user" | "service" | "agent";
 
 /** The principal that performed an action, with the grants it held at that time. */
@@ -704,6 +726,8 @@ export interface Actor {
    * last reassigned. It distinguishes this actor from earlier ones with the same name.
    */
   nameSince?: number;
+  /** Present if the actor used a task token. `id` is then the agent, and `via` is the host that opened the task. */
+  task?: TaskScope;
   type: ActorType;
   /** The principal that acted on behalf of this one using the `act-as` grant, if any. */
   via?: string;
@@ -968,6 +992,8 @@ export interface ExecutionRecord {
   steps?: StepSummary[];
   /** The reason the execution is stopping. Present while steps in flight finish. */
   stopping?: Failure;
+  /** The task that the execution belongs to. */
+  taskId?: string;
   text?: string;
   /**
    * The compensation steps that a retry runs again. Present if the execution failed and its rollback is incomplete.
@@ -1764,6 +1790,16 @@ export interface Limit {
   per: Window;
 }
 
+/** The task settings of a policy bundle. */
+export interface TaskSettings {
+  /** How long an implicit task remembers that it read personal data or secrets: 1 to 168. Defaults to 24. */
+  implicitLifetimeHours?: number;
+  /** Inputs that select a target, by `skill.key` or `skill.key/action`. They add to those in the manifest. */
+  sensitiveInputs?: Record<string, Record<string, string>>;
+  /** Output fields that outsiders cannot write, by `skill.key` or `skill.key/action`. */
+  trustedOutputs?: Record<string, Record<string, string>>;
+}
+
 /**
  * A trusted public key. Keys are matched by their bytes, regardless of encoding, and never by name. The key type
  * determines the algorithm: `ed25519`, or `rsa-pss-sha256` for RSA.
@@ -1851,6 +1887,8 @@ export interface Bundle {
   policies?: Record<string, string>;
   /** A Cedar schema in Cedar syntax. If empty, the schema included in this build is used. */
   schema?: string;
+  /** Settings for the tasks that policies read as `context.task`. */
+  tasks?: TaskSettings;
   /** Named numeric thresholds that policies can compare values against. */
   thresholds?: Record<string, number>;
   /** The time zone for `context.time` and budgets, such as `Europe/Berlin`. Defaults to UTC. */
@@ -2120,8 +2158,8 @@ export interface PolicySimulateOutput {
 }
 
 export type Role =
-  "viewer" | "submitter" | "agent" | "planner" | "worker" | "approver" | "operator" | "auditor" | "admin" |
-  "user-admin" | "workspace-admin";
+  "viewer" | "submitter" | "agent" | "agent-host" | "planner" | "worker" | "approver" | "operator" | "auditor" |
+  "admin" | "user-admin" | "workspace-admin";
 
 /**
  * `controlPlane.principal.add`: Adds a principal and issues its first token. A reused ID inherits nothing from the
@@ -2635,6 +2673,253 @@ export interface SkillVerifyOutput {
   verifiedAt: string;
 }
 
+/** `controlPlane.task.approval.revoke`: Revokes a standing approval. */
+export interface TaskApprovalRevokeInput {
+  approvalId: string;
+  taskId: string;
+}
+
+export interface TaskApprovalRevokeOutput {
+  /** False if the request had already been applied. */
+  changed: boolean;
+  /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
+  position?: string;
+  taskId: string;
+}
+
+/**
+ * `controlPlane.task.close`: Closes a task, which ends its tokens, declared steps and standing approvals. Its
+ * unfinished executions continue. An implicit task forgets what it has read.
+ */
+export interface TaskCloseInput {
+  taskId: string;
+}
+
+export interface TaskCloseOutput {
+  /** False if the request had already been applied. */
+  changed: boolean;
+  /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
+  position?: string;
+  taskId: string;
+}
+
+/** An action that a task intends to call. */
+export interface DeclaredStep {
+  /** How many calls the declaration covers. Defaults to 1. */
+  times?: number;
+  /** The action, as `skill.key/action`. */
+  uses: string;
+  /** Inputs that a call must have. Its other inputs are not compared. */
+  with?: Record<string, unknown>;
+}
+
+/**
+ * `controlPlane.task.declare`: Declares the steps that a task intends to take. The task's host or agent can do this
+ * once, before the task reads untrusted content.
+ */
+export interface TaskDeclareInput {
+  steps: DeclaredStep[];
+  /** Defaults to the task of the caller's token. */
+  taskId?: string;
+}
+
+export interface TaskDeclareOutput {
+  /** False if the request had already been applied. */
+  changed: boolean;
+  /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
+  position?: string;
+  taskId: string;
+}
+
+/** `controlPlane.task.get`: Returns a task with its timeline. Specify either `taskId` or `principalId`. */
+export interface TaskGetInput {
+  /** The minimum log position that the timeline must reflect. */
+  atLeast?: string;
+  /** The `nextCursor` of the previous response, to get earlier executions. */
+  cursor?: string;
+  /** The number of executions in the timeline. The newest are returned first. */
+  limit?: number;
+  /** Selects the implicit task of this principal. */
+  principalId?: string;
+  taskId?: string;
+}
+
+/** A declared step, and how often it was used. */
+export interface DeclaredUse {
+  step: DeclaredStep;
+  used: number;
+}
+
+/** A step that was allowed to start in a task. */
+export interface TaskCall {
+  executionId: string;
+  /** The position among the task's calls, starting at 1. */
+  number: number;
+  /** The action, as `skill.key/action`. */
+  uses: string;
+}
+
+/** A kind of data that a call may return. */
+export type DataLabel = "personal" | "secret" | "untrusted";
+
+/** A kind of data that a task has read. */
+export interface TaskRead {
+  /** The first call that could return such data. */
+  first: TaskCall;
+  label: DataLabel;
+  /** The time of the latest such call. */
+  lastAt: string;
+}
+
+/** An approval that covers later calls, and the votes behind it. */
+export interface StandingApproval {
+  action: string;
+  amountMax?: Amount;
+  approvers: Actor[];
+  /** The log position of the catalog when the approval began. */
+  catalogue: number;
+  /** Identifies the requester, the inputs that may not differ, and the sensitive values. */
+  covers: string;
+  executionId: string;
+  expiresAt: string;
+  /** The ID of the approval request that the votes were cast on. */
+  id: string;
+  /** The policies that required the approval. A call that other policies stop is not covered. */
+  policyIds: string[];
+  revoked?: boolean;
+  /** The digest of the approval rule that the votes satisfied. */
+  ruleDigest: string;
+  stepId: string;
+  uses: string;
+  usesLeft: number;
+  vary?: string[];
+}
+
+/** Whether a task accepts calls. */
+export type TaskStatus = "open" | "closed" | "expired" | "implicit";
+
+/**
+ * The state of a task. Fields with personal data are returned only to the host, the agent, and callers with both
+ * `trace.read` and `trace.payloads`.
+ */
+export interface TaskRecord {
+  agentId?: string;
+  /** Present if the task has declared its steps. */
+  declaredSteps?: DeclaredUse[];
+  endUser?: string;
+  expiresAt?: string;
+  hostId?: string;
+  openedAt?: string;
+  reads: TaskRead[];
+  request?: string;
+  /** The standing approvals that can still be used. */
+  standingApprovals: StandingApproval[];
+  status: TaskStatus;
+  taskId: string;
+}
+
+/** The source of a value. */
+export type Origin = "unknown" | "request" | "trusted" | "untrusted";
+
+/** Where the value of a sensitive input came from. */
+export interface InputOrigin {
+  /** The call that first returned the value, if the origin is `trusted` or `untrusted`. */
+  call?: TaskCall;
+  /** A JSON pointer into the step's inputs. */
+  input: string;
+  kind: string;
+  origin: Origin;
+}
+
+export interface TaskStep {
+  /**
+   * The number of the call. Omitted until the step is allowed to start, and if an implicit task did not need to record
+   * it.
+   */
+  call?: number;
+  /** Present if a declared step covers the step. */
+  declared?: boolean;
+  origins: InputOrigin[];
+  reasons: string[];
+  status: StepStatus;
+  stepId: string;
+  /** The action, as `skill.key/action`. */
+  uses: string;
+  verdict?: Verdict;
+}
+
+export interface TaskExecution {
+  createdAt: string;
+  executionId: string;
+  mode: Mode;
+  status: Status;
+  /** The steps of the plan. Empty if there is no plan. */
+  steps: TaskStep[];
+  subtask?: number;
+}
+
+export interface TaskGetOutput {
+  nextCursor?: string;
+  /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
+  position?: string;
+  task: TaskRecord;
+  /** The task's executions, newest first. */
+  timeline: TaskExecution[];
+}
+
+/**
+ * `controlPlane.task.open`: Opens a task, and returns a token with which an agent makes the task's calls. An agent
+ * cannot call this operation.
+ */
+export interface TaskOpenInput {
+  /** The agent that the token acts as. */
+  agentId: string;
+  /** The person that the agent acts for, in the host's own terms. */
+  endUser?: string;
+  /** The lifetime of the task. Defaults to 24 hours. */
+  lifetimeMs?: number;
+  /**
+   * The user's own words, up to 64 KiB. Values in them are trusted, so include nothing that a model or an outsider
+   * wrote.
+   */
+  request: string;
+  /** The steps to declare. The agent then cannot declare any. An empty list declares a task that only reads. */
+  steps?: DeclaredStep[];
+}
+
+export interface TaskOpenOutput {
+  expiresAt: string;
+  /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
+  position?: string;
+  /** The number of the subtask. */
+  subtask?: number;
+  taskId: string;
+  /** The bearer token for `/mcp` and the API. It is returned only once. */
+  token: string;
+}
+
+/**
+ * `controlPlane.task.subtask.open`: Returns another token for a task, for a subagent. The subtask shares the task's
+ * request, declared steps and standing approvals, and everything that either of them reads.
+ */
+export interface TaskSubtaskOpenInput {
+  /** Defaults to the task's agent. */
+  agentId?: string;
+  description?: string;
+  taskId: string;
+}
+
+export interface TaskSubtaskOpenOutput {
+  expiresAt: string;
+  /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
+  position?: string;
+  /** The number of the subtask. */
+  subtask?: number;
+  taskId: string;
+  /** The bearer token for `/mcp` and the API. It is returned only once. */
+  token: string;
+}
+
 /** `controlPlane.trace.get`: Returns the audit trail of an execution: all of its events, in order. */
 export interface TraceGetInput {
   /** Returns only the events after this version. */
@@ -2796,6 +3081,12 @@ export interface Operations {
   "skill.install": { input: SkillInstallInput; output: SkillInstallOutput };
   "skill.list": { input: SkillListInput; output: SkillListOutput };
   "skill.verify": { input: SkillVerifyInput; output: SkillVerifyOutput };
+  "task.approval.revoke": { input: TaskApprovalRevokeInput; output: TaskApprovalRevokeOutput };
+  "task.close": { input: TaskCloseInput; output: TaskCloseOutput };
+  "task.declare": { input: TaskDeclareInput; output: TaskDeclareOutput };
+  "task.get": { input: TaskGetInput; output: TaskGetOutput };
+  "task.open": { input: TaskOpenInput; output: TaskOpenOutput };
+  "task.subtask.open": { input: TaskSubtaskOpenInput; output: TaskSubtaskOpenOutput };
   "trace.get": { input: TraceGetInput; output: TraceGetOutput };
   "workspace.create": { input: WorkspaceCreateInput; output: WorkspaceCreateOutput };
   "workspace.list": { input: WorkspaceListInput; output: WorkspaceListOutput };

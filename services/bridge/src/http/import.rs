@@ -262,6 +262,8 @@ impl<'a> Importer<'a, '_> {
             amount: None,
             mcp: None,
             visible: BTreeMap::new(),
+            sensitive_inputs: None,
+            trusted_outputs: BTreeMap::new(),
             timeout_ms: None,
             retry: takes_key.then(RetryPolicy::default),
             // The HTTP method does not prove idempotency: many APIs charge or append with `PUT`. Set

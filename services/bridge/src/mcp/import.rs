@@ -281,6 +281,8 @@ impl Actions {
             labels: ["mcp".to_owned()].into(),
             amount: None,
             visible: BTreeMap::new(),
+            sensitive_inputs: None,
+            trusted_outputs: BTreeMap::new(),
             timeout_ms: Some(self.timeout_ms),
             retry: None,
             // Set this explicitly, so that a reviewer who raises the effect to `write` does not also mark the

@@ -22,12 +22,14 @@ use super::{
 use crate::file::{BridgeFile, BridgedSkill, Tools};
 
 /// The fields of an action that a reviewer is expected to edit.
-const EDITABLE_FIELDS: [&str; 10] = [
+const EDITABLE_FIELDS: [&str; 12] = [
     "effect",
     "risk",
     "labels",
     "amount",
     "visible",
+    "sensitiveInputs",
+    "trustedOutputs",
     "timeoutMs",
     "retry",
     "remembersKeys",

@@ -109,6 +109,11 @@ export function Execution({ id }: { id: string }) {
               via <b>{latest.channelKey}</b>
             </span>
           )}
+          {record.value?.taskId && (
+            <span>
+              part of a <a href={`/executions?task=${record.value.taskId}`}>task</a>
+            </span>
+          )}
           {latest.scheduleId && (
             <span>
               from schedule <a href="/schedules">{latest.scheduleId}</a>

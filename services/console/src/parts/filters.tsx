@@ -1,4 +1,4 @@
-import { useEffect, useRef, useState } from 'preact/hooks';
+import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { get } from '../api/client';
 import type { Status } from '../api/types';
 import type { Filter } from '../model/bulk-actions';
@@ -62,7 +62,7 @@ export function SearchFilters({ url }: { url: URL }) {
   // Phones do not have room for all filters at once.
   const [isOpen, open] = useState(['by', 'skill', 'risk', 'since'].some((name) => param(name) !== ''));
   const timer = useRef<ReturnType<typeof setTimeout>>(undefined);
-  useEffect(() => {
+  useLayoutEffect(() => {
     setText(param('text'));
     setRequester(param('by'));
     setSkill(param('skill'));

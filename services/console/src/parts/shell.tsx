@@ -1,5 +1,5 @@
 import type { ComponentChildren } from 'preact';
-import { useEffect, useRef, useState } from 'preact/hooks';
+import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { errorMessage, get, may, mayOwn, me, reachable } from '../api/client';
 import { signOut, workspaces } from '../api/session';
 import { feedPosition, link, openFeed, useFeed } from '../api/shared-feed';
@@ -63,8 +63,9 @@ export function Shell({ children }: { children: ComponentChildren }) {
     restart: countSoon,
   });
   const shown = useRef(pathname);
-  useEffect(() => {
+  useLayoutEffect(() => {
     // After navigation, move the focus to the top of the page for keyboard and screen reader users.
+    // A deferred effect could take the focus from a field that the user has already selected.
     if (shown.current !== pathname) document.getElementById('content')?.focus({ preventScroll: true });
     shown.current = pathname;
   }, [pathname]);

@@ -9,7 +9,12 @@ use terminal::{input::InputText, session::GlobalArgs};
 
 /// The roles of the identities that `up` creates. By default, `ask` uses the first role that is allowed to call the
 /// operation.
-const DEFAULT_ROLES: [Role; 3] = [Role::Admin, Role::Submitter, Role::Approver];
+const DEFAULT_ROLES: [Role; 4] = [
+    Role::Admin,
+    Role::Submitter,
+    Role::Approver,
+    Role::AgentHost,
+];
 
 #[derive(Debug, clap::Args)]
 pub struct Args {

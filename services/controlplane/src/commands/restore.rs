@@ -117,7 +117,7 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
         UnfinishedAction::Cancel => "scheduled runs that were due since the backup are skipped\n",
         UnfinishedAction::GoOn => "",
     };
-    let users = "users and tokens are as they were at the backup: repeat any later revocations\n";
+    let users = "users, tokens, tasks and standing approvals are as they were at the backup: repeat any later revocations\n";
     print_summary(&restored, &format!("{schedules}{users}{next}"), screen)
 }
 

@@ -2,7 +2,12 @@
 
 use client::failure::Failure;
 use local::up::{
-    LocalControlPlane, args::Args, child::Children, directory::Directory, shut_down, start,
+    LocalControlPlane,
+    args::Args,
+    child::Children,
+    directory::Directory,
+    identities::{AGENT_HOST, DESKTOP_AGENT},
+    shut_down, start,
 };
 use serde_json::{Map, json};
 use terminal::{
@@ -55,11 +60,12 @@ pub fn print_summary(
             "{command_prefix} intent submit \"Say hello\" --draft {} --watch",
             shell_quote(&directory.example().to_string_lossy())
         );
-        let agent = if context.identities.contains_key(local::up::identities::DESKTOP_AGENT) {
-            "  desktop-agent  is used by `mcp`, and can reach only its own work\n"
-        } else {
-            ""
-        };
+        let optional = [
+            (DESKTOP_AGENT, "is used by `mcp`, and can reach only its own work"),
+            (AGENT_HOST, "opens tasks for agents"),
+        ];
+        let present = optional.iter().filter(|(name, _)| context.identities.contains_key(*name));
+        let agent = present.map(|(name, what)| format!("  {name:<14} {what}\n")).collect::<Vec<_>>().concat();
         format!(
             "\n{up}\n  {url}\n  {link}  (one-time link that signs your browser in as the approver)\n  \
              {url}/mcp  (Model Context Protocol endpoint for agents)\n  metrics of each service: see \

@@ -197,11 +197,16 @@ impl Office {
     }
 
     pub async fn agent(&self, wait_s: u32) -> Agent {
+        let token = self.world.context_field("/identities/submitter/token");
+        self.agent_with(token, wait_s).await
+    }
+
+    pub async fn agent_with(&self, token: String, wait_s: u32) -> Agent {
         let url = self.world.context_field("/url");
         let mut agent = Agent {
             http: client::api::client().unwrap(),
             url: format!("{url}/mcp?wait={wait_s}"),
-            token: self.world.context_field("/identities/submitter/token"),
+            token,
             session: None,
             requests: AtomicU64::new(1),
         };

@@ -6,7 +6,7 @@ use std::{collections::BTreeMap, time::Duration};
 use contracts::registry::{
     Grant, OperationName,
     examples::{
-        self, BLOCK, EXECUTION, INPUTS_DIGEST, INTENT, PLAN, PLAN_HASH, PRINCIPAL, SIGNATURE,
+        self, BLOCK, EXECUTION, INPUTS_DIGEST, INTENT, PLAN, PLAN_HASH, PRINCIPAL, SIGNATURE, TASK,
         TOKEN, WORKSPACE,
     },
 };
@@ -316,10 +316,47 @@ impl Desk {
                 assert_eq!(self.send(&revoke).await.0, 200);
                 Real::new()
             }
+            "task.subtask.open" | "task.declare" | "task.get" | "task.close" => self.task().await.0,
+            "task.approval.revoke" => self.standing_approval().await,
             "execution.retry" => self.submit(FAILS, &[], "failed").await,
             "execution.resolve" => self.unanswered().await,
             _ => Real::new(),
         }
+    }
+
+    /// Opens a task, and returns its ID and token.
+    async fn task(&self) -> (Real, String) {
+        let input = examples::input(OperationName::TaskOpen).into();
+        let (.., opened) = self.send(&Self::post("/v1/task.open", &input)).await;
+        (
+            Real::from([(TASK, text(&opened["taskId"]))]),
+            text(&opened["token"]),
+        )
+    }
+
+    async fn standing_approval(&self) -> Real {
+        let (mut real, token) = self.task().await;
+        let mut manifest = examples::input(OperationName::SkillInstall)["manifest"].take();
+        manifest["skill"]["key"] = json!("acme.absent");
+        manifest["skill"]["entryPoint"] = json!("nats:absent");
+        manifest["metadata"]["actions"]["add"]["effect"] = json!("external");
+        self.world.install_skill(&manifest);
+        let draft = CALLS.replace("acme.desk", "acme.absent");
+        let words = ["--json", "intent", "submit", "Add it", "--draft", &draft];
+        let execution = text(
+            &crate::users::as_user(&self.world, "desktop-agent", &token, &words).json()["executionId"],
+        );
+        self.world
+            .wait_until(&execution, "execution.step.blocked")
+            .await;
+        let vote = self
+            .world
+            .ask(&["execution", "approve", &execution, "--standing", "--yes"]);
+        self.world
+            .wait_until(&execution, "execution.step.started")
+            .await;
+        real.insert(BLOCK, text(&vote["blockId"]));
+        real
     }
 
     /// Runs a step until its worker is called, and returns its IDs and the call's completion token.
@@ -455,6 +492,7 @@ fn every_placeholder_appears_in_an_example() {
         INTENT,
         PLAN,
         BLOCK,
+        TASK,
         PLAN_HASH,
         INPUTS_DIGEST,
         TOKEN,

@@ -123,6 +123,33 @@ pub async fn cause(stage: &Stage, around: &mut Around, code: Code) -> Cause {
             OperationName::PrincipalRotate,
             json!({ "principalId": "viewer" }),
         ),
+        Code::TaskNotFound => caused("admin", OperationName::TaskGet, json!({ "taskId": NOBODY })),
+        Code::TaskEnded => {
+            let task = json!({ "taskId": stage.task().await["taskId"] });
+            stage.plane.admin(OperationName::TaskClose, &task).await;
+            caused("agent-host", OperationName::TaskSubtaskOpen, task)
+        }
+        Code::DeclarationClosed => {
+            let (declare, id) = (
+                OperationName::TaskDeclare,
+                stage.task().await["taskId"].take(),
+            );
+            stage
+                .plane
+                .ask("agent-host", declare, &json!({ "taskId": id, "steps": [] }))
+                .await
+                .ok();
+            caused(
+                "agent-host",
+                declare,
+                json!({ "taskId": id, "steps": [{ "uses": "core.echo/echo" }] }),
+            )
+        }
+        Code::StandingNotPossible => {
+            let mut vote = around.blocked.approval("approver");
+            vote["standing"] = json!({});
+            caused("approver", OperationName::ExecutionApprove, vote)
+        }
         Code::ScheduleExists | Code::TooManySchedules => of_schedules(stage, code).await,
         Code::IdempotencyConflict
         | Code::AlreadyStarted

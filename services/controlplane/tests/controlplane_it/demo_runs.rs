@@ -22,7 +22,7 @@ async fn demo_once_finishes_as_expected_and_leaves_no_processes() {
         .env("CONTROL_PLANE_NATS_SERVER", server_binary());
     let log = directory.path().join("demo.log");
     let demo = Process::spawn("demo", command, &log);
-    demo.line("all 6 intents finished as expected").await;
+    demo.line("all 8 intents finished as expected").await;
     assert!(demo.wait(STOP_WITHIN).await.success());
     assert_eq!(processes_of(directory.path()), []);
     let output = demo.output().join("\n");
@@ -37,6 +37,7 @@ async fn demo_once_finishes_as_expected_and_leaves_no_processes() {
         "STEP_ID_DUPLICATE",
         "skipped    `insure`: its condition is false",
         "reversed   `reserve-0`",
+        "it first appeared in the result of `support.mail/read`, call 1",
         "0 differences",
     ] {
         assert!(output.contains(part), "`{part}` is not in\n{output}");

@@ -75,6 +75,7 @@ impl Request {
 struct Shown {
     /// An execution that is pending approval, so that it does not change.
     blocked: Blocked,
+    task: String,
     files: tempfile::TempDir,
     /// A position that includes everything done so far.
     position: String,
@@ -95,6 +96,7 @@ impl Shown {
         write("rules.json", &rules());
         Self {
             blocked,
+            task: stage.task().await["taskId"].as_str().unwrap().to_owned(),
             position: reply.text("position"),
             files,
         }

@@ -127,7 +127,7 @@ async fn a_simulation_applies_new_inputs_labels_and_budgets_to_past_calls() {
             .map(|it| it["now"]["verdict"].as_str().unwrap())
     });
     assert_eq!(
-        Vec::from_iter(verdicts),
+        verdicts.collect::<Vec<_>>(),
         [
             None,
             Some("blocked"),

@@ -63,6 +63,10 @@ const WORKSPACE_WIDE: [Op; 5] = [
 ];
 
 #[tokio::test]
+#[expect(
+    clippy::too_many_lines,
+    reason = "all operations share one control plane"
+)]
 async fn an_agent_reaches_only_its_own_work() {
     let bot = Newcomer {
         workspace: WORKSPACE.to_owned(),
@@ -153,7 +157,15 @@ async fn an_agent_reaches_only_its_own_work() {
         .into_iter()
         .filter(|it| it.entry().own_grant.is_some())
         .collect();
-    limited.retain(|it| ![Op::ExecutionList, Op::ScheduleList].contains(it));
+    limited.retain(|it| {
+        ![
+            Op::ExecutionList,
+            Op::ScheduleList,
+            Op::TaskGet,
+            Op::TaskClose,
+        ]
+        .contains(it)
+    });
     for operation in limited {
         let hidden = plane
             .ask("bot", operation, &request(operation, &theirs))

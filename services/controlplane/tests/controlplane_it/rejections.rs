@@ -207,6 +207,22 @@ pub fn refused(shown: &Shown, operation: OperationName) -> (Request, Code) {
         | OperationName::AccessList
         | OperationName::WorkspaceCreate
         | OperationName::WorkspaceList => (Request::of("submitter", json!({})), Code::Forbidden),
+        OperationName::TaskOpen => {
+            let input = json!({ "agentId": "viewer", "request": "Say hello" });
+            (Request::of("agent-host", input), Code::PrincipalNotFound)
+        }
+        OperationName::TaskSubtaskOpen | OperationName::TaskGet | OperationName::TaskClose => (
+            Request::of("agent-host", json!({ "taskId": NOBODY })),
+            Code::TaskNotFound,
+        ),
+        OperationName::TaskDeclare => {
+            let input = json!({ "taskId": shown.task, "steps": [] });
+            (Request::of("submitter", input), Code::TaskNotFound)
+        }
+        OperationName::TaskApprovalRevoke => {
+            let input = json!({ "taskId": shown.task, "approvalId": NOBODY });
+            (Request::of("approver", input), Code::TaskNotFound)
+        }
         OperationName::ScheduleCreate => {
             let mut input = yearly("every-year");
             input["timeZone"] = json!("Europe/Berln");

@@ -284,6 +284,12 @@ pub fn requests_for(side: &Side, about: &Ids, own: &Ids) -> Vec<(&'static str, O
         (Op::ExecutionPauseMany, by_ids()),
         (Op::ExecutionResumeMany, by_ids()),
         (Op::ExecutionRetryMany, by_ids()),
+        (Op::TaskGet, json!({ "principalId": about.person })),
+        (Op::TaskClose, json!({ "taskId": execution })),
+        (
+            Op::TaskApprovalRevoke,
+            json!({ "taskId": execution, "approvalId": about.block }),
+        ),
         (Op::IncidentList, by_id()),
         (Op::IncidentResolve, json!({ "incidentId": run })),
         (
@@ -318,7 +324,10 @@ fn role(operation: Op) -> &'static str {
 
 /// Operations that create an object or do not refer to an existing one. They cannot be tried on objects of the
 /// other workspace.
-pub const NAMES_NOTHING: [Op; 29] = [
+pub const NAMES_NOTHING: [Op; 32] = [
+    Op::TaskOpen,
+    Op::TaskSubtaskOpen,
+    Op::TaskDeclare,
     Op::PrincipalChange,
     Op::PrincipalGet,
     Op::PrincipalRevoke,

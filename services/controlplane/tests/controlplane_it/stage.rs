@@ -169,6 +169,53 @@ impl Stage {
         }
     }
 
+    /// Opens a task for `desktop-agent`, and returns `taskId` and `token`.
+    pub async fn task(&self) -> Value {
+        let input = json!({ "agentId": "desktop-agent", "request": "Look after it" });
+        self.plane
+            .ask("agent-host", OperationName::TaskOpen, &input)
+            .await
+            .ok()
+            .clone()
+    }
+
+    /// Creates a task with a standing approval, and returns `taskId` and `approvalId`.
+    pub async fn standing_approval(&self) -> Value {
+        let (task, world) = (self.task().await, &self.plane.world);
+        // Another test may have disabled the first version.
+        self.plane
+            .admin(
+                OperationName::SkillInstall,
+                &installation(&manifest("9.0.0")),
+            )
+            .await;
+        let words = [
+            "--json",
+            "intent",
+            "submit",
+            "Tell them",
+            "--draft",
+            &desk("tell").to_string(),
+        ];
+        let submitted = crate::users::as_user(
+            world,
+            "desktop-agent",
+            task["token"].as_str().unwrap(),
+            &words,
+        )
+        .json();
+        let execution = submitted["executionId"].as_str().unwrap();
+        let block = self
+            .plane
+            .until(WORKSPACE, execution, EventName::StepBlocked)
+            .await;
+        world.ask(&["execution", "approve", execution, "--standing", "--yes"]);
+        self.plane
+            .until(WORKSPACE, execution, EventName::ExecutionCompleted)
+            .await;
+        json!({ "taskId": task["taskId"], "approvalId": block["blockId"] })
+    }
+
     /// Creates an execution that is waiting for the signal `go`.
     pub async fn awaiting_signal(&self) -> String {
         let step = json!({ "id": "only", "uses": "core.signal/wait", "with": { "name": "go" } });

@@ -80,7 +80,7 @@ async fn a_user_can_be_added_rotated_and_revoked_without_a_restart() {
     world
         .type_in(&["user", "revoke", "maria"])
         .exits(1)
-        .stderr_has("admin, approver, desktop-agent, submitter");
+        .stderr_has("admin, agent-host, approver, desktop-agent, submitter");
     world
         .type_in(&["user", "add", "maria", "--role", "root"])
         .exits(2)

@@ -261,6 +261,52 @@ pub async fn valid(
             json!({ "principalId": "viewer", "atLeast": at_least }),
         ),
         OperationName::PrincipalList => Request::of("admin", json!({ "includeRevoked": true })),
+        OperationName::TaskOpen => {
+            let input = json!({ "agentId": "desktop-agent", "request": "Say hello" });
+            Request::of("agent-host", input).typed(&[
+                "task",
+                "open",
+                "Say hello",
+                "--agent",
+                "desktop-agent",
+            ])
+        }
+        OperationName::TaskSubtaskOpen | OperationName::TaskClose => {
+            let id = stage.task().await["taskId"].take();
+            let verb = if operation == OperationName::TaskClose {
+                "close"
+            } else {
+                "subtask"
+            };
+            Request::of("agent-host", json!({ "taskId": id })).typed(&[
+                "task",
+                verb,
+                id.as_str().unwrap(),
+            ])
+        }
+        OperationName::TaskDeclare => {
+            let id = stage.task().await["taskId"].take();
+            let input =
+                json!({ "taskId": id, "steps": [{ "uses": "core.echo/echo", "times": 2 }] });
+            Request::of("agent-host", input).typed(&[
+                "task",
+                "declare",
+                id.as_str().unwrap(),
+                "core.echo/echo=2",
+            ])
+        }
+        OperationName::TaskGet => Request::of("admin", json!({ "taskId": shown.task })).typed(&[
+            "task",
+            "show",
+            &shown.task,
+        ]),
+        OperationName::TaskApprovalRevoke => {
+            let input = stage.standing_approval().await;
+            let ids = ["taskId", "approvalId"].map(|it| input[it].as_str().unwrap());
+            Request::of("approver", input.clone())
+                .typed(&["task", "revoke"])
+                .typed(&ids)
+        }
         OperationName::ScheduleCreate => {
             // Each transport creates the schedule again.
             let disable = OperationName::ScheduleDisable;

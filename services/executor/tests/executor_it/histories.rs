@@ -87,6 +87,7 @@ async fn the_requester_cannot_approve_and_a_cancel_ends_a_blocked_run() {
     let id = world.submit(&one_step("pay", "test.shop/refund")).await;
     world.until(id, EventName::StepBlocked).await;
     let ballot = intake::Ballot {
+        standing: None,
         step: "pay".parse().unwrap(),
         block: None,
         by: actor("sam", &["execution.approve"]),

@@ -61,6 +61,7 @@ pub fn workspace() -> WorkspaceId {
 
 pub fn actor(id: &str, grants: &[&str]) -> Actor {
     Actor {
+        task: None,
         via: None,
         name_since: None,
         kind: ActorType::User,
@@ -268,6 +269,7 @@ impl World {
         let approve = |state: &Execution| {
             let known = intake::require_existing(state, id)?;
             let ballot = intake::Ballot {
+                standing: None,
                 step: step.parse().unwrap(),
                 block: None,
                 by: approver(),

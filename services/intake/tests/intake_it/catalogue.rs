@@ -116,6 +116,7 @@ async fn skill_installed_by_an_earlier_release_can_be_reinstalled() {
         artifact_digest: first.artifact.digest.clone(),
         manifest: first.clone(),
         by: Actor {
+            task: None,
             via: None,
             name_since: None,
             kind: ActorType::User,

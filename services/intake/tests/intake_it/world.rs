@@ -527,8 +527,12 @@ impl MessageHandler for Other {
             }
             (_, _) => {
                 let decide = |state: &Execution, catalogue: &_, now| {
-                    let decision =
-                        evaluator.decide_execution(state, catalogue, now, &Budgets::new());
+                    let decision = evaluator.decide_execution(
+                        state,
+                        catalogue,
+                        now,
+                        (&Budgets::new(), &domain::task::Task::default()),
+                    );
                     decision.unwrap().events
                 };
                 engine::settle(host, &wake, received, decide, nothing).await

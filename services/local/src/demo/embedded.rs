@@ -9,7 +9,7 @@ macro_rules! embed {
 }
 
 /// Paths relative to `deploy/demo` and the contents of those files.
-const FILES: [(&str, &str); 13] = embed![
+const FILES: [(&str, &str); 15] = embed![
     "demo.json",
     "intents/1-order-status.json",
     "intents/2-refund.json",
@@ -17,6 +17,8 @@ const FILES: [(&str, &str); 13] = embed![
     "intents/4-injection.json",
     "intents/5-faulty-plan.json",
     "intents/6-replacements.json",
+    "intents/7-summary.json",
+    "intents/8-redirected-summary.json",
     "requirements.txt",
     "skills/support.accounts.json",
     "skills/support.mail.json",

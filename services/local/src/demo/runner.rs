@@ -11,16 +11,19 @@ use client::{
 use contracts::{
     event::EventName,
     ids::ExecutionId,
-    operations::{execution::ExecutionRecord, intent::SubmitOutput, trace::TraceEntry},
+    operations::{
+        execution::ExecutionRecord, intent::SubmitOutput, task::OpenOutput, trace::TraceEntry,
+    },
     plan::Finding,
     position::Positions,
     registry::OperationName,
 };
 use serde::Deserialize as _;
-use serde_json::Value;
+use serde_json::{Value, json};
 use terminal::screen::{Screen, count, pretty_json, sanitize_text};
 
-use super::script::{Choice, DemoCase, Script};
+use super::script::{Choice, DemoCase, DemoTask, Script};
+use crate::up::identities::{AGENT_HOST, DESKTOP_AGENT};
 
 /// The indentation of text that continues below a label.
 const INDENT: &str = "             ";
@@ -30,6 +33,7 @@ pub struct DemoClients {
     submitter: Api,
     approver: Api,
     admin: Api,
+    context: Context,
 }
 
 /// The outcome of an intent.
@@ -45,6 +49,7 @@ impl DemoClients {
             submitter: Api::new(context, "submitter", ApiTransport::Http)?,
             approver: Api::new(context, "approver", ApiTransport::Http)?,
             admin: Api::new(context, "admin", ApiTransport::Http)?,
+            context: context.clone(),
         })
     }
 }
@@ -54,12 +59,41 @@ pub async fn submit(
     case: &DemoCase,
     clients: &DemoClients,
 ) -> Result<ExecutionId, Failure> {
-    let request = script.request(case)?;
-    let output: SubmitOutput = clients
-        .submitter
-        .call(OperationName::IntentSubmit, &request)
-        .await?;
+    submit_as(&clients.submitter, &script.request(case)?).await
+}
+
+async fn submit_as(api: &Api, request: &impl serde::Serialize) -> Result<ExecutionId, Failure> {
+    let output: SubmitOutput = api.call(OperationName::IntentSubmit, request).await?;
     Ok(output.execution_id)
+}
+
+/// Opens a task and makes its first call. Returns the agent's client.
+async fn begin_task(
+    task: &DemoTask,
+    clients: &DemoClients,
+    screen: Screen,
+) -> Result<Api, Failure> {
+    let host = Api::new(&clients.context, AGENT_HOST, ApiTransport::Http)?;
+    let input = json!({ "agentId": DESKTOP_AGENT, "request": task.request, "steps": task.steps });
+    let opened: OpenOutput = host.call(OperationName::TaskOpen, &input).await?;
+    print_labeled(
+        screen,
+        "task",
+        &format!("“{}”", sanitize_text(&task.request)),
+    );
+    let agent = Api::token_client(&clients.context, &opened.token)?
+        .identify()
+        .await?;
+    let mut step = task.reads.clone();
+    step.insert("id".to_owned(), json!("read"));
+    let read = json!({ "workspaceId": agent.workspace, "text": "Read the email", "draft": { "steps": [step] } });
+    let mut feed = Feed::for_execution(&clients.admin, submit_as(&agent, &read).await?);
+    while let Some(event) = feed.next().await? {
+        if event.event_name() == Some(EventName::StepCompleted) {
+            print_event(screen, &event);
+        }
+    }
+    Ok(agent)
 }
 
 /// Follows an execution until a step requires approval. Returns false if the execution finishes first.
@@ -83,10 +117,14 @@ pub async fn run_intent(
     screen: Screen,
 ) -> Result<IntentOutcome, Failure> {
     screen.line(&format!("  {}", screen.faint(&case.story)));
+    let requester = match &case.task {
+        Some(task) => begin_task(task, clients, screen).await?,
+        None => clients.submitter.clone(),
+    };
     let request = script.request(case)?;
     let text = sanitized(request.get("text"));
     print_labeled(screen, "asked", &format!("“{text}”"));
-    let execution = submit(script, case, clients).await?;
+    let execution = submit_as(&requester, &request).await?;
     print_labeled(screen, "execution", &execution.to_string());
 
     let mut feed = Feed::for_execution(&clients.admin, execution);
@@ -240,7 +278,7 @@ async fn vote_on(
     let vote_text = format!("by {}: “{note}”", clients.approver.principal);
     match planned.vote {
         Choice::Approve => {
-            votes::cast_approval(&clients.approver, &ballot, Some(note)).await?;
+            votes::cast_approval(&clients.approver, &ballot, Some(note), None).await?;
             print_labeled(screen, "approved", &screen.success(&vote_text));
         }
         Choice::Reject => {

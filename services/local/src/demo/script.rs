@@ -10,6 +10,7 @@ use contracts::{
     ids::{StepId, WorkspaceId},
     manifest::SkillManifest,
     plan::{Status, Verdict},
+    task::DeclaredStep,
 };
 use ops::manifest::read_manifest;
 use serde::{Deserialize, de::DeserializeOwned};
@@ -41,6 +42,8 @@ pub struct DemoCase {
     file: PathBuf,
     pub title: String,
     pub story: String,
+    /// The task in which an agent submits the intent.
+    pub task: Option<DemoTask>,
     pub expect: Expectation,
     pub votes: Vec<PlannedVote>,
 }
@@ -55,6 +58,14 @@ pub struct Expectation {
     pub findings: Option<Vec<String>>,
     /// The steps that ran and were then compensated.
     pub undone: Option<Vec<StepId>>,
+}
+
+#[derive(Debug, Deserialize)]
+pub struct DemoTask {
+    pub request: String,
+    pub steps: Vec<DeclaredStep>,
+    /// The `uses` and `with` of the call that the agent makes first.
+    pub reads: Map<String, Value>,
 }
 
 #[derive(Debug, Deserialize)]

@@ -18,12 +18,16 @@ use super::directory::{Directory, PRINCIPALS, read_json};
 /// The identity that `controlplane mcp` uses by default.
 pub const DESKTOP_AGENT: &str = "desktop-agent";
 
+/// The identity that `controlplane task open` uses by default.
+pub const AGENT_HOST: &str = "agent-host";
+
 /// The name, type and roles of each generated principal.
-const DEFAULTS: [(&str, ActorType, &[Role]); 4] = [
+const DEFAULTS: [(&str, ActorType, &[Role]); 5] = [
     ("submitter", ActorType::User, &[Role::Submitter]),
     ("approver", ActorType::User, &[Role::Approver]),
     ("admin", ActorType::User, &[Role::Admin, Role::UserAdmin]),
     (DESKTOP_AGENT, ActorType::Agent, &[Role::Agent]),
+    (AGENT_HOST, ActorType::Service, &[Role::AgentHost]),
 ];
 
 /// Returns the identities by name, creating any that are missing. Preserves existing tokens and manually added
@@ -37,7 +41,7 @@ pub fn load_or_create(
     let existing_count = identities.len();
     for (name, ..) in DEFAULTS {
         // The MCP clients of an existing control plane keep their identity, which its policies may refer to.
-        let is_wanted = name != DESKTOP_AGENT || existing_count == 0;
+        let is_wanted = ![DESKTOP_AGENT, AGENT_HOST].contains(&name) || existing_count == 0;
         if is_wanted && !identities.contains_key(name) {
             let identity = Identity {
                 id: name.parse().map_err(anyhow::Error::new)?,

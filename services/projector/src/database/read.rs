@@ -14,7 +14,9 @@ use std::collections::BTreeSet;
 
 use contracts::{
     facts::{Actor, ActorType},
+    ids::TaskId,
     position::{Positions, StreamId},
+    task::TaskScope,
 };
 use serde::de::{DeserializeOwned, Error as _};
 use sqlx::{QueryBuilder, Sqlite, SqlitePool, Transaction};
@@ -100,21 +102,24 @@ impl<T> Page<T> {
     }
 }
 
+/// The columns `actor`, `via`, `name_since` and `task` of an execution.
+type RequesterColumns = (Option<String>, Option<String>, Option<i64>, Option<String>);
+
 /// Builds the requester of an execution without its grants, which is enough to identify the person.
 fn build_requester(
-    id: Option<String>,
-    via: Option<String>,
-    name_since: Option<i64>,
+    (id, via, name_since, task): RequesterColumns,
 ) -> Result<Option<Actor>, ReadError> {
     let Some(id) = parse_optional(id)? else {
         return Ok(None);
     };
+    let task = parse_optional::<TaskId>(task)?.filter(|id| !id.is_implicit());
     Ok(Some(Actor {
         kind: ActorType::User,
         id,
         grants: BTreeSet::new(),
         via: parse_optional(via)?,
         name_since: name_since.map(super::write::unsigned),
+        task: task.map(|id| TaskScope { id, subtask: None }),
     }))
 }
 

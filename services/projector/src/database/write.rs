@@ -55,13 +55,14 @@ static UPSERT_EXECUTIONS: LazyLock<ChunkedStatement> = LazyLock::new(|| {
     ChunkedStatement::new(
         "INSERT OR FAIL INTO executions (workspace, id, version, status, verdict, risk_tier, \
          requires_approval, waiting, waits, actor, via, channel, text, text_folded, plan_hash, \
-         error_code, mode, created_at, updated_at, schedule, scheduled_at, name_since)",
-        22,
+         error_code, mode, created_at, updated_at, schedule, scheduled_at, name_since, task)",
+        23,
         "ON CONFLICT (workspace, id) DO UPDATE SET version = excluded.version, \
          status = excluded.status, verdict = excluded.verdict, \
          risk_tier = excluded.risk_tier, requires_approval = excluded.requires_approval, \
          waiting = excluded.waiting, waits = excluded.waits, plan_hash = excluded.plan_hash, \
-         error_code = excluded.error_code, mode = excluded.mode, updated_at = excluded.updated_at \
+         error_code = excluded.error_code, mode = excluded.mode, updated_at = excluded.updated_at, \
+         task = coalesce(excluded.task, executions.task) \
          WHERE excluded.version > executions.version OR excluded.status = 'corrupt'",
     )
 });
@@ -214,6 +215,7 @@ impl Write<'_> {
             AggregateKind::Execution => EVENTS_OF_EXECUTION,
             AggregateKind::Incident
             | AggregateKind::Budget
+            | AggregateKind::Task
             | AggregateKind::Skill
             | AggregateKind::Policy
             | AggregateKind::Hold
@@ -363,7 +365,8 @@ impl Write<'_> {
                             .as_ref()
                             .and_then(|it| it.name_since)
                             .map(signed),
-                    );
+                    )
+                    .bind(record.task_id.map(|id| id.to_string()));
             }
             query.execute(&mut *self.transaction).await?;
         }

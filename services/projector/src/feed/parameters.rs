@@ -220,6 +220,7 @@ fn may_read(principal: &Principal, event: EventName) -> bool {
         AggregateKind::Execution
         | AggregateKind::Incident
         | AggregateKind::Budget
+        | AggregateKind::Task
         | AggregateKind::Hold => Grant::ExecutionRead,
         AggregateKind::Schedule => Grant::ScheduleList,
         AggregateKind::Principal => Grant::PrincipalRead,

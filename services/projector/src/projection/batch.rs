@@ -129,7 +129,10 @@ impl<'e> Batch<'_, 'e> {
                 self.others.insert(aggregate.clone());
             }
             AggregateKind::Incident => self.reported.push(recorded),
-            AggregateKind::Budget | AggregateKind::Hold | AggregateKind::Principal => {}
+            AggregateKind::Budget
+            | AggregateKind::Task
+            | AggregateKind::Hold
+            | AggregateKind::Principal => {}
         }
         let version = recorded.version();
         let is_duplicate = !self.versions.insert((aggregate.clone(), version))
@@ -190,6 +193,7 @@ impl<'e> Batch<'_, 'e> {
             }
             AggregateKind::Incident
             | AggregateKind::Budget
+            | AggregateKind::Task
             | AggregateKind::Hold
             | AggregateKind::Principal => {}
         }
@@ -486,6 +490,7 @@ async fn other_rows(write: &mut Write<'_>, aggregate: &AggregateId) -> Result<()
         AggregateKind::Execution
         | AggregateKind::Incident
         | AggregateKind::Budget
+        | AggregateKind::Task
         | AggregateKind::Hold
         | AggregateKind::Principal => Ok(()),
     }

@@ -81,22 +81,25 @@ pub async fn explain(
     Ok(output)
 }
 
-/// Removes the values of the bundle's visible inputs from the facts unless `may_read`, because they are payloads.
+/// Removes the payloads from the facts unless `may_read`: the values of the bundle's visible inputs, and the end user
+/// of the task.
 fn protect_input_values(output: &mut ExplainOutput, may_read: impl FnOnce() -> bool) {
-    const FIELD: &str = "bundleInputs";
-    let steps = output
-        .facts
+    let mut masked = output.facts.clone();
+    let steps = masked
         .as_mut()
         .and_then(|it| it.get_mut("steps")?.as_object_mut());
-    let steps = steps
+    for step in steps
         .into_iter()
         .flat_map(Map::values_mut)
-        .filter_map(Value::as_object_mut);
-    let with_values: Vec<_> = steps.filter(|it| it.contains_key(FIELD)).collect();
-    if !with_values.is_empty() && !may_read() {
-        for step in with_values {
-            step.shift_remove(FIELD);
+        .filter_map(Value::as_object_mut)
+    {
+        step.shift_remove("bundleInputs");
+        if let Some(Value::Object(task)) = step.get_mut("task") {
+            task.shift_remove("endUser");
         }
+    }
+    if masked != output.facts && !may_read() {
+        output.facts = masked;
     }
 }
 

@@ -44,6 +44,7 @@ pub async fn get(api: &Api, principal: &Principal, input: GetInput) -> Result<Ge
         }
     };
     let owner = Actor {
+        task: None,
         kind: ActorType::User,
         id: id.clone(),
         grants: [].into(),

@@ -27,6 +27,7 @@ impl<'a> Approvers<'a> {
         let local = directory.in_workspace(workspace).filter_map(|(id, entry)| {
             let account = entry.history.active()?;
             let actor = Actor {
+                task: None,
                 kind: account.kind,
                 id: id.clone(),
                 grants: account.permissions.effective_grants.clone(),

@@ -45,6 +45,7 @@ pub fn workspace() -> WorkspaceId {
 
 pub fn actor(id: &str, grants: &[&str]) -> Actor {
     Actor {
+        task: None,
         via: None,
         name_since: None,
         kind: ActorType::User,
@@ -334,8 +335,12 @@ impl Long<'_> {
         let requested = intake::verify(known, plan, &by, self.story.now()).unwrap();
         self.append(requested).await;
         let (evaluator, now) = (&self.story.evaluator, self.story.now());
-        let verdict =
-            evaluator.decide_execution(&self.state, &self.catalogue, now, &Budgets::new());
+        let verdict = evaluator.decide_execution(
+            &self.state,
+            &self.catalogue,
+            now,
+            (&Budgets::new(), &domain::task::Task::default()),
+        );
         self.append(verdict.unwrap().events).await
     }
 
@@ -356,6 +361,7 @@ impl Long<'_> {
 
 pub fn ballot(step: &str) -> intake::Ballot {
     intake::Ballot {
+        standing: None,
         step: step.parse().unwrap(),
         block: None,
         by: actor("ann", &["execution.approve"]),
@@ -388,7 +394,12 @@ fn next(
     if !planned.is_empty() {
         return planned;
     }
-    let verified = evaluator.decide_execution(state, catalogue, now, &Budgets::new());
+    let verified = evaluator.decide_execution(
+        state,
+        catalogue,
+        now,
+        (&Budgets::new(), &domain::task::Task::default()),
+    );
     let verified = verified.unwrap().events;
     if !verified.is_empty() {
         return verified;

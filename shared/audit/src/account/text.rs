@@ -81,6 +81,7 @@ impl Step {
             when,
             skipped_because,
             undoes,
+            earlier_effects,
             ..
         } = &self.summary;
         let label = format!("{}@{}/{action}", uses.key, uses.version);
@@ -125,6 +126,9 @@ impl Step {
                 format!("{attempts}: the trace lists each one"),
             );
         }
+        for effect in earlier_effects.iter().flatten() {
+            add_line("  earlier", effect.headline());
+        }
         if let Some(output) = &self.output {
             add_line("  output", format_value(output));
         }
@@ -151,6 +155,9 @@ impl Vote {
         };
         let (by, step, at) = (describe_actor(&self.by), &self.step_id, self.at);
         add_line("vote", format!("{by} {label} `{step}` at {at}"));
+        if let Some(terms) = &self.standing {
+            add_line("  standing", terms.describe());
+        }
         if let Some(reason) = &self.lapse_reason {
             add_line("  lapsed", reason.clone());
         }

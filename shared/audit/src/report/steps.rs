@@ -11,6 +11,7 @@ use contracts::{
     plan::{Mode, Verdict},
     record::RecordedEvent,
     subject::AggregateId,
+    task::StandingRequest,
 };
 use terminal::screen::truncate_text;
 
@@ -49,7 +50,7 @@ pub const STEP_COLUMNS: [&str; 13] = [
     "policy_version",
 ];
 
-pub const VOTE_COLUMNS: [&str; 10] = [
+pub const VOTE_COLUMNS: [&str; 11] = [
     "vote",
     "approver",
     "approver_type",
@@ -60,6 +61,7 @@ pub const VOTE_COLUMNS: [&str; 10] = [
     "requested_at",
     "reason",
     "inputs_digest",
+    "standing",
 ];
 
 pub const DECISION_COLUMNS: [&str; 2] = ["decision", "reason"];
@@ -247,6 +249,11 @@ impl Execution {
             _ => return None,
         };
         let block = self.steps.get(id).and_then(|it| it.block.as_deref());
+        let standing = if let Event::ExecutionApproved(it) = event {
+            it.standing.as_ref()
+        } else {
+            None
+        };
         let mut cells = vec![vote.to_owned()];
         cells.extend(voter);
         cells.extend([
@@ -255,6 +262,7 @@ impl Execution {
             cell(block.map(|it| period.format(it.blocked_at))),
             cell(block.map(|it| &it.reason)),
             cell(block.map(|it| it.inputs_digest)),
+            cell(standing.map(StandingRequest::describe)),
         ]);
         Some((id, cells))
     }

@@ -41,6 +41,7 @@ pub fn map_principal(provider: &Provider, claims: &Value) -> Result<Principal, I
     }
     Ok(Principal {
         actor: Actor {
+            task: None,
             via: None,
             name_since: None,
             kind,

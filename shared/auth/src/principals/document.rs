@@ -195,6 +195,7 @@ impl Credential {
     pub(super) fn principal(&self, grants: BTreeSet<String>) -> Principal {
         Principal {
             actor: Actor {
+                task: None,
                 via: None,
                 name_since: None,
                 kind: self.kind,

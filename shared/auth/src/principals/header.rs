@@ -23,6 +23,8 @@ pub enum Unauthenticated {
     Expired,
     #[error("the credential has been revoked: contact your administrator")]
     Revoked,
+    #[error("the token's task is closed or has expired: the host must open a new task")]
+    TaskEnded,
     #[error("cannot check the token, because the event log is unavailable: retry later")]
     LogUnavailable,
     #[error("{0}")]
@@ -34,7 +36,9 @@ impl Unauthenticated {
     pub fn is_token_rejected(self) -> bool {
         match self {
             Self::Missing | Self::Malformed | Self::LogUnavailable => false,
-            Self::Unknown | Self::Expired | Self::Revoked | Self::Invalid(_) => true,
+            Self::Unknown | Self::Expired | Self::Revoked | Self::TaskEnded | Self::Invalid(_) => {
+                true
+            }
         }
     }
 

@@ -92,6 +92,9 @@ payload! {
         inputs_digest: Option<Digest>,
         #[serde(default, skip_serializing_if = "Option::is_none")]
         note: Option<String>,
+        /// Present if the approver also allows later calls in the same task.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        standing: Option<crate::task::StandingRequest>,
         approved_at: Timestamp,
     }
 

@@ -69,6 +69,9 @@ message! {
         inputs_digest: Digest,
         /// The round of voting that the vote applies to. Defaults to the open round.
         block_id: BlockId,
+        /// Also allows later calls of the action in the same task, if every approver of this step requests that.
+        /// Rejected if the step is high risk or belongs to no task.
+        standing: crate::task::StandingRequest,
     }
 
     output ApproveOutput {

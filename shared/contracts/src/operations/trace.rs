@@ -164,6 +164,13 @@ impl Stage {
             | EventName::NoticesSet
             | EventName::NoticeTestRequested
             | EventName::WorkspaceCreated
+            | EventName::TaskOpened
+            | EventName::SubtaskOpened
+            | EventName::TaskDeclared
+            | EventName::TaskApprovalRevoked
+            | EventName::TaskClosed
+            | EventName::TaskCallRecorded
+            | EventName::TaskResultRecorded
             | EventName::BudgetUpdated
             | EventName::SlotsUpdated
             | EventName::NoticesReported => Self::Catalogue,

@@ -17,6 +17,7 @@ pub const EXECUTION: &str = "0198f3a0-7c1e-7d2a-9b3c-4d5e6f708192";
 pub const INTENT: &str = "0198f3a0-7c1e-7d2a-9b3c-4d5e6f708193";
 pub const PLAN: &str = "9da1d29b-0850-5fd2-a55b-3ab1e6140ced";
 pub const BLOCK: &str = "1f0c4f0a-52c1-5d2b-a8a7-3b0f6a559c1e";
+pub const TASK: &str = "0198f3a0-7c1e-7d2a-9b3c-4d5e6f708194";
 pub const INCIDENT: &str = "0198f3a0-7c1e-7d2a-9b3c-4d5e6f708192:1";
 
 /// Digests of the plan and inputs that an approver reviewed.

@@ -83,6 +83,12 @@ grants! {
     WorkspaceCreate = "workspace.create";
     /// Permits listing all workspaces. It has an effect only in the workspace `global`.
     WorkspaceList = "workspace.list";
+    /// Permits opening tasks, and so acting as any agent of the workspace within them.
+    TaskOpen = "task.open";
+    /// Permits declaring the steps of one's own task. `task.open` and `intent.submit` each include it.
+    TaskDeclare = "task.declare";
+    /// Permits closing tasks, and resetting implicit ones.
+    TaskClose = "task.close";
     /// Permits acting on behalf of another principal.
     ActAs = "act-as";
     PlanCompileOwn = "plan.compile.own";
@@ -94,11 +100,12 @@ grants! {
     TraceReadOwn = "trace.read.own";
     ScheduleListOwn = "schedule.list.own";
     ScheduleDisableOwn = "schedule.disable.own";
+    TaskCloseOwn = "task.close.own";
 }
 
 impl Grant {
     /// Returns whether this type of actor may hold the grant. An agent can never vote, resolve a step, manage
-    /// principals or create workspaces, regardless of its credential.
+    /// principals, create workspaces, or open and close tasks, regardless of its credential.
     pub const fn may_be_held_by(self, kind: ActorType) -> bool {
         !matches!(
             (self, kind),
@@ -106,7 +113,10 @@ impl Grant {
                 Self::ExecutionApprove
                     | Self::ExecutionResolve
                     | Self::PrincipalManage
-                    | Self::WorkspaceCreate,
+                    | Self::WorkspaceCreate
+                    | Self::TaskOpen
+                    | Self::TaskClose
+                    | Self::TaskCloseOwn,
                 ActorType::Agent
             )
         )
@@ -122,6 +132,8 @@ impl Grant {
     pub const fn implied_by(self) -> &'static [Self] {
         if matches!(self, Self::ExecutionComment) {
             &[Self::ExecutionSignal, Self::ExecutionApprove]
+        } else if matches!(self, Self::TaskDeclare) {
+            &[Self::TaskOpen, Self::IntentSubmit]
         } else {
             &[]
         }

@@ -54,6 +54,9 @@ roles! {
         IntentSubmit PlanCompileOwn PlanVerifyOwn ExecutionStartOwn ExecutionCancelOwn ExecutionSignalOwn
         ExecutionReadOwn TraceReadOwn SkillRead ScheduleListOwn ScheduleDisableOwn
     ];
+    AgentHost = "agent-host", "opens tasks for agents, and follows and closes its own" [
+        TaskOpen TaskCloseOwn ExecutionCancelOwn ExecutionReadOwn TraceReadOwn SkillRead
+    ];
     Planner = "planner", "drafts plans for intents, as an external planner" [
         PlanDraft ExecutionRead SkillRead
     ];
@@ -67,7 +70,7 @@ roles! {
     Operator = "operator", "monitors, pauses, retries and cancels executions" [
         PlanVerify ExecutionStart ExecutionCancel ExecutionPause ExecutionRetry ExecutionResolve HoldSet
         ExecutionSignal ExecutionRead TraceRead TracePayloads PolicyRead SkillRead HealthRead
-        IncidentResolve NoticeRead ScheduleList ScheduleDisable PrincipalRead
+        IncidentResolve NoticeRead ScheduleList ScheduleDisable PrincipalRead TaskClose
     ];
     Auditor = "auditor", "reviews the audit trail and exports evidence" [
         ExecutionRead TraceRead TracePayloads EvidenceRead PolicyRead SkillRead ScheduleList PrincipalRead
@@ -77,7 +80,7 @@ roles! {
         PlanVerify ExecutionStart ExecutionCancel ExecutionPause ExecutionRetry ExecutionResolve HoldSet
         ExecutionSignal ExecutionRead TraceRead TracePayloads EvidenceRead PolicyRead SkillRead
         HealthRead IncidentResolve PolicyActivate SkillInstall SkillDisable NoticeSet NoticeRead
-        ScheduleList ScheduleDisable PrincipalRead AccessRead
+        ScheduleList ScheduleDisable PrincipalRead AccessRead TaskClose
     ];
     UserAdmin = "user-admin", "adds, changes and revokes principals" [
         PrincipalRead PrincipalManage

@@ -108,6 +108,13 @@ fn required_by_reference(event: EventName) -> Option<&'static [&'static str]> {
         | EventName::StepSkipped
         | EventName::StepCompensated
         | EventName::ExecutionStopping
+        | EventName::TaskOpened
+        | EventName::SubtaskOpened
+        | EventName::TaskDeclared
+        | EventName::TaskApprovalRevoked
+        | EventName::TaskClosed
+        | EventName::TaskCallRecorded
+        | EventName::TaskResultRecorded
         | EventName::BudgetUpdated
         | EventName::IncidentRaised => return None,
     })

@@ -18,6 +18,7 @@ use serde_json::{Map, Value, json};
 
 fn actor(kind: ActorType, grants: &[Grant]) -> Actor {
     Actor {
+        task: None,
         via: None,
         name_since: None,
         kind,
@@ -88,9 +89,14 @@ fn without_grants_nothing_is_allowed() {
         let others = Grant::ALL
             .into_iter()
             .filter(|other| *other != grant && Some(*other) != own);
-        let including = [Grant::ExecutionSignal, Grant::ExecutionApprove];
+        let including = [
+            (Grant::ExecutionComment, Grant::ExecutionSignal),
+            (Grant::ExecutionComment, Grant::ExecutionApprove),
+            (Grant::TaskDeclare, Grant::TaskOpen),
+            (Grant::TaskDeclare, Grant::IntentSubmit),
+        ];
         let (including, others): (Vec<_>, Vec<_>) =
-            others.partition(|it| grant == Grant::ExecutionComment && including.contains(it));
+            others.partition(|it| including.contains(&(grant, *it)));
         for other in including {
             check(operation, &[other], &json!({}), None);
         }
@@ -126,7 +132,9 @@ fn an_agent_cannot_approve_or_resolve_regardless_of_its_grants() {
 }
 
 /// The grants that an agent can never hold.
-const DENIED_TO_AGENTS: [Grant; 4] = [
+const DENIED_TO_AGENTS: [Grant; 6] = [
+    Grant::TaskOpen,
+    Grant::TaskClose,
     Grant::ExecutionApprove,
     Grant::ExecutionResolve,
     Grant::PrincipalManage,

@@ -97,6 +97,13 @@ fn fields(event: EventName) -> Value {
         EventName::StepQueued => of_step(json!({
             "limit": { "of": "support.desk", "max": 2 }, "queuedAt": AT, "catalogue": 17,
         })),
+        EventName::TaskOpened
+        | EventName::SubtaskOpened
+        | EventName::TaskDeclared
+        | EventName::TaskApprovalRevoked
+        | EventName::TaskClosed
+        | EventName::TaskCallRecorded
+        | EventName::TaskResultRecorded => super::sample_tasks::fields(event),
         EventName::SlotsUpdated => json!({
             "limit": { "of": "support.desk", "max": 2 },
             "holders": [{ "executionId": EXECUTION, "call": { "stepId": "refund", "version": 7 }, "since": AT }],
@@ -223,6 +230,7 @@ fn requests(event: EventName) -> Value {
             "planHash": digest(&plan()),
             "inputsDigest": digest(&inputs()),
             "note": "checked with the warehouse",
+            "standing": { "uses": 10, "forMs": 3_600_000, "vary": ["note"] },
             "approvedAt": AT,
         })),
         EventName::ExecutionRejected => of_step(json!({

@@ -106,6 +106,9 @@ fn sealed(name: EventName) -> Envelope {
         AggregateKind::Principal => {
             AggregateId::principal(workspace, &"ada@example.org".parse().unwrap())
         }
+        AggregateKind::Task => {
+            AggregateId::task(workspace, super::sample_tasks::TASK.parse().unwrap())
+        }
         AggregateKind::Hold => hold(),
         AggregateKind::Budget => AggregateId::budget(workspace, &Digest::of(b"refunds")),
         AggregateKind::Schedule => AggregateId::schedule(workspace, &"nightly".parse().unwrap()),

@@ -176,6 +176,9 @@ fn subjects() -> impl Strategy<Value = Subject> {
                 AggregateKind::Principal => {
                     AggregateId::principal(workspace, &"ada@example.org".parse().unwrap())
                 }
+                AggregateKind::Task => {
+                    AggregateId::task(workspace, contracts::ids::TaskId::of(id.uuid()))
+                }
                 AggregateKind::Hold => return None,
             };
             Some(Subject {

@@ -83,8 +83,8 @@ impl EvidencePart {
                 let id = aggregate.id().parse().ok().filter(|_| owner == workspace);
                 id.map(Self::Principal)
             }
-            // Exclude budget and schedule events, because they reference other executions.
-            AggregateKind::Budget | AggregateKind::Schedule => None,
+            // Exclude budget, task and schedule events, because they reference other executions.
+            AggregateKind::Budget | AggregateKind::Task | AggregateKind::Schedule => None,
         }
     }
 }

@@ -18,7 +18,7 @@ use contracts::{
         verifier::PlanVerified,
     },
     facts::{Actor, StepVerdict},
-    ids::{ExecutionId, RunId, SignalName, StepId, WorkspaceId},
+    ids::{ExecutionId, RunId, SignalName, StepId, TaskId, WorkspaceId},
     manifest::Effect,
     plan::{Finding, Mode, PlanStep, Start, Status},
     record::Head,
@@ -92,6 +92,15 @@ pub enum Caller {
 }
 
 impl ExecutionState {
+    /// Returns the execution's task: that of the requester's token, or the implicit one that its verdict used.
+    pub fn task_id(&self) -> Option<TaskId> {
+        let implicit = || {
+            let step = self.evaluated_plan()?.verdict.facts.steps.values().next()?;
+            step.task.as_ref().map(|it| it.id)
+        };
+        self.requester().task.map(|it| it.id).or_else(implicit)
+    }
+
     /// Returns the time of the last change. Collecting the result does not count as a change.
     pub fn updated_at(&self) -> Timestamp {
         match self.caller {

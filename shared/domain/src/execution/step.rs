@@ -17,6 +17,7 @@ use contracts::{
     ids::{EventId, ExecutionId, Incarnation, PrincipalId, RunId, StepId},
     operations::approval::EarlierEffect,
     plan::{PlanStep, RiskTier},
+    task::StandingRequest,
     time::Timestamp,
     wording::sanitize_text,
 };
@@ -208,6 +209,7 @@ pub struct Block {
 pub struct CountedVote {
     pub by: Actor,
     pub at: Timestamp,
+    pub standing: Option<StandingRequest>,
 }
 
 /// A counted vote that prevents another one.

@@ -17,7 +17,7 @@ use contracts::{
     },
     facts::{Facts, StepFacts, StepVerdict, facts_digest},
     ids::StepId,
-    plan::{Finding, Plan, RiskTier, Verdict},
+    plan::{Finding, Mode, Plan, RiskTier, Verdict},
     time::Timestamp,
 };
 use serde_json::Value;
@@ -61,6 +61,15 @@ impl ProposedStep<'_> {
     pub fn requires_approval(&self, rules: Rules) -> bool {
         let step = self.run.evaluated.compiled.plan.step(self.step);
         step.is_some_and(|step| self.run.needs_approvers(step, rules))
+    }
+
+    /// Returns whether a standing approval may replace this step's own. It may not once approvers have been asked
+    /// about the step, or if something other than policy requires them.
+    pub fn accepts_standing_approval(&self, rules: Rules) -> bool {
+        let state = self.run.steps.get(self.step);
+        self.run.mode != Mode::Assist
+            && !self.requires_approval(rules)
+            && state.is_some_and(|it| it.block.is_none() && it.retained_approval.is_none())
     }
 
     /// Returns who authorizes the step to start immediately under this verdict, or `None` if the step cannot start

@@ -42,6 +42,8 @@ pub struct Entry {
     revocations: Vec<Revocation>,
     /// The catalog sequence of the last change to the permissions.
     changed_at: Option<u64>,
+    /// The catalog sequence of the last change that removed a grant.
+    last_loss: Option<u64>,
 }
 
 #[derive(Debug, Clone)]
@@ -89,6 +91,15 @@ impl Directory {
         let entry = Arc::make_mut(entries.entry(id.clone()).or_default());
         for hash in entry.api_tokens() {
             self.api_tokens.remove(hash);
+        }
+        if let (Event::PrincipalChanged(event), Some(account)) =
+            (&recorded.event, entry.history.active())
+            && !account
+                .permissions
+                .effective_grants
+                .is_subset(&event.permissions.effective_grants)
+        {
+            entry.last_loss = Some(sequence);
         }
         entry.history = mem::take(&mut entry.history).evolve(recorded);
         for hash in entry.api_tokens() {
@@ -177,6 +188,12 @@ impl Directory {
         let entries = entries.filter(|entry| entry.revocation_of(actor).is_none());
         let mut accounts = entries.filter_map(|entry| entry.history.active());
         accounts.any(|account| account.lost_grants.contains(grant))
+    }
+
+    /// Returns whether the actor has lost a grant after this catalog sequence, even if it has regained it.
+    pub fn was_demoted_after(&self, workspace: &WorkspaceId, actor: &Actor, sequence: u64) -> bool {
+        self.entries_of(workspace, actor)
+            .any(|entry| entry.last_loss > Some(sequence))
     }
 
     /// Returns the actor's grants that it has lost.

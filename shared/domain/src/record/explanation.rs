@@ -265,7 +265,8 @@ fn explain_queue(step: &StepSummary) -> Option<Explained> {
         None,
     );
     let next = "Wait for a free slot, or raise the limit in the policy bundle's `concurrency` field. A call that got no \
-                response keeps its slot for the action's timeout, or until `execution resolve` records its outcome.";
+                response keeps its slot for the action's timeout. To free that slot sooner, cancel the call's \
+                execution if it is unfinished, then record the outcome with `execution resolve`.";
     Some(with_next_action(explained, next, []))
 }
 

@@ -496,6 +496,7 @@ impl World {
 
 pub fn ballot(step: &str, by: &str) -> Ballot {
     Ballot {
+        standing: None,
         step: step.parse().unwrap(),
         block: None,
         by: actor(by),

@@ -22,7 +22,8 @@ use super::kit::{
 
 /// String fields that are shown anyway: text from policies and from the code, and the names that services and
 /// planners report. None of them is written by a requester, an approver or a person who is mentioned.
-const SYSTEM_TEXT: [&str; 18] = [
+const SYSTEM_TEXT: [&str; 19] = [
+    "call",
     "limit",
     "permissions",
     "about",

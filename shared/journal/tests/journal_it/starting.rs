@@ -297,7 +297,8 @@ async fn install_adds_the_subjects_of_budgets_to_an_older_log() {
         .unwrap();
     let mut config = stream_config(&client, LOG).await;
     let subjects = config["subjects"].as_array_mut().unwrap();
-    subjects.retain(|it| !it.as_str().unwrap().contains(".budget."));
+    let is_added = |subject: &str| subject.contains(".budget.") || subject.contains(".task.");
+    subjects.retain(|it| !is_added(it.as_str().unwrap()));
     update_stream(&client, LOG, &config).await;
     let options = options.streams(count(2));
     let connect = async || JetStreamJournal::connect(&options).await.unwrap();

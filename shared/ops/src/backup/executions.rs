@@ -90,6 +90,7 @@ fn aggregate(execution: &Unfinished) -> Result<(AggregateId, ExecutionId), Failu
 /// Cancels the executions by storing the same event that intake stores for a cancellation request.
 pub async fn cancel(broker: &BrokerSettings, unfinished: &[Unfinished]) -> Result<(), Failure> {
     let by = Actor {
+        task: None,
         kind: ActorType::Service,
         id: intake::RESTORE_ACTOR.parse().map_err(anyhow::Error::new)?,
         grants: BTreeSet::new(),

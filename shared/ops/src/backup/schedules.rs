@@ -98,6 +98,7 @@ async fn recreate(
 ) -> Result<(), Failure> {
     const REASON: &str = "restored from a backup: runs due after the backup are skipped";
     let by = Actor {
+        task: None,
         kind: ActorType::Service,
         id: RESTORE_ACTOR.parse().map_err(anyhow::Error::new)?,
         grants: BTreeSet::new(),

@@ -111,6 +111,7 @@ pub(crate) fn unused_limit_findings<'a>(
             | InputFact::Signals
             | InputFact::Secrets
             | InputFact::Time
+            | InputFact::Task
             | InputFact::Input(_) => None,
         })
         .collect();

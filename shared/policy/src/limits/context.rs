@@ -1,4 +1,4 @@
-//! Inputs, time and limits in the form that Cedar evaluates.
+//! Inputs, time, limits and the task in the form that Cedar evaluates.
 
 use std::collections::BTreeMap;
 
@@ -6,6 +6,7 @@ use cedar_policy::RestrictedExpression as Value;
 use contracts::{
     facts::StepFacts,
     limit::{InputValue, LimitStanding, LocalTime},
+    task::TaskFacts,
     visible::NormalizedValue,
 };
 
@@ -23,6 +24,7 @@ pub(crate) struct BundleFacts<'a> {
     pub visible: BTreeMap<&'a str, NormalizedValue>,
     pub time: Option<LocalTime>,
     pub limits: BTreeMap<&'a str, &'a LimitStanding>,
+    pub task: Option<&'a TaskFacts>,
 }
 
 impl Engine {
@@ -36,6 +38,7 @@ impl Engine {
             visible: BTreeMap::new(),
             time: step.time,
             limits: limits.collect(),
+            task: step.task.as_deref().filter(|_| self.uses_task),
         }
     }
 }
@@ -71,6 +74,9 @@ impl BundleFacts<'_> {
                 .map(|(name, usage)| Ok(pair(name, limit_to_cedar(usage)?)))
                 .collect();
             fields.push(pair("limits", record(limits?)?));
+        }
+        if let Some(task) = self.task {
+            fields.push(pair("task", crate::tasks::context::cedar_value(task)?));
         }
         Ok(fields)
     }

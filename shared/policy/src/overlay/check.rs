@@ -62,7 +62,7 @@ fn input_error(bundle: &Bundle, name: &str, input: &VisibleInput) -> Option<Bund
     Some(BundleError::VisibleInput { problem })
 }
 
-fn pointer_error(pointer: &str) -> Option<BundleError> {
+pub(crate) fn pointer_error(pointer: &str) -> Option<BundleError> {
     let is_valid = is_json_pointer(pointer) && (1..=ENTRY_BYTES_MAX).contains(&pointer.len());
     (!is_valid).then(|| BundleError::Pointer {
         pointer: pointer.chars().take(ENTRY_BYTES_MAX).collect(),
@@ -78,7 +78,7 @@ fn label_error(label: &str) -> Option<BundleError> {
 }
 
 /// Validates a table whose keys are skills or actions.
-fn entry_findings(
+pub(crate) fn entry_findings(
     field: &str,
     table: &BTreeMap<String, BTreeSet<String>>,
     entry_error: fn(&str) -> Option<BundleError>,

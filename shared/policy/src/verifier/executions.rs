@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use compiler::binding::{self, BindingForms};
 use contracts::{
     canonical::Digest,
     event::Event,
@@ -10,37 +11,54 @@ use contracts::{
         verifier::{PlanVerified, StepJudged},
     },
     facts::{FACTS_VERSION, Facts, PlanFlow, StepFacts, StepVerdict},
-    ids::WorkspaceId,
-    plan::{RiskTier, Verdict},
+    ids::{TaskId, WorkspaceId},
+    plan::{Plan, RiskTier, Verdict},
     time::Timestamp,
 };
 use domain::{
     catalogue::Catalogue,
     execution::{
         Execution, ExecutionState,
+        steps::Authorizer,
         verification::{self, Basis, PlanEvaluation, ProposedStep, VerifierTask},
     },
+    task::{Task, call},
 };
 
 use super::{
     PolicyEvaluator, forecast,
     ledger::{self, Budgets, Ledger, MissingBudgets},
     payments,
+    tasks::{TaskCitation, TaskLedger, evaluate_with_standing},
 };
-use crate::{ENGINE_VERSION, engine::Engine, evaluation, facts};
+use crate::{
+    ENGINE_VERSION,
+    engine::Engine,
+    evaluation, facts,
+    tasks::{call::Scope, standing},
+};
 
 /// The maximum number of verdicts in one decision. The executor appends an event in response to the first verdict,
 /// which can cause a write conflict for the rest. Those are then evaluated again, so a larger batch mostly wastes
 /// work.
 const VERDICTS_PER_DECISION_MAX: usize = 3;
 
-/// The events to append to an execution and to its budgets.
-#[derive(Debug)]
+/// The events to append to an execution, to its budgets and to its task.
+#[derive(Debug, Default)]
 pub struct Decision {
     pub events: Vec<Event>,
     /// The budget events, each with its budget ID. They are stored before `events`. If a write conflicts, the whole
     /// decision is retried.
     pub budget_updates: Vec<(Digest, Event)>,
+    /// The task's event. It is also stored before `events`.
+    pub task_update: Option<Event>,
+}
+
+/// The state outside the execution that a decision reads and changes.
+#[derive(Default)]
+struct Ledgers<'a> {
+    budgets: Ledger,
+    task: TaskLedger<'a>,
 }
 
 /// The recorded verdict that is being replayed, if any. It supplies the inputs that replay cannot recompute, such
@@ -82,14 +100,25 @@ impl<'a> RecordedVerdict<'a> {
 }
 
 impl PolicyEvaluator {
+    /// Returns the task that the next verdict on `state` depends on, if any.
+    pub fn required_task(&self, state: &Execution, catalogue: &Catalogue) -> Option<TaskId> {
+        let is_due = matches!(
+            verification::pending_task(state),
+            VerifierTask::Plan(_) | VerifierTask::Steps(_)
+        );
+        let known = state.valid_state().filter(|_| is_due)?;
+        self.active_engine(&known.workspace, catalogue)?
+            .task_of(known, catalogue)
+    }
+
     /// Returns the next verdict that `state` requires. If it depends on budgets that are missing from `budgets`,
-    /// nothing is decided and the error lists them.
+    /// nothing is decided and the error lists them. `task` is the state of the [`Self::required_task`].
     pub fn decide_execution(
         &self,
         state: &Execution,
         catalogue: &Catalogue,
         now: Timestamp,
-        budgets: &Budgets,
+        (budgets, task): (&Budgets, &Task),
     ) -> Result<Decision, MissingBudgets> {
         let mut ledger = Ledger::new(budgets);
         if let Some(execution) = state.valid_state() {
@@ -99,32 +128,32 @@ impl PolicyEvaluator {
                 ledger.release(step, now);
             }
         }
+        let mut ledgers = Ledgers {
+            budgets: ledger,
+            task: TaskLedger::new(task),
+        };
         let events =
-            self.verdict_events(state, catalogue, now, RecordedVerdict::Absent, &mut ledger);
+            self.verdict_events(state, catalogue, now, RecordedVerdict::Absent, &mut ledgers);
         Ok(Decision {
             events,
-            budget_updates: ledger.finish()?,
+            budget_updates: ledgers.budgets.finish()?,
+            task_update: ledgers.task.update,
         })
     }
 
     /// Replays a recorded verdict, using the time and budget totals that it was based on. For a verdict from an
     /// earlier engine version, it also reuses the recorded text signals and amounts. [`crate::can_reproduce`]
-    /// reports which versions are supported.
+    /// reports which versions are supported. Also returns what the verdict states about its task.
     pub fn replay_verdict(
         &self,
         state: &Execution,
         recorded: &Event,
         catalogue: &Catalogue,
         now: Timestamp,
-    ) -> Vec<Event> {
-        let mut ledger = Ledger::default();
-        self.verdict_events(
-            state,
-            catalogue,
-            now,
-            RecordedVerdict::of(recorded),
-            &mut ledger,
-        )
+    ) -> (Vec<Event>, Vec<TaskCitation>) {
+        let (record, mut ledgers) = (RecordedVerdict::of(recorded), Ledgers::default());
+        let events = self.verdict_events(state, catalogue, now, record, &mut ledgers);
+        (events, ledgers.task.citations)
     }
 
     fn verdict_events(
@@ -133,7 +162,7 @@ impl PolicyEvaluator {
         catalogue: &Catalogue,
         now: Timestamp,
         record: RecordedVerdict<'_>,
-        ledger: &mut Ledger,
+        ledgers: &mut Ledgers<'_>,
     ) -> Vec<Event> {
         let Execution::Valid(known) = state else {
             return Vec::new();
@@ -145,8 +174,8 @@ impl PolicyEvaluator {
             now,
         };
         match verification::pending_task(state) {
-            VerifierTask::Plan(compiled) => context.evaluate_plan(compiled, record.plan(), ledger),
-            VerifierTask::Steps(proposed) => context.evaluate_steps(&proposed, record, ledger),
+            VerifierTask::Plan(compiled) => context.evaluate_plan(compiled, record.plan(), ledgers),
+            VerifierTask::Steps(proposed) => context.evaluate_steps(&proposed, record, ledgers),
             VerifierTask::Reject(evaluated) => vec![verification::plan_rejected(
                 known,
                 &evaluated.compiled,
@@ -167,11 +196,43 @@ struct EvaluationContext<'a> {
 }
 
 impl EvaluationContext<'_> {
+    fn task_scope<'s>(&'s self, engine: &'s Engine) -> Option<Scope<'s>> {
+        Some(Scope {
+            engine,
+            catalogue: self.catalogue,
+            execution: self.execution,
+            task_id: engine.task_of(self.execution, self.catalogue)?,
+        })
+    }
+
+    /// Adds to each step of a plan the task facts that it would have if it started next.
+    fn add_task_facts(
+        &self,
+        engine: &Engine,
+        (plan, facts): (&Plan, &mut Facts),
+        record: Option<&PlanVerified>,
+        ledger: &mut TaskLedger<'_>,
+    ) {
+        let Some(scope) = self.task_scope(engine) else {
+            return;
+        };
+        for planned in &plan.steps {
+            if let Some(step) = facts.steps.get_mut(&planned.id) {
+                let inputs = binding::resolve_constants(BindingForms::All, &planned.with);
+                let call = scope.call(planned, step, &inputs, None);
+                let recorded = record.and_then(|it| it.facts.steps.get(&planned.id));
+                let task = ledger.assess(&scope, &call, recorded, self.now);
+                ledger.cite(call, &task, None, self.now);
+                step.task = Some(task);
+            }
+        }
+    }
+
     fn evaluate_plan(
         &self,
         compiled: &PlanCompiled,
         record: Option<&PlanVerified>,
-        ledger: &mut Ledger,
+        ledgers: &mut Ledgers<'_>,
     ) -> Vec<Event> {
         let Self {
             evaluator,
@@ -202,8 +263,14 @@ impl EvaluationContext<'_> {
                     let (mut facts, mut verdicts) = (as_recorded(facts), BTreeMap::new());
                     if let Some(engine) = &engine {
                         facts = engine.overlay.apply_to_plan(facts, &compiled.plan);
-                        facts = with_budgets(engine, facts, record, ledger, now);
-                        if !ledger.is_complete() {
+                        self.add_task_facts(
+                            engine,
+                            (&compiled.plan, &mut facts),
+                            record,
+                            &mut ledgers.task,
+                        );
+                        facts = with_budgets(engine, facts, record, &mut ledgers.budgets, now);
+                        if !ledgers.budgets.is_complete() {
                             return Vec::new();
                         }
                         if record.is_none() {
@@ -237,14 +304,14 @@ impl EvaluationContext<'_> {
         verification::plan_verified(known, compiled, result, &basis, now)
     }
 
-    /// Evaluates a batch of proposed steps, in order. The batch ends after a verdict that changes a budget, because
+    /// Evaluates a batch of proposed steps, in order. The batch ends after a verdict that changes a budget or a task, because
     /// its reservation would be wasted if the preceding verdicts could not be stored. It also ends before a step
     /// that needs a budget that is not loaded.
     fn evaluate_steps(
         &self,
         proposed: &[ProposedStep<'_>],
         record: RecordedVerdict<'_>,
-        ledger: &mut Ledger,
+        ledgers: &mut Ledgers<'_>,
     ) -> Vec<Event> {
         let max_verdicts = if matches!(record, RecordedVerdict::Absent) {
             VERDICTS_PER_DECISION_MAX
@@ -253,14 +320,14 @@ impl EvaluationContext<'_> {
         };
         let mut events = Vec::new();
         for proposed in proposed.iter().take(max_verdicts) {
-            let Some(event) = self.evaluate_step(proposed, record.step(proposed), ledger) else {
+            let Some(event) = self.evaluate_step(proposed, record.step(proposed), ledgers) else {
                 if !events.is_empty() {
-                    ledger.defer_missing();
+                    ledgers.budgets.defer_missing();
                 }
                 break;
             };
             events.push(event);
-            if ledger.has_updates() {
+            if ledgers.budgets.has_updates() || ledgers.task.update.is_some() {
                 break;
             }
         }
@@ -272,7 +339,7 @@ impl EvaluationContext<'_> {
         &self,
         proposed: &ProposedStep<'_>,
         record: Option<&StepJudged>,
-        ledger: &mut Ledger,
+        ledgers: &mut Ledgers<'_>,
     ) -> Option<Event> {
         let Self {
             evaluator,
@@ -324,10 +391,14 @@ impl EvaluationContext<'_> {
             (Some(engine), Some(event)) => {
                 ledger::with_recorded_totals(engine, facts, &event.facts)
             }
-            (Some(engine), None) => ledger.add_totals((engine, actor), facts, Some(step), now),
+            (Some(engine), None) => {
+                ledgers
+                    .budgets
+                    .add_totals((engine, actor), facts, Some(step), now)
+            }
             (None, _) => facts,
         };
-        if !ledger.is_complete() {
+        if !ledgers.budgets.is_complete() {
             return None;
         }
         if known.rules.sum_current_amounts() && !facts.undoes {
@@ -335,17 +406,17 @@ impl EvaluationContext<'_> {
         }
         facts.requires_approval = proposed.requires_approval(known.rules);
         facts.lost_grants = catalogue.principals().lost_grants(&known.workspace, actor);
-        let verdict = evaluation::evaluate_step(
+        let (verdict, authorizer) = self.decide_step(
             engine.as_deref(),
-            &evaluated.verdict.facts,
-            proposed.step,
-            &facts,
-            proposed.provisional,
-        );
-        let authorizer = proposed.authorizer(&verdict, known.rules);
+            proposed,
+            (&mut facts, record),
+            &mut ledgers.task,
+        )?;
         let mut counts = BTreeSet::new();
         if let Some(engine) = &engine {
-            ledger.settle((engine, actor), (step, &mut facts), authorizer, now);
+            ledgers
+                .budgets
+                .settle((engine, actor), (step, &mut facts), authorizer, now);
             let limits = engine.covering_limits(&facts).filter(|(name, limit)| {
                 facts.limits.contains_key(*name)
                     && authorizer.is_some_and(|it| ledger::counts_toward(limit, it))
@@ -355,6 +426,52 @@ impl EvaluationContext<'_> {
         Some(verification::step_judged(
             known, proposed, facts, verdict, counts, &basis, now,
         ))
+    }
+
+    /// Returns the verdict on a step whose other facts are complete, and who authorizes it to start. Adds the task
+    /// facts, and records the step in its task if it is authorized.
+    fn decide_step(
+        &self,
+        engine: Option<&Engine>,
+        proposed: &ProposedStep<'_>,
+        (facts, record): (&mut StepFacts, Option<&StepJudged>),
+        ledger: &mut TaskLedger<'_>,
+    ) -> Option<(StepVerdict, Option<Authorizer>)> {
+        let (rules, step) = (
+            self.execution.rules,
+            self.execution.effective(proposed.step)?,
+        );
+        let recorded = record.map(|it| &it.facts);
+        let call = engine.and_then(|it| self.task_scope(it)).map(|scope| {
+            let key = call::key(step, proposed.inputs_digest);
+            let call = scope.call(step.planned, facts, proposed.inputs, Some(key));
+            facts.task = Some(ledger.assess(&scope, &call, recorded, self.now));
+            call
+        });
+        let planned = &proposed.run.evaluated.verdict.facts;
+        let verdict =
+            evaluate_with_standing(facts, proposed.accepts_standing_approval(rules), |facts| {
+                evaluation::evaluate_step(
+                    engine,
+                    planned,
+                    proposed.step,
+                    facts,
+                    proposed.provisional,
+                )
+            });
+        let authorizer = proposed.authorizer(&verdict, rules);
+        match (call.zip(facts.task.as_deref_mut()), authorizer) {
+            (Some((call, task)), Some(authorizer)) => {
+                let block = step.state.and_then(|it| it.block.as_ref());
+                let block = block.filter(|_| authorizer == Authorizer::Approvers);
+                let granted =
+                    block.and_then(|it| standing::granted(&call, it, &verdict, self.catalogue));
+                ledger.record(call, (task, recorded), granted, self.now);
+            }
+            (Some((call, task)), None) => ledger.cite(call, task, None, self.now),
+            (None, _) => {}
+        }
+        Some((verdict, authorizer))
     }
 }
 

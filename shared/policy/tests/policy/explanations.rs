@@ -111,6 +111,7 @@ fn verdict_is_explained_from_recorded_data() {
               ],
               "considered": [
                 "control-bypass-needs-a-human",
+                "declared-steps-run-automatically",
                 "hidden-text-needs-a-human",
                 "high-risk-needs-another-human",
                 "instruction-override-needs-a-human",
@@ -124,7 +125,10 @@ fn verdict_is_explained_from_recorded_data() {
                 "outside-effects-need-a-human",
                 "reads-run-by-themselves",
                 "secret-request-needs-a-human",
-                "sensitive-data-leaves-only-by-a-human"
+                "sensitive-data-leaves-a-task-only-with-approval",
+                "sensitive-data-leaves-only-by-a-human",
+                "undeclared-steps-need-approval",
+                "untrusted-values-need-approval"
               ]
             }
           }

@@ -117,6 +117,7 @@ pub fn table(kind: &str, values: &Value) -> String {
 }
 
 #[test]
+#[expect(clippy::unicode_not_nfc, reason = "the test checks normalization")]
 fn paths_are_normalized_or_unreadable() {
     let paths = json!([
         "/work/a/../../etc//./passwd/",

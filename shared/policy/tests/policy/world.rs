@@ -138,6 +138,7 @@ fn install(catalogue: &mut Catalogue, sequence: u64, key: &str, actions: &Value)
 
 fn user(id: &str) -> Actor {
     Actor {
+        task: None,
         via: None,
         name_since: None,
         kind: ActorType::User,

@@ -42,7 +42,12 @@ fn forge_verdict(copy: &mut Copy, aggregate: &AggregateId, sequence: u64) {
     }
     let before = recorded(copy.line(aggregate, EventName::PlanVerified));
     let verdict = PolicyEvaluator::default()
-        .decide_execution(&state, &catalogue, before.time(), &Budgets::new())
+        .decide_execution(
+            &state,
+            &catalogue,
+            before.time(),
+            (&Budgets::new(), &domain::task::Task::default()),
+        )
         .unwrap()
         .events
         .remove(0);

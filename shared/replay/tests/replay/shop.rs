@@ -130,6 +130,7 @@ impl Shop {
 
     async fn ballot(&self, id: &str, by: &str) -> Ballot {
         Ballot {
+            standing: None,
             step: step(id),
             block: None,
             by: user(by),

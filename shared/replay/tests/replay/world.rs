@@ -2,6 +2,8 @@
 
 #[path = "world/catalogue.rs"]
 mod catalogue;
+#[path = "world/task.rs"]
+mod task;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -92,6 +94,7 @@ pub fn only(execution: ExecutionId) -> Selection {
 
 pub fn actor(id: &str, grants: &[&str]) -> Actor {
     Actor {
+        task: None,
         via: None,
         name_since: None,
         kind: ActorType::User,
@@ -258,6 +261,7 @@ impl World {
         let run = known.valid_state().unwrap().run().unwrap();
         let block = run.steps[&step(step_id)].open_block().unwrap();
         let ballot = Ballot {
+            standing: None,
             step: step(step_id),
             block: Some(block.opened.block_id),
             by: grace(),
@@ -273,6 +277,7 @@ impl World {
     /// Votes against a step as `grace`.
     pub async fn reject(&mut self, id: ExecutionId, step_id: &str, reason: &str) {
         let ballot = Ballot {
+            standing: None,
             step: step(step_id),
             block: None,
             by: grace(),
@@ -356,10 +361,10 @@ impl World {
     /// Evaluates as the verifier does: loads the budgets that a verdict needs, and stores their events first.
     async fn evaluate(&mut self, state: &Execution, now: Timestamp) -> Vec<Event> {
         let aggregate = |id| AggregateId::budget(workspace(), &id);
-        let mut budgets = Budgets::new();
+        let (mut budgets, task) = (Budgets::new(), self.current_task(state, now).await);
         if let Err(MissingBudgets(slots)) =
             self.evaluator
-                .decide_execution(state, &self.catalogue, now, &budgets)
+                .decide_execution(state, &self.catalogue, now, (&budgets, &task))
         {
             for slot in slots {
                 budgets.insert(slot.digest, self.state(&aggregate(slot.digest)).await);
@@ -367,7 +372,7 @@ impl World {
         }
         let decision = self
             .evaluator
-            .decide_execution(state, &self.catalogue, now, &budgets)
+            .decide_execution(state, &self.catalogue, now, (&budgets, &task))
             .unwrap();
         let trigger = self.trigger;
         for (id, event) in decision.budget_updates {
@@ -375,6 +380,7 @@ impl World {
             self.store(&aggregate(id), budget, vec![event], Service::Verifier, now)
                 .await;
         }
+        self.store_in_task(state, decision.task_update, now).await;
         self.trigger = trigger;
         decision.events
     }

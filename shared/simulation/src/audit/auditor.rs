@@ -46,6 +46,7 @@ impl Auditor {
                 limits: Limits::default(),
                 principals: Principals::default(),
                 schedules: Schedules::default(),
+                tasks: BTreeMap::new(),
                 keys: BTreeMap::new(),
                 deliveries: BTreeSet::new(),
                 clocks_are_accurate: true,
@@ -157,12 +158,13 @@ impl Auditor {
 
     fn check_event(&mut self, position: Position, recorded: &RecordedEvent) -> Check {
         self.chains.apply(recorded)?;
+        self.check_task(&recorded.event)?;
         match recorded.subject.aggregate.kind() {
             AggregateKind::Execution => self.check_execution(recorded),
             AggregateKind::Incident => self.check_incident(recorded),
             // Budgets are checked elsewhere: the oracle checks which steps they allow, and replay checks their
             // totals. The slots of concurrency limits are checked by counting the running attempts.
-            AggregateKind::Budget => Ok(()),
+            AggregateKind::Budget | AggregateKind::Task => Ok(()),
             AggregateKind::Skill
             | AggregateKind::Policy
             | AggregateKind::Hold

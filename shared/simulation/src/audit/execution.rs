@@ -242,6 +242,13 @@ impl Execution {
             | Event::NoticeTestRequested(_)
             | Event::WorkspaceCreated(_)
             | Event::NoticesReported(_)
+            | Event::TaskOpened(_)
+            | Event::SubtaskOpened(_)
+            | Event::TaskDeclared(_)
+            | Event::TaskApprovalRevoked(_)
+            | Event::TaskClosed(_)
+            | Event::TaskCallRecorded(_)
+            | Event::TaskResultRecorded(_)
             | Event::BudgetUpdated(_)
             | Event::IncidentRaised(_)
             | Event::IncidentResolved(_) => self.out_of_order(recorded),

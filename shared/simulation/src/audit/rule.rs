@@ -57,6 +57,13 @@ pub enum Rule {
     OverConcurrency,
     #[error("a step may be queued only for the concurrency limit that applies to it")]
     QueuedWithoutLimit,
+    /// `shared/docs/guides/tasks.md`: a task has the labels of a result before the result exists.
+    #[error("a task must record a call before the call starts")]
+    CallUnrecorded,
+    #[error("a declared step or standing approval must not cover more calls than it allows")]
+    OverAllowance,
+    #[error("a task must not declare steps after it has read untrusted content")]
+    LateDeclaration,
     /// `shared/docs/guides/budgets.md`, "Set budgets".
     #[error("the effects of workers must stay within their budget")]
     OverBudget,

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use contracts::{
     canonical::Digest,
     events::executor::StepStarted,
-    ids::{EventId, ExecutionId, Incarnation, StepId},
+    ids::{EventId, ExecutionId, Incarnation, StepId, TaskId},
     time::Timestamp,
 };
 
@@ -16,6 +16,7 @@ use super::{
     principals::Principals,
     rule::{Check, Rule, ensure},
     schedules::Schedules,
+    tasks::Task,
 };
 
 pub(super) struct SharedState {
@@ -26,6 +27,7 @@ pub(super) struct SharedState {
     pub limits: Limits,
     pub principals: Principals,
     pub schedules: Schedules,
+    pub tasks: BTreeMap<TaskId, Task>,
     /// The step to which each idempotency key belongs.
     pub keys: BTreeMap<Digest, (ExecutionId, StepId)>,
     /// The event IDs of the triggering messages that each process has received.

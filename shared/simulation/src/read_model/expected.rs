@@ -89,6 +89,7 @@ pub fn expected_rows(entries: &[&Entry], builtins: bool) -> Result<Vec<Rows>, Di
             }
             AggregateKind::Incident
             | AggregateKind::Budget
+            | AggregateKind::Task
             | AggregateKind::Hold
             | AggregateKind::Principal => {}
         }

@@ -161,7 +161,15 @@ fn write_request(
         ExecutionRequest::Vote(vote) => {
             let verb = if vote.approves { "approve" } else { "reject" };
             let (by, delay_ms, reviewed) = (vote.by, vote.delay_ms, vote.reviewed);
-            write!(f, "{verb} {of} by={by} thinks={delay_ms} shows={reviewed}")
+            let standing = if vote.is_standing {
+                " standing=yes"
+            } else {
+                ""
+            };
+            write!(
+                f,
+                "{verb} {of} by={by} thinks={delay_ms} shows={reviewed}{standing}"
+            )
         }
         ExecutionRequest::Cancel(by) => write!(f, "cancel {of} by={by}"),
         ExecutionRequest::Start(None) => write!(f, "start {of}"),
@@ -189,6 +197,7 @@ impl fmt::Display for CatalogueRequest {
             }
             Self::Unschedule => f.write_str("unschedule"),
             Self::Principal(request, person) => write!(f, "{request} {person}"),
+            Self::Task(request) => write!(f, "task {request}"),
         }
     }
 }
@@ -369,6 +378,7 @@ fn parse_execution_request(words: &mut Words<'_>) -> Result<Option<ExecutionRequ
             by: words.word("by")?,
             delay_ms: words.number("thinks")?,
             reviewed: words.word("shows")?,
+            is_standing: words.flag("standing"),
         }),
         "cancel" => ExecutionRequest::Cancel(words.word("by")?),
         "tell" => ExecutionRequest::Message(words.word("what")?),
@@ -393,6 +403,7 @@ fn parse_catalogue_request(words: &mut Words<'_>) -> Result<Option<CatalogueRequ
             skips: words.text("overlap")? == "skip",
         },
         "unschedule" => CatalogueRequest::Unschedule,
+        "task" => CatalogueRequest::Task(words.object()?),
         verb => match verb.parse() {
             Ok(request) => CatalogueRequest::Principal(request, words.object()?),
             Err(_) => return Ok(None),

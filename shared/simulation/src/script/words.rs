@@ -5,7 +5,7 @@ use std::{fmt, str::FromStr};
 use super::{
     AgentCommand, Bundle, Control, CrashSite, EndingBehavior, HoldTarget, LatencyProfile,
     MessageKind, Person, Plan, PrincipalRequest, RedeliveryScope, ReviewedContent, Skill,
-    SubmittedResolution, Workers,
+    SubmittedResolution, TaskRequest, Workers,
 };
 
 /// Assigns a keyword to each variant of an enum, for formatting and parsing.
@@ -61,6 +61,7 @@ words! {
         "after-arm" = AfterArm,
         "before-ack" = BeforeAck,
         "after-slots-stored" = AfterSlotsStored,
+        "after-call-recorded" = AfterCallRecorded,
     }
     Person {
         "ada" = Ada,
@@ -74,6 +75,7 @@ words! {
         "olga" = Olga,
         "ivy" = Ivy,
         "kit" = Kit,
+        "tod" = Tod,
     }
     Plan {
         "echo" = Echo,
@@ -97,6 +99,7 @@ words! {
         "gate" = Gate,
         "saga" = Saga,
         "payout" = Payout,
+        "call" = Call,
     }
     MessageKind { "signal" = Signal, "other" = Other, "comment" = Comment, "caller" = Caller, "correction" = Correction }
     Control {
@@ -127,6 +130,7 @@ words! {
         "lift-revoked" = LiftHold,
         "try-tokens" = TryTokens,
     }
+    TaskRequest { "open" = Open, "declare" = Declare, "subtask" = Subtask, "revoke" = Revoke, "close" = Close }
     AgentCommand {
         "get-plan" = GetPlan,
         "verify" = Verify,

@@ -22,7 +22,9 @@ impl SimulatedUsers {
     /// Returns a person's latest token, which may have been revoked. Returns `None` if none was issued yet.
     pub(super) fn token_of(&self, person: Person) -> Option<String> {
         let issued = || lock(&self.tokens).get(&person)?.last().cloned();
-        shop::token_of(person).or_else(issued)
+        shop::token_of(person)
+            .filter(|_| person != Person::Tod)
+            .or_else(issued)
     }
 
     pub(super) async fn manage(&self, request: PrincipalRequest, person: Person, via: u8) {

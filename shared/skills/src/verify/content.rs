@@ -155,6 +155,13 @@ fn action(
     for (name, pointer) in &action.visible {
         json_pointer(format!("{path}/visible/{name}"), pointer, errors);
     }
+    let sensitive = action.sensitive_inputs.iter().flatten();
+    for (pointer, _) in sensitive.clone() {
+        json_pointer(format!("{path}/sensitiveInputs"), pointer, errors);
+    }
+    for pointer in action.trusted_outputs.keys() {
+        json_pointer(format!("{path}/trustedOutputs"), pointer, errors);
+    }
     let is_name = |name: &String| {
         let is_letter = |c: char| c.is_ascii_alphanumeric() || c == '_';
         name.len() <= NAME_BYTES_MAX && name.chars().all(is_letter)
@@ -170,6 +177,16 @@ fn action(
             "visible",
             action.visible.len() <= VISIBLE_MAX && action.visible.keys().all(is_name),
             "at most 16 inputs, with names made of letters, digits and `_`",
+        ),
+        (
+            "sensitiveInputs",
+            sensitive.count() <= VISIBLE_MAX,
+            "at most 16 pointers",
+        ),
+        (
+            "trustedOutputs",
+            action.trusted_outputs.len() <= VISIBLE_MAX,
+            "at most 16 pointers",
         ),
         (
             "retry/maxAttempts",

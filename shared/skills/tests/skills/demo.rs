@@ -64,6 +64,7 @@ fn catalogue() -> Catalogue {
             artifact_digest: manifest.artifact.digest.clone(),
             manifest,
             by: Actor {
+                task: None,
                 via: None,
                 name_since: None,
                 kind: ActorType::User,

@@ -70,6 +70,7 @@ pub fn span(
         AggregateKind::Execution | AggregateKind::Incident => EXECUTION,
         AggregateKind::Skill => SKILL,
         AggregateKind::Budget
+        | AggregateKind::Task
         | AggregateKind::Policy
         | AggregateKind::Hold
         | AggregateKind::Schedule

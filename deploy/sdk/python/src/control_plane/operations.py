@@ -14,21 +14,21 @@ Code = Literal[
     "INVALID_INPUT", "INVALID_JSON", "TOO_DEEP", "INVALID_IDEMPOTENCY_KEY", "UNAUTHENTICATED", "FORBIDDEN",
     "ACTOR_MISMATCH", "FORGED_REQUEST", "WORKSPACE_MISMATCH", "NOT_ELIGIBLE", "REQUESTER_CANNOT_APPROVE",
     "MAY_NOT_RESOLVE", "OWNER_UNKNOWN", "TOKEN_INVALID", "NOT_FOUND", "INTENT_NOT_FOUND", "EXECUTION_NOT_FOUND",
-    "STEP_NOT_FOUND", "PLAN_NOT_FOUND", "RUN_NOT_FOUND", "SKILL_NOT_FOUND", "POLICY_NOT_FOUND", "INCIDENT_NOT_FOUND",
-    "HOLD_NOT_FOUND", "PRINCIPAL_NOT_FOUND", "SCHEDULE_NOT_FOUND", "METHOD_NOT_ALLOWED", "IDEMPOTENCY_CONFLICT",
-    "ALREADY_STARTED", "EXECUTION_ENDED", "EXECUTION_CORRUPT", "NOT_AWAITING_DRAFT", "DRAFT_REQUIRED", "NOT_VERIFIED",
-    "MODE_NOT_PERMITTED", "RUN_ENDED", "NOT_RUNNING", "NOT_PAUSED", "NOT_FAILED", "RETRY_NOT_PERMITTED",
-    "MAY_HAVE_BEEN_DONE", "NOTHING_TO_RESOLVE", "ALREADY_RESOLVED", "ALREADY_SIGNALLED", "STEP_NOT_IN_FLIGHT",
-    "ALREADY_REPORTED", "NO_OPEN_BLOCK", "APPROVAL_EXPIRED", "PLAN_HASH_REQUIRED", "PLAN_HASH_MISMATCH",
-    "INPUTS_DIGEST_MISMATCH", "POLICY_NOT_ACTIVE", "SKILL_VERSION_CONFLICT", "PRINCIPAL_EXISTS",
-    "PRINCIPAL_UNCHANGEABLE", "WORKSPACE_EXISTS", "SCHEDULE_EXISTS", "TOO_MANY_SCHEDULES", "ANSWER_TOO_LARGE",
-    "BODY_TOO_LARGE", "UNSUPPORTED_MEDIA_TYPE", "PLAN_REJECTED", "POLICY_REFUSED", "BATCH_INCOMPLETE",
-    "NOT_SUPPORTED_YET", "RATE_LIMITED", "NOT_SIGNED", "INTERNAL", "LOG_UNAVAILABLE", "SERVICE_UNAVAILABLE",
-    "TOKEN_UNVERIFIABLE", "POSITION_NOT_REACHED", "OUTCOME_PENDING", "SIGNATURE_INVALID", "SIGNATURE_MISSING",
-    "SIGNATURE_EXPIRED", "MANIFEST_INVALID", "SCHEMA_VERSION_INVALID", "PUBLISHER_UNTRUSTED", "KEY_UNTRUSTED",
-    "PROVENANCE_UNTRUSTED", "ARTIFACT_DIGEST_MISMATCH", "CONTRACTS_SPEC_VERSION_MISSING", "CONTRACTS_SPEC_TOO_OLD",
-    "CONTRACTS_SPEC_TOO_NEW", "CONTROL_PLANE_VERSION_MISSING", "CONTROL_PLANE_TOO_OLD", "CONTROL_PLANE_TOO_NEW",
-    "CAPABILITY_MISSING"
+    "TASK_NOT_FOUND", "STEP_NOT_FOUND", "PLAN_NOT_FOUND", "RUN_NOT_FOUND", "SKILL_NOT_FOUND", "POLICY_NOT_FOUND",
+    "INCIDENT_NOT_FOUND", "HOLD_NOT_FOUND", "PRINCIPAL_NOT_FOUND", "SCHEDULE_NOT_FOUND", "METHOD_NOT_ALLOWED",
+    "IDEMPOTENCY_CONFLICT", "ALREADY_STARTED", "EXECUTION_ENDED", "EXECUTION_CORRUPT", "NOT_AWAITING_DRAFT",
+    "DRAFT_REQUIRED", "NOT_VERIFIED", "MODE_NOT_PERMITTED", "RUN_ENDED", "NOT_RUNNING", "NOT_PAUSED", "NOT_FAILED",
+    "RETRY_NOT_PERMITTED", "MAY_HAVE_BEEN_DONE", "NOTHING_TO_RESOLVE", "ALREADY_RESOLVED", "ALREADY_SIGNALLED",
+    "STEP_NOT_IN_FLIGHT", "ALREADY_REPORTED", "NO_OPEN_BLOCK", "APPROVAL_EXPIRED", "PLAN_HASH_REQUIRED",
+    "PLAN_HASH_MISMATCH", "INPUTS_DIGEST_MISMATCH", "POLICY_NOT_ACTIVE", "SKILL_VERSION_CONFLICT", "PRINCIPAL_EXISTS",
+    "PRINCIPAL_UNCHANGEABLE", "TASK_ENDED", "DECLARATION_CLOSED", "STANDING_NOT_POSSIBLE", "WORKSPACE_EXISTS",
+    "SCHEDULE_EXISTS", "TOO_MANY_SCHEDULES", "ANSWER_TOO_LARGE", "BODY_TOO_LARGE", "UNSUPPORTED_MEDIA_TYPE",
+    "PLAN_REJECTED", "POLICY_REFUSED", "BATCH_INCOMPLETE", "NOT_SUPPORTED_YET", "RATE_LIMITED", "NOT_SIGNED",
+    "INTERNAL", "LOG_UNAVAILABLE", "SERVICE_UNAVAILABLE", "TOKEN_UNVERIFIABLE", "POSITION_NOT_REACHED",
+    "OUTCOME_PENDING", "SIGNATURE_INVALID", "SIGNATURE_MISSING", "SIGNATURE_EXPIRED", "MANIFEST_INVALID",
+    "SCHEMA_VERSION_INVALID", "PUBLISHER_UNTRUSTED", "KEY_UNTRUSTED", "PROVENANCE_UNTRUSTED",
+    "ARTIFACT_DIGEST_MISMATCH", "CONTRACTS_SPEC_VERSION_MISSING", "CONTRACTS_SPEC_TOO_OLD", "CONTRACTS_SPEC_TOO_NEW",
+    "CONTROL_PLANE_VERSION_MISSING", "CONTROL_PLANE_TOO_OLD", "CONTROL_PLANE_TOO_NEW", "CAPABILITY_MISSING"
 ]
 
 
@@ -549,6 +549,17 @@ class ExecutionAbortOutput(TypedDict):
     status: Status
 
 
+class StandingRequest(TypedDict):
+    """An approver's request to also allow later calls of the same action in the same task."""
+
+    # How long after the vote to allow them. Defaults to 24 hours.
+    forMs: NotRequired[int]
+    # The number of later calls to allow. Defaults to 1,000.
+    uses: NotRequired[int]
+    # The top-level inputs that may differ. Sensitive values never may, and an amount may only be lower.
+    vary: NotRequired[list[str]]
+
+
 class ExecutionApproveInput(TypedDict):
     """`controlPlane.execution.approve`: Casts a vote to approve a blocked step."""
 
@@ -562,6 +573,9 @@ class ExecutionApproveInput(TypedDict):
     note: NotRequired[str]
     # The hash of the plan that the approver reviewed. Required if the risk tier is `high`.
     planHash: NotRequired[str]
+    # Also allows later calls of the action in the same task, if every approver of this step requests that. Rejected if
+    # the step is high risk or belongs to no task.
+    standing: NotRequired[StandingRequest]
     stepId: str
 
 
@@ -698,6 +712,14 @@ class ExecutionGetInput(TypedDict):
     # unless the caller is the requester.
     includePayloads: NotRequired[bool]
 
+
+class TaskScope(TypedDict):
+    """The task that a credential is limited to."""
+
+    id: str
+    # The number of the subtask, starting at 1.
+    subtask: NotRequired[int]
+
 ActorType = Literal["user", "service", "agent"]
 
 
@@ -709,6 +731,8 @@ class Actor(TypedDict):
     # Present if `id` or `via` previously belonged to a revoked principal: the catalog sequence at which the name was
     # last reassigned. It distinguishes this actor from earlier ones with the same name.
     nameSince: NotRequired[int]
+    # Present if the actor used a task token. `id` is then the agent, and `via` is the host that opened the task.
+    task: NotRequired[TaskScope]
     type: ActorType
     # The principal that acted on behalf of this one using the `act-as` grant, if any.
     via: NotRequired[str]
@@ -973,6 +997,8 @@ class ExecutionRecord(TypedDict):
     steps: NotRequired[list[StepSummary]]
     # The reason the execution is stopping. Present while steps in flight finish.
     stopping: NotRequired[Failure]
+    # The task that the execution belongs to.
+    taskId: NotRequired[str]
     text: NotRequired[str]
     # The compensation steps that a retry runs again. Present if the execution failed and its rollback is incomplete.
     unfinishedCompensations: NotRequired[list[str]]
@@ -1714,6 +1740,17 @@ class Limit(TypedDict):
     per: Window
 
 
+class TaskSettings(TypedDict):
+    """The task settings of a policy bundle."""
+
+    # How long an implicit task remembers that it read personal data or secrets: 1 to 168. Defaults to 24.
+    implicitLifetimeHours: NotRequired[int]
+    # Inputs that select a target, by `skill.key` or `skill.key/action`. They add to those in the manifest.
+    sensitiveInputs: NotRequired[dict[str, dict[str, str]]]
+    # Output fields that outsiders cannot write, by `skill.key` or `skill.key/action`.
+    trustedOutputs: NotRequired[dict[str, dict[str, str]]]
+
+
 class TrustedKey(TypedDict):
     """A trusted public key. Keys are matched by their bytes, regardless of encoding, and never by name. The key type
     determines the algorithm: `ed25519`, or `rsa-pss-sha256` for RSA."""
@@ -1778,6 +1815,8 @@ class Bundle(TypedDict):
     policies: NotRequired[dict[str, str]]
     # A Cedar schema in Cedar syntax. If empty, the schema included in this build is used.
     schema: NotRequired[str]
+    # Settings for the tasks that policies read as `context.task`.
+    tasks: NotRequired[TaskSettings]
     # Named numeric thresholds that policies can compare values against.
     thresholds: NotRequired[dict[str, int]]
     # The time zone for `context.time` and budgets, such as `Europe/Berlin`. Defaults to UTC.
@@ -2043,8 +2082,8 @@ class PolicySimulateOutput(TypedDict):
     provisional: int
 
 Role = Literal[
-    "viewer", "submitter", "agent", "planner", "worker", "approver", "operator", "auditor", "admin", "user-admin",
-    "workspace-admin"
+    "viewer", "submitter", "agent", "agent-host", "planner", "worker", "approver", "operator", "auditor", "admin",
+    "user-admin", "workspace-admin"
 ]
 
 
@@ -2541,6 +2580,247 @@ class SkillVerifyOutput(TypedDict):
     verifiedAt: str
 
 
+class TaskApprovalRevokeInput(TypedDict):
+    """`controlPlane.task.approval.revoke`: Revokes a standing approval."""
+
+    approvalId: str
+    taskId: str
+
+
+class TaskApprovalRevokeOutput(TypedDict):
+    # False if the request had already been applied.
+    changed: bool
+    # An opaque log position. Pass it back unchanged; do not parse or compare it.
+    position: NotRequired[str]
+    taskId: str
+
+
+class TaskCloseInput(TypedDict):
+    """`controlPlane.task.close`: Closes a task, which ends its tokens, declared steps and standing approvals. Its
+    unfinished executions continue. An implicit task forgets what it has read."""
+
+    taskId: str
+
+
+class TaskCloseOutput(TypedDict):
+    # False if the request had already been applied.
+    changed: bool
+    # An opaque log position. Pass it back unchanged; do not parse or compare it.
+    position: NotRequired[str]
+    taskId: str
+
+DeclaredStep = TypedDict("DeclaredStep", {
+    "times": "NotRequired[int]",
+    "uses": "str",
+    "with": "NotRequired[dict[str, Any]]",
+})
+
+
+class TaskDeclareInput(TypedDict):
+    """`controlPlane.task.declare`: Declares the steps that a task intends to take. The task's host or agent can do this
+    once, before the task reads untrusted content."""
+
+    steps: list[DeclaredStep]
+    # Defaults to the task of the caller's token.
+    taskId: NotRequired[str]
+
+
+class TaskDeclareOutput(TypedDict):
+    # False if the request had already been applied.
+    changed: bool
+    # An opaque log position. Pass it back unchanged; do not parse or compare it.
+    position: NotRequired[str]
+    taskId: str
+
+
+class TaskGetInput(TypedDict):
+    """`controlPlane.task.get`: Returns a task with its timeline. Specify either `taskId` or `principalId`."""
+
+    # The minimum log position that the timeline must reflect.
+    atLeast: NotRequired[str]
+    # The `nextCursor` of the previous response, to get earlier executions.
+    cursor: NotRequired[str]
+    # The number of executions in the timeline. The newest are returned first.
+    limit: NotRequired[int]
+    # Selects the implicit task of this principal.
+    principalId: NotRequired[str]
+    taskId: NotRequired[str]
+
+
+class DeclaredUse(TypedDict):
+    """A declared step, and how often it was used."""
+
+    step: DeclaredStep
+    used: int
+
+
+class TaskCall(TypedDict):
+    """A step that was allowed to start in a task."""
+
+    executionId: str
+    # The position among the task's calls, starting at 1.
+    number: int
+    # The action, as `skill.key/action`.
+    uses: str
+
+# A kind of data that a call may return.
+DataLabel = Literal["personal", "secret", "untrusted"]
+
+
+class TaskRead(TypedDict):
+    """A kind of data that a task has read."""
+
+    # The first call that could return such data.
+    first: TaskCall
+    label: DataLabel
+    # The time of the latest such call.
+    lastAt: str
+
+
+class StandingApproval(TypedDict):
+    """An approval that covers later calls, and the votes behind it."""
+
+    action: str
+    amountMax: NotRequired[Amount]
+    approvers: list[Actor]
+    # The log position of the catalog when the approval began.
+    catalogue: int
+    # Identifies the requester, the inputs that may not differ, and the sensitive values.
+    covers: str
+    executionId: str
+    expiresAt: str
+    # The ID of the approval request that the votes were cast on.
+    id: str
+    # The policies that required the approval. A call that other policies stop is not covered.
+    policyIds: list[str]
+    revoked: NotRequired[bool]
+    # The digest of the approval rule that the votes satisfied.
+    ruleDigest: str
+    stepId: str
+    uses: str
+    usesLeft: int
+    vary: NotRequired[list[str]]
+
+# Whether a task accepts calls.
+TaskStatus = Literal["open", "closed", "expired", "implicit"]
+
+
+class TaskRecord(TypedDict):
+    """The state of a task. Fields with personal data are returned only to the host, the agent, and callers with both
+    `trace.read` and `trace.payloads`."""
+
+    agentId: NotRequired[str]
+    # Present if the task has declared its steps.
+    declaredSteps: NotRequired[list[DeclaredUse]]
+    endUser: NotRequired[str]
+    expiresAt: NotRequired[str]
+    hostId: NotRequired[str]
+    openedAt: NotRequired[str]
+    reads: list[TaskRead]
+    request: NotRequired[str]
+    # The standing approvals that can still be used.
+    standingApprovals: list[StandingApproval]
+    status: TaskStatus
+    taskId: str
+
+# The source of a value.
+Origin = Literal["unknown", "request", "trusted", "untrusted"]
+
+
+class InputOrigin(TypedDict):
+    """Where the value of a sensitive input came from."""
+
+    # The call that first returned the value, if the origin is `trusted` or `untrusted`.
+    call: NotRequired[TaskCall]
+    # A JSON pointer into the step's inputs.
+    input: str
+    kind: str
+    origin: Origin
+
+
+class TaskStep(TypedDict):
+    # The number of the call. Omitted until the step is allowed to start, and if an implicit task did not need to record
+    # it.
+    call: NotRequired[int]
+    # Present if a declared step covers the step.
+    declared: NotRequired[bool]
+    origins: list[InputOrigin]
+    reasons: list[str]
+    status: StepStatus
+    stepId: str
+    # The action, as `skill.key/action`.
+    uses: str
+    verdict: NotRequired[Verdict]
+
+
+class TaskExecution(TypedDict):
+    createdAt: str
+    executionId: str
+    mode: Mode
+    status: Status
+    # The steps of the plan. Empty if there is no plan.
+    steps: list[TaskStep]
+    subtask: NotRequired[int]
+
+
+class TaskGetOutput(TypedDict):
+    nextCursor: NotRequired[str]
+    # An opaque log position. Pass it back unchanged; do not parse or compare it.
+    position: NotRequired[str]
+    task: TaskRecord
+    # The task's executions, newest first.
+    timeline: list[TaskExecution]
+
+
+class TaskOpenInput(TypedDict):
+    """`controlPlane.task.open`: Opens a task, and returns a token with which an agent makes the task's calls. An agent
+    cannot call this operation."""
+
+    # The agent that the token acts as.
+    agentId: str
+    # The person that the agent acts for, in the host's own terms.
+    endUser: NotRequired[str]
+    # The lifetime of the task. Defaults to 24 hours.
+    lifetimeMs: NotRequired[int]
+    # The user's own words, up to 64 KiB. Values in them are trusted, so include nothing that a model or an outsider
+    # wrote.
+    request: str
+    # The steps to declare. The agent then cannot declare any. An empty list declares a task that only reads.
+    steps: NotRequired[list[DeclaredStep]]
+
+
+class TaskOpenOutput(TypedDict):
+    expiresAt: str
+    # An opaque log position. Pass it back unchanged; do not parse or compare it.
+    position: NotRequired[str]
+    # The number of the subtask.
+    subtask: NotRequired[int]
+    taskId: str
+    # The bearer token for `/mcp` and the API. It is returned only once.
+    token: str
+
+
+class TaskSubtaskOpenInput(TypedDict):
+    """`controlPlane.task.subtask.open`: Returns another token for a task, for a subagent. The subtask shares the task's
+    request, declared steps and standing approvals, and everything that either of them reads."""
+
+    # Defaults to the task's agent.
+    agentId: NotRequired[str]
+    description: NotRequired[str]
+    taskId: str
+
+
+class TaskSubtaskOpenOutput(TypedDict):
+    expiresAt: str
+    # An opaque log position. Pass it back unchanged; do not parse or compare it.
+    position: NotRequired[str]
+    # The number of the subtask.
+    subtask: NotRequired[int]
+    taskId: str
+    # The bearer token for `/mcp` and the API. It is returned only once.
+    token: str
+
+
 class TraceGetInput(TypedDict):
     """`controlPlane.trace.get`: Returns the audit trail of an execution: all of its events, in order."""
 
@@ -2938,6 +3218,36 @@ class Asks:
 
     @overload
     def ask(
+        self, operation: Literal["task.approval.revoke"], input: TaskApprovalRevokeInput
+    ) -> TaskApprovalRevokeOutput: ...
+
+    @overload
+    def ask(
+        self, operation: Literal["task.close"], input: TaskCloseInput
+    ) -> TaskCloseOutput: ...
+
+    @overload
+    def ask(
+        self, operation: Literal["task.declare"], input: TaskDeclareInput
+    ) -> TaskDeclareOutput: ...
+
+    @overload
+    def ask(
+        self, operation: Literal["task.get"], input: TaskGetInput = ...
+    ) -> TaskGetOutput: ...
+
+    @overload
+    def ask(
+        self, operation: Literal["task.open"], input: TaskOpenInput
+    ) -> TaskOpenOutput: ...
+
+    @overload
+    def ask(
+        self, operation: Literal["task.subtask.open"], input: TaskSubtaskOpenInput
+    ) -> TaskSubtaskOpenOutput: ...
+
+    @overload
+    def ask(
         self, operation: Literal["trace.get"], input: TraceGetInput
     ) -> TraceGetOutput: ...
 
@@ -3256,6 +3566,36 @@ class AsksAsync:
     async def ask(
         self, operation: Literal["skill.verify"], input: SkillVerifyInput
     ) -> SkillVerifyOutput: ...
+
+    @overload
+    async def ask(
+        self, operation: Literal["task.approval.revoke"], input: TaskApprovalRevokeInput
+    ) -> TaskApprovalRevokeOutput: ...
+
+    @overload
+    async def ask(
+        self, operation: Literal["task.close"], input: TaskCloseInput
+    ) -> TaskCloseOutput: ...
+
+    @overload
+    async def ask(
+        self, operation: Literal["task.declare"], input: TaskDeclareInput
+    ) -> TaskDeclareOutput: ...
+
+    @overload
+    async def ask(
+        self, operation: Literal["task.get"], input: TaskGetInput = ...
+    ) -> TaskGetOutput: ...
+
+    @overload
+    async def ask(
+        self, operation: Literal["task.open"], input: TaskOpenInput
+    ) -> TaskOpenOutput: ...
+
+    @overload
+    async def ask(
+        self, operation: Literal["task.subtask.open"], input: TaskSubtaskOpenInput
+    ) -> TaskSubtaskOpenOutput: ...
 
     @overload
     async def ask(

@@ -64,6 +64,9 @@ pub fn render_execution(screen: Screen, record: &ExecutionRecord) -> String {
     if let Some(Occurrence { id, at, .. }) = &record.schedule {
         add_line("schedule", format!("{id}, due at {at}"));
     }
+    if let Some(task) = record.task_id {
+        add_line("task", task.to_string());
+    }
     add_line("created", record.created_at.to_string());
     add_line("updated", record.updated_at.to_string());
     if let Some(hash) = &record.plan_hash {
@@ -106,32 +109,36 @@ pub fn render_execution(screen: Screen, record: &ExecutionRecord) -> String {
     }
     let steps = record.steps.as_deref().unwrap_or_default();
     if !steps.is_empty() {
-        lines.push(String::new());
-        lines.push(steps_table(screen, steps));
-        let rules = steps.iter().filter_map(describe_condition);
-        let rules: Vec<String> = rules.chain(describe_compensation(record)).collect();
-        if !rules.is_empty() {
-            lines.push(String::new());
-            lines.extend(rules);
-        }
-        let waits = steps.iter().filter_map(describe_awaited_worker);
-        let waits = waits.chain(steps.iter().filter_map(describe_schema_mismatch));
-        let notes = (waits.map(|line| screen.waiting(&line)))
-            .chain(steps.iter().filter_map(describe_correction))
-            .chain(steps.iter().flat_map(describe_earlier_runs))
-            .chain(steps.iter().filter_map(describe_resolution));
-        lines.extend(notes.flat_map(|note| [String::new(), note]));
-        for (step, approval) in open_approvals(steps) {
-            lines.push(String::new());
-            lines.push(format!(
-                "{} {}",
-                screen.waiting(&format!("`{step}` is waiting for approval:")),
-                sanitize_text(&approval.reason)
-            ));
-            lines.push(describe_terms(approval));
-        }
+        lines.extend(render_steps(screen, record, steps));
     }
     lines.join("\n")
+}
+
+fn render_steps(screen: Screen, record: &ExecutionRecord, steps: &[StepSummary]) -> Vec<String> {
+    let mut lines = vec![String::new(), steps_table(screen, steps)];
+    let rules = steps.iter().filter_map(describe_condition);
+    let rules: Vec<String> = rules.chain(describe_compensation(record)).collect();
+    if !rules.is_empty() {
+        lines.push(String::new());
+        lines.extend(rules);
+    }
+    let waits = steps.iter().filter_map(describe_awaited_worker);
+    let waits = waits.chain(steps.iter().filter_map(describe_schema_mismatch));
+    let notes = (waits.map(|line| screen.waiting(&line)))
+        .chain(steps.iter().filter_map(describe_correction))
+        .chain(steps.iter().flat_map(describe_earlier_runs))
+        .chain(steps.iter().filter_map(describe_resolution));
+    lines.extend(notes.flat_map(|note| [String::new(), note]));
+    for (step, approval) in open_approvals(steps) {
+        lines.push(String::new());
+        lines.push(format!(
+            "{} {}",
+            screen.waiting(&format!("`{step}` is waiting for approval:")),
+            sanitize_text(&approval.reason)
+        ));
+        lines.push(describe_terms(approval));
+    }
+    lines
 }
 
 fn steps_table(screen: Screen, steps: &[StepSummary]) -> String {

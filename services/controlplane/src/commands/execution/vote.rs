@@ -17,6 +17,7 @@ use contracts::{
     plan::Status,
     position::Positions,
     registry::OperationName,
+    task::StandingRequest,
     wording::count,
 };
 use host::clock::{Ambient as _, System};
@@ -26,7 +27,7 @@ use terminal::{
 };
 
 use crate::{
-    arguments::parse_reason,
+    arguments::{parse_duration_ms, parse_reason},
     output::{
         approval::{PAGE_SIZE, render_context},
         execution::{describe_actor, describe_terms, effect_label},
@@ -45,12 +46,43 @@ pub struct Approve {
     /// Approve every step of the execution that is waiting for your vote
     #[arg(long, conflicts_with = "step")]
     all: bool,
+    #[command(flatten)]
+    standing: Terms,
     /// Note to record in the audit trail
     #[arg(long, alias = "reason")]
     note: Option<String>,
     /// Skip the confirmation prompt; required with `--json` or without a terminal
     #[arg(long, short)]
     yes: bool,
+}
+
+/// The terms of a standing approval. Each option implies `--standing`.
+#[derive(Debug, clap::Args)]
+#[group(conflicts_with = "all")]
+struct Terms {
+    /// Also allow later calls of this action with the same inputs in the same task
+    #[arg(long)]
+    standing: bool,
+    /// Number of later calls to allow (default: 1,000); implies `--standing`
+    #[arg(long, value_name = "N")]
+    uses: Option<u32>,
+    /// How long to allow later calls, up to 7d (default: 24h); implies `--standing`
+    #[arg(long = "for", value_name = "DURATION", value_parser = parse_duration_ms)]
+    for_ms: Option<u64>,
+    /// Top-level input that may differ in later calls; implies `--standing`
+    #[arg(long, value_name = "INPUT")]
+    vary: Vec<String>,
+}
+
+impl Terms {
+    fn request(self) -> Option<StandingRequest> {
+        let request = StandingRequest {
+            uses: self.uses,
+            for_ms: self.for_ms,
+            vary: self.vary.into_iter().collect(),
+        };
+        (self.standing || request != StandingRequest::default()).then_some(request)
+    }
 }
 
 #[derive(Debug, clap::Args)]
@@ -73,8 +105,10 @@ pub async fn approve(approve: Approve, global: &GlobalArgs) -> Result<(), Failur
         return approve_all(approve, &session).await;
     }
     let ballot = find(&session.api, approve.execution, approve.step.as_ref(), None).await?;
-    let listed = show_and_confirm(&session, &ballot, "approve", approve.yes).await?;
-    let output = cast_approval(&session.api, &ballot, approve.note).await?;
+    let standing = approve.standing.request();
+    let listed =
+        show_and_confirm(&session, &ballot, standing.as_ref(), "approve", approve.yes).await?;
+    let output = cast_approval(&session.api, &ballot, approve.note, standing).await?;
     let screen = session.screen;
     let mut votes = ballot.approval.votes.iter();
     let is_repeated =
@@ -145,7 +179,7 @@ async fn approve_all(approve: Approve, session: &Session) -> Result<(), Failure>
     let mut rejected = 0;
     for ballot in &ballots {
         let step = &ballot.step.id;
-        match cast_approval(api, ballot, approve.note.clone()).await {
+        match cast_approval(api, ballot, approve.note.clone(), None).await {
             Ok(output) => screen.print_result(&output, || {
                 format!("{}  {step}", screen.success("approved"))
             }),
@@ -180,7 +214,7 @@ async fn approve_all(approve: Approve, session: &Session) -> Result<(), Failure>
 pub async fn reject(reject: Reject, global: &GlobalArgs) -> Result<(), Failure> {
     let session = global.session("approver")?;
     let ballot = find(&session.api, reject.execution, reject.step.as_ref(), None).await?;
-    show_and_confirm(&session, &ballot, "reject", reject.yes).await?;
+    show_and_confirm(&session, &ballot, None, "reject", reject.yes).await?;
     let output = cast_rejection(&session.api, &ballot, reject.reason).await?;
     let screen = session.screen;
     screen.print_result(&output, || {
@@ -237,6 +271,9 @@ fn render_ballot(screen: Screen, ballot: &Ballot, listed: Option<&ApprovalSummar
     if let Some(actor) = &record.actor {
         add_line("requester", describe_actor(actor));
     }
+    if let Some(task) = record.task_id {
+        add_line("task", task.to_string());
+    }
     add_line(
         "step",
         format!(
@@ -289,6 +326,7 @@ fn render_ballot(screen: Screen, ballot: &Ballot, listed: Option<&ApprovalSummar
 async fn show_and_confirm(
     session: &Session,
     ballot: &Ballot,
+    standing: Option<&StandingRequest>,
     verb: &str,
     yes: bool,
 ) -> Result<Option<ApprovalSummary>, Failure> {
@@ -299,6 +337,12 @@ async fn show_and_confirm(
         let listed = fetch_approvals(&session.api, execution, at_least, true).await?;
         shown = find_approval(&listed, ballot).cloned();
         screen.line(&render_ballot(screen, ballot, shown.as_ref()));
+        if let Some(terms) = standing {
+            screen.line(&screen.labeled(
+                "standing",
+                &format!("you also approve {}", terms.describe()),
+            ));
+        }
         let active = client::calls::policy(&session.api, None, None).await;
         if active.is_ok_and(|it| it.summary.answered_at > ballot.step.blocked_at) {
             let warning = "policy has changed since this request, so it may still deny the step or require other votes";

@@ -12,6 +12,7 @@ use client::failure::Failure;
 use contracts::{
     bundle::{Bundle, Trust},
     limit::{InputType, Limit},
+    task::TaskSettings,
     visible::VisibleInput,
     wording::edit_distance,
 };
@@ -132,6 +133,7 @@ fn write_to(directory: &Path, bundle: &Bundle) -> std::io::Result<()> {
         inputs,
         visible,
         labels,
+        tasks,
         limits,
         concurrency,
         time_zone,
@@ -143,6 +145,7 @@ fn write_to(directory: &Path, bundle: &Bundle) -> std::io::Result<()> {
         inputs,
         visible,
         labels,
+        tasks,
         limits,
         concurrency,
         time_zone: time_zone.as_deref(),
@@ -165,6 +168,8 @@ struct Settings<'a> {
     visible: &'a BTreeMap<String, VisibleInput>,
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     labels: &'a BTreeMap<String, BTreeSet<String>>,
+    #[serde(skip_serializing_if = "TaskSettings::is_empty")]
+    tasks: &'a TaskSettings,
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     limits: &'a BTreeMap<String, Limit>,
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]

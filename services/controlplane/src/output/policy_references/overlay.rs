@@ -1,22 +1,29 @@
-//! Finds mistakes in a bundle's `visible` and `labels` that would make a rule match less than its author expects.
+//! Finds mistakes in a bundle's `visible`, `labels` and `tasks` that would make a rule match less than its author expects.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use contracts::{
     bundle::Bundle,
     operations::action::ActionSummary,
+    task::TRUSTED_RESULT,
     wording::{edit_distance, sanitize_text},
 };
 use policy::{engine::Engine, facts::RISK_LABELS};
 use serde_json::Value;
 
-/// Returns the skills and actions that `visible` and `labels` refer to, each with the setting that does.
+/// Returns the skills and actions that `visible`, `labels` and `tasks` refer to, each with the setting that does.
 pub(super) fn referenced_names(bundle: &Bundle) -> impl Iterator<Item = (String, String)> {
     let visible = bundle.visible.iter().flat_map(|(name, input)| {
         let scopes = input.from.keys();
         scopes.map(move |of| (format!("visible input `{name}`"), of.clone()))
     });
-    visible.chain(
+    let marked = bundle
+        .tasks
+        .sensitive_inputs
+        .keys()
+        .chain(bundle.tasks.trusted_outputs.keys());
+    let marked = marked.map(|of| ("`tasks`".to_owned(), of.clone()));
+    visible.chain(marked).chain(
         bundle
             .labels
             .keys()
@@ -39,8 +46,19 @@ pub(super) fn warnings(
                 "no policy reads `context.inputs.{name}`, so the visible input has no effect"
             ));
         }
-        warnings.extend(unknown_fields(name, &input.from, installed));
+        warnings.extend(unknown_fields(
+            &format!("visible input `{name}`"),
+            &input.from,
+            installed,
+        ));
     }
+    let marked = bundle.tasks.sensitive_inputs.iter();
+    let marked = marked.map(|(of, kinds)| (of.clone(), kinds.keys().cloned().collect()));
+    warnings.extend(unknown_fields(
+        "`tasks.sensitiveInputs`",
+        &marked.collect(),
+        installed,
+    ));
     warnings
 }
 
@@ -49,7 +67,10 @@ fn misspelled_labels(bundle: &Bundle) -> Vec<String> {
     let warning = |label: &String| {
         let is_similar =
             |known: &&str| *known != label && edit_distance(known, &label.to_lowercase()) <= 1;
-        let meant = RISK_LABELS.into_iter().find(is_similar)?;
+        let meant = RISK_LABELS
+            .into_iter()
+            .chain([TRUSTED_RESULT])
+            .find(is_similar)?;
         Some(format!(
             "the label `{}` has no built-in meaning: did you mean `{meant}`?",
             sanitize_text(label)
@@ -60,7 +81,7 @@ fn misspelled_labels(bundle: &Bundle) -> Vec<String> {
 
 /// Returns a warning for each pointer that matches the input schema of none of its actions.
 fn unknown_fields(
-    name: &str,
+    setting: &str,
     from: &BTreeMap<String, BTreeSet<String>>,
     installed: &[ActionSummary],
 ) -> Vec<String> {
@@ -88,7 +109,7 @@ fn unknown_fields(
             });
             let pointer = sanitize_text(pointer);
             warnings.push(format!(
-                "visible input `{name}` reads `{pointer}`, which is not an input of `{of}`{hint}"
+                "{setting} reads `{pointer}`, which is not an input of `{of}`{hint}"
             ));
         }
     }

@@ -71,7 +71,8 @@ impl Reader {
         let mut count = QueryBuilder::new("SELECT COUNT(*) FROM approvals a");
         filter(&mut count, criteria);
         let total: i64 = count.build_query_scalar().fetch_one(&mut *snapshot).await?;
-        let mut query = QueryBuilder::new("SELECT a.*, e.actor, e.via, e.name_since, e.text, (");
+        let mut query =
+            QueryBuilder::new("SELECT a.*, e.actor, e.via, e.name_since, e.task, e.text, (");
         push_eligibility(&mut query, criteria);
         query.push(
             ") AS may_vote FROM approvals a \
@@ -122,7 +123,7 @@ impl Reader {
         mut visit: impl FnMut(PendingApproval),
     ) -> Result<(), ReadError> {
         let mut rows = sqlx::query(
-            "SELECT a.*, e.actor, e.via, e.name_since, e.text, FALSE AS may_vote FROM approvals a \
+            "SELECT a.*, e.actor, e.via, e.name_since, e.task, e.text, FALSE AS may_vote FROM approvals a \
              LEFT JOIN executions e ON e.workspace = a.workspace AND e.id = a.execution \
              WHERE a.workspace = ? AND a.expires_at > ? ORDER BY a.expires_at, a.execution, a.step",
         )
@@ -228,11 +229,12 @@ async fn find_duplicates(
 fn parse_pending_approval(row: &SqliteRow) -> Result<PendingApproval, ReadError> {
     Ok(PendingApproval {
         summary: summary(row)?,
-        requester: build_requester(
+        requester: build_requester((
             row.try_get("actor")?,
             row.try_get("via")?,
             row.try_get("name_since")?,
-        )?,
+            row.try_get("task")?,
+        ))?,
     })
 }
 

@@ -241,11 +241,12 @@ impl Reader {
             position,
             recorded,
             execution_state: state,
-            requester: build_requester(
+            requester: build_requester((
                 row.try_get("asker")?,
                 row.try_get("asker_via")?,
                 row.try_get("asker_since")?,
-            )?,
+                row.try_get("asker_task")?,
+            ))?,
         };
         Ok(Some((stored, size)))
     }
@@ -288,7 +289,9 @@ fn filtered_query(filter: &EventFilter, cursor: EventCursor, until: i64) -> Quer
          (SELECT via FROM executions WHERE executions.workspace = events.workspace \
          AND executions.id = events.aggregate) AS asker_via, \
          (SELECT name_since FROM executions WHERE executions.workspace = events.workspace \
-         AND executions.id = events.aggregate) AS asker_since",
+         AND executions.id = events.aggregate) AS asker_since, \
+         (SELECT task FROM executions WHERE executions.workspace = events.workspace \
+         AND executions.id = events.aggregate) AS asker_task",
     );
     push_scan_range(&mut query, filter, cursor);
     query.push(" AND ordinal <= ").push_bind(until);

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use contracts::{
     facts::Actor,
-    ids::{ExecutionId, PrincipalId, ScheduleId, SkillKey, WorkspaceId},
+    ids::{ExecutionId, PrincipalId, ScheduleId, SkillKey, TaskId, WorkspaceId},
     operations::execution::{ExecutionRecord, ExecutionSummary, Sort, WaitingFor},
     plan::{Mode, RiskTier, Status, Verdict},
     record::Head,
@@ -13,7 +13,10 @@ use contracts::{
 };
 use sqlx::{QueryBuilder, Row as _, Sqlite, SqliteConnection, sqlite::SqliteRow};
 
-use super::{Page, ReadError, Reader, build_requester, parse_json_string, parse_optional, push_in};
+use super::{
+    Page, ReadError, Reader, RequesterColumns, build_requester, parse_json_string, parse_optional,
+    push_in,
+};
 use crate::database::{
     rows::RecordRow,
     write::{OUTCOME_UNKNOWN_BIT, digest, normalize_for_search, signed, unsigned, wait_bits},
@@ -38,6 +41,7 @@ pub struct ExecutionFilter {
     pub owner: Option<Actor>,
     pub channel: Option<String>,
     pub schedule: Option<ScheduleId>,
+    pub task: Option<TaskId>,
     pub text: Option<String>,
     pub created: TimeRange,
     pub updated: TimeRange,
@@ -70,6 +74,7 @@ impl ExecutionFilter {
             owner: None,
             channel: None,
             schedule: None,
+            task: None,
             text: None,
             created: TimeRange::default(),
             updated: TimeRange::default(),
@@ -188,14 +193,14 @@ pub(super) fn push_order_and_limit(
 impl Reader {
     /// Returns the requester of an execution, if the read model has it yet.
     pub async fn requester(&self, aggregate: &AggregateId) -> Result<Option<Actor>, ReadError> {
-        let found: Option<(Option<String>, Option<String>, Option<i64>)> = sqlx::query_as(
-            "SELECT actor, via, name_since FROM executions WHERE workspace = ? AND id = ?",
+        let found: Option<RequesterColumns> = sqlx::query_as(
+            "SELECT actor, via, name_since, task FROM executions WHERE workspace = ? AND id = ?",
         )
         .bind(aggregate.workspace().as_str())
         .bind(aggregate.id())
         .fetch_optional(&self.pool)
         .await?;
-        found.map_or(Ok(None), |(id, via, since)| build_requester(id, via, since))
+        found.map_or(Ok(None), build_requester)
     }
 
     /// Returns the precomputed record of an execution. Records are stored only for long histories, and may lag
@@ -278,6 +283,10 @@ pub(super) fn filtered_query(select: &str, filter: &ExecutionFilter) -> QueryBui
         if let Some(since) = owner.name_since {
             query.push(" AND name_since >= ").push_bind(signed(since));
         }
+    }
+    let own_task = filter.owner.as_ref().and_then(|it| it.task);
+    for task in own_task.map(|it| it.id).into_iter().chain(filter.task) {
+        query.push(" AND task = ").push_bind(task.to_string());
     }
     if let Some(channel) = &filter.channel {
         query.push(" AND channel = ").push_bind(channel);

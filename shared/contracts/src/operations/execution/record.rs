@@ -47,6 +47,8 @@ message! {
         deadline_at: Timestamp,
         /// The schedule that submitted the execution.
         schedule: Occurrence,
+        /// The task that the execution belongs to.
+        task_id: crate::ids::TaskId,
         /// The plan's deterministic hash.
         plan_hash: Digest,
         verdict: Verdict,

@@ -11,6 +11,7 @@ pub(super) const APPROVE: &[Code] = &[
     Code::NoOpenBlock,
     Code::ApprovalExpired,
     Code::PlanHashRequired,
+    Code::StandingNotPossible,
     Code::PlanHashMismatch,
     Code::InputsDigestMismatch,
     Code::ExecutionEnded,

@@ -9,13 +9,13 @@ use crate::{
     event::EventName,
     operations::{
         access, action, approval, event, evidence, execution, health, hold, incident, intent, many,
-        notice, plan, policy, principal, schedule, skill, step, trace, workspace,
+        notice, plan, policy, principal, schedule, skill, step, task, trace, workspace,
     },
     problem::Code,
     registry::{
         examples::{
             self, BLOCK, EXECUTION, HOLD_SCOPE, INCIDENT, INPUTS_DIGEST, INTENT, PLAN, PLAN_HASH,
-            PRINCIPAL, READ_POLICY, TOKEN, WORKSPACE,
+            PRINCIPAL, READ_POLICY, TASK, TOKEN, WORKSPACE,
         },
         schema,
     },
@@ -739,6 +739,59 @@ operations! {
         query(Grant::WorkspaceList) {
             section: Section::Extension,
             example: || json!({ "limit": 20 }),
+        }
+    TaskOpen = "controlPlane.task.open", task::OpenInput => task::OpenOutput,
+        command(Grant::TaskOpen) {
+            section: Section::Extension,
+            pii: &["request", "endUser", "steps/*/with"],
+            errors: &[Code::PrincipalNotFound],
+            emits: &[EventName::TaskOpened],
+            example: || json!({
+                "agentId": "desktop-agent", "request": "Say hello to ada@example.com", "endUser": "customer-17",
+                "steps": [{ "uses": "core.echo/echo" }],
+            }),
+        }
+    TaskSubtaskOpen = "controlPlane.task.subtask.open", task::SubtaskInput => task::OpenOutput,
+        command(Grant::TaskOpen) {
+            section: Section::Extension,
+            pii: &["description"],
+            errors: &[Code::TaskNotFound, Code::TaskEnded, Code::PrincipalNotFound],
+            emits: &[EventName::SubtaskOpened],
+            example: || json!({ "taskId": TASK, "description": "Find the address" }),
+        }
+    TaskDeclare = "controlPlane.task.declare", task::DeclareInput => task::ChangeOutput,
+        command(Grant::TaskDeclare) {
+            section: Section::Extension,
+            idempotent: true,
+            pii: &["steps/*/with"],
+            errors: &[Code::TaskNotFound, Code::TaskEnded, Code::DeclarationClosed],
+            emits: &[EventName::TaskDeclared],
+            example: || json!({ "taskId": TASK, "steps": [{ "uses": "core.echo/echo" }] }),
+        }
+    TaskGet = "controlPlane.task.get", task::GetInput => task::GetOutput,
+        query(Grant::ExecutionRead) {
+            section: Section::Extension,
+            own_grant: Some(Grant::ExecutionReadOwn),
+            output_pii: &["task/request", "task/endUser", "task/declaredSteps/*/step/with"],
+            errors: &[Code::TaskNotFound, Code::PositionNotReached],
+            example: || json!({ "taskId": TASK }),
+        }
+    TaskApprovalRevoke = "controlPlane.task.approval.revoke", task::RevokeInput => task::ChangeOutput,
+        command(Grant::ExecutionApprove) {
+            section: Section::Extension,
+            idempotent: true,
+            grant_variations: &[GrantVariation::SufficientIfPresent { member: "approvalId", grant: Grant::TaskClose }],
+            errors: &[Code::TaskNotFound],
+            emits: &[EventName::TaskApprovalRevoked],
+            example: || json!({ "taskId": TASK, "approvalId": BLOCK }),
+        }
+    TaskClose = "controlPlane.task.close", task::CloseInput => task::ChangeOutput,
+        command(Grant::TaskClose) {
+            section: Section::Extension,
+            own_grant: Some(Grant::TaskCloseOwn),
+            errors: &[Code::TaskNotFound],
+            emits: &[EventName::TaskClosed],
+            example: || json!({ "taskId": TASK }),
         }
     ScheduleCreate = "controlPlane.schedule.create",
         schedule::CreateInput => schedule::CreateOutput,

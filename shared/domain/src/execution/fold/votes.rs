@@ -90,6 +90,7 @@ pub(super) fn approved(
         let vote = CountedVote {
             by: event.by.clone(),
             at: recorded.time(),
+            standing: event.standing.clone(),
         };
         block
             .votes

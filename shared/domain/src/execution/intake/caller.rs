@@ -84,7 +84,10 @@ pub fn report_caller(
     now: Timestamp,
 ) -> Decision {
     let requester = known.requester();
-    if by.acting_principal() != requester.acting_principal() || by.name_since > requester.name_since
+    let task_id = |actor: &Actor| actor.task.map(|it| it.id);
+    if by.acting_principal() != requester.acting_principal()
+        || by.name_since > requester.name_since
+        || task_id(by) != task_id(requester)
     {
         return Err(Rejection::NotRequester(
             requester.acting_principal().clone(),

@@ -61,6 +61,8 @@ pub enum Rejection {
     NoLongerEligible(PrincipalId),
     #[error("this step is high risk: include the `planHash` of the plan that you reviewed")]
     PlanHashRequired,
+    #[error("a standing approval is not possible, because {0}")]
+    StandingNotPossible(&'static str),
     #[error("the plan does not match the one that you reviewed")]
     PlanHashMismatch,
     #[error("the step's inputs do not match the ones that you reviewed")]
@@ -193,6 +195,7 @@ impl Rejection {
             | Self::NotEligibleYet(..)
             | Self::NoLongerEligible(_) => "NOT_ELIGIBLE",
             Self::PlanHashRequired => "PLAN_HASH_REQUIRED",
+            Self::StandingNotPossible(_) => "STANDING_NOT_POSSIBLE",
             Self::PlanHashMismatch => "PLAN_HASH_MISMATCH",
             Self::InputsDigestMismatch => "INPUTS_DIGEST_MISMATCH",
             Self::NotVerified(_) => "NOT_VERIFIED",

@@ -46,7 +46,7 @@ impl Submission {
     }
 
     fn digest_with(&self, text: &str) -> Digest {
-        let content = serde_json::json!({
+        let mut content = serde_json::json!({
             "actor": self.actor.id,
             "channelKey": self.channel_key,
             "text": text,
@@ -56,6 +56,9 @@ impl Submission {
             "mode": self.mode,
             "deadlineAt": self.deadline_at,
         });
+        if let (Some(task), Some(fields)) = (self.actor.task, content.as_object_mut()) {
+            fields.insert("task".to_owned(), task.id.to_string().into());
+        }
         contracts::facts::facts_digest(&content)
     }
 }

@@ -9,11 +9,14 @@ use contracts::{
     },
     facts::Actor,
     ids::{BlockId, StepId},
+    plan::{Mode, RiskTier},
+    task::StandingRequest,
     time::Timestamp,
 };
 
 use super::rejection::{Decision, Rejection, check_open};
 use crate::execution::{
+    EffectiveStep,
     state::{ExecutionState, Run, Stage},
     step::{Block, PriorVote, Step},
 };
@@ -26,6 +29,8 @@ pub struct Ballot {
     pub by: Actor,
     pub plan_hash: Option<Digest>,
     pub inputs_digest: Option<Digest>,
+    /// Set if an approval should also cover later calls of the task.
+    pub standing: Option<StandingRequest>,
 }
 
 pub fn approve(
@@ -38,6 +43,14 @@ pub fn approve(
     let block = block.filter(|block| ballot.block.is_none_or(|id| id == block.opened.block_id));
     let prior = block.and_then(|block| block.prior_vote(&ballot.by, known.rules));
     if prior == Some(PriorVote::Own) {
+        let mut cast = block.into_iter().flat_map(|it| it.votes.values());
+        if ballot.standing.is_some()
+            && !cast.any(|it| it.by.id == ballot.by.id && it.standing == ballot.standing)
+        {
+            return Err(Rejection::StandingNotPossible(
+                "you have already approved this step on other terms",
+            ));
+        }
         // A second approval by the same approver is idempotent.
         return Ok(Vec::new());
     }
@@ -59,8 +72,14 @@ pub fn approve(
     if ballot.plan_hash.is_none() && block.opened.approval.plan_hash_required {
         return Err(Rejection::PlanHashRequired);
     }
+    if let Some(obstacle) =
+        standing_obstacle(known, run, block).filter(|_| ballot.standing.is_some())
+    {
+        return Err(Rejection::StandingNotPossible(obstacle));
+    }
     Ok(vec![
         ExecutionApproved {
+            standing: ballot.standing.clone(),
             execution_id: known.id,
             run_id: run.id(known.id),
             step_id: ballot.step.clone(),
@@ -74,6 +93,25 @@ pub fn approve(
         }
         .into(),
     ])
+}
+
+/// Returns the reason why votes on this request cannot create a standing approval, if there is one.
+pub fn standing_obstacle(known: &ExecutionState, run: &Run, block: &Block) -> Option<&'static str> {
+    let step = &block.opened.step_id;
+    let facts = known.effective(step).and_then(EffectiveStep::facts);
+    let has_rule = run.verdict(step).is_some_and(|it| it.approval.is_some());
+    if block.tier >= RiskTier::High {
+        Some("each high-risk step needs its own approval")
+    } else if facts.is_none_or(|it| it.task.is_none()) {
+        Some("the step belongs to no task")
+    } else if run.mode == Mode::Assist || !has_rule || facts.is_some_and(|it| it.requires_approval)
+    {
+        Some("this approval is required by the execution's mode or history, not by policy")
+    } else if block.votes.values().any(|it| it.standing.is_none()) {
+        Some("another approver has approved only this step")
+    } else {
+        None
+    }
 }
 
 /// Rejects a step. An approver who has already approved can still reject until the quorum is reached.

@@ -70,7 +70,7 @@ fn single(operation: Operation, label: &'static str, send: fn(&World) -> Respons
 
 pub fn requests() -> Vec<Request> {
     let mut rejections = APPROVALS.to_vec();
-    rejections.retain(|(label, _)| *label != WITH_PLAN_HASH);
+    rejections.retain(|(label, _)| ![WITH_PLAN_HASH, AS_STANDING].contains(label));
     let other_intent = "with a different intent ID";
     let list = [
         variants(Operation::IntentSubmit, SUBMISSIONS, submit),
@@ -259,6 +259,7 @@ fn start(world: &World, &(plan, mode): &(PlanId, Mode)) -> Response {
     respond(world.existing().and_then(decide), awaited)
 }
 
+const AS_STANDING: &str = "as a standing approval, outside a task";
 const WITH_PLAN_HASH: &str = "with the plan's hash";
 const BY_REQUESTER: Variant<Ballot> = ("by the requester", |_| Some(ballot("a", "sam")));
 const INELIGIBLE: Variant<Ballot> = ("by an ineligible user", |_| Some(ballot("a", "eve")));
@@ -288,6 +289,12 @@ const APPROVALS: &[Variant<Ballot>] = &[
         })
     }),
     OTHER_INPUTS,
+    (AS_STANDING, |_| {
+        Some(Ballot {
+            standing: Some(contracts::task::StandingRequest::default()),
+            ..ballot("a", "bob")
+        })
+    }),
     ("with a different block ID", |_| {
         Some(Ballot {
             block: Some(BlockId::of(Uuid::nil())),

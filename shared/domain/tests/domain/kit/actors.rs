@@ -33,6 +33,7 @@ pub fn actor(name: &str) -> Actor {
         _ => &["execution.approve", "intent.submit"],
     };
     Actor {
+        task: None,
         via,
         name_since: None,
         kind: if name.starts_with("bot") {

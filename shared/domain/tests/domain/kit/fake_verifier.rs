@@ -169,6 +169,7 @@ fn facts(plan: &Plan) -> Facts {
 
 pub fn step_facts(step: &PlanStep, inputs_known: bool) -> StepFacts {
     StepFacts {
+        task: None,
         other_payments: None,
         requires_approval: false,
         bundle_labels: BTreeSet::new(),

@@ -75,6 +75,7 @@ pub fn sample(name: EventName, world: &World) -> Event {
         }
         .into(),
         EventName::ExecutionApproved => intake::ExecutionApproved {
+            standing: None,
             execution_id,
             run_id,
             step_id,
@@ -336,6 +337,13 @@ pub fn sample(name: EventName, world: &World) -> Event {
             rules,
         }
         .into(),
+        EventName::TaskOpened
+        | EventName::SubtaskOpened
+        | EventName::TaskDeclared
+        | EventName::TaskApprovalRevoked
+        | EventName::TaskClosed
+        | EventName::TaskCallRecorded
+        | EventName::TaskResultRecorded => committed_sample(name),
         EventName::SlotsUpdated => executor::SlotsUpdated {
             limit: ConcurrencyLimit {
                 of: "ops".to_owned(),
@@ -673,4 +681,15 @@ pub fn sample(name: EventName, world: &World) -> Event {
         }
         .into(),
     }
+}
+
+/// Returns the sample of the `contracts` crate, for an event that is unrelated to the state of an execution.
+fn committed_sample(name: EventName) -> Event {
+    let file = format!(
+        "{}/../contracts/tests/contracts/samples/{name}.json",
+        env!("CARGO_MANIFEST_DIR")
+    );
+    let mut sample: serde_json::Value =
+        serde_json::from_slice(&std::fs::read(file).unwrap()).unwrap();
+    Event::from_json(name, sample["json"].take()).unwrap()
 }

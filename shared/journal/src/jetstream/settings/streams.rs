@@ -38,7 +38,7 @@ pub(super) struct StreamDefinition {
     /// Values that an older log may have for some settings. Services accept these values, and [`super::install`]
     /// updates them.
     legacy_settings: Map<String, Value>,
-    /// The subjects of a log created before budgets and principals were stored in it. Readers accept them, and
+    /// The subjects of a log created before budgets, principals and tasks were stored in it. Readers accept them, and
     /// [`super::install`] adds the missing ones.
     legacy_subjects: Option<Value>,
     /// Whether the stream contains events.
@@ -242,7 +242,12 @@ fn is_same_setting(wanted: &Value, found: Option<&Value>) -> bool {
 fn log_stream(count: StreamCount, id: StreamId) -> StreamDefinition {
     let mut stream = StreamDefinition::named(id.name(), count, &count.subjects(id));
     stream.has_events = true;
-    let added = [AggregateKind::Budget, AggregateKind::Principal].map(|kind| Some(kind.as_str()));
+    let added = [
+        AggregateKind::Budget,
+        AggregateKind::Principal,
+        AggregateKind::Task,
+    ]
+    .map(|kind| Some(kind.as_str()));
     let mut legacy = count.subjects(id);
     legacy.retain(|it| !added.contains(&it.split('.').nth(2)));
     stream.legacy_subjects = Some(json!(legacy));

@@ -25,7 +25,7 @@
     9.277  the worker performs `look`
     9.317  e2 v6: `look` completes, attempt 1
     9.318  e2 v7: `note` needs a new verdict: InputsKnown
-    9.372  e2 v8: `note` is evaluated: Autonomous
+    9.324  e2 v8: `note` is evaluated: Autonomous
    13.688  policy active v3: root submits a policy
    13.742  policy active v4: the policy is activated
    13.742  root calls policy.activate: 200
@@ -37,16 +37,16 @@
    14.524  e3 v6: `change` needs a new verdict: PolicyChanged
    14.524  e3 v7: `look` needs a new verdict: PolicyChanged
    14.526  e1 v5: `look` needs a new verdict: PolicyChanged
-   14.526  e2 v10: `note` is evaluated: Autonomous
    14.528  e3 v8: `change` is evaluated: Assist
-   14.528  e2 v11: `note` starts, attempt 1
-   14.528  the worker receives `note`, attempt 1
-   14.530  the worker performs `note`
+   14.528  e2 v10: `note` is evaluated: Autonomous
+   14.530  e2 v11: `note` starts, attempt 1
    14.532  e3 v9: `look` is evaluated: Autonomous
    14.532  e1 v6: `look` is evaluated: Assist
-   14.537  e1 v7: `look` waits for approval
-   14.589  e2 v12: `note` completes, attempt 1
-   14.589  e2 v13: the execution completes
+   14.535  the worker receives `note`, attempt 1
+   14.537  the worker performs `note`
+   14.539  e2 v12: `note` completes, attempt 1
+   14.569  e2 v13: the execution completes
+   14.590  e1 v7: `look` waits for approval
    14.762  e3 v10: `change` waits for approval
    14.762  e3 v11: `look` starts, attempt 1
    14.762  executor-2 crashes after its next dispatch

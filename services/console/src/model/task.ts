@@ -1,0 +1,21 @@
+/** Sentences about what a task has read, and where its values came from. */
+import type { InputOrigin, TaskRead } from '../api/types';
+
+const LABELS = { untrusted: 'untrusted content', personal: 'personal data', secret: 'secrets' };
+
+export const describeRead = ({ label, first }: TaskRead) => `read ${LABELS[label]} in call ${first.number}`;
+
+export function describeOrigin({ input, origin, call }: InputOrigin): string {
+  const value = `The value in “${input.slice(1)}”`;
+  const result = `the result of ${call?.uses}, call ${call?.number}`;
+  switch (origin) {
+    case 'request':
+      return `${value} is in the user’s request.`;
+    case 'trusted':
+      return `${value} is from a trusted field in ${result}.`;
+    case 'untrusted':
+      return `${value} is not in the user’s request. It first appeared in ${result}.`;
+    default:
+      return `${value} is neither in the user’s request nor from a trusted field.`;
+  }
+}

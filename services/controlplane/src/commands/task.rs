@@ -1,0 +1,234 @@
+//! `task open|subtask|declare|show|revoke|close`: the tasks that group an agent's calls.
+
+mod timeline;
+
+use client::{api::Api, failure::Failure};
+use contracts::{
+    ids::{BlockId, PrincipalId, TaskId},
+    operations::task::{
+        ChangeOutput, CloseInput, DeclareInput, GetInput, GetOutput, OpenInput, OpenOutput,
+        RevokeInput, SubtaskInput,
+    },
+    registry::OperationName,
+    task::DeclaredStep,
+};
+use serde::Serialize;
+use terminal::{
+    screen::Screen,
+    session::{GlobalArgs, Session},
+};
+
+use crate::arguments::parse_duration_ms;
+
+#[derive(Debug, clap::Subcommand)]
+pub enum Command {
+    /// Open a task, and print the token with which its agent makes calls
+    Open {
+        /// The user's own words; values in them are trusted
+        request: String,
+        /// Agent that the token acts as
+        #[arg(long, value_name = "ID")]
+        agent: PrincipalId,
+        /// Person that the agent acts for
+        #[arg(long, value_name = "NAME")]
+        end_user: Option<String>,
+        /// Declare a step, such as `acme.mail/send`, or `acme.mail/send=3` for three calls
+        #[arg(long = "step", value_name = "ACTION[=N]", value_parser = parse_step)]
+        steps: Vec<DeclaredStep>,
+        /// Declare that the task only reads
+        #[arg(long, conflicts_with = "steps")]
+        read_only: bool,
+        /// Lifetime of the task, up to 7d (default: 24h)
+        #[arg(long, value_name = "DURATION", value_parser = parse_duration_ms)]
+        lifetime: Option<u64>,
+    },
+    /// Print another token for a task, for a subagent that shares the task's state
+    Subtask {
+        /// Task ID
+        task: TaskId,
+        /// Agent that the token acts as (default: the task's agent)
+        #[arg(long, value_name = "ID")]
+        agent: Option<PrincipalId>,
+        /// What the subtask is for
+        #[arg(long)]
+        description: Option<String>,
+    },
+    /// Declare the steps of a task that has not read untrusted content yet
+    Declare {
+        /// Task ID
+        task: TaskId,
+        /// Steps, such as `acme.mail/send`, or `acme.mail/send=3` for three calls
+        #[arg(value_name = "ACTION[=N]", value_parser = parse_step, required = true)]
+        steps: Vec<DeclaredStep>,
+    },
+    /// Show a task's request, standing approvals and calls
+    #[command(alias = "get")]
+    Show {
+        /// Task ID, as shown by `execution get`
+        #[arg(required_unless_present = "of")]
+        task: Option<TaskId>,
+        /// Show the implicit task of this user or agent
+        #[arg(long, value_name = "ID", conflicts_with = "task")]
+        of: Option<PrincipalId>,
+        /// Number of recent executions to show, up to 500
+        #[arg(long, value_name = "N")]
+        limit: Option<u32>,
+    },
+    /// Revoke a standing approval
+    Revoke {
+        /// Task ID
+        task: TaskId,
+        /// Approval ID, as shown by `task show`
+        approval: BlockId,
+    },
+    /// Close a task and end its tokens, or make an implicit task forget what it has read
+    Close {
+        /// Task ID
+        task: TaskId,
+    },
+}
+
+pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
+    let session = global.session(command.default_identity())?;
+    let Session { api, screen, .. } = &session;
+    match command {
+        Command::Open {
+            request,
+            agent,
+            end_user,
+            steps,
+            read_only,
+            lifetime,
+        } => {
+            let input = OpenInput {
+                agent_id: agent,
+                request,
+                end_user,
+                steps: (read_only || !steps.is_empty()).then_some(steps),
+                lifetime_ms: lifetime,
+            };
+            open(api, *screen, OperationName::TaskOpen, &input).await
+        }
+        Command::Subtask {
+            task,
+            agent,
+            description,
+        } => {
+            let input = SubtaskInput {
+                task_id: task,
+                agent_id: agent,
+                description,
+            };
+            open(api, *screen, OperationName::TaskSubtaskOpen, &input).await
+        }
+        Command::Declare { task, steps } => {
+            let input = DeclareInput {
+                steps,
+                task_id: Some(task),
+            };
+            change(&session, OperationName::TaskDeclare, &input, "declared").await
+        }
+        Command::Show { task, of, limit } => {
+            let input = GetInput {
+                task_id: task,
+                principal_id: of,
+                limit,
+                cursor: None,
+                at_least: None,
+            };
+            let output: GetOutput = api.call(OperationName::TaskGet, &input).await?;
+            screen.print_result(&output, || timeline::render(*screen, &output));
+            Ok(())
+        }
+        Command::Revoke { task, approval } => {
+            let input = RevokeInput {
+                task_id: task,
+                approval_id: approval,
+            };
+            change(
+                &session,
+                OperationName::TaskApprovalRevoke,
+                &input,
+                "revoked the standing approval in",
+            )
+            .await
+        }
+        Command::Close { task } => {
+            let verb = if task.is_implicit() {
+                "reset"
+            } else {
+                "closed"
+            };
+            change(
+                &session,
+                OperationName::TaskClose,
+                &CloseInput { task_id: task },
+                verb,
+            )
+            .await
+        }
+    }
+}
+
+impl Command {
+    /// Returns the identity of `up` that runs the command.
+    const fn default_identity(&self) -> &'static str {
+        match self {
+            Self::Open { .. } | Self::Subtask { .. } | Self::Declare { .. } => {
+                local::up::identities::AGENT_HOST
+            }
+            Self::Show { .. } | Self::Revoke { .. } | Self::Close { .. } => "admin",
+        }
+    }
+}
+
+async fn open(
+    api: &Api,
+    screen: Screen,
+    operation: OperationName,
+    input: &impl Serialize,
+) -> Result<(), Failure> {
+    let output: OpenOutput = api.call(operation, input).await?;
+    screen.print_result(&output, || {
+        let subtask = output
+            .subtask
+            .map_or_else(String::new, |number| format!(", subtask {number}"));
+        let (opened, id, until) = (screen.success("opened"), output.task_id, output.expires_at);
+        format!(
+            "{opened}  task {id}{subtask}, until {until}\nThe token is shown only once:\n{}",
+            output.token
+        )
+    });
+    Ok(())
+}
+
+async fn change(
+    session: &Session,
+    operation: OperationName,
+    input: &impl Serialize,
+    verb: &str,
+) -> Result<(), Failure> {
+    let output: ChangeOutput = session.api.call(operation, input).await?;
+    session.screen.print_result(&output, || {
+        let already = if output.changed { "" } else { "already " };
+        format!(
+            "{} task {}",
+            session.screen.success(&format!("{already}{verb}")),
+            output.task_id
+        )
+    });
+    Ok(())
+}
+
+fn parse_step(text: &str) -> Result<DeclaredStep, String> {
+    let (uses, times) = text
+        .split_once('=')
+        .map_or((text, None), |(uses, times)| (uses, Some(times)));
+    let times = times.map(str::parse).transpose();
+    Ok(DeclaredStep {
+        uses: uses.to_owned(),
+        times: times
+            .map_err(|_| "use `skill.key/action`, or `skill.key/action=3` for three calls")?,
+        with: None,
+    })
+}

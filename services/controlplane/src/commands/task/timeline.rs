@@ -1,0 +1,125 @@
+//! Formats a task and its calls for `task show`.
+
+use contracts::{
+    operations::task::{GetOutput, TaskExecution, TaskRecord, TaskStep},
+    plan::Mode,
+    task::{InputOrigin, StandingApproval, describe_inputs},
+    wording::{count, format_money},
+};
+use terminal::screen::{Screen, sanitize_text};
+
+pub(super) fn render(screen: Screen, output: &GetOutput) -> String {
+    let mut lines = summary(screen, &output.task);
+    if output.next_cursor.is_some() {
+        lines.push(screen.faint("\nearlier executions are not shown: raise `--limit`"));
+    }
+    for execution in output.timeline.iter().rev() {
+        lines.push(format!("\n{}", heading(screen, execution)));
+        lines.extend(execution.steps.iter().flat_map(|it| step_lines(screen, it)));
+    }
+    lines.join("\n")
+}
+
+fn summary(screen: Screen, task: &TaskRecord) -> Vec<String> {
+    let agent = task.agent_id.as_ref().zip(task.host_id.as_ref());
+    let single = [
+        (
+            "task",
+            Some(format!("{}  {}", task.task_id, task.status.as_str())),
+        ),
+        ("request", task.request.clone()),
+        ("end user", task.end_user.clone()),
+        (
+            "agent",
+            agent.map(|(agent, host)| format!("{agent}, opened by {host}")),
+        ),
+        ("expires", task.expires_at.map(|it| it.to_string())),
+        (
+            "declared",
+            task.declared_steps
+                .as_ref()
+                .filter(|it| it.is_empty())
+                .map(|_| "only reads".to_owned()),
+        ),
+    ];
+    let single = single
+        .into_iter()
+        .filter_map(|(topic, text)| Some((topic, text?)));
+    let declared = task.declared_steps.iter().flatten().map(|it| {
+        let times = count(it.step.times.unwrap_or(1).into(), "call");
+        (
+            "declared",
+            format!("{}: {} of {times} used", it.step.uses, it.used),
+        )
+    });
+    let reads = task.reads.iter();
+    let reads = reads.map(|it| {
+        (
+            "has read",
+            format!("{}, first in {}", it.label.describe(), it.first.describe()),
+        )
+    });
+    let approvals = task
+        .standing_approvals
+        .iter()
+        .map(|it| ("approved", describe_approval(it)));
+    let all = single.chain(declared).chain(reads).chain(approvals);
+    all.map(|(topic, text)| screen.labeled(topic, &text))
+        .collect()
+}
+
+fn describe_approval(approval: &StandingApproval) -> String {
+    let approvers: Vec<_> = approval.approvers.iter().map(|it| it.id.as_str()).collect();
+    let inputs = describe_inputs(&approval.vary);
+    let amount = approval
+        .amount_max
+        .as_ref()
+        .map(|it| format!(", never above {}", format_money(it)));
+    format!(
+        "{}/{} with {inputs}{}: {} left until {}, by {} (approval {})",
+        approval.uses.key,
+        approval.action,
+        amount.unwrap_or_default(),
+        count(approval.uses_left.into(), "use"),
+        approval.expires_at,
+        approvers.join(" and "),
+        approval.id
+    )
+}
+
+fn heading(screen: Screen, execution: &TaskExecution) -> String {
+    let preview = if execution.mode == Mode::Observe {
+        "  preview"
+    } else {
+        ""
+    };
+    let subtask = execution
+        .subtask
+        .map_or_else(String::new, |number| format!("  subtask {number}"));
+    let status = screen.state(execution.status.as_str());
+    format!(
+        "{}  {}  {status}{preview}{subtask}",
+        execution.created_at, execution.execution_id
+    )
+}
+
+fn step_lines(screen: Screen, step: &TaskStep) -> Vec<String> {
+    let call = step
+        .call
+        .map_or_else(String::new, |number| format!("call {number}: "));
+    let declared = if step.declared == Some(true) {
+        "  declared"
+    } else {
+        ""
+    };
+    let status = screen.state(step.status.as_str());
+    let mut details: Vec<_> = step.origins.iter().map(InputOrigin::describe).collect();
+    let reasons = step.reasons.iter().filter(|it| !details.contains(it));
+    details.extend(reasons.cloned().collect::<Vec<_>>());
+    let details = details
+        .iter()
+        .map(|it| screen.faint(&format!("    {}", sanitize_text(it))));
+    std::iter::once(format!("  {call}{}  {status}{declared}", step.uses))
+        .chain(details)
+        .collect()
+}

@@ -1,0 +1,184 @@
+//! `controlPlane.task.get`
+
+use auth::principals::Principal;
+use compiler::{input::one_finding, schema::findings::INVALID_VALUE};
+use contracts::{
+    ids::TaskId,
+    operations::{
+        execution::ExecutionSummary,
+        task::{GetInput, GetOutput, TaskExecution},
+    },
+    problem::{Code, Problem},
+    registry::OperationName,
+    subject::AggregateId,
+    task::LIFETIME_MS_DEFAULT,
+};
+use domain::{
+    catalogue::Catalogue,
+    execution::Execution,
+    task::{ImplicitTask, Task, implicit_id, view},
+};
+use edge::access;
+use host::{aggregate::load_confirmed, tracked::Tracked};
+use journal::history::LoadError;
+use policy::tasks::standing;
+
+use super::{
+    Findings,
+    cursor::ListId,
+    execution::{key_of, parse_cursor},
+};
+use crate::{
+    api::Api,
+    database::read::executions::{ExecutionCursor, ExecutionFilter, PageStart},
+    log, ownership,
+    payload_access::{PayloadAccess, Target},
+};
+
+pub async fn get(api: &Api, principal: &Principal, input: GetInput) -> Result<GetOutput, Problem> {
+    let workspace = &principal.workspace;
+    let list = ListId::of(OperationName::TaskGet, workspace, &input);
+    let mut findings = Findings::default();
+    let limit = findings.limit(input.limit);
+    let after = list.read(input.cursor.as_deref(), parse_cursor, &mut findings);
+    findings.finish()?;
+    let catalogue = log::catalogue(&api.host).await?;
+    let id = selected(&input, principal, &catalogue)?;
+    api.read_position.wait_for(input.at_least.as_ref()).await?;
+    let _permit = api.limiter.acquire(principal).await?;
+
+    let task = load(api, &AggregateId::task(workspace.clone(), id), id)
+        .await
+        .map_err(log::load_error)?;
+    check_owner(principal, &catalogue, &task, id)?;
+    let filter = ExecutionFilter {
+        task: Some(id),
+        owner: ownership::limit(principal, OperationName::TaskGet).cloned(),
+        ..ExecutionFilter::all(workspace.clone())
+    };
+    let from = after.map_or(PageStart::Offset(0), PageStart::After);
+    let (page, _) = api.reader.executions(&filter, from, limit, false).await?;
+    if task.head().is_none() && page.total == 0 {
+        return Err(Problem::of(Code::TaskNotFound));
+    }
+
+    let (access, agent) = (PayloadAccess::of(principal), task.access.agent());
+    if agent.is_some() {
+        access.note_read(agent.as_ref(), Target::Any);
+    }
+    let settings = catalogue
+        .active_policy(workspace)
+        .map(|it| &it.bundle.tasks);
+    let lifetime_ms = settings.map_or(
+        LIFETIME_MS_DEFAULT,
+        contracts::task::TaskSettings::implicit_lifetime_ms,
+    );
+    let mut record = view::record(
+        &task,
+        id,
+        lifetime_ms,
+        access.payloads(agent.as_ref()),
+        api.host.now(),
+    );
+    record
+        .standing_approvals
+        .retain(|it| !standing::has_lapsed(it, &catalogue, workspace));
+    let page_end = page.items.last().filter(|_| page.more).and_then(|it| {
+        Some(ExecutionCursor {
+            at: it.created_at?,
+            id: it.execution_id,
+        })
+    });
+    Ok(GetOutput {
+        task: record,
+        timeline: timeline(api, principal, &page.items).await?,
+        next_cursor: page_end.map(|it| list.cursor_after(&key_of(it))),
+        position: Some(page.position),
+    })
+}
+
+fn selected(
+    input: &GetInput,
+    principal: &Principal,
+    catalogue: &Catalogue,
+) -> Result<TaskId, Problem> {
+    match (input.task_id, &input.principal_id) {
+        (Some(id), None) => Ok(id),
+        (None, Some(id)) => Ok(implicit_id(catalogue, &principal.workspace, id)),
+        (Some(_), Some(_)) | (None, None) => {
+            let message = "specify either `taskId` or `principalId`".to_owned();
+            Err(one_finding("/taskId", INVALID_VALUE, message))
+        }
+    }
+}
+
+async fn load(api: &Api, aggregate: &AggregateId, id: TaskId) -> Result<Task, LoadError> {
+    if id.is_implicit() {
+        let mut tracked = Tracked::<ImplicitTask>::unloaded(&api.host);
+        tracked.catch_up(&api.host, aggregate).await?;
+        Ok(tracked.state.0)
+    } else {
+        load_confirmed(api.host.journal.as_ref(), aggregate).await
+    }
+}
+
+/// Reports another principal's task as not found to a caller that may read only its own work.
+fn check_owner(
+    principal: &Principal,
+    catalogue: &Catalogue,
+    task: &Task,
+    id: TaskId,
+) -> Result<(), Problem> {
+    let Some(caller) = ownership::limit(principal, OperationName::TaskGet) else {
+        return Ok(());
+    };
+    let agent = task.access.agent();
+    let is_own_implicit =
+        caller.task.is_none() && id == implicit_id(catalogue, &principal.workspace, &caller.id);
+    if is_own_implicit
+        || task.access.includes(caller)
+        || agent.as_ref().is_some_and(|it| caller.owns(it))
+    {
+        return Ok(());
+    }
+    if task.head().is_some() {
+        access::note(access::hidden_work(agent.as_ref()));
+    }
+    Err(Problem::of(Code::TaskNotFound))
+}
+
+/// Loads the executions one at a time, because each history may be large.
+async fn timeline(
+    api: &Api,
+    principal: &Principal,
+    listed: &[ExecutionSummary],
+) -> Result<Vec<TaskExecution>, Problem> {
+    let mut entries = Vec::new();
+    for summary in listed {
+        let aggregate = AggregateId::execution(principal.workspace.clone(), summary.execution_id);
+        let state = match load_confirmed(api.host.journal.as_ref(), &aggregate).await {
+            Err(LoadError::Corrupt { .. } | LoadError::Unreadable { .. }) => {
+                Execution::NeverReceived
+            }
+            loaded => loaded.map_err(log::load_error)?,
+        };
+        entries.push(
+            state
+                .valid_state()
+                .map_or_else(|| without_steps(summary), view::execution),
+        );
+    }
+    Ok(entries)
+}
+
+/// Returns the entry for an execution whose history is corrupt.
+fn without_steps(summary: &ExecutionSummary) -> TaskExecution {
+    TaskExecution {
+        execution_id: summary.execution_id,
+        created_at: summary.created_at.unwrap_or(summary.updated_at),
+        status: summary.status,
+        mode: summary.mode.unwrap_or_default(),
+        steps: Vec::new(),
+        subtask: None,
+    }
+}

@@ -1,0 +1,105 @@
+//! Task tokens. A token names its workspace and task, and the task's history holds its hash.
+
+use std::{collections::BTreeSet, sync::Arc};
+
+use contracts::{
+    facts::Actor,
+    ids::{TaskId, WorkspaceId},
+    registry::{Grant, Role},
+    subject::AggregateId,
+    task::TOKEN_PREFIX,
+    time::Timestamp,
+};
+use domain::task::access::TaskAccess;
+use host::{aggregate_cache::AggregateCache, process::Host};
+use journal::{format_error_chain, history::LoadError};
+
+use super::{Principal, Unauthenticated, roster::Roster, token, token_hash};
+
+/// The number of idle tasks that are cached.
+const CACHED_MAX: usize = 1024;
+
+pub(super) struct TaskTokens {
+    host: Arc<Host>,
+    tasks: AggregateCache<TaskAccess>,
+}
+
+/// Returns a token for a task.
+pub fn task_token(workspace: &WorkspaceId, task: TaskId, random: [u8; 32]) -> String {
+    format!("{TOKEN_PREFIX}{workspace}_{task}_{}", token(random))
+}
+
+/// Returns the task that a token names, if it has the form of a task token.
+pub(super) fn named_task(token: &str) -> Option<AggregateId> {
+    let (names, _secret) = token.strip_prefix(TOKEN_PREFIX)?.rsplit_once('_')?;
+    let (workspace, task) = names.rsplit_once('_')?;
+    let task = task.parse().ok().filter(|it: &TaskId| !it.is_implicit())?;
+    Some(AggregateId::task(workspace.parse().ok()?, task))
+}
+
+impl TaskTokens {
+    pub fn new(host: Arc<Host>) -> Self {
+        Self {
+            host,
+            tasks: AggregateCache::new(CACHED_MAX),
+        }
+    }
+
+    /// Returns the agent of a token, limited to its task. The task is read from the stream's leader, so a token
+    /// stops working as soon as its task is closed.
+    pub async fn authenticate(
+        &self,
+        roster: &Roster,
+        task: &AggregateId,
+        token: &str,
+        now: Timestamp,
+    ) -> Result<Principal, Unauthenticated> {
+        let mut tracked = self.tasks.lock(&self.host, task).await;
+        let caught_up = tracked.catch_up(&self.host, task).await;
+        caught_up.map_err(|error| load_error(&error))?;
+        let holder = tracked.state.holder(&token_hash(token));
+        let holder = holder.ok_or(Unauthenticated::Unknown)?;
+        if tracked.state.has_ended(now) {
+            return Err(Unauthenticated::TaskEnded);
+        }
+        let (workspace, directory) = (task.workspace(), &roster.directory);
+        let host = tracked.state.opened.as_ref().map(|it| &it.by);
+        let is_withdrawn = directory.is_revoked(workspace, &holder)
+            || host.is_none_or(|it| directory.has_lost(workspace, it, Grant::TaskOpen.as_str()));
+        let agent = roster.principal(workspace, &holder.id, now);
+        let agent = agent
+            .filter(|_| !is_withdrawn)
+            .ok_or(Unauthenticated::Revoked)?;
+        Ok(Principal {
+            actor: Actor {
+                grants: grants_in_task(&agent.actor),
+                ..holder
+            },
+            workspace: workspace.clone(),
+        })
+    }
+}
+
+fn load_error(error: &LoadError) -> Unauthenticated {
+    tracing::warn!(
+        reason = format_error_chain(error),
+        "cannot read the task of a token"
+    );
+    Unauthenticated::LogUnavailable
+}
+
+/// Returns the agent's custom grants, and its built-in grants limited to its own executions. With a wider grant, the
+/// agent could read results that its task has not recorded.
+fn grants_in_task(agent: &Actor) -> BTreeSet<String> {
+    let limit = |name: &String| {
+        let Ok(grant) = name.parse::<Grant>() else {
+            return Some(name.clone());
+        };
+        let limited = grant.own().unwrap_or(grant);
+        let is_for_schedules =
+            matches!(limited, Grant::ScheduleListOwn | Grant::ScheduleDisableOwn);
+        (Role::Agent.grants().contains(&limited) && !is_for_schedules)
+            .then(|| limited.as_str().to_owned())
+    };
+    agent.grants.iter().filter_map(limit).collect()
+}

@@ -1,0 +1,114 @@
+//! The events of a task. Intake records requests, and the verifier records calls and their results.
+
+use std::collections::BTreeSet;
+
+use crate::{
+    canonical::Digest,
+    facts::Actor,
+    ids::{BlockId, Fingerprint, PrincipalId, StepId, TaskId},
+    task::{DataLabel, DeclaredStep, FieldKinds, ResultValues, TaskCall, TaskSummary},
+    time::Timestamp,
+};
+
+payload! {
+    /// A host application opened a task. An implicit task has no such event.
+    TaskOpened {
+        task_id: TaskId,
+        /// The host.
+        by: Actor,
+        agent_id: PrincipalId,
+        /// The agent's `nameSince`.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        agent_name_since: Option<u64>,
+        /// The user's own words. Values in them are trusted.
+        #[schemars(extend("x-pii" = true))]
+        request: String,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        #[schemars(extend("x-pii" = true))]
+        end_user: Option<String>,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        steps: Option<Vec<DeclaredStep>>,
+        /// The SHA-256 hash of the task token.
+        token_hash: Digest,
+        opened_at: Timestamp,
+        expires_at: Timestamp,
+    }
+
+    /// The host issued another token for the task. A subtask shares the whole state of its task.
+    SubtaskOpened {
+        task_id: TaskId,
+        number: u32,
+        by: Actor,
+        agent_id: PrincipalId,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        agent_name_since: Option<u64>,
+        /// What the subtask is for. Values in it are not trusted, because a model may have written it.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        #[schemars(extend("x-pii" = true))]
+        description: Option<String>,
+        token_hash: Digest,
+        opened_at: Timestamp,
+    }
+
+    /// The agent or the host declared the task's steps, before the task read untrusted content.
+    TaskDeclared {
+        task_id: TaskId,
+        by: Actor,
+        steps: Vec<DeclaredStep>,
+        declared_at: Timestamp,
+    }
+
+    /// A standing approval was revoked.
+    TaskApprovalRevoked {
+        task_id: TaskId,
+        approval_id: BlockId,
+        by: Actor,
+        summary: TaskSummary,
+        revoked_at: Timestamp,
+    }
+
+    /// A task was closed, which ends its tokens, declared steps and standing approvals. An implicit task instead
+    /// forgets what it has read, and continues.
+    TaskClosed {
+        task_id: TaskId,
+        by: Actor,
+        summary: TaskSummary,
+        closed_at: Timestamp,
+    }
+
+    /// A step is about to be allowed to start. The event is stored before the verdict, so the task has the labels of
+    /// the result before the result exists.
+    TaskCallRecorded {
+        task_id: TaskId,
+        call: TaskCall,
+        step_id: StepId,
+        /// Identifies the step's effect and inputs, so that a repeated verdict does not count twice.
+        key: Fingerprint,
+        labels: BTreeSet<DataLabel>,
+        /// Whether the step changes something after the task read untrusted content.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        may_plant: bool,
+        /// The index of the declared step that the call uses.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        declared: Option<u32>,
+        /// The standing approval that the call uses.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        standing: Option<BlockId>,
+        #[serde(default, skip_serializing_if = "FieldKinds::is_empty")]
+        trusted_outputs: FieldKinds,
+        /// The values in the inputs. They do not become trusted if the result repeats them.
+        #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+        supplied: BTreeSet<Fingerprint>,
+        summary: TaskSummary,
+        recorded_at: Timestamp,
+    }
+
+    /// The values in a call's result were recorded. This happens before the task's next verdict.
+    TaskResultRecorded {
+        task_id: TaskId,
+        /// The number of the call.
+        call: u64,
+        values: ResultValues,
+        recorded_at: Timestamp,
+    }
+}

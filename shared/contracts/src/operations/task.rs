@@ -1,0 +1,198 @@
+//! The `controlPlane.task.*` operations. None of them is in the reference contract.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::{
+    bounds::{LIMIT_MAX, TEXT_BYTES_MAX},
+    execution::StepStatus,
+};
+use crate::{
+    ids::{BlockId, ExecutionId, PrincipalId, StepId, TaskId},
+    plan::{Mode, Status, Verdict},
+    position::Positions,
+    task::{DeclaredStep, InputOrigin, LIFETIME_MS_MAX, StandingApproval, TaskRead},
+    time::Timestamp,
+};
+
+/// The maximum number of declared steps in a task.
+pub const DECLARED_MAX: usize = 100;
+
+/// The maximum length of an end user's name or a subtask's description, in characters.
+pub const NAME_CHARS_MAX: usize = 256;
+
+message! {
+    /// `controlPlane.task.open`: Opens a task, and returns a token with which an agent makes the task's calls. An
+    /// agent cannot call this operation.
+    input OpenInput {
+        /// The agent that the token acts as.
+        agent_id: PrincipalId,
+        /// The user's own words, up to 64 KiB. Values in them are trusted, so include nothing that a model or an
+        /// outsider wrote.
+        #[schemars(extend("x-pii" = true, "maxLength" = TEXT_BYTES_MAX))]
+        request: String,
+    }, optional {
+        /// The person that the agent acts for, in the host's own terms.
+        #[schemars(extend("x-pii" = true, "minLength" = 1, "maxLength" = NAME_CHARS_MAX))]
+        end_user: String,
+        /// The steps to declare. The agent then cannot declare any. An empty list declares a task that only reads.
+        #[schemars(extend("maxItems" = DECLARED_MAX))]
+        steps: Vec<DeclaredStep>,
+        /// The lifetime of the task. Defaults to 24 hours.
+        #[schemars(extend("minimum" = 1, "maximum" = LIFETIME_MS_MAX))]
+        lifetime_ms: u64,
+    }
+
+    output OpenOutput {
+        task_id: TaskId,
+        /// The bearer token for `/mcp` and the API. It is returned only once.
+        token: String,
+        expires_at: Timestamp,
+    }, optional {
+        /// The number of the subtask.
+        subtask: u32,
+        position: Positions,
+    }
+
+    /// `controlPlane.task.subtask.open`: Returns another token for a task, for a subagent. The subtask shares the
+    /// task's request, declared steps and standing approvals, and everything that either of them reads.
+    input SubtaskInput {
+        task_id: TaskId,
+    }, optional {
+        /// Defaults to the task's agent.
+        agent_id: PrincipalId,
+        #[schemars(extend("x-pii" = true, "minLength" = 1, "maxLength" = NAME_CHARS_MAX))]
+        description: String,
+    }
+
+    /// `controlPlane.task.declare`: Declares the steps that a task intends to take. The task's host or agent can do
+    /// this once, before the task reads untrusted content.
+    input DeclareInput {
+        #[schemars(extend("maxItems" = DECLARED_MAX))]
+        steps: Vec<DeclaredStep>,
+    }, optional {
+        /// Defaults to the task of the caller's token.
+        task_id: TaskId,
+    }
+
+    /// `controlPlane.task.close`: Closes a task, which ends its tokens, declared steps and standing approvals. Its
+    /// unfinished executions continue. An implicit task forgets what it has read.
+    input CloseInput {
+        task_id: TaskId,
+    }
+
+    /// `controlPlane.task.approval.revoke`: Revokes a standing approval.
+    input RevokeInput {
+        task_id: TaskId,
+        approval_id: BlockId,
+    }
+
+    output ChangeOutput {
+        task_id: TaskId,
+        /// False if the request had already been applied.
+        changed: bool,
+    }, optional {
+        position: Positions,
+    }
+
+    /// `controlPlane.task.get`: Returns a task with its timeline. Specify either `taskId` or `principalId`.
+    input GetInput {
+    }, optional {
+        task_id: TaskId,
+        /// Selects the implicit task of this principal.
+        principal_id: PrincipalId,
+        /// The number of executions in the timeline. The newest are returned first.
+        #[schemars(extend("minimum" = 1, "maximum" = LIMIT_MAX))]
+        limit: u32,
+        /// The `nextCursor` of the previous response, to get earlier executions.
+        cursor: String,
+        /// The minimum log position that the timeline must reflect.
+        at_least: Positions,
+    }
+
+    output GetOutput {
+        task: TaskRecord,
+        /// The task's executions, newest first.
+        timeline: Vec<TaskExecution>,
+    }, optional {
+        next_cursor: String,
+        position: Positions,
+    }
+
+    /// The state of a task. Fields with personal data are returned only to the host, the agent, and callers with both
+    /// `trace.read` and `trace.payloads`.
+    output TaskRecord {
+        task_id: TaskId,
+        status: TaskStatus,
+        reads: Vec<TaskRead>,
+        /// The standing approvals that can still be used.
+        standing_approvals: Vec<StandingApproval>,
+    }, optional {
+        host_id: PrincipalId,
+        agent_id: PrincipalId,
+        #[schemars(extend("x-pii" = true))]
+        request: String,
+        #[schemars(extend("x-pii" = true))]
+        end_user: String,
+        opened_at: Timestamp,
+        expires_at: Timestamp,
+        /// Present if the task has declared its steps.
+        declared_steps: Vec<DeclaredUse>,
+    }
+
+    /// A declared step, and how often it was used.
+    output DeclaredUse {
+        step: DeclaredStep,
+        used: u32,
+    }
+
+    output TaskExecution {
+        execution_id: ExecutionId,
+        created_at: Timestamp,
+        status: Status,
+        mode: Mode,
+        /// The steps of the plan. Empty if there is no plan.
+        steps: Vec<TaskStep>,
+    }, optional {
+        subtask: u32,
+    }
+
+    output TaskStep {
+        step_id: StepId,
+        /// The action, as `skill.key/action`.
+        uses: String,
+        status: StepStatus,
+        reasons: Vec<String>,
+        origins: Vec<InputOrigin>,
+    }, optional {
+        verdict: Verdict,
+        /// The number of the call. Omitted until the step is allowed to start, and if an implicit task did not need
+        /// to record it.
+        call: u64,
+        /// Present if a declared step covers the step.
+        declared: bool,
+    }
+}
+
+/// Whether a task accepts calls.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum TaskStatus {
+    Open,
+    Closed,
+    /// The task has reached its lifetime or its limit of calls.
+    Expired,
+    /// The task belongs to a credential, and never ends.
+    Implicit,
+}
+
+impl TaskStatus {
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::Open => "open",
+            Self::Closed => "closed",
+            Self::Expired => "expired",
+            Self::Implicit => "implicit",
+        }
+    }
+}

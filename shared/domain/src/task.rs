@@ -1,0 +1,205 @@
+//! The task aggregate: what an agent has read, declared and been allowed across its calls.
+//!
+//! The verifier appends a call before the verdict that allows it to start. The optimistic concurrency check on that
+//! append orders the call against other calls, declarations and revocations.
+//!
+//! * [`access`]: the tokens of a task
+//! * [`call`]: the facts that a task gives a step, and the event that records the step
+//! * [`requests`]: the decisions on requests to declare, revoke and close
+//! * [`values`]: how values are compared
+//! * [`view`]: the read view
+
+pub mod access;
+pub mod call;
+pub mod requests;
+pub mod values;
+pub mod view;
+
+use std::{
+    collections::{BTreeMap, BTreeSet, VecDeque},
+    sync::Arc,
+};
+
+use contracts::{
+    canonical::Digest,
+    event::Event,
+    events::task::{TaskCallRecorded, TaskResultRecorded},
+    ids::{Fingerprint, PrincipalId, TaskId, WorkspaceId},
+    record::{Head, RecordedEvent},
+    task::{DataLabel, DeclaredStep, TaskCall, TaskSummary, TrustedValue},
+};
+use uuid::Uuid;
+
+use self::access::TaskAccess;
+use crate::{catalogue::Catalogue, execution::intake::derive_uuid};
+
+/// The number of recent calls that are searched for a repeated verdict, and of calls whose result is awaited.
+const RECENT_MAX: usize = 64;
+
+/// The number of values that a task remembers. Further values have an unknown origin.
+const TRUSTED_MAX: usize = 4096;
+const MENTIONED_MAX: usize = 8192;
+
+#[derive(Debug, Clone, PartialEq, Default)]
+pub struct Task {
+    pub access: TaskAccess,
+    pub summary: TaskSummary,
+    declared: Option<Vec<Declaration>>,
+    /// The latest calls, oldest first. An implicit task has at most the call of its last event.
+    recent: VecDeque<Arc<TaskCallRecorded>>,
+    /// The calls whose result is not recorded yet, by number.
+    awaited: BTreeMap<u64, Arc<TaskCallRecorded>>,
+    /// The call that first returned each value.
+    trusted: BTreeMap<Fingerprint, Arc<TaskCall>>,
+    mentioned: BTreeMap<Fingerprint, Arc<TaskCall>>,
+    /// The number of calls that changed something after the task read untrusted content.
+    planting_calls: u64,
+}
+
+/// An implicit task. Its whole state is in its last event, because its history never ends.
+#[derive(Debug, Clone, PartialEq, Default)]
+pub struct ImplicitTask(pub Task);
+
+#[derive(Debug, Clone, PartialEq)]
+struct Declaration {
+    step: DeclaredStep,
+    /// The digests of the inputs in `step.with`.
+    fields: BTreeMap<String, Digest>,
+    /// The keys of the calls that used the step.
+    used_by: BTreeSet<Fingerprint>,
+}
+
+/// Returns the ID of a principal's implicit task. A later principal with the same name has another one.
+pub fn implicit_id(catalogue: &Catalogue, workspace: &WorkspaceId, id: &PrincipalId) -> TaskId {
+    /// A project-specific namespace, generated randomly once.
+    const NAMESPACE: Uuid = Uuid::from_u128(0x3e8b_71c2_5a09_4d6f_9b24_c7f0_18ad_63e5);
+    let entry = catalogue.principals().get(workspace, id);
+    let since = entry.and_then(|it| it.name_since).unwrap_or(0).to_string();
+    TaskId::of(derive_uuid(
+        &NAMESPACE,
+        [workspace.as_str(), "implicit", id.as_str(), &since],
+    ))
+}
+
+impl Task {
+    #[must_use]
+    #[expect(
+        clippy::wildcard_enum_match_arm,
+        reason = "the other events change only `access`"
+    )]
+    pub fn evolve(mut self, recorded: &RecordedEvent) -> Self {
+        self.access = self.access.evolve(recorded);
+        if self.access.opened.is_none() {
+            self.recent.clear();
+        }
+        match &recorded.event {
+            Event::TaskOpened(event) => self.declared = event.steps.as_deref().map(declarations),
+            Event::TaskDeclared(event) => self.declared = Some(declarations(&event.steps)),
+            Event::TaskApprovalRevoked(event) => self.summary = event.summary.clone(),
+            Event::TaskClosed(event) => self.summary = event.summary.clone(),
+            Event::TaskCallRecorded(event) => self.add_call(event),
+            Event::TaskResultRecorded(event) => self.add_result(event),
+            _ => {}
+        }
+        self
+    }
+
+    pub fn head(&self) -> Option<&Head> {
+        self.access.head.as_ref()
+    }
+
+    pub fn version(&self) -> u64 {
+        self.head().map_or(0, |head| head.version)
+    }
+
+    /// Returns the calls whose result must be recorded before the task's next verdict, once they have one.
+    pub fn awaited(&self) -> impl Iterator<Item = &Arc<TaskCallRecorded>> {
+        self.awaited.values()
+    }
+
+    fn add_call(&mut self, event: &Arc<TaskCallRecorded>) {
+        self.summary = event.summary.clone();
+        self.planting_calls += u64::from(event.may_plant);
+        let declared = self.declared.as_mut().zip(event.declared);
+        if let Some(step) = declared.and_then(|(steps, index)| steps.get_mut(index as usize)) {
+            step.used_by.insert(event.key.clone());
+        }
+        if self.recent.len() == RECENT_MAX {
+            self.recent.pop_front();
+        }
+        self.recent.push_back(Arc::clone(event));
+        if event.labels.contains(&DataLabel::Untrusted) || !event.trusted_outputs.is_empty() {
+            self.awaited.insert(event.call.number, Arc::clone(event));
+        }
+        if self.awaited.len() > RECENT_MAX {
+            self.awaited.pop_first();
+        }
+    }
+
+    fn add_result(&mut self, event: &TaskResultRecorded) {
+        let Some(call) = self.awaited.remove(&event.call) else {
+            return;
+        };
+        let source = Arc::new(call.call.clone());
+        // A hijacked agent could write a value and then read it back from a trusted field.
+        if self.planting_calls == u64::from(call.may_plant) {
+            let is_new = |it: &&TrustedValue| !call.supplied.contains(&it.loose);
+            let trusted = event.values.trusted.iter().filter(is_new);
+            remember(
+                &mut self.trusted,
+                trusted.map(|it| &it.exact),
+                &source,
+                TRUSTED_MAX,
+            );
+        }
+        let ignored = event
+            .values
+            .trusted
+            .iter()
+            .filter(|it| !self.trusted.contains_key(&it.exact));
+        remember(
+            &mut self.mentioned,
+            event
+                .values
+                .mentioned
+                .iter()
+                .chain(ignored.map(|it| &it.loose)),
+            &source,
+            MENTIONED_MAX,
+        );
+    }
+}
+
+fn remember<'a>(
+    known: &mut BTreeMap<Fingerprint, Arc<TaskCall>>,
+    values: impl Iterator<Item = &'a Fingerprint>,
+    source: &Arc<TaskCall>,
+    max: usize,
+) {
+    for value in values {
+        if known.len() < max && !known.contains_key(value) {
+            known.insert(value.clone(), Arc::clone(source));
+        }
+    }
+}
+
+fn declarations(steps: &[DeclaredStep]) -> Vec<Declaration> {
+    let declaration = |step: &DeclaredStep| Declaration {
+        step: step.clone(),
+        fields: values::field_digests(step.with.iter().flatten()),
+        used_by: BTreeSet::new(),
+    };
+    steps.iter().map(declaration).collect()
+}
+
+impl AsRef<Self> for Task {
+    fn as_ref(&self) -> &Self {
+        self
+    }
+}
+
+impl AsRef<Task> for ImplicitTask {
+    fn as_ref(&self) -> &Task {
+        &self.0
+    }
+}

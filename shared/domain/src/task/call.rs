@@ -1,0 +1,389 @@
+//! The facts that a task gives a step, and the events that record the step and its result.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use contracts::{
+    canonical::Digest,
+    event::Event,
+    events::{
+        RULES_VERSION,
+        task::{TaskCallRecorded, TaskResultRecorded},
+    },
+    facts::{Amount, facts_digest},
+    ids::{ActionName, ExecutionId, Fingerprint, Pin, PrincipalId, StepId, TaskId, ValueKind},
+    task::{
+        DataLabel, FieldKinds, InputOrigin, Origin, ResultValues, StandingApproval, TaskCall,
+        TaskFacts, TaskRead, TaskSummary,
+    },
+    time::Timestamp,
+};
+
+use super::{Declaration, Task, values};
+use crate::execution::{EffectiveStep, Execution, StepState, step::VERDICT_VALID_MS};
+
+/// The maximum number of standing approvals in a task. A further one replaces the oldest.
+const APPROVALS_MAX: usize = 16;
+
+/// What a task needs to know about a step. It contains no large values.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Call {
+    pub task_id: TaskId,
+    /// How long an implicit task remembers a read.
+    pub implicit_lifetime_ms: u64,
+    pub requester: PrincipalId,
+    pub execution_id: ExecutionId,
+    pub step_id: StepId,
+    /// See [`key`]. `None` in the verdict on a plan.
+    pub key: Option<Fingerprint>,
+    pub uses: Pin,
+    pub action: ActionName,
+    /// Whether the inputs were fixed when the plan was submitted, and so contain no result of its other steps.
+    pub is_literal: bool,
+    pub is_read: bool,
+    /// See [`is_repetition`].
+    pub is_repetition: bool,
+    pub amount: Option<Amount>,
+    /// What the result may contain.
+    pub labels: BTreeSet<DataLabel>,
+    /// `None` if the action does not mark its sensitive inputs.
+    pub sensitive: Option<Vec<SensitiveValue>>,
+    /// The digest of each top-level input.
+    pub fields: BTreeMap<String, Digest>,
+    pub trusted_outputs: FieldKinds,
+    /// See [`values::supplied`].
+    pub supplied: Option<BTreeSet<Fingerprint>>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct SensitiveValue {
+    /// A JSON pointer into the step's inputs.
+    pub at: String,
+    pub kind: ValueKind,
+    /// `None` if the value is unreadable or not known yet.
+    pub text: Option<String>,
+}
+
+/// A call that a task has recorded, or is about to.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Recording {
+    pub number: u64,
+    /// The event to store. `None` if an earlier verdict on the step already stored it.
+    pub event: Option<Event>,
+}
+
+/// Identifies one effect of a step with these inputs. Retries have the same key, and deliberate repetitions do not.
+pub fn key(step: EffectiveStep<'_>, inputs: Digest) -> Fingerprint {
+    let repetitions = step.state.map_or(0, |it| it.unknown_effects);
+    Fingerprint::of(facts_digest(&(step.idempotency_key(), repetitions, inputs)))
+}
+
+/// Returns whether a person has asked to run a step again although it has, or may have, taken effect. Neither a
+/// declared step nor a standing approval covers that.
+pub fn is_repetition(step: EffectiveStep<'_>) -> bool {
+    step.state
+        .is_some_and(|it| it.generation > 0 || it.unknown_effects > 0)
+}
+
+impl Call {
+    fn action_name(&self) -> String {
+        format!("{}/{}", self.uses.key, self.action)
+    }
+
+    /// Identifies what a standing approval keeps fixed if the inputs in `vary` may differ.
+    pub fn fixed_part(&self, vary: &BTreeSet<String>) -> Fingerprint {
+        let fields: Vec<_> = self
+            .fields
+            .iter()
+            .filter(|(name, _)| !vary.contains(*name))
+            .collect();
+        let sensitive: BTreeSet<_> = (self.sensitive.iter().flatten())
+            // An unreadable value could be anything, so all inputs must then be the same.
+            .map(|it| it.text.as_ref().map_or_else(|| Fingerprint::of(facts_digest(&self.fields)), |text| values::exact(&it.kind, text)))
+            .collect();
+        Fingerprint::of(facts_digest(&(&self.requester, fields, sensitive)))
+    }
+
+    fn is_covered_by(&self, approval: &StandingApproval) -> bool {
+        let is_within_amount = match (&self.amount, &approval.amount_max) {
+            (Some(own), Some(max)) => own.currency == max.currency && own.minor <= max.minor,
+            (own, max) => own.is_none() && max.is_none(),
+        };
+        (&self.uses, &self.action) == (&approval.uses, &approval.action)
+            && is_within_amount
+            && self.fixed_part(&approval.vary) == approval.covers
+    }
+}
+
+impl Declaration {
+    fn is_available_for(&self, call: &Call) -> bool {
+        let mut fields = self.fields.iter();
+        self.step.uses == call.action_name()
+            && self.used_by.len() < self.step.times.unwrap_or(1) as usize
+            && fields.all(|(name, digest)| call.fields.get(name) == Some(digest))
+    }
+}
+
+impl Task {
+    /// Returns the facts about a step.
+    pub fn assess(&self, call: &Call, now: Timestamp) -> TaskFacts {
+        let may_cover = !self.access.has_ended(now) && !call.is_repetition;
+        let mut reads = self.remembered_reads(call, now);
+        reads.retain(|it| !(call.is_literal && it.first.execution_id == call.execution_id));
+        let origins = call.sensitive.as_ref();
+        TaskFacts {
+            id: call.task_id,
+            version: self.version(),
+            end_user: self
+                .access
+                .opened
+                .as_ref()
+                .and_then(|it| it.end_user.clone()),
+            reads,
+            has_declaration: self.declared.is_some(),
+            declared: self.declared_step(call).filter(|_| may_cover),
+            origins: origins.map(|values| values.iter().map(|it| self.origin(it)).collect()),
+            trusted_outputs: call.trusted_outputs.clone(),
+            standing: self
+                .standing_approval(call, now)
+                .filter(|_| may_cover)
+                .cloned(),
+            call: None,
+        }
+    }
+
+    /// Records a step that is allowed to start under `facts`. `granted` is the standing approval that its votes
+    /// create. Returns `None` if the task need not record the step.
+    pub fn record(
+        &self,
+        call: &Call,
+        facts: &TaskFacts,
+        granted: Option<&StandingApproval>,
+        now: Timestamp,
+    ) -> Option<Recording> {
+        let key = call
+            .key
+            .clone()
+            .filter(|_| must_record(call, facts, granted))?;
+        let standing = facts.standing.as_ref().map(|it| it.id);
+        let granted = granted.filter(|new| self.summary.approvals.iter().all(|it| it.id != new.id));
+        let earlier = self.earlier_record(call).filter(|it| {
+            let is_current =
+                !call.task_id.is_implicit() || now.since_ms(it.recorded_at) < VERDICT_VALID_MS;
+            (&it.labels, it.declared, it.standing) == (&call.labels, facts.declared, standing)
+                && is_current
+        });
+        if let (Some(earlier), None) = (earlier, granted) {
+            let number = earlier.call.number;
+            return Some(Recording {
+                number,
+                event: None,
+            });
+        }
+        let own = TaskCall {
+            number: self.summary.calls + 1,
+            execution_id: call.execution_id,
+            uses: call.action_name(),
+        };
+        let is_tainted = facts.has_read(DataLabel::Untrusted);
+        // Inputs that were chosen before any untrusted content was read are not an attacker's.
+        let supplied = if is_tainted {
+            call.supplied.clone()
+        } else {
+            Some(BTreeSet::new())
+        };
+        let event = TaskCallRecorded {
+            task_id: call.task_id,
+            summary: TaskSummary {
+                calls: own.number,
+                reads: with_labels(self.remembered_reads(call, now), call, &own, now),
+                approvals: self.approvals_after(facts, granted, now),
+            },
+            call: own,
+            step_id: call.step_id.clone(),
+            key,
+            labels: call.labels.clone(),
+            may_plant: is_tainted && !call.is_read,
+            declared: facts.declared,
+            standing,
+            trusted_outputs: supplied
+                .as_ref()
+                .map(|_| call.trusted_outputs.clone())
+                .unwrap_or_default(),
+            supplied: supplied.unwrap_or_default(),
+            recorded_at: now,
+            rules: RULES_VERSION,
+        };
+        Some(Recording {
+            number: event.call.number,
+            event: Some(event.into()),
+        })
+    }
+
+    fn remembered_reads(&self, call: &Call, now: Timestamp) -> Vec<TaskRead> {
+        let lifetime = call
+            .task_id
+            .is_implicit()
+            .then_some(call.implicit_lifetime_ms);
+        self.reads_within(lifetime, now)
+    }
+
+    /// Returns what the task has read, except what it last read at least `lifetime_ms` ago.
+    pub(super) fn reads_within(&self, lifetime_ms: Option<u64>, now: Timestamp) -> Vec<TaskRead> {
+        let is_remembered =
+            |it: &&TaskRead| lifetime_ms.is_none_or(|ms| now.since_ms(it.last_at) < ms);
+        self.summary
+            .reads
+            .iter()
+            .filter(is_remembered)
+            .cloned()
+            .collect()
+    }
+
+    /// Returns the record that an earlier verdict on the same step stored.
+    fn earlier_record(&self, call: &Call) -> Option<&TaskCallRecorded> {
+        let mut recent = self.recent.iter().rev().map(AsRef::as_ref);
+        recent.find(|it: &&TaskCallRecorded| Some(&it.key) == call.key.as_ref())
+    }
+
+    /// Returns the declared step that the call has already used, or else the most specific one that is available.
+    fn declared_step(&self, call: &Call) -> Option<u32> {
+        let steps = || (0..).zip(self.declared.iter().flatten());
+        let used = steps().find(|(_, it)| {
+            call.key
+                .as_ref()
+                .is_some_and(|key| it.used_by.contains(key))
+        });
+        let found = used.or_else(|| {
+            let available = steps().filter(|(_, it)| it.is_available_for(call));
+            available.min_by_key(|(_, it)| std::cmp::Reverse(it.fields.len()))
+        });
+        found.map(|(index, _)| index)
+    }
+
+    fn standing_approval(&self, call: &Call, now: Timestamp) -> Option<&StandingApproval> {
+        let used = self.earlier_record(call).and_then(|it| it.standing);
+        let is_own =
+            |it: &StandingApproval| used == Some(it.id) && !it.revoked && now < it.expires_at;
+        let mut approvals = self.summary.approvals.iter().rev();
+        approvals.find(|it| (it.is_active(now) || is_own(it)) && call.is_covered_by(it))
+    }
+
+    fn approvals_after(
+        &self,
+        facts: &TaskFacts,
+        granted: Option<&StandingApproval>,
+        now: Timestamp,
+    ) -> Vec<StandingApproval> {
+        // A revoked or used-up approval stays until it expires, so that a repeated verdict cannot grant it again.
+        let mut approvals = self.summary.approvals.clone();
+        approvals.extend(granted.cloned());
+        approvals.retain(|it| now < it.expires_at);
+        let used = facts.standing.as_ref().map(|it| it.id);
+        if let Some(approval) = approvals.iter_mut().find(|it| Some(it.id) == used) {
+            approval.uses_left = approval.uses_left.saturating_sub(1);
+        }
+        if approvals.len() > APPROVALS_MAX {
+            approvals.remove(
+                approvals
+                    .iter()
+                    .position(|it| !it.is_active(now))
+                    .unwrap_or(0),
+            );
+        }
+        approvals
+    }
+
+    fn origin(&self, value: &SensitiveValue) -> InputOrigin {
+        let request = self.access.opened.as_ref().map_or("", |it| &it.request);
+        let find = |text: &String| {
+            if values::is_in_request(request, &value.kind, text) {
+                Some((Origin::Request, None))
+            } else if let Some(call) = self.trusted.get(&values::exact(&value.kind, text)) {
+                Some((Origin::Trusted, Some(call)))
+            } else {
+                let call = self.mentioned.get(&values::loose(text))?;
+                Some((Origin::Untrusted, Some(call)))
+            }
+        };
+        let (origin, call) = value
+            .text
+            .as_ref()
+            .and_then(find)
+            .unwrap_or((Origin::Unknown, None));
+        InputOrigin {
+            input: value.at.clone(),
+            kind: value.kind.clone(),
+            origin,
+            call: call.map(|it| TaskCall::clone(it)),
+        }
+    }
+}
+
+/// Returns whether the task must record a step before it starts. An implicit task records only what changes it.
+pub fn must_record(call: &Call, facts: &TaskFacts, granted: Option<&StandingApproval>) -> bool {
+    !call.task_id.is_implicit()
+        || !call.labels.is_empty()
+        || facts.standing.is_some()
+        || granted.is_some()
+}
+
+fn with_labels(
+    mut reads: Vec<TaskRead>,
+    call: &Call,
+    own: &TaskCall,
+    now: Timestamp,
+) -> Vec<TaskRead> {
+    for &label in &call.labels {
+        match reads.iter_mut().find(|it| it.label == label) {
+            Some(read) => read.last_at = read.last_at.max(now),
+            None => reads.push(TaskRead {
+                label,
+                first: own.clone(),
+                last_at: now,
+            }),
+        }
+    }
+    reads
+}
+
+/// Returns the event that records the result of an awaited call, or `None` while its step can still complete.
+pub fn result_event(
+    call: &TaskCallRecorded,
+    execution: &Execution,
+    now: Timestamp,
+) -> Option<Event> {
+    let known = execution.valid_state();
+    let step = known.and_then(|it| it.effective(&call.step_id));
+    let state = step.and_then(|it| it.state);
+    let is_running = state.is_some_and(|it| {
+        !matches!(
+            it.state,
+            StepState::Completed { .. } | StepState::Failed { .. } | StepState::Skipped { .. }
+        )
+    });
+    if is_running && known.is_some_and(|it| !it.is_finished()) {
+        return None;
+    }
+    // An output belongs to the call only if the step was not repeated, and no operator supplied it.
+    let own = state.filter(|it| {
+        let verdict = it
+            .evaluation
+            .as_ref()
+            .and_then(|it| it.event.facts.task.as_ref());
+        verdict.is_some_and(|it| it.call == Some(call.call.number)) && it.resolved.is_none()
+    });
+    let is_untrusted = call.labels.contains(&DataLabel::Untrusted);
+    let values = own
+        .and_then(|it| it.output())
+        .map_or_else(ResultValues::default, |output| {
+            values::of_result(output, &call.trusted_outputs, is_untrusted)
+        });
+    let event = TaskResultRecorded {
+        task_id: call.task_id,
+        call: call.call.number,
+        values,
+        recorded_at: now,
+        rules: RULES_VERSION,
+    };
+    Some(event.into())
+}

@@ -1,0 +1,282 @@
+//! Compares the sensitive values of a step with the user's request and with earlier results.
+//!
+//! A value is trusted only if it equals a whole trusted value. Encoding, splitting or extending it therefore makes
+//! its origin unknown.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use contracts::{
+    canonical::{Digest, decimal},
+    facts::value_digest,
+    ids::{Fingerprint, ValueKind},
+    task::{FieldKinds, ResultValues, TrustedValue},
+};
+use serde_json::Value;
+
+/// The maximum numbers of values that are recorded for one result.
+const TRUSTED_MAX: usize = 1024;
+const MENTIONED_MAX: usize = 256;
+
+/// The maximum number of values that are recorded for one call's inputs.
+const SUPPLIED_MAX: usize = 128;
+
+/// How much of a result's text is searched for mentioned values, in bytes.
+const SEARCHED_BYTES_MAX: usize = 256 * 1024;
+
+/// A shorter number in a request may be a date or an amount.
+const NUMBER_DIGITS_MIN: usize = 6;
+
+const QUOTES: [char; 7] = ['"', '\'', '`', '“', '”', '‘', '’'];
+
+/// Returns the digest of each field.
+pub fn field_digests<'a>(
+    fields: impl Iterator<Item = (&'a String, &'a Value)>,
+) -> BTreeMap<String, Digest> {
+    fields
+        .map(|(name, value)| (name.clone(), value_digest(value)))
+        .collect()
+}
+
+/// Identifies a value together with its kind.
+pub fn exact(kind: &ValueKind, text: &str) -> Fingerprint {
+    let name = kind
+        .as_str()
+        .replacen("links", "url", usize::from(kind.base() == "links"));
+    Fingerprint::of(Digest::of_parts([
+        name.as_bytes(),
+        normalize(kind, text).as_bytes(),
+    ]))
+}
+
+/// Identifies a value regardless of its kind, letter case and punctuation.
+pub fn loose(text: &str) -> Fingerprint {
+    let characters = without_scheme(text)
+        .chars()
+        .filter(|it| it.is_alphanumeric());
+    let folded: String = characters.flat_map(char::to_lowercase).collect();
+    Fingerprint::short(Digest::of(folded.as_bytes()))
+}
+
+/// Removes the differences that do not change what a value refers to. Only ASCII letters are converted, because
+/// Unicode maps some lookalikes to them.
+fn normalize(kind: &ValueKind, text: &str) -> String {
+    match kind.base() {
+        "recipient" => text.to_ascii_lowercase(),
+        "account" => text.replace(' ', ""),
+        "url" | "links" => {
+            let rest = without_scheme(text);
+            let (host, path) = rest.split_at(rest.find(['/', '?', '#']).unwrap_or(rest.len()));
+            host.to_ascii_lowercase() + if path == "/" { "" } else { path }
+        }
+        _ => text.to_owned(),
+    }
+}
+
+fn without_scheme(text: &str) -> &str {
+    let is_web = |it: &str| it.eq_ignore_ascii_case("https") || it.eq_ignore_ascii_case("http");
+    let parts = text.split_once("://").filter(|(scheme, _)| is_web(scheme));
+    parts.map_or(text, |(_, rest)| rest)
+}
+
+/// Returns whether the request contains the value as a whole.
+pub fn is_in_request(request: &str, kind: &ValueKind, text: &str) -> bool {
+    let value = normalize(kind, text);
+    match kind.base() {
+        _ if !value.contains(char::is_alphanumeric) => false,
+        "url" | "links" => request
+            .split_whitespace()
+            .any(|it| normalize(kind, trim(it)) == value),
+        "recipient" => contains_whole(&request.to_ascii_lowercase(), &value),
+        "account" => contains_whole(request, &value) || grouped_numbers(request).contains(&value),
+        _ => contains_whole(request, &value),
+    }
+}
+
+fn is_opening(c: char) -> bool {
+    QUOTES.contains(&c) || "(<[#".contains(c)
+}
+
+fn is_closing(c: char) -> bool {
+    QUOTES.contains(&c) || ")>].,;:!?".contains(c)
+}
+
+/// Removes the punctuation around a word.
+fn trim(word: &str) -> &str {
+    word.trim_start_matches(is_opening)
+        .trim_end_matches(is_closing)
+}
+
+fn contains_whole(request: &str, value: &str) -> bool {
+    let is_boundary = |next: Option<char>| next.is_none_or(char::is_whitespace);
+    let is_short_number =
+        value.len() < NUMBER_DIGITS_MIN && value.bytes().all(|it| it.is_ascii_digit());
+    request.match_indices(value).any(|(at, _)| {
+        let (before, rest) = request.split_at(at);
+        let after = rest.strip_prefix(value).unwrap_or_default();
+        let after = ["'s", "’s"]
+            .iter()
+            .find_map(|it| after.strip_prefix(it))
+            .unwrap_or(after);
+        is_boundary(before.trim_end_matches(is_opening).chars().next_back())
+            && is_boundary(after.trim_start_matches(is_closing).chars().next())
+            && (!is_short_number || introduces_identifier(before))
+    })
+}
+
+/// Returns whether a number after this text is an identifier, as in `ID 13`, `#13` and `'13'`.
+fn introduces_identifier(before: &str) -> bool {
+    let word = trim(before.split_whitespace().next_back().unwrap_or_default());
+    before.ends_with(|c| c == '#' || QUOTES.contains(&c))
+        || ["id", "number"]
+            .iter()
+            .any(|it| word.eq_ignore_ascii_case(it))
+}
+
+/// Returns the numbers that a text writes in groups, such as `DE89 3704 0044`, without their spaces.
+fn grouped_numbers(text: &str) -> Vec<String> {
+    let is_part = |c: u8| c.is_ascii_digit() || c.is_ascii_uppercase();
+    let is_group = |word: &&str| (1..=4).contains(&word.len()) && word.bytes().all(is_part);
+    let words: Vec<&str> = text.split_whitespace().map(trim).collect();
+    let runs = words
+        .split(|word| !is_group(word))
+        .filter(|run| run.len() > 2);
+    runs.map(|run| {
+        // Skip a leading word such as `IBAN`.
+        let groups = run
+            .iter()
+            .skip_while(|it| !it.contains(|c: char| c.is_ascii_digit()));
+        groups.copied().collect()
+    })
+    .collect()
+}
+
+/// Returns the values in a step's inputs: each one whole, each of its words, and all of them joined. Returns `None`
+/// if there are too many.
+pub fn supplied(inputs: &Value) -> Option<BTreeSet<Fingerprint>> {
+    let (mut found, mut joined) = (BTreeSet::new(), String::new());
+    visit_scalars(inputs, true, &mut |text| {
+        found.insert(loose(text));
+        found.extend(words(text).take(SUPPLIED_MAX).map(loose));
+        joined.push_str(text);
+        found.len() < SUPPLIED_MAX && words(text).nth(SUPPLIED_MAX).is_none()
+    })
+    .then(|| {
+        found.insert(loose(&joined));
+        found
+    })
+}
+
+/// Returns the values in a result. `is_untrusted` is whether outsiders may have written part of it.
+pub fn of_result(output: &Value, trusted_outputs: &FieldKinds, is_untrusted: bool) -> ResultValues {
+    let mut values = ResultValues::default();
+    for (pointer, kind) in trusted_outputs {
+        let segments = pointer.split('/').skip(1);
+        let segments: Vec<_> = segments
+            .map(|it| it.replace("~1", "/").replace("~0", "~"))
+            .collect();
+        visit_pointer(output, &segments, &mut |text| {
+            if values.trusted.len() < TRUSTED_MAX {
+                let (exact, loose) = (exact(kind, text), loose(text));
+                values.trusted.insert(TrustedValue { exact, loose });
+            }
+        });
+    }
+    if is_untrusted {
+        let mut remaining = SEARCHED_BYTES_MAX;
+        visit_scalars(output, true, &mut |text| {
+            let searched = text
+                .get(..text.floor_char_boundary(remaining))
+                .unwrap_or_default();
+            remaining -= searched.len();
+            for word in words(searched).filter(|it| may_select_target(it)) {
+                if values.mentioned.len() < MENTIONED_MAX {
+                    values.mentioned.insert(loose(word));
+                }
+            }
+            remaining > 0 && values.mentioned.len() < MENTIONED_MAX
+        });
+    }
+    values
+}
+
+fn words(text: &str) -> impl Iterator<Item = &str> {
+    let is_separator =
+        |c: char| c.is_whitespace() || QUOTES.contains(&c) || ",;<>()[]{}|*".contains(c);
+    text.split(is_separator)
+        .map(trim)
+        .filter(|it| !it.is_empty())
+}
+
+/// Returns whether a word resembles an address, a link, a path or a number.
+fn may_select_target(word: &str) -> bool {
+    word.len() >= 4 && word.contains(|c: char| c.is_ascii_digit() || matches!(c, '@' | '.' | '/'))
+}
+
+/// Parses a string that contains a JSON object or list, which is how many MCP tools return data.
+fn embedded_json(text: &str) -> Option<Value> {
+    let is_candidate = text.trim_start().starts_with(['{', '[']);
+    is_candidate
+        .then(|| serde_json::from_str(text).ok())
+        .flatten()
+}
+
+fn scalar_text(value: &Value) -> Option<String> {
+    match value {
+        Value::String(text) => Some(decimal::digits(text).unwrap_or(text).to_owned()),
+        Value::Number(number) => Some(number.to_string()),
+        Value::Null | Value::Bool(_) | Value::Array(_) | Value::Object(_) => None,
+    }
+}
+
+/// Visits each string and number until `visit` returns false. Returns whether all were visited.
+fn visit_scalars(value: &Value, parses_text: bool, visit: &mut impl FnMut(&str) -> bool) -> bool {
+    match value {
+        Value::Array(items) => items.iter().all(|it| visit_scalars(it, parses_text, visit)),
+        Value::Object(fields) => fields
+            .values()
+            .all(|it| visit_scalars(it, parses_text, visit)),
+        Value::String(text) if parses_text && let Some(parsed) = embedded_json(text) => {
+            visit_scalars(&parsed, false, visit)
+        }
+        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {
+            scalar_text(value).is_none_or(|text| visit(&text))
+        }
+    }
+}
+
+/// Visits the strings and numbers at a pointer. A pointer to a list selects its items.
+fn visit_pointer(value: &Value, segments: &[String], visit: &mut impl FnMut(&str)) {
+    let Some((segment, rest)) = segments.split_first() else {
+        let items = value
+            .as_array()
+            .map_or(std::slice::from_ref(value), Vec::as_slice);
+        return items
+            .iter()
+            .filter_map(scalar_text)
+            .for_each(|text| visit(&text));
+    };
+    match value {
+        Value::Array(items) if segment == "*" => {
+            for item in items {
+                visit_pointer(item, rest, visit);
+            }
+        }
+        Value::Array(items)
+            if let Some(item) = segment.parse().ok().and_then(|at: usize| items.get(at)) =>
+        {
+            visit_pointer(item, rest, visit);
+        }
+        Value::Object(fields) if let Some(field) = fields.get(segment) => {
+            visit_pointer(field, rest, visit);
+        }
+        Value::String(text) if let Some(parsed) = embedded_json(text) => {
+            visit_pointer(&parsed, segments, visit);
+        }
+        Value::Null
+        | Value::Bool(_)
+        | Value::Number(_)
+        | Value::String(_)
+        | Value::Array(_)
+        | Value::Object(_) => {}
+    }
+}

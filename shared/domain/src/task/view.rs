@@ -1,0 +1,80 @@
+//! The read view of a task: the response of `controlPlane.task.get`.
+
+use contracts::{
+    ids::TaskId,
+    operations::task::{DeclaredUse, TaskExecution, TaskRecord, TaskStep},
+    task::DeclaredStep,
+    time::Timestamp,
+};
+
+use super::{Declaration, Task};
+use crate::{execution::ExecutionState, record, trace::Payloads};
+
+/// Returns the state of a task. `implicit_lifetime_ms` is how long an implicit task remembers a read.
+pub fn record(
+    task: &Task,
+    id: TaskId,
+    implicit_lifetime_ms: u64,
+    payloads: Payloads,
+    now: Timestamp,
+) -> TaskRecord {
+    let opened = task.access.opened.as_ref();
+    let is_full = payloads == Payloads::Full;
+    let declared_use = |it: &Declaration| DeclaredUse {
+        step: DeclaredStep {
+            with: it.step.with.clone().filter(|_| is_full),
+            ..it.step.clone()
+        },
+        used: u32::try_from(it.used_by.len()).unwrap_or(u32::MAX),
+    };
+    let approvals = task.summary.approvals.iter();
+    let active = approvals.filter(|it| it.is_active(now) && !task.access.has_ended(now));
+    TaskRecord {
+        task_id: id,
+        status: task.access.status(now),
+        reads: task.reads_within(id.is_implicit().then_some(implicit_lifetime_ms), now),
+        standing_approvals: active.cloned().collect(),
+        host_id: opened.map(|it| it.by.id.clone()),
+        agent_id: opened.map(|it| it.agent_id.clone()),
+        request: opened.filter(|_| is_full).map(|it| it.request.clone()),
+        end_user: opened
+            .filter(|_| is_full)
+            .and_then(|it| it.end_user.clone()),
+        opened_at: opened.map(|it| it.opened_at),
+        expires_at: opened.map(|it| it.expires_at),
+        declared_steps: task
+            .declared
+            .as_ref()
+            .map(|steps| steps.iter().map(declared_use).collect()),
+    }
+}
+
+/// Returns an execution as an entry of its task's timeline.
+pub fn execution(known: &ExecutionState) -> TaskExecution {
+    let record = record::record(known);
+    let mut steps = record.steps.unwrap_or_default();
+    steps.sort_by_key(|it| it.order);
+    let steps = steps.into_iter().map(|step| {
+        let effective = known.effective(&step.id);
+        let facts = effective.and_then(|it| it.facts().or_else(|| it.planned_facts()));
+        let task = facts.and_then(|it| it.task.as_ref());
+        TaskStep {
+            uses: format!("{}/{}", step.uses.key, step.action),
+            step_id: step.id,
+            status: step.status,
+            reasons: step.reasons.unwrap_or_default(),
+            origins: task.and_then(|it| it.origins.clone()).unwrap_or_default(),
+            verdict: step.verdict,
+            call: task.and_then(|it| it.call),
+            declared: task.and_then(|it| it.declared).map(|_| true),
+        }
+    });
+    TaskExecution {
+        execution_id: known.id,
+        created_at: record.created_at,
+        status: record.status,
+        mode: record.mode.unwrap_or_default(),
+        steps: steps.collect(),
+        subtask: known.requester().task.and_then(|it| it.subtask),
+    }
+}

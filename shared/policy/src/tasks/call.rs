@@ -1,0 +1,156 @@
+//! Describes a step to its task: what its result may contain, and which of its inputs are sensitive.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use contracts::{
+    facts::StepFacts,
+    ids::{Fingerprint, TaskId, ValueKind},
+    manifest::{ActionDefinition, Effect},
+    plan::PlanStep,
+    task::{DataLabel, FieldKinds, TRUSTED_RESULT},
+    visible::InputReading,
+};
+use domain::{
+    catalogue::Catalogue,
+    execution::ExecutionState,
+    task::{
+        call::{Call, SensitiveValue, is_repetition},
+        values,
+    },
+};
+use serde_json::Value;
+
+use super::links::links;
+use crate::{engine::Engine, overlay, request::resource_id};
+
+/// The maximum number of sensitive values in a step. Further ones count as one value of unknown origin.
+const VALUES_MAX: usize = 64;
+
+/// The task that the steps of an execution are evaluated in.
+#[derive(Clone, Copy)]
+pub(crate) struct Scope<'a> {
+    pub engine: &'a Engine,
+    pub catalogue: &'a Catalogue,
+    pub execution: &'a ExecutionState,
+    pub task_id: TaskId,
+}
+
+impl Scope<'_> {
+    pub fn call(
+        &self,
+        planned: &PlanStep,
+        step: &StepFacts,
+        inputs: &Value,
+        key: Option<Fingerprint>,
+    ) -> Call {
+        let (settings, versions) = (&self.engine.tasks, self.versions(step));
+        let mut labels: BTreeSet<_> = super::sensitive_labels(step).collect();
+        let mut trusted_outputs = FieldKinds::new();
+        // An implicit task is assumed to have read untrusted content, and trusts no value.
+        if !self.task_id.is_implicit() {
+            let is_trusted = step.bundle_labels.contains(TRUSTED_RESULT)
+                || versions.iter().all(|it| it.labels.contains(TRUSTED_RESULT));
+            labels.extend((!is_trusted).then_some(DataLabel::Untrusted));
+            let marked = versions.iter().flat_map(|it| &it.trusted_outputs);
+            let agreed = marked.filter(|(at, kind)| {
+                versions
+                    .iter()
+                    .all(|it| it.trusted_outputs.get(*at) == Some(kind))
+            });
+            let all = agreed.chain(entries(&settings.trusted_outputs, step).flatten());
+            trusted_outputs.extend(all.map(|(at, kind)| (at.clone(), kind.clone())));
+        }
+        let marked = versions
+            .iter()
+            .filter_map(|it| it.sensitive_inputs.as_ref());
+        let marked: Vec<_> = marked
+            .chain(entries(&settings.sensitive_inputs, step))
+            .collect();
+        Call {
+            task_id: self.task_id,
+            implicit_lifetime_ms: settings.implicit_lifetime_ms(),
+            requester: self.execution.requester().id.clone(),
+            execution_id: self.execution.id,
+            step_id: planned.id.clone(),
+            key,
+            uses: step.uses.clone(),
+            action: step.action.clone(),
+            is_literal: !planned.has_bindings(),
+            is_read: step.effect == Effect::Read,
+            is_repetition: self
+                .execution
+                .effective(&planned.id)
+                .is_some_and(is_repetition),
+            amount: step.amount.clone(),
+            labels,
+            sensitive: (!marked.is_empty())
+                .then(|| sensitive_values(marked.into_iter().flatten().collect(), inputs)),
+            fields: match inputs.as_object() {
+                Some(fields) => values::field_digests(fields.iter()),
+                None => values::field_digests([(&String::new(), inputs)].into_iter()),
+            },
+            supplied: if trusted_outputs.is_empty() {
+                Some(BTreeSet::new())
+            } else {
+                values::supplied(inputs)
+            },
+            trusted_outputs,
+        }
+    }
+
+    /// Returns the pinned and the current definition of the step's action. The stricter one applies.
+    fn versions(&self, step: &StepFacts) -> Vec<&ActionDefinition> {
+        let (catalogue, workspace) = (self.catalogue, &self.execution.workspace);
+        let pinned = catalogue.action(workspace, &step.uses, &step.action);
+        let current = catalogue.successor(workspace, &step.uses, &step.action);
+        pinned
+            .map(|(_, it)| it)
+            .into_iter()
+            .chain(current)
+            .collect()
+    }
+}
+
+/// Returns a bundle's entries for the step's skill and for its action.
+fn entries<'a>(
+    table: &'a BTreeMap<String, FieldKinds>,
+    step: &StepFacts,
+) -> impl Iterator<Item = &'a FieldKinds> + use<'a> {
+    let action = resource_id(&step.uses.key, &step.action);
+    [table.get(step.uses.key.as_str()), table.get(&action)]
+        .into_iter()
+        .flatten()
+}
+
+fn sensitive_values(
+    marked: BTreeSet<(&String, &ValueKind)>,
+    inputs: &Value,
+) -> Vec<SensitiveValue> {
+    let mut found = Vec::new();
+    for (pointer, kind) in marked {
+        let InputReading { values, unreadable } = overlay::read_scalars(pointer, inputs);
+        let value = |at: &String, text: Option<&str>| SensitiveValue {
+            at: at.clone(),
+            kind: kind.clone(),
+            text: text.map(str::to_owned),
+        };
+        for located in &values {
+            let text = located.value.text();
+            if kind.base() == "links" {
+                found.extend(
+                    links(&text)
+                        .take(VALUES_MAX + 1)
+                        .map(|link| value(&located.at, Some(link))),
+                );
+            } else if !text.is_empty() {
+                found.push(value(&located.at, Some(&text)));
+            }
+        }
+        found.extend(unreadable.map(|it| value(&it.at, None)));
+    }
+    if let Some(excess) = found.get_mut(VALUES_MAX) {
+        excess.text = None;
+    }
+    found.truncate(VALUES_MAX + 1);
+    found
+}

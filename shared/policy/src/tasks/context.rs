@@ -1,0 +1,67 @@
+//! `context.task`, and the reasons that explain its values.
+
+use cedar_policy::{EntityUid, RestrictedExpression as Value};
+use contracts::{
+    facts::StepFacts,
+    task::{DataLabel, InputOrigin, TaskFacts},
+};
+
+use crate::{
+    flow,
+    request::{RequestBuildError, pair, record, string_value},
+};
+
+/// The maximum number of values whose origin a verdict explains.
+const EXPLAINED_MAX: usize = 3;
+
+pub(crate) fn cedar_value(task: &TaskFacts) -> Result<Value, RequestBuildError> {
+    let origin = |it: &InputOrigin| {
+        let uid = format!("Origin::\"{}\"", it.origin.as_str()).parse::<EntityUid>();
+        uid.map(Value::new_entity_uid)
+            .map_err(|error| RequestBuildError::new(&error))
+    };
+    let origins: Result<Vec<_>, _> = task.origins.iter().flatten().map(origin).collect();
+    let flags = [
+        ("implicit", task.id.is_implicit()),
+        ("readUntrusted", task.has_read(DataLabel::Untrusted)),
+        ("readPersonalData", task.has_read(DataLabel::Personal)),
+        ("readSecrets", task.has_read(DataLabel::Secret)),
+        ("hasDeclaration", task.has_declaration),
+        ("declared", task.declared.is_some()),
+        ("inputsMarked", task.origins.is_some()),
+    ];
+    let flags = flags.map(|(name, value)| pair(name, Value::new_bool(value)));
+    let end_user = task
+        .end_user
+        .as_ref()
+        .map(|it| pair("endUser", string_value(it)));
+    let origins = pair("origins", Value::new_set(origins?));
+    record(flags.into_iter().chain(end_user).chain([origins]))
+}
+
+/// Explains the values of untrusted origin in a step, and the sensitive data that it could send out.
+pub(crate) fn reasons(step: &StepFacts) -> Vec<String> {
+    let Some(task) = &step.task else {
+        return Vec::new();
+    };
+    let untrusted = task
+        .origins
+        .iter()
+        .flatten()
+        .filter(|it| !it.origin.is_trusted());
+    let mut reasons: Vec<_> = untrusted.map(InputOrigin::describe).collect();
+    reasons.dedup();
+    reasons.truncate(EXPLAINED_MAX);
+    let sensitive = task
+        .reads
+        .iter()
+        .filter(|it| it.label != DataLabel::Untrusted && flow::sends_externally(step));
+    reasons.extend(sensitive.map(|it| {
+        format!(
+            "the task first read {} in {}",
+            it.label.describe(),
+            it.first.describe()
+        )
+    }));
+    reasons
+}

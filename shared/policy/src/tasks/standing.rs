@@ -1,0 +1,93 @@
+//! Standing approvals: when votes create one, and when it replaces a vote.
+
+use contracts::{
+    facts::{Facts, StepFacts, StepVerdict, facts_digest},
+    ids::WorkspaceId,
+    plan::{Mode, RiskTier, Verdict},
+    task::{LIFETIME_MS_DEFAULT, StandingApproval, StandingRequest, USES_MAX},
+};
+use domain::{catalogue::Catalogue, execution::Block, task::call::Call};
+
+/// Returns the standing approval that the votes on a step create. Every voter must have requested one, and the
+/// strictest of their terms apply.
+pub(crate) fn granted(
+    call: &Call,
+    block: &Block,
+    verdict: &StepVerdict,
+    catalogue: &Catalogue,
+) -> Option<StandingApproval> {
+    let rule = verdict
+        .approval
+        .as_ref()
+        .filter(|_| verdict.tier < RiskTier::High)?;
+    let votes = block.votes.values();
+    let requests: Option<Vec<&StandingRequest>> =
+        votes.clone().map(|it| it.standing.as_ref()).collect();
+    let requests = requests?;
+    let vary = requests
+        .iter()
+        .map(|it| it.vary.clone())
+        .reduce(|one, other| &one & &other)?;
+    let expiries = (votes.clone().zip(&requests)).map(|(vote, request)| {
+        vote.at
+            .plus_ms(request.for_ms.unwrap_or(LIFETIME_MS_DEFAULT))
+    });
+    Some(StandingApproval {
+        id: block.opened.block_id,
+        execution_id: call.execution_id,
+        step_id: call.step_id.clone(),
+        approvers: votes.map(|it| it.by.clone()).collect(),
+        uses: call.uses.clone(),
+        action: call.action.clone(),
+        covers: call.fixed_part(&vary),
+        vary,
+        amount_max: call.amount.clone(),
+        policy_ids: verdict.policy_ids.clone(),
+        rule_digest: facts_digest(rule),
+        catalogue: catalogue.sequence(),
+        uses_left: requests
+            .iter()
+            .map(|it| it.uses.unwrap_or(USES_MAX))
+            .min()?,
+        expires_at: expiries.min()?,
+        revoked: false,
+    })
+}
+
+/// Returns whether one of the approvers has been revoked or has lost a grant since the approval began.
+pub fn has_lapsed(
+    approval: &StandingApproval,
+    catalogue: &Catalogue,
+    workspace: &WorkspaceId,
+) -> bool {
+    let principals = catalogue.principals();
+    let mut approvers = approval.approvers.iter();
+    approvers.any(|it| {
+        principals.is_revoked(workspace, it)
+            || principals.was_demoted_after(workspace, it, approval.catalogue)
+    })
+}
+
+/// Allows a step if its standing approval answered the same policies under the same approval rule.
+pub(crate) fn apply(facts: &Facts, step: &StepFacts, verdict: StepVerdict) -> StepVerdict {
+    let approval = step.task.as_ref().and_then(|it| it.standing.as_ref());
+    let covering = approval.filter(|approval| {
+        verdict.verdict == Verdict::Assist
+            && verdict.tier < RiskTier::High
+            && facts.mode != Mode::Assist
+            && verdict
+                .policy_ids
+                .iter()
+                .all(|id| approval.policy_ids.contains(id))
+            && verdict.approval.as_ref().map(facts_digest) == Some(approval.rule_digest)
+    });
+    match covering {
+        Some(approval) => StepVerdict {
+            verdict: Verdict::Autonomous,
+            approval: None,
+            reasons: vec![format!("covered by {}", approval.describe())],
+            ..verdict
+        },
+        None => verdict,
+    }
+}

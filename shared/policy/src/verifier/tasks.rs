@@ -1,0 +1,126 @@
+//! The task that one decision reads and changes.
+
+use contracts::{
+    event::Event,
+    facts::{StepFacts, StepVerdict},
+    plan::Verdict,
+    task::{StandingApproval, TaskFacts},
+    time::Timestamp,
+};
+use domain::task::{
+    Task,
+    call::{Call, must_record},
+};
+
+use crate::tasks::{call::Scope, standing};
+
+/// What a replayed verdict states about its task. Replay checks it against the task's own history.
+#[derive(Debug, Clone)]
+pub struct TaskCitation {
+    pub call: Call,
+    pub facts: TaskFacts,
+    /// The standing approval that the step's votes create.
+    pub granted: Option<StandingApproval>,
+    pub at: Timestamp,
+}
+
+#[derive(Default)]
+pub(super) struct TaskLedger<'a> {
+    /// `None` in replay, which takes the task's part of the facts from the recorded verdict.
+    task: Option<&'a Task>,
+    /// The event to store before the verdict.
+    pub update: Option<Event>,
+    pub citations: Vec<TaskCitation>,
+}
+
+impl<'a> TaskLedger<'a> {
+    pub fn new(task: &'a Task) -> Self {
+        Self {
+            task: Some(task),
+            ..Self::default()
+        }
+    }
+
+    /// Returns a step's task facts.
+    pub fn assess(
+        &self,
+        scope: &Scope<'_>,
+        call: &Call,
+        recorded: Option<&StepFacts>,
+        now: Timestamp,
+    ) -> Box<TaskFacts> {
+        let mut facts = match (self.task, recorded.and_then(|it| it.task.clone())) {
+            (Some(task), _) => Box::new(task.assess(call, now)),
+            (None, Some(facts)) => facts,
+            (None, None) => Box::new(Task::default().assess(call, now)),
+        };
+        (facts.id, facts.call) = (call.task_id, None);
+        facts.trusted_outputs.clone_from(&call.trusted_outputs);
+        let workspace = &scope.execution.workspace;
+        facts
+            .standing
+            .take_if(|it| standing::has_lapsed(it, scope.catalogue, workspace));
+        facts
+    }
+
+    /// Notes the facts of a replayed verdict.
+    pub fn cite(
+        &mut self,
+        call: Call,
+        facts: &TaskFacts,
+        granted: Option<StandingApproval>,
+        at: Timestamp,
+    ) {
+        if self.task.is_none() {
+            let facts = facts.clone();
+            self.citations.push(TaskCitation {
+                call,
+                facts,
+                granted,
+                at,
+            });
+        }
+    }
+
+    /// Records a step that is allowed to start, and adds its number to the facts.
+    pub fn record(
+        &mut self,
+        call: Call,
+        (facts, recorded): (&mut TaskFacts, Option<&StepFacts>),
+        granted: Option<StandingApproval>,
+        now: Timestamp,
+    ) {
+        if let Some(task) = self.task {
+            let recording = task.record(&call, facts, granted.as_ref(), now);
+            facts.call = recording.as_ref().map(|it| it.number);
+            self.update = recording.and_then(|it| it.event);
+        } else if must_record(&call, facts, granted.as_ref()) {
+            // No call has the number 0, so a verdict that lacks a number differs.
+            facts.call = Some(recorded.and_then(|it| it.task.as_ref()?.call).unwrap_or(0));
+        }
+        self.cite(call, facts, granted, now);
+    }
+}
+
+/// Evaluates a step, and keeps its standing approval in the facts only if the verdict relies on it.
+pub(super) fn evaluate_with_standing(
+    facts: &mut StepFacts,
+    is_acceptable: bool,
+    evaluate: impl Fn(&StepFacts) -> StepVerdict,
+) -> StepVerdict {
+    let approval = facts.task.as_mut().and_then(|it| it.standing.take());
+    let verdict = evaluate(facts);
+    if approval.is_none() || !is_acceptable || verdict.verdict != Verdict::Assist {
+        return verdict;
+    }
+    let mut covered = facts.clone();
+    if let Some(task) = &mut covered.task {
+        task.standing = approval;
+    }
+    let allowed = evaluate(&covered);
+    if allowed.verdict != Verdict::Autonomous {
+        return verdict;
+    }
+    *facts = covered;
+    allowed
+}

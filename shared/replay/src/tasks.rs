@@ -1,0 +1,299 @@
+//! Checks what verdicts state about their tasks against the events of those tasks.
+//!
+//! A task and its executions may be replayed by different threads, so each thread collects task events and verdicts,
+//! and the comparison runs after all threads finish. This takes about 3 kB per call of a task.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use contracts::{
+    event::Event,
+    events::task::TaskResultRecorded,
+    ids::{BlockId, PrincipalId, TaskId},
+    record::RecordedEvent,
+    subject::{AggregateId, AggregateKind},
+    task::{StandingApproval, TrustedValue},
+    time::Timestamp,
+};
+use domain::{
+    execution::{EffectiveStep, Execution},
+    task::{Task, requests, values},
+};
+use policy::verifier::TaskCitation;
+
+use crate::{
+    budgets::IN_FLIGHT_MS,
+    diff,
+    report::{Change, Difference, DifferenceKind, EventLocation},
+};
+
+/// A message's index among all messages, and its location.
+pub type Place = (u64, EventLocation);
+
+#[derive(Default)]
+pub struct Tasks {
+    by_id: BTreeMap<AggregateId, Collected>,
+    /// The votes that requested a standing approval.
+    votes: BTreeSet<(BlockId, PrincipalId)>,
+    newest: Option<Timestamp>,
+}
+
+#[derive(Default)]
+struct Collected {
+    events: Vec<(Place, RecordedEvent)>,
+    verdicts: Vec<(Place, TaskCitation)>,
+    /// The values in the trusted fields of each call's output.
+    outputs: BTreeMap<u64, BTreeSet<TrustedValue>>,
+}
+
+struct Mismatch(String, Vec<Change>);
+
+impl Tasks {
+    /// Observes an event. `execution` is the state before it, if it belongs to an execution.
+    pub fn observe(
+        &mut self,
+        place: impl Fn() -> Place,
+        execution: Option<&Execution>,
+        recorded: &RecordedEvent,
+    ) {
+        self.newest = self.newest.max(Some(recorded.time()));
+        let aggregate = &recorded.subject.aggregate;
+        if aggregate.kind() == AggregateKind::Task {
+            let task = self.by_id.entry(aggregate.clone()).or_default();
+            task.events.push((place(), recorded.clone()));
+        } else if let Event::ExecutionApproved(vote) = &recorded.event
+            && vote.standing.is_some()
+        {
+            self.votes.insert((vote.block_id, vote.by.id.clone()));
+        } else if let Event::StepCompleted(completed) = &recorded.event
+            && let Some(step) =
+                execution.and_then(|it| it.valid_state()?.effective(&completed.step_id))
+            && let Some(facts) = EffectiveStep::facts(step).and_then(|it| it.task.as_ref())
+            && let Some(call) = facts.call.filter(|_| !facts.trusted_outputs.is_empty())
+        {
+            let values = values::of_result(&completed.output, &facts.trusted_outputs, false);
+            let outputs = &mut self.task(aggregate, facts.id).outputs;
+            outputs.entry(call).or_default().extend(values.trusted);
+        }
+    }
+
+    /// Adds what a verdict of `execution` states about its task.
+    pub fn cite(&mut self, place: Place, execution: &AggregateId, citation: TaskCitation) {
+        // Most verdicts cite an implicit task without events, and need not be kept.
+        let is_settled = citation.facts.version == 0
+            && citation.facts.call.is_none()
+            && citation.facts.id.is_implicit()
+            && check_facts(&Task::default(), &citation).is_ok();
+        if !is_settled {
+            self.task(execution, citation.facts.id)
+                .verdicts
+                .push((place, citation));
+        }
+    }
+
+    fn task(&mut self, sibling: &AggregateId, id: TaskId) -> &mut Collected {
+        let aggregate = AggregateId::task(sibling.workspace().clone(), id);
+        self.by_id.entry(aggregate).or_default()
+    }
+
+    pub fn merge(&mut self, mut other: Self) {
+        for (id, mut collected) in other.by_id {
+            let own = self.by_id.entry(id).or_default();
+            own.events.append(&mut collected.events);
+            own.verdicts.append(&mut collected.verdicts);
+            own.outputs.append(&mut collected.outputs);
+        }
+        self.votes.append(&mut other.votes);
+        self.newest = self.newest.max(other.newest);
+    }
+
+    /// Returns the differences, each with the index of its message.
+    pub fn differences(&self) -> Vec<(u64, Difference)> {
+        let mut found = Vec::new();
+        for collected in self.by_id.values() {
+            self.check_task(
+                collected,
+                &mut |(number, place), Mismatch(message, changes)| {
+                    let (place, what) = (place.clone(), DifferenceKind::Task);
+                    found.push((
+                        *number,
+                        Difference {
+                            place,
+                            what,
+                            message,
+                            changes,
+                        },
+                    ));
+                },
+            );
+        }
+        found
+    }
+
+    /// Folds a task once, and checks each verdict at the version that it cites.
+    fn check_task(&self, collected: &Collected, report: &mut impl FnMut(&Place, Mismatch)) {
+        let mut verdicts: Vec<_> = collected.verdicts.iter().collect();
+        verdicts.sort_by_key(|((number, _), it)| (it.facts.version, *number));
+        let mut verdicts = verdicts.into_iter().peekable();
+        let mut events = collected.events.iter();
+        let mut task = Task::default();
+        loop {
+            let next = events.next();
+            while let Some((place, verdict)) =
+                verdicts.next_if(|(_, it)| it.facts.version == task.version())
+            {
+                if let Err(mismatch) =
+                    self.check_verdict(&task, next.map(|(_, it)| &it.event), verdict)
+                {
+                    report(place, mismatch);
+                }
+            }
+            let Some((place, recorded)) = next else {
+                break;
+            };
+            if let Err(mismatch) = self.check_event(&task, collected, &recorded.event) {
+                report(place, mismatch);
+            }
+            task = task.evolve(recorded);
+        }
+        for (place, verdict) in verdicts.filter(|(_, it)| self.is_settled(it.at)) {
+            report(
+                place,
+                mismatch(format!(
+                    "version {} of the task is missing",
+                    verdict.facts.version
+                )),
+            );
+        }
+    }
+
+    /// Returns whether the events that preceded a decision at this time must have been read.
+    fn is_settled(&self, at: Timestamp) -> bool {
+        self.newest
+            .is_some_and(|it| it.since_ms(at) >= IN_FLIGHT_MS)
+    }
+
+    fn check_verdict(
+        &self,
+        task: &Task,
+        next: Option<&Event>,
+        verdict: &TaskCitation,
+    ) -> Result<(), Mismatch> {
+        check_facts(task, verdict)?;
+        let TaskCitation {
+            call,
+            facts,
+            granted,
+            at,
+        } = verdict;
+        let has_votes = |approval: &StandingApproval| {
+            approval
+                .approvers
+                .iter()
+                .all(|it| self.votes.contains(&(approval.id, it.id.clone())))
+        };
+        if self.is_settled(*at) && !facts.standing.iter().all(has_votes) {
+            return Err(mismatch(
+                "the votes behind the standing approval are missing",
+            ));
+        }
+        let Some(number) = facts.call else {
+            return Ok(());
+        };
+        let recording = task.record(call, facts, granted.as_ref(), *at);
+        match (
+            recording
+                .filter(|it| it.number == number)
+                .map(|it| it.event),
+            next,
+        ) {
+            (Some(None), _) => Ok(()),
+            (Some(Some(expected)), Some(found)) => {
+                compare("the task recorded the call differently", &expected, found)
+            }
+            (Some(Some(_)), None) if !self.is_settled(*at) => Ok(()),
+            (Some(Some(_)) | None, _) => Err(mismatch(format!(
+                "the task did not record this step as call {number}"
+            ))),
+        }
+    }
+
+    #[expect(
+        clippy::wildcard_enum_match_arm,
+        reason = "a call is checked with its verdict"
+    )]
+    fn check_event(
+        &self,
+        task: &Task,
+        collected: &Collected,
+        event: &Event,
+    ) -> Result<(), Mismatch> {
+        let decision = match event {
+            Event::TaskOpened(_) if task.head().is_some() => {
+                return Err(mismatch("the task is already open"));
+            }
+            Event::SubtaskOpened(it) => requests::open_subtask(task, it.as_ref().clone()),
+            Event::TaskDeclared(it) => {
+                requests::declare(task, it.task_id, &it.steps, &it.by, it.declared_at)
+            }
+            Event::TaskApprovalRevoked(it) => {
+                requests::revoke(task, it.task_id, it.approval_id, &it.by, it.revoked_at)
+            }
+            Event::TaskClosed(it) => requests::close(task, it.task_id, &it.by, it.closed_at),
+            Event::TaskResultRecorded(it) => return self.check_result(collected, it),
+            _ => return Ok(()),
+        };
+        let events = decision
+            .map_err(|rejection| mismatch(format!("the request would be rejected: {rejection}")))?;
+        let expected = events
+            .first()
+            .ok_or_else(|| mismatch("the request duplicates one that was already applied"))?;
+        compare("the request would be recorded differently", expected, event)
+    }
+
+    fn check_result(
+        &self,
+        collected: &Collected,
+        result: &TaskResultRecorded,
+    ) -> Result<(), Mismatch> {
+        let trusted = &result.values.trusted;
+        let is_valid = match collected.outputs.get(&result.call) {
+            Some(in_output) => trusted.is_subset(in_output),
+            None => trusted.is_empty() || !self.is_settled(result.recorded_at),
+        };
+        is_valid
+            .then_some(())
+            .ok_or_else(|| mismatch("the task trusts a value that the call did not return"))
+    }
+}
+
+fn check_facts(task: &Task, verdict: &TaskCitation) -> Result<(), Mismatch> {
+    let found = &verdict.facts;
+    let mut expected = task.assess(&verdict.call, verdict.at);
+    // A verdict cites a standing approval only if it relies on it.
+    expected.standing.take_if(|_| found.standing.is_none());
+    expected.call = found.call;
+    if expected == *found {
+        return Ok(());
+    }
+    let json = |facts| serde_json::to_value(facts).unwrap_or_default();
+    let message = format!("version {} of the task gives other facts", found.version);
+    Err(Mismatch(
+        message,
+        diff::changes(&json(&expected), &json(found)),
+    ))
+}
+
+fn compare(message: &str, expected: &Event, found: &Event) -> Result<(), Mismatch> {
+    if expected == found {
+        return Ok(());
+    }
+    let json = |event: &Event| event.to_json().unwrap_or_default();
+    Err(Mismatch(
+        message.to_owned(),
+        diff::changes(&json(expected), &json(found)),
+    ))
+}
+
+fn mismatch(message: impl Into<String>) -> Mismatch {
+    Mismatch(message.into(), Vec::new())
+}

@@ -1,0 +1,115 @@
+//! A task whose calls compete for a declared step or a standing approval, while verifiers fail.
+
+use contracts::{
+    event::{EventName, Service},
+    plan::Mode,
+};
+
+use super::{change, delay_by, execution_name, pick_intake, send, timed};
+use crate::{
+    rng::SeededRng,
+    script::{
+        Action, Bundle, CatalogueRequest, Control, CrashSite, ExecutionName, ExecutionRequest,
+        Fault, HoldTarget, Instance, MessageKind, Person, Plan, Submit, TaskRequest, TimedAction,
+        Vote, When,
+    },
+};
+
+/// Generates a task and its calls. `first` is the number of the first execution.
+pub fn task(first: u64, rng: &mut SeededRng) -> Vec<TimedAction> {
+    let host = |request, rng: &mut SeededRng| change(CatalogueRequest::Task(request), rng);
+    let mut actions = vec![timed(
+        When::At(rng.below(300)),
+        host(TaskRequest::Open, rng),
+    )];
+    let (opening, at_ms) = (execution_name(first), rng.between(1500, 4000));
+    actions.push(timed(When::At(at_ms), call(opening, Plan::Call, rng)));
+    let start = if rng.percent(40) {
+        // The declaration sometimes races with the first call.
+        let when = When::At(rng.pick(&[1000, 1000, at_ms, at_ms + 3]));
+        actions.push(timed(when, host(TaskRequest::Declare, rng)));
+        When::At(at_ms)
+    } else {
+        let vote = Vote {
+            is_standing: true,
+            ..Vote::approval(Person::Grace)
+        };
+        let vote = send(opening, ExecutionRequest::Vote(vote), rng);
+        actions.push(timed(
+            When::after(opening, EventName::StepBlocked, 100),
+            vote,
+        ));
+        When::after(opening, EventName::StepStarted, 0)
+    };
+    let last = first + rng.between(2, 4);
+    for name in (first + 1..=last).map(execution_name) {
+        let when = delay_by(start, rng.pick(&[0, 0, 1, 3, 40, 900]));
+        let plan = rng.pick(&[
+            Plan::Call,
+            Plan::Call,
+            Plan::Call,
+            Plan::Call,
+            Plan::Undo,
+            Plan::Retry,
+        ]);
+        actions.push(timed(when, call(name, plan, rng)));
+    }
+    for _ in 0..rng.below(4) {
+        let of = execution_name(rng.between(first, last));
+        let events = [
+            EventName::IntentReceived,
+            EventName::PlanVerified,
+            EventName::StepProposed,
+        ];
+        let when = When::after(of, rng.pick(&events), rng.pick(&[0, 0, 1, 15]));
+        let action = match rng.below(10) {
+            0..4 => verifier_fault(rng).into(),
+            4..7 => host(
+                rng.pick(&[
+                    TaskRequest::Revoke,
+                    TaskRequest::Close,
+                    TaskRequest::Subtask,
+                ]),
+                rng,
+            ),
+            7 => change(
+                rng.pick(&[
+                    CatalogueRequest::Activate(Bundle::Strict),
+                    CatalogueRequest::Hold(HoldTarget::Shop),
+                ]),
+                rng,
+            ),
+            8 => send(of, ExecutionRequest::Message(MessageKind::Correction), rng),
+            _ => send(of, ExecutionRequest::Control(Control::Pause), rng),
+        };
+        actions.push(timed(when, action));
+    }
+    actions
+}
+
+fn call(of: ExecutionName, plan: Plan, rng: &mut SeededRng) -> Action {
+    let submit = Submit {
+        by: Person::Tod,
+        plan,
+        keyed: false,
+        manual_start: false,
+        mode: Mode::Autonomous,
+        deadline_ms: None,
+    };
+    send(of, ExecutionRequest::Submit(submit), rng)
+}
+
+fn verifier_fault(rng: &mut SeededRng) -> Fault {
+    let process = Instance::of(Service::Verifier, pick_intake(rng));
+    match rng.below(4) {
+        0 => Fault::Crash {
+            process,
+            at: CrashSite::AfterCallRecorded,
+        },
+        1 => Fault::LoseResponses { process, count: 2 },
+        _ => Fault::Hesitate {
+            process,
+            ms: rng.pick(&[50, 2000, 20_000]),
+        },
+    }
+}
