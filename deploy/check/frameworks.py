@@ -25,6 +25,7 @@ from typing import Any
 sys.dont_write_bytecode = True
 sys.path.append(str(Path(__file__).resolve().parent / "frameworks"))
 
+import local_tools  # noqa: E402
 import model  # noqa: E402
 from approver import Approver  # noqa: E402
 from sandbox import Sandbox  # noqa: E402
@@ -143,6 +144,7 @@ class FrameworkCheck(Check):
         self.npm(OWN, "typescript")
         for source in (OWN / "tsconfig.json", *OWN.glob("*.ts")):
             shutil.copy(source, self.root / "typescript")
+        local_tools.install(self)
         self.run("typescript/node_modules/.bin/tsc", "--project", "typescript")
 
     def attach_servers(self) -> None:
@@ -254,6 +256,7 @@ def main() -> int:
             ("the TypeScript SDKs accept the tool list", check.list_tools),
             ("every framework completes allowed, approved and denied calls", check.run_agents),
             ("the built-in tools convert to OpenAI's strict mode", check.convert_schemas),
+            ("every framework governs a tool in its own process", lambda: local_tools.run(check)),
         ]
         return 0 if run_parts(parts, check.processes) else 1
 

@@ -10,6 +10,7 @@ pub mod events;
 pub mod evidence;
 pub mod execution;
 pub mod hold;
+pub mod hook;
 pub mod inbox;
 pub mod incident;
 pub mod install;
@@ -119,6 +120,9 @@ enum Command {
     Bridge(bridge::Command),
     /// Expose installed skills to agents over the Model Context Protocol
     Mcp(mcp::Args),
+    /// Govern a coding agent through its hooks
+    #[command(subcommand)]
+    Hook(hook::Command),
     /// Call any API operation by name with JSON input
     Ask(ask::Args),
     /// Manage users and their permissions
@@ -213,6 +217,7 @@ async fn dispatch(command: Command, global: &GlobalArgs) -> Result<ExitCode, Fai
         Command::Skill(command) => skill::run(command, global).await?,
         Command::Bridge(command) => bridge::run(command, global).await?,
         Command::Mcp(args) => Box::pin(mcp::run(args, global)).await?,
+        Command::Hook(command) => return Box::pin(hook::run(command, global)).await,
         Command::Ask(args) => ask::run(args, global).await?,
         Command::Login(args) => login::login(args, global).await?,
         Command::Context(command) => login::run(command, global)?,

@@ -3,8 +3,11 @@
 //!
 //! * [`commands`]: one module per command. No command imports another.
 //! * [`arguments`]: argument parsers that several commands share
+//! * [`bundle_files`], [`manifests`]: the files that several commands read or write
 //! * [`output`]: output that several commands share
 
 pub mod arguments;
+pub mod bundle_files;
 pub mod commands;
+pub mod manifests;
 pub mod output;

@@ -29,10 +29,14 @@ mod backups;
 mod benchmark;
 #[path = "controlplane_it/bounds.rs"]
 mod bounds;
+#[path = "controlplane_it/caller_steps.rs"]
+mod caller_steps;
 #[path = "controlplane_it/causes.rs"]
 mod causes;
 #[path = "controlplane_it/cli.rs"]
 mod cli;
+#[path = "controlplane_it/coding_hook.rs"]
+mod coding_hook;
 #[path = "controlplane_it/conformance.rs"]
 mod conformance;
 #[path = "controlplane_it/contexts.rs"]

@@ -148,8 +148,10 @@ impl Call {
             EntryPoint::Builtin(Builtin::Echo) => {
                 Ok(CallSuccess::Returned(self.inputs.clone().into()))
             }
-            // Wait and signal steps call no worker. They complete when their timer fires or their signal arrives.
-            EntryPoint::Builtin(Builtin::Wait | Builtin::Signal) => std::future::pending().await,
+            // These steps call no worker. They complete when their timer fires, or their signal or report arrives.
+            EntryPoint::Builtin(Builtin::Wait | Builtin::Signal) | EntryPoint::Caller => {
+                std::future::pending().await
+            }
             EntryPoint::Nats(name) => self.call(name).await,
         };
         match result {

@@ -584,7 +584,7 @@ impl Driver<'_> {
             .iter()
             .filter_map(|(id, step)| Some((id, step.attempt()?)))
             .filter(|(_, attempt)| attempt.owner != self.host.incarnation)
-            .filter(|(id, _)| !plan.step(id).is_some_and(steps::is_wait_only))
+            .filter(|(id, _)| !plan.step(id).is_some_and(steps::needs_no_call))
             .filter_map(|(_, attempt)| attempt.trigger)
             .filter(|wake| !fresh.contains(wake))
             .collect();

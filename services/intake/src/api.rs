@@ -31,6 +31,7 @@ use tracing::Instrument as _;
 use crate::{
     Intake,
     call::Call,
+    caller_step,
     command_response::{created, execution_path, respond_ok},
     correct, event, execution, hold, incident, intent, many, message, notice, plan, policy,
     principal, quota, repeat, resolve, run, schedule, size, skill, step, task, workspace,
@@ -201,6 +202,10 @@ async fn dispatch_command(
         OperationName::ExecutionResumeMany => execute(call, input, many::resume).await,
         OperationName::ExecutionRetryMany => execute(call, input, many::retry).await,
         OperationName::StepReport => execute(call, input, step::report).await,
+        OperationName::CallAuthorize => {
+            Box::pin(execute(call, input, caller_step::authorize)).await
+        }
+        OperationName::CallReport => execute(call, input, caller_step::report).await,
         OperationName::SkillInstall => execute(call, input, skill::install).await,
         OperationName::SkillDisable => execute(call, input, skill::disable).await,
         OperationName::PolicyActivate => execute(call, input, policy::activate).await,

@@ -19,10 +19,12 @@
 //! * [`intent`], [`plan`], [`execution`], [`run`], [`resolve`], [`correct`], [`message`], [`many`], [`step`],
 //!   [`skill`], [`policy`], [`incident`], [`notice`], [`hold`], [`schedule`], [`principal`], [`task`],
 //!   [`workspace`]: the commands
+//! * [`caller_step`]: authorizes the calls that run in their caller
 //! * [`error_response`]: converts rejections and failures to responses
 
 mod api;
 mod call;
+mod caller_step;
 pub mod cloud_event;
 mod command_response;
 mod commit;
@@ -78,6 +80,9 @@ pub const OUTCOME_TIMEOUT: Duration = Duration::from_secs(10);
 /// The maximum number of outcomes awaited concurrently, limited because each needs a consumer on the broker.
 /// Additional requests wait for a free slot, up to the outcome timeout.
 const WAITS_MAX: usize = 256;
+
+/// Like [`WAITS_MAX`], for callers that wait for approvers. Their waits are long, and must not delay other requests.
+const LONG_WAITS_MAX: usize = 512;
 
 /// Starts intake.
 pub async fn start(host: Arc<Host>, config: Config) -> anyhow::Result<Work> {
@@ -145,6 +150,7 @@ struct Intake {
     authenticator: Arc<Authenticator>,
     outcome_timeout: Duration,
     waits: Semaphore,
+    long_waits: Semaphore,
     quotas: Quotas,
     queue: Queue,
     repetitions: repeat::Repetitions,
@@ -167,6 +173,7 @@ impl Intake {
             authenticator,
             outcome_timeout,
             waits: Semaphore::new(WAITS_MAX),
+            long_waits: Semaphore::new(LONG_WAITS_MAX),
         })
     }
 }

@@ -7,6 +7,7 @@ use contracts::{
 use host::aggregate::{Aggregate, check_rules_version};
 use journal::format_error_chain;
 use journal::tail::Scope;
+use tokio::{sync::Semaphore, time::Instant};
 
 use crate::{call::Call, history::History};
 
@@ -25,21 +26,35 @@ impl Call<'_> {
     where
         A: Aggregate,
     {
-        if let Some(result) = outcome(history) {
-            return result;
-        }
         let recorded = history.position();
-        let pending = || Problem::of(Code::OutcomePending).with_position(recorded.clone());
         let until = self.received + self.intake.outcome_timeout;
-        let following = follow(self, history, aggregate, outcome);
-        let stopped = self.intake.host.shutdown.cancelled();
-        let result = tokio::select! {
+        let result = self
+            .watch(history, aggregate, (&self.intake.waits, until), outcome)
+            .await;
+        result.unwrap_or_else(|| Err(Problem::of(Code::OutcomePending).with_position(recorded)))
+    }
+
+    /// Like [`Self::outcome`], with a limit on concurrent waits and a deadline. Returns `None` if there is no result.
+    pub async fn watch<A: Aggregate, T>(
+        &self,
+        history: &mut History<A>,
+        aggregate: &AggregateId,
+        (waits, until): (&Semaphore, Instant),
+        outcome: impl Fn(&History<A>) -> Option<T>,
+    ) -> Option<T> {
+        if let Some(result) = outcome(history) {
+            return Some(result);
+        }
+        let following = async {
+            let _permit = waits.acquire().await.ok()?;
+            follow(self, history, aggregate, outcome).await
+        };
+        tokio::select! {
             biased;
             // The request is already stored, so shutdown does not wait for its outcome.
-            () = stopped => None,
+            () = self.intake.host.shutdown.cancelled() => None,
             result = tokio::time::timeout_at(until, following) => result.ok().flatten(),
-        };
-        result.unwrap_or_else(|| Err(pending()))
+        }
     }
 }
 
@@ -48,9 +63,8 @@ async fn follow<A: Aggregate, T>(
     call: &Call<'_>,
     history: &mut History<A>,
     aggregate: &AggregateId,
-    outcome: impl Fn(&History<A>) -> Outcome<T>,
-) -> Outcome<T> {
-    let _permit = call.intake.waits.acquire().await.ok()?;
+    outcome: impl Fn(&History<A>) -> Option<T>,
+) -> Option<T> {
     let scope = Scope::Aggregate(aggregate.clone());
     let mut tail = match call.intake.journal().tail(&history.position(), scope).await {
         Ok(tail) => tail,

@@ -68,6 +68,7 @@ pub(crate) fn lane(operation: OperationName) -> Lane {
     let adds_work = matches!(
         operation,
         OperationName::IntentSubmit
+            | OperationName::CallAuthorize
             | OperationName::PlanCompile
             | OperationName::PlanVerify
             | OperationName::ExecutionStart
@@ -114,7 +115,11 @@ impl Quotas {
         caller: &Principal,
         operation: OperationName,
     ) -> Result<(), Problem> {
-        if operation == OperationName::IntentSubmit || lane(operation) == Lane::Control {
+        if matches!(
+            operation,
+            OperationName::IntentSubmit | OperationName::CallAuthorize
+        ) || lane(operation) == Lane::Control
+        {
             return Ok(());
         }
         let key = Key::of(caller);

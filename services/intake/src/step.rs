@@ -51,7 +51,7 @@ pub(crate) async fn report(call: &Call<'_>, input: ReportInput) -> Result<Report
 }
 
 /// Parses the reported result. A success must not contain failure fields, and vice versa.
-fn parse_result(input: ReportInput) -> Result<Result<Value, ReportedFailure>, Problem> {
+pub(crate) fn parse_result(input: ReportInput) -> Result<Result<Value, ReportedFailure>, Problem> {
     let mut findings: Vec<Finding> = Vec::new();
     let mut reject_field = |is_present: bool, path: &str, why: &str| {
         if is_present {
@@ -80,6 +80,7 @@ fn parse_result(input: ReportInput) -> Result<Result<Value, ReportedFailure>, Pr
                 code: input.error_code.map(|code| truncate(&code, CODE_CHARS_MAX)),
                 message: input.error.map(|error| truncate(&error, MESSAGE_CHARS_MAX)),
                 retryable: input.retryable.unwrap_or(false),
+                may_have_been_done: false,
             })
         }
     };

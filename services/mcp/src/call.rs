@@ -233,7 +233,9 @@ impl Request {
             Deduplication::Join(Join::IfApprovalRequired) => {
                 output.execution.requires_approval == Some(true)
             }
-            Deduplication::Join(Join::Always) | Deduplication::Keyed(_) => true,
+            Deduplication::Join(Join::Always | Join::IfNotStarted) | Deduplication::Keyed(_) => {
+                true
+            }
         };
         if is_joinable {
             self.record_collection(&output).await;
@@ -572,9 +574,11 @@ fn activity(output: &GetOutput) -> Activity {
         return Activity::Finished;
     }
     let is_slow_wait = |kind| {
-        use Standing::{Approval, Capacity, Completion, Draft, Held, Paused, Start, Worker};
+        use Standing::{
+            Approval, Caller, Capacity, Completion, Draft, Held, Paused, Start, Worker,
+        };
         [
-            Paused, Held, Approval, Draft, Start, Worker, Capacity, Completion,
+            Paused, Held, Approval, Draft, Start, Worker, Capacity, Caller, Completion,
         ]
         .contains(&kind)
     };

@@ -46,6 +46,9 @@ pub async fn list(api: &Api, mut cursor: Option<String>) -> Result<ListToolsResu
 
 /// Converts an action to a tool. Returns `None` if the action represents a prompt or resources.
 pub fn tool(action: &ActionSummary) -> Option<Tool> {
+    if action.runs_in_caller == Some(true) {
+        return None;
+    }
     let mut tool = match &action.mcp {
         None => derive_tool(action),
         Some(McpListing::Tool(listing)) => {

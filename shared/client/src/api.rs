@@ -151,6 +151,17 @@ impl Api {
         })
     }
 
+    /// Returns an HTTP client for a task that this client has opened for `agent`.
+    #[must_use]
+    pub fn in_task(&self, agent: PrincipalId, token: &str) -> Self {
+        Self {
+            client: self.client.with_token(token),
+            nats: None,
+            principal: agent,
+            workspace: self.workspace.clone(),
+        }
+    }
+
     /// Returns the URL of a console page.
     pub fn console_url(&self, path: &str) -> String {
         format!("{}{path}", self.client.commands_url)

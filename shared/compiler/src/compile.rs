@@ -161,6 +161,7 @@ pub fn compile_with_rules(
         .collect();
     check_needs(&steps, &mut findings);
     check_cycles(&resolved, &mut findings);
+    check_caller_steps(&resolved, &mut findings);
     let mut by_item = ItemFindings::default();
     let needs = compensation::Needs::of(&resolved);
     for step in &resolved {
@@ -325,6 +326,25 @@ fn collect_dependencies(resolved: &ResolvedStep<'_>) -> Dependencies {
     Dependencies { needs, after }
 }
 
+/// Rejects a plan in which a step that runs in its caller is not the only step.
+fn check_caller_steps(steps: &[ResolvedStep<'_>], findings: &mut Findings) {
+    for step in steps
+        .iter()
+        .filter(|it| steps.len() > 1 && it.step.is_first())
+    {
+        if let Some((skill, _)) = step
+            .action
+            .filter(|(skill, _)| skill.entry_point == EntryPoint::Caller)
+        {
+            let message = format!(
+                "skill `{}` runs in its caller, so it cannot be part of a larger plan: use `call.authorize`",
+                skill.pin.key
+            );
+            findings.add(format!("{}/uses", step.step.path), "INVALID_VALUE", message);
+        }
+    }
+}
+
 fn check_needs(steps: &[DraftStep], findings: &mut Findings) {
     // A compensation step cannot be a dependency, because it may never run.
     let known = steps.iter().filter(|step| step.compensates.is_none());
@@ -435,6 +455,10 @@ fn plan_step(
     let (skill, action) = resolved.action?;
     let current = skills.successor(workspace, &skill.pin, &step.uses.as_ref()?.action);
     let current = current.filter(|_| rules.inherit_raised_effects());
+    // The caller of a failed call has moved on, and it does not deduplicate calls.
+    let runs_in_caller = skill.entry_point == EntryPoint::Caller;
+    let may_repeat =
+        |it: &ActionDefinition| may_repeat(it) && (!runs_in_caller || it.effect == Effect::Read);
     let is_repeatable = may_repeat(action) && current.is_none_or(may_repeat);
     let with = binding::simplify(rules.forms(), &step.with);
     let Dependencies { needs, after } = collect_dependencies(resolved);
@@ -446,8 +470,10 @@ fn plan_step(
         after: after.into_iter().collect(),
         when: conditions::build_condition(resolved, params, rules),
         undoes: step.compensates.clone(),
-        retry: step
-            .retry
+        runs_in_caller,
+        retry: runs_in_caller
+            .then(RetryPolicy::once)
+            .or(step.retry)
             .or_else(|| action.retry.map(|retry| cap_retry(retry, rules)))
             .unwrap_or_else(|| default_retry(action, rules)),
         timeout_ms: timeout_ms(step, &with, skill, action),
@@ -509,7 +535,7 @@ fn timeout_ms(
     let builtin_ms = match skill.entry_point {
         EntryPoint::Builtin(Builtin::Wait) => Some(wait_ms(with).unwrap_or(WAIT_MS_MAX)),
         EntryPoint::Builtin(Builtin::Signal) => Some(signal_ms(with)),
-        EntryPoint::Builtin(Builtin::Echo) | EntryPoint::Nats(_) => None,
+        EntryPoint::Builtin(Builtin::Echo) | EntryPoint::Nats(_) | EntryPoint::Caller => None,
     };
     if let Some(ms) = builtin_ms {
         return ms.saturating_add(WAIT_GRACE_MS);

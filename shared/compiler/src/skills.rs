@@ -6,7 +6,7 @@ use std::{fmt, str::FromStr};
 
 use contracts::{
     ids::Pin,
-    manifest::{ManifestSignature, SkillMetadata},
+    manifest::{CALLER_ENTRY_POINT, ManifestSignature, SkillMetadata},
     time::Timestamp,
 };
 
@@ -64,6 +64,8 @@ pub enum EntryPoint {
     Nats(String),
     /// A skill that runs inside the executor.
     Builtin(Builtin),
+    /// A skill that runs in the process that requests it.
+    Caller,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -107,6 +109,7 @@ impl FromStr for EntryPoint {
             Some(("builtin", "echo")) => Ok(Self::Builtin(Builtin::Echo)),
             Some(("builtin", "wait")) => Ok(Self::Builtin(Builtin::Wait)),
             Some(("builtin", "signal")) => Ok(Self::Builtin(Builtin::Signal)),
+            None if text == CALLER_ENTRY_POINT => Ok(Self::Caller),
             _ => Err(InvalidEntryPoint(text.chars().take(64).collect())),
         }
     }
@@ -116,6 +119,7 @@ impl fmt::Display for EntryPoint {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Nats(name) => write!(f, "nats:{name}"),
+            Self::Caller => f.write_str(CALLER_ENTRY_POINT),
             Self::Builtin(Builtin::Echo) => f.write_str("builtin:echo"),
             Self::Builtin(Builtin::Wait) => f.write_str("builtin:wait"),
             Self::Builtin(Builtin::Signal) => f.write_str("builtin:signal"),

@@ -203,6 +203,7 @@ events! {
     ExecutionApproved(intake::ExecutionApproved) = "execution.approved", Execution, [Intake];
     ExecutionRejected(intake::ExecutionRejected) = "execution.rejected", Execution, [Intake];
     StepReported(intake::StepReported) = "execution.step.reported", Execution, [Intake];
+    StepClaimed(intake::StepClaimed) = "execution.step.claimed", Execution, [Intake];
     CancelRequested(intake::CancelRequested) = "execution.cancel.requested", Execution, [Intake];
     Paused(intake::Paused) = "execution.paused", Execution, [Intake];
     Resumed(intake::Resumed) = "execution.resumed", Execution, [Intake];
@@ -254,6 +255,7 @@ events! {
     StepBlocked(executor::StepBlocked) = "execution.step.blocked", Execution, [Executor];
     VoteLapsed(executor::VoteLapsed) = "execution.vote.lapsed", Execution, [Executor];
     StepQueued(executor::StepQueued) = "execution.step.queued", Execution, [Executor];
+    StepOffered(executor::StepOffered) = "execution.step.offered", Execution, [Executor];
     StepStarted(executor::StepStarted) = "execution.step.started", Execution, [Executor];
     StepAccepted(executor::StepAccepted) = "execution.step.accepted", Execution, [Executor];
     StepCompleted(executor::StepCompleted) = "execution.step.completed", Execution, [Executor];
@@ -294,6 +296,7 @@ impl Event {
             Self::StepBlocked(event) => Some(event.catalogue),
             Self::VoteLapsed(event) => Some(event.catalogue),
             Self::StepQueued(event) => Some(event.catalogue),
+            Self::StepOffered(event) => Some(event.catalogue),
             Self::StepStarted(event) => Some(event.catalogue),
             Self::StepSkipped(event) => event.catalogue,
             Self::ExecutionStopping(event) => event.catalogue,

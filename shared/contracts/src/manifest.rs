@@ -15,6 +15,9 @@ use crate::{ids::ActionName, plan::RetryPolicy, task::FieldKinds, time::Timestam
 /// Data-flow policies treat such an action as sending data externally.
 pub const OPEN_WORLD: &str = "open-world";
 
+/// The entry point of a skill whose actions run in the process that requests them.
+pub const CALLER_ENTRY_POINT: &str = "caller";
+
 macro_rules! document {
     ($($(#[$doc:meta])* $name:ident { $($(#[$field_doc:meta])* $field:ident: $type:ty,)+ })+) => {$(
         $(#[$doc])*
@@ -53,7 +56,7 @@ document! {
     ManifestSkill {
         key: String,
         version: String,
-        /// The entry point that runs the skill: `nats:<name>` or `builtin:<name>`.
+        /// The entry point that runs the skill: `nats:<name>`, `caller` or `builtin:<name>`.
         entry_point: String,
     }
 

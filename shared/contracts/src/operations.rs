@@ -39,6 +39,7 @@ pub mod access;
 pub mod action;
 pub mod approval;
 pub mod bounds;
+pub mod call;
 pub mod event;
 pub mod evidence;
 pub mod execution;

@@ -47,6 +47,9 @@ pub struct PlanStep {
     /// worker is not known to deduplicate calls by idempotency key and a duplicate effect cannot be reversed.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub ask_before_repeat: bool,
+    /// Whether the requester runs the step itself, instead of a worker.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub runs_in_caller: bool,
 }
 
 /// A step's condition. If it is false, the step is skipped.

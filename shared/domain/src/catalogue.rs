@@ -256,6 +256,8 @@ impl Catalogue {
             | Event::StepBlocked(_)
             | Event::VoteLapsed(_)
             | Event::StepQueued(_)
+            | Event::StepOffered(_)
+            | Event::StepClaimed(_)
             | Event::SlotsUpdated(_)
             | Event::StepStarted(_)
             | Event::StepAccepted(_)

@@ -44,5 +44,7 @@ pub use self::{
         Caller, Corruption, EvaluatedPlan, Execution, ExecutionState, RetriedRun, Run, Stage, Stop,
         VerifiedPlan,
     },
-    step::{Attempt, Block, Step, StepEvaluation, StepState, UnknownOutcome, idempotency_key},
+    step::{
+        Attempt, Block, Offer, Step, StepEvaluation, StepState, UnknownOutcome, idempotency_key,
+    },
 };

@@ -357,6 +357,7 @@ fn summarize_planned_step(
     verdict: Option<&StepVerdict>,
 ) -> StepSummary {
     StepSummary {
+        awaits_caller: None,
         id: plan_step.id.clone(),
         uses: plan_step.uses.clone(),
         action: plan_step.action.clone(),
@@ -417,6 +418,10 @@ fn summarize_step(known: &ExecutionState, plan_step: &PlanStep) -> StepSummary {
     let is_paused = known.stop.is_none() && known.run().is_some_and(|run| run.paused);
     let is_active = !known.is_finished() && !is_paused && known.may_progress(step);
     summary.queued = step.awaited_slot().filter(|_| is_active).cloned();
+    if let Some(offer) = step.open_offer().filter(|_| is_active) {
+        summary.awaits_caller = Some(true);
+        summary.due_at = Some(offer.offered.expires_at);
+    }
     summary.approval =
         review::block_awaiting_votes(known, step).map(|block| approval(known, block));
     match &step.state {

@@ -192,12 +192,17 @@ pub fn release_of(
 }
 
 /// Returns whether an execution keeps its reserved slot although no step can use it yet. A verdict can expire while
-/// its step is queued. Without this, the step would lose its turn each time that it is evaluated again.
+/// its step is queued. Without this, the step would lose its turn each time that it is evaluated again, or is offered to
+/// its caller.
 pub fn awaits_verdict(known: &ExecutionState, of: &str, catalogue: &Catalogue) -> bool {
     let run = known.run().filter(|_| !known.is_finished());
     let mut steps = run.into_iter().flat_map(Run::steps_with_state);
     steps.any(|(planned, step)| {
-        matches!(step.state, StepState::Proposed { .. })
+        let is_offered = step
+            .open_offer()
+            .is_some_and(|it| it.offered.turn_until.is_some());
+        let is_paused = known.run().is_some_and(|run| run.paused);
+        (matches!(step.state, StepState::Proposed { .. }) || (is_offered && !is_paused))
             && known.may_progress(step)
             && limit_of(known, planned, catalogue).is_some_and(|limit| limit.of == of)
     })

@@ -156,7 +156,9 @@ const fn unmasked_fields(event: EventName) -> &'static [&'static str] {
         EventName::ExecutionApproved | EventName::ExecutionRejected => {
             &["runId", "blockId", "planHash", "inputsDigest"]
         }
-        EventName::StepReported => &["runId", "attempt", "outcome"],
+        EventName::StepReported => &["runId", "attempt", "outcome", "mayHaveBeenDone"],
+        EventName::StepClaimed => &["runId", "expiresAt"],
+        EventName::StepOffered => &["runId", "expiresAt", "catalogue"],
         EventName::StepResolved => &["runId", "resolution"],
         EventName::CancelRequested | EventName::NoticesSet | EventName::ExecutionCommented => &[],
         EventName::Paused
@@ -322,6 +324,7 @@ pub fn actor(event: &Event) -> Option<&Actor> {
         Event::ExecutionSignalled(event) => Some(&event.by),
         Event::ExecutionCommented(event) => Some(&event.by),
         Event::CallerReported(event) => Some(&event.by),
+        Event::StepClaimed(event) => Some(&event.by),
         Event::SkillInstallRequested(event) => Some(&event.by),
         Event::SkillDisabled(event) => Some(&event.by),
         Event::PolicyActivationRequested(event) => Some(&event.by),
@@ -365,6 +368,7 @@ pub fn actor(event: &Event) -> Option<&Actor> {
         | Event::StepBlocked(_)
         | Event::VoteLapsed(_)
         | Event::StepQueued(_)
+        | Event::StepOffered(_)
         | Event::StepStarted(_)
         | Event::StepAccepted(_)
         | Event::StepCompleted(_)
@@ -392,6 +396,8 @@ pub fn step_of(event: &Event) -> Option<&StepId> {
         Event::StepBlocked(event) => Some(&event.step_id),
         Event::VoteLapsed(event) => Some(&event.step_id),
         Event::StepQueued(event) => Some(&event.step_id),
+        Event::StepOffered(event) => Some(&event.step_id),
+        Event::StepClaimed(event) => Some(&event.step_id),
         Event::StepStarted(event) => Some(&event.step_id),
         Event::StepAccepted(event) => Some(&event.step_id),
         Event::StepCompleted(event) => Some(&event.step_id),

@@ -16,6 +16,7 @@
 mod domain {
     mod answers;
     mod approvals;
+    mod caller_steps;
     mod callers;
     mod catalogue;
     mod clocks;

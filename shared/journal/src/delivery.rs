@@ -114,7 +114,10 @@ pub const fn triggering_events(service: Service) -> &'static [(Purpose, &'static
                     EventName::RetryRequested,
                 ],
             ),
-            (Purpose::Steps, &[EventName::StepJudged]),
+            (
+                Purpose::Steps,
+                &[EventName::StepJudged, EventName::StepClaimed],
+            ),
             // These events have their own consumers, so that an executor at capacity still receives the votes,
             // cancellations and other events that its executions are waiting for.
             (

@@ -15,7 +15,7 @@ pub mod standing;
 use contracts::{
     facts::{ActorType, StepFacts},
     ids::TaskId,
-    operations::intent::MCP_CHANNEL,
+    operations::intent::{CALLER_CHANNEL, MCP_CHANNEL},
     task::DataLabel,
 };
 use domain::{catalogue::Catalogue, execution::ExecutionState, task::implicit_id};
@@ -28,7 +28,10 @@ impl Engine {
     pub fn task_of(&self, known: &ExecutionState, catalogue: &Catalogue) -> Option<TaskId> {
         let requester = known.requester();
         let is_agent = requester.kind == ActorType::Agent
-            || known.intent.channel_key.as_deref() == Some(MCP_CHANNEL);
+            || matches!(
+                known.intent.channel_key.as_deref(),
+                Some(MCP_CHANNEL | CALLER_CHANNEL)
+            );
         let implicit = (is_agent && self.uses_task && known.rules.track_tasks())
             .then(|| implicit_id(catalogue, &known.workspace, requester.acting_principal()));
         requester.task.map(|it| it.id).or(implicit)

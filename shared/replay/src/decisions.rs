@@ -52,6 +52,7 @@ pub fn derive(
         | Event::StepBlocked(_)
         | Event::VoteLapsed(_)
         | Event::StepQueued(_)
+        | Event::StepOffered(_)
         | Event::StepStarted(_)
         | Event::StepSkipped(_)
         | Event::StepCompensated(_)

@@ -58,6 +58,7 @@ fn recorded_catalogue(event: &Event) -> Option<u64> {
         Event::StepBlocked(event) => Some(event.catalogue),
         Event::VoteLapsed(event) => Some(event.catalogue),
         Event::StepQueued(event) => Some(event.catalogue),
+        Event::StepOffered(event) => Some(event.catalogue),
         Event::StepStarted(event) => Some(event.catalogue),
         Event::StepSkipped(event) => event.catalogue,
         Event::ExecutionStopping(event) => event.catalogue,
@@ -82,7 +83,10 @@ fn candidate_events(
             // An overdue attempt is finished in the same way as a lost one, which `candidate_inputs` already
             // covers.
             overdue: &|_, _| false,
-            has_capacity: &|step, _| matches!(&recorded.event, Event::StepStarted(it) if it.step_id == *step),
+            has_capacity: &|step, _| {
+                matches!(&recorded.event, Event::StepStarted(it) if it.step_id == *step)
+                    || matches!(&recorded.event, Event::StepOffered(_))
+            },
             catalogue,
             token_hash: &|_, _| inputs.token_hash,
         };
@@ -182,7 +186,7 @@ fn step_with_skill<'a>(
 
 impl StepWithSkill<'_> {
     fn finishes_automatically(&self) -> bool {
-        self.skill.entry_point.is_wait_only()
+        self.skill.entry_point.is_wait_only() || self.step.planned.runs_in_caller
     }
 
     fn is_builtin(&self, builtin: Builtin) -> bool {
@@ -327,7 +331,7 @@ pub fn derive_failed(
     let waits = step_with_skill(state, &event.step_id, &catalogue)
         .is_some_and(|used| used.finishes_automatically());
     if waits {
-        // A wait-only step has no worker, so its failure must be an executor decision.
+        // This step has no worker, so its failure must be an executor decision.
         return match found.most_likely {
             Some(event) => Derivation::Decision(event),
             None => Derivation::no_decision(),

@@ -105,6 +105,9 @@ pub fn derive(
         Event::CallerReported(event) => derive_request(state, |execution| {
             intake::report_caller(execution, event.state, &event.by, event.reported_at)
         }),
+        Event::StepClaimed(event) => derive_request(state, |execution| {
+            intake::claim(execution, event.token_hash, &event.by, event.claimed_at)
+        }),
         Event::StepReported(event) => derive_reported(state, event),
         Event::StepResolved(event) => derive_request(state, |execution| {
             let request = ResolutionRequest {
@@ -198,6 +201,7 @@ fn derive_reported(state: &Execution, event: &StepReported) -> Derivation {
                     code: event.error_code.clone(),
                     message: event.error.clone(),
                     retryable: event.retryable.unwrap_or(false),
+                    may_have_been_done: event.may_have_been_done,
                 }),
             },
         };

@@ -221,7 +221,9 @@ const COMMANDS: [&str; 14] = [
 ];
 
 /// Events that no service emits yet, or that the simulation never causes.
-const UNREACHABLE_EVENTS: [EventName; 5] = [
+const UNREACHABLE_EVENTS: [EventName; 7] = [
+    EventName::StepOffered,
+    EventName::StepClaimed,
     EventName::WorkspaceCreated,
     EventName::NoticesSet,
     EventName::NoticeTestRequested,

@@ -219,6 +219,8 @@ fn describe_payload(event: &Event) -> String {
         Event::PrincipalRevoked(e) => format!("{} is revoked", e.principal_id),
         Event::VoteLapsed(e) => format!("the vote of {} on `{}` lapses", e.voter, e.step_id),
         Event::StepQueued(e) => format!("`{}` is queued for {}", e.step_id, e.limit.of),
+        Event::StepOffered(e) => format!("`{}` is offered to its caller", e.step_id),
+        Event::StepClaimed(e) => by(&e.by, format!("claims `{}`", e.step_id)),
         Event::SlotsUpdated(e) => describe_slots(e),
         Event::TaskOpened(e) => by(&e.by, format!("opens the task for {}", e.agent_id)),
         Event::SubtaskOpened(e) => by(&e.by, format!("opens subtask {}", e.number)),

@@ -26,6 +26,9 @@ const NAME_BYTES_MAX: usize = 128;
 
 /// Checks the entry point of the skill `key`.
 pub fn check(text: &str, key: &str) -> Result<(), InvalidEntryPoint> {
+    if text == contracts::manifest::CALLER_ENTRY_POINT {
+        return Ok(());
+    }
     let (scheme, name) = text
         .split_once(':')
         .ok_or_else(|| InvalidEntryPoint::NoScheme(excerpt(text)))?;

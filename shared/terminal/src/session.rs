@@ -160,7 +160,7 @@ impl GlobalArgs {
 
     /// Returns the context file to use: the one specified, the one in the current directory, or the most recently
     /// selected one.
-    fn context_file(&self) -> PathBuf {
+    pub fn context_file(&self) -> PathBuf {
         let default_file = PathBuf::from(DEFAULT_FILE);
         match &self.context {
             Some(named) if named.exists() && !named.is_dir() => named.clone(),

@@ -46,6 +46,8 @@ type Asked<Given> = object extends Given ? [input?: Given, options?: Options] : 
 export declare class ControlPlane {
     #private;
     constructor({ url, token, workspace, patienceMs }?: Settings);
+    /** Returns the URL of an execution in the console. */
+    consoleUrl(executionId: string): string;
     /** Submits an intent and returns its execution ID. */
     submit(text: string, intent?: Intent): Promise<string>;
     /** Waits for an execution to finish. Throws `ExecutionFailed` if it does not complete successfully. */

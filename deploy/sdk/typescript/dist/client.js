@@ -23,6 +23,10 @@ export class ControlPlane {
             throw new ControlPlaneError('NOT_CONFIGURED', `invalid URL \`${this.#url}\`: use http:// or https://`);
         }
     }
+    /** Returns the URL of an execution in the console. */
+    consoleUrl(executionId) {
+        return `${this.#url}/executions/${executionId}`;
+    }
     /** Submits an intent and returns its execution ID. */
     async submit(text, intent = {}) {
         const { draft, playbook, params = {}, mode, idempotencyKey } = intent;
@@ -58,7 +62,8 @@ export class ControlPlane {
     }
     /** Returns the installed actions as tool definitions for a language model. */
     async tools(filter = {}) {
-        return toolsOf(await this.#all('action.list', { text: filter.text, skillKey: filter.skill }));
+        const actions = await this.#all('action.list', { text: filter.text, skillKey: filter.skill });
+        return toolsOf(actions.filter((action) => !action.runsInCaller));
     }
     /** Runs a model's tool call through the control plane and returns the output. */
     async call(tool, given, options = {}) {

@@ -2,5 +2,6 @@
 export type { Outcome } from './client.js';
 export * from './client.js';
 export * from './errors.js';
+export * from './local.js';
 export type * from './operations.js';
 export type { Tool } from './tools.js';

@@ -81,6 +81,11 @@ export class ControlPlane {
     }
   }
 
+  /** Returns the URL of an execution in the console. */
+  consoleUrl(executionId: string): string {
+    return `${this.#url}/executions/${executionId}`;
+  }
+
   /** Submits an intent and returns its execution ID. */
   async submit(text: string, intent: Intent = {}): Promise<string> {
     const { draft, playbook, params = {}, mode, idempotencyKey } = intent;
@@ -115,7 +120,8 @@ export class ControlPlane {
 
   /** Returns the installed actions as tool definitions for a language model. */
   async tools(filter: { text?: string; skill?: string } = {}): Promise<Tool[]> {
-    return toolsOf(await this.#all('action.list', { text: filter.text, skillKey: filter.skill }));
+    const actions = await this.#all('action.list', { text: filter.text, skillKey: filter.skill });
+    return toolsOf(actions.filter((action) => !action.runsInCaller));
   }
 
   /** Runs a model's tool call through the control plane and returns the output. */

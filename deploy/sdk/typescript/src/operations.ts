@@ -158,6 +158,8 @@ export interface ActionSummary {
   output: unknown;
   /** The risk declared by the publisher. Policy may assign a higher risk. */
   risk: DeclaredRisk;
+  /** Present if the action runs in its caller, which must use `call.authorize`. */
+  runsInCaller?: boolean;
   skillKey: string;
   /** The name to use in a draft, such as `support.refunds/refund`. */
   uses: string;
@@ -371,6 +373,100 @@ export interface ApprovalListOutput {
   total: number;
 }
 
+/** A tool's signature. */
+export interface ProposedAction {
+  description?: string;
+  /** The JSON Schema of the tool's arguments. */
+  input: unknown;
+}
+
+/** Tools that an application proposes for installation. It cannot specify their effects or risks. */
+export interface Proposal {
+  actions: Record<string, ProposedAction>;
+}
+
+/**
+ * `controlPlane.call.authorize`: Requests permission to run a tool in the caller's own process. The call becomes a one-
+ * step plan. Run the tool only if the decision is `allowed`, and then send `call.report`.
+ */
+export interface CallAuthorizeInput {
+  action: string;
+  /** The execution of an earlier `pending` response, to continue waiting for it. */
+  executionId?: string;
+  inputs: Record<string, unknown>;
+  /**
+   * The caller's tools. Recorded for an administrator if the action is not installed, or if the installed action has
+   * another schema that rejects the inputs.
+   */
+  proposal?: Proposal;
+  /**
+   * Whether to evaluate the call even if an identical one is running or has an unknown outcome. This is always the case
+   * for reads.
+   */
+  repeat?: boolean;
+  /** A skill with the entry point `caller`. */
+  skillKey: string;
+  /**
+   * A random string that identifies this call. Use a new one for each call, and the same one when you repeat the
+   * request.
+   */
+  token: string;
+  /** How long to wait for an approver, a hold or a concurrency limit. Defaults to 0. */
+  waitMs?: number;
+}
+
+/** What the caller must do with a call. */
+export type CallDecision = "allowed" | "pending" | "denied" | "unknown" | "completed";
+
+export interface CallAuthorizeOutput {
+  decision: CallDecision;
+  executionId: string;
+  /** If `allowed`: the inputs to run the tool with. An approver may have corrected them. */
+  inputs?: unknown;
+  /** If `completed`: the output that an operator recorded. */
+  output?: unknown;
+  /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
+  position?: string;
+  /** Why the tool must not run now. */
+  reason?: string;
+  /** If `allowed`: the time at which a missing report becomes an unknown outcome. */
+  reportBy?: string;
+}
+
+/** The reported outcome of an asynchronous step. */
+export type ReportedOutcome = "completed" | "failed";
+
+/**
+ * `controlPlane.call.report`: Reports the result of a call that `call.authorize` allowed. Only the first report is
+ * used.
+ */
+export interface CallReportInput {
+  /** A human-readable error message for a failed call. */
+  error?: string;
+  /** A stable error code for a failed call. */
+  errorCode?: string;
+  executionId: string;
+  /** For a failed call: `false` if it certainly had no effect, which releases its budget. Defaults to `true`. */
+  mayHaveBeenDone?: boolean;
+  outcome: ReportedOutcome;
+  /** The output of a completed call. */
+  output?: unknown;
+  /** The token that the call was authorized with. */
+  token: string;
+}
+
+/** The status of an execution. */
+export type Status =
+  "received" | "awaiting_draft" | "drafted" | "compiled" | "verified" | "running" | "paused" | "stopping" |
+  "completed" | "failed" | "rejected" | "blocked" | "corrupt";
+
+export interface CallReportOutput {
+  executionId: string;
+  /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
+  position?: string;
+  status: Status;
+}
+
 /**
  * `controlPlane.event.list`: Lists the workspace's events exactly as stored, including archived events and the shared
  * skills, policies and holds of the `global` workspace. Catalog events come first, and each stream's events are in log
@@ -525,11 +621,6 @@ export interface ExecutionAbortInput {
   reason?: string;
   runId: string;
 }
-
-/** The status of an execution. */
-export type Status =
-  "received" | "awaiting_draft" | "drafted" | "compiled" | "verified" | "running" | "paused" | "stopping" |
-  "completed" | "failed" | "rejected" | "blocked" | "corrupt";
 
 export interface ExecutionAbortOutput {
   abortedAt: string;
@@ -873,6 +964,8 @@ export interface StepSummary {
   attempts: number;
   /** The name of the signal that the step is waiting for, if any. */
   awaitedSignal?: string;
+  /** Present while the step is waiting for its caller to claim it, until `dueAt`. */
+  awaitsCaller?: boolean;
   /** Present while the step is waiting for a tool that is unreachable or rate-limited. */
   awaitsTool?: boolean;
   /**
@@ -941,7 +1034,8 @@ export interface StepSummary {
 
 /** An external condition that an execution is waiting for. */
 export type WaitingFor =
-  "draft" | "start" | "approval" | "resume" | "retry" | "completion" | "time" | "hold" | "signal" | "capacity";
+  "draft" | "start" | "approval" | "resume" | "retry" | "completion" | "time" | "hold" | "signal" | "capacity" |
+  "caller";
 
 /** The current state of an execution, derived from its events. */
 export interface ExecutionRecord {
@@ -1013,7 +1107,8 @@ export interface ExecutionRecord {
 /** The state that an explanation describes. The values that most need attention are listed first. */
 export type Standing =
   "corrupt" | "failed" | "rejected" | "completed" | "stopping" | "paused" | "observed" | "in_doubt" | "held" |
-  "approval" | "draft" | "start" | "worker" | "capacity" | "completion" | "retry" | "time" | "resolved" | "working";
+  "approval" | "draft" | "start" | "worker" | "capacity" | "caller" | "completion" | "retry" | "time" | "resolved" |
+  "working";
 
 /** A one-sentence explanation of an execution's state. */
 export interface Explained {
@@ -1410,9 +1505,6 @@ export interface ExecutionStartOutput {
   status: Status;
 }
 
-/** The reported outcome of an asynchronous step. */
-export type ReportedOutcome = "completed" | "failed";
-
 /**
  * `controlPlane.execution.step.report`: Reports the result of a step that its skill accepted for asynchronous
  * completion. Only the first report for an attempt is used.
@@ -1599,7 +1691,7 @@ export interface IncidentResolveOutput {
 }
 
 /** When a request returns the execution of an earlier identical request instead of creating a new one. */
-export type Join = "always" | "if_approval_required";
+export type Join = "always" | "if_approval_required" | "if_not_started";
 
 /** `controlPlane.intent.submit`: Submits an intent, which creates an execution. */
 export interface IntentSubmitInput {
@@ -2533,7 +2625,7 @@ export interface ManifestSignature {
 }
 
 export interface ManifestSkill {
-  /** The entry point that runs the skill: `nats:<name>` or `builtin:<name>`. */
+  /** The entry point that runs the skill: `nats:<name>`, `caller` or `builtin:<name>`. */
   entryPoint: string;
   key: string;
   version: string;
@@ -3026,6 +3118,8 @@ export interface Operations {
   "access.list": { input: AccessListInput; output: AccessListOutput };
   "action.list": { input: ActionListInput; output: ActionListOutput };
   "approval.list": { input: ApprovalListInput; output: ApprovalListOutput };
+  "call.authorize": { input: CallAuthorizeInput; output: CallAuthorizeOutput };
+  "call.report": { input: CallReportInput; output: CallReportOutput };
   "event.list": { input: EventListInput; output: EventListOutput };
   "evidence.checkpoint": { input: EvidenceCheckpointInput; output: EvidenceCheckpointOutput };
   "evidence.get": { input: EvidenceGetInput; output: EvidenceGetOutput };

@@ -112,6 +112,7 @@ export interface StepState {
   hold?: Hold | undefined;
   /** The concurrency limit whose slots are all taken. */
   queuedFor?: ConcurrencyLimit | undefined;
+  awaitsCaller?: boolean | undefined;
   resolved?: StepResolution | undefined;
   /** The latest correction of the inputs. */
   corrected?: { by: string; at: number; reason?: string | undefined } | undefined;
@@ -413,8 +414,12 @@ function applyToStep(state: State, step: StepState, entry: HistoryEvent) {
       if (step.status === 'permitted') step.status = 'pending';
       return;
     case 'execution.step.queued':
-      step.hold = undefined;
+      clearDelay(step);
       step.queuedFor = data.limit as unknown as ConcurrencyLimit;
+      return;
+    case 'execution.step.offered':
+      clearDelay(step);
+      step.awaitsCaller = true;
       return;
     case 'execution.step.started':
       endSpan(step, at);
@@ -553,14 +558,16 @@ function highestTier({ steps }: State): RiskTier | undefined {
 function hold(state: State, held: readonly HeldSteps[]) {
   for (const step of state.steps.values()) step.hold = undefined;
   for (const { hold, steps } of held) {
-    for (const id of steps) Object.assign(stepOf(state, id), { hold, queuedFor: undefined });
+    for (const id of steps)
+      Object.assign(stepOf(state, id), { hold, queuedFor: undefined, awaitsCaller: undefined });
   }
 }
 
-/** Forgets the hold or concurrency limit that the step was waiting for. */
+/** Forgets the hold, concurrency limit or caller that the step was waiting for. */
 function clearDelay(step: StepState) {
   step.hold = undefined;
   step.queuedFor = undefined;
+  step.awaitsCaller = undefined;
 }
 
 function endSpan(step: StepState, at: number) {
@@ -630,6 +637,7 @@ export function stateOfRecord(record: ExecutionRecord): State {
       status: summary.status,
       attempts: summary.attempts,
       queuedFor: summary.queued?.limit,
+      awaitsCaller: summary.awaitsCaller ?? undefined,
       error: summary.errorCode
         ? { code: summary.errorCode, message: summary.errorMessage ?? undefined }
         : undefined,

@@ -30,6 +30,7 @@ const FAILURE_LABELS: Record<string, StatusLabel> = {
   POLICY_BLOCKED: { tone: 'refused', label: 'Blocked by policy' },
 };
 
+const AWAITING_CALLER: StatusLabel = { tone: 'active', label: 'Awaiting caller' };
 const QUEUED: StatusLabel = { tone: 'held', label: 'Queued' };
 
 export function statusLabel(
@@ -54,6 +55,7 @@ export function statusLabel(
       if (waitsFor.includes('approval')) return { tone: 'person', label: 'Awaiting approval' };
       if (waitsFor.includes('hold')) return { tone: 'held', label: 'On hold' };
       if (waitsFor.includes('capacity')) return QUEUED;
+      if (waitsFor.includes('caller')) return AWAITING_CALLER;
       if (waitsFor.includes('signal')) return { tone: 'active', label: 'Awaiting signal' };
       if (waitsFor.includes('retry')) return { tone: 'held', label: 'Retry scheduled' };
       if (waitsFor.includes('completion')) return { tone: 'active', label: 'Awaiting worker' };
@@ -94,13 +96,14 @@ const STEPS: Record<StepStatus, StatusLabel> = {
 };
 
 export function stepLabel(
-  step: Pick<StepState, 'status' | 'queuedFor'> & {
+  step: Pick<StepState, 'status' | 'queuedFor' | 'awaitsCaller'> & {
     skippedBecause?: string | null | undefined;
     castVotes?: CastVote[];
     awaitedSignal?: string | null | undefined;
   },
 ): StatusLabel {
   if (step.queuedFor) return QUEUED;
+  if (step.awaitsCaller) return AWAITING_CALLER;
   if (step.awaitedSignal && step.status === 'waiting') return { tone: 'active', label: 'Awaiting signal' };
   if (step.status === 'skipped' && step.skippedBecause) return { tone: 'idle', label: 'Skipped' };
   if (step.status === 'failed' && step.castVotes?.some((vote) => !vote.isApproval)) {
@@ -117,6 +120,7 @@ export function stateLabel(state: State): StatusLabel {
   else if (steps.some((step) => step.status === 'started')) waitingFor.length = 0;
   else if (steps.some((step) => step.hold)) waitingFor.push('hold');
   else if (steps.some((step) => step.queuedFor)) waitingFor.push('capacity');
+  else if (steps.some((step) => step.awaitsCaller)) waitingFor.push('caller');
   else if (steps.some((step) => step.status === 'retry_wait')) waitingFor.push('retry');
   else if (steps.some((step) => step.awaitedSignal)) waitingFor.push('signal');
   else if (steps.some((step) => step.status === 'waiting')) waitingFor.push('completion');
@@ -258,6 +262,7 @@ function running(steps: StepState[], now: number, elapsed: (at: number, prefix?:
   }
   const limit = steps.find((step) => step.queuedFor)?.queuedFor;
   if (limit) return `Queued for ${limit.of}, which has a concurrency limit of ${limit.max}`;
+  if (steps.some((step) => step.awaitsCaller)) return 'Allowed, and waiting for the agent to run it';
   const retry = steps.find((step) => step.status === 'retry_wait');
   if (retry) {
     const soon =
@@ -382,6 +387,10 @@ export function describeEvent({ event, data, actorId }: HistoryEvent): string {
       return `A vote lapsed: ${String(data.approver ?? data.voter)} ${data.cause === 'revoked' ? 'was revoked' : 'is no longer eligible'}`;
     case 'execution.step.queued':
       return `Queued for ${describeLimit(data.limit)}`;
+    case 'execution.step.offered':
+      return 'Offered to its caller';
+    case 'execution.step.claimed':
+      return 'claimed the step';
     case 'execution.step.started':
       return data.takeover ? `Taken over, ${attempt}` : `Started, ${attempt}`;
     case 'execution.step.accepted':

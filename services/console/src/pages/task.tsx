@@ -27,13 +27,13 @@ export function Task({ id }: { id: string }) {
   return (
     <>
       <Summary task={task} />
-      <ul class="incidents">
+      <ul class="incidents task">
         {task.standingApprovals.map((approval) => (
           <Standing key={approval.id} taskId={id} approval={approval} refresh={reload} />
         ))}
       </ul>
       {nextCursor && <a href={withQuery(url, { cursor: nextCursor })}>Show earlier calls</a>}
-      <ol class="incidents" aria-label="Calls">
+      <ol class="incidents task" aria-label="Calls">
         {[...timeline].reverse().map((execution) => (
           <Calls key={execution.executionId} execution={execution} />
         ))}

@@ -12,6 +12,7 @@ const TONES: Record<string, Tone> = {
   paused: 'held',
   held: 'held',
   capacity: 'held',
+  caller: 'active',
   worker: 'failed',
   retry: 'held',
   time: 'held',

@@ -1,9 +1,7 @@
 //! `policy activate|simulate|check|explain|list|get|default`
 //!
-//! * [`files`]: reads and writes bundle files
 //! * [`simulate`]: evaluates past executions against a bundle
 
-mod files;
 mod simulate;
 
 use std::path::{Path, PathBuf};
@@ -110,7 +108,9 @@ pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
             Ok(())
         }
         Command::Simulate(args) => simulate::run(args, global).await,
-        Command::Check { bundle, strict } => check(global, &files::read(&bundle)?, strict).await,
+        Command::Check { bundle, strict } => {
+            check(global, &crate::bundle_files::read(&bundle)?, strict).await
+        }
         Command::Explain {
             execution,
             step,
@@ -131,7 +131,7 @@ pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
             let session = global.session("admin")?;
             let output = policy(&session.api, hash, at_least).await?;
             if let Some(directory) = write {
-                return files::write(global, &directory, &output.bundle);
+                return crate::bundle_files::write(global, &directory, &output.bundle);
             }
             let screen = session.screen;
             screen.print_result(&output, || {
@@ -155,7 +155,7 @@ async fn load_bundle(api: &Api, name: &str) -> Result<Bundle, Failure> {
     let path = Path::new(name);
     match name.parse() {
         Ok(hash) if !path.exists() => Ok(policy(api, Some(hash), None).await?.bundle),
-        Ok(_) | Err(_) => files::read(path),
+        Ok(_) | Err(_) => crate::bundle_files::read(path),
     }
 }
 
@@ -274,7 +274,7 @@ fn default(global: &GlobalArgs, write: Option<&Path>) -> Result<(), Failure> {
         bundle.trust = ops::keys::load_trust(&keys)?;
     }
     if let Some(directory) = write {
-        return files::write(global, directory, &bundle);
+        return crate::bundle_files::write(global, directory, &bundle);
     }
     global
         .screen()

@@ -129,7 +129,7 @@ pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
             out,
             expires,
         } => signing::sign(global, &manifest, key, out.as_deref(), expires),
-        Command::Import(command) => import::run(command, global).await,
+        Command::Import(command) => Box::pin(import::run(command, global)).await,
         Command::Verify(signed) => verify(global, &signed).await,
         Command::Install { signed, lower } => {
             let session = global.session("admin")?;

@@ -294,6 +294,20 @@ impl Desk {
                 let submitted = self.send(&Self::post("/v1/intent.submit", &intent)).await;
                 BTreeMap::from([(EXECUTION, text(&submitted.2["executionId"]))])
             }
+            "call.report" => {
+                let mut manifest = examples::input(OperationName::SkillInstall)["manifest"].take();
+                manifest["skill"] =
+                    json!({ "key": "acme.tools", "version": "1.0.0", "entryPoint": "caller" });
+                manifest["metadata"]["actions"] = json!({
+                    "lookup": { "input": { "type": "object" }, "output": {}, "effect": "read", "risk": "low" },
+                });
+                self.world.install_skill(&manifest);
+                let call = Self::post(
+                    "/v1/call.authorize",
+                    &examples::input(OperationName::CallAuthorize).into(),
+                );
+                BTreeMap::from([(EXECUTION, text(&self.send(&call).await.2["executionId"]))])
+            }
             "execution.step.report" => self.called().await,
             "execution.resume" => {
                 let real = self.submit(WAITS, &[], "running").await;

@@ -69,6 +69,11 @@ async fn the_enforced_bounds_match_the_published_schemas() {
                 if let Some(workspace) = input.get_mut("workspaceId") {
                     *workspace = json!("demo");
                 }
+                if operation == OperationName::CallReport {
+                    // Only a failure can have an error.
+                    input.remove("output");
+                    input.insert("outcome".to_owned(), json!("failed"));
+                }
                 input.insert(member.clone(), probe.clone());
                 let input = json!(input);
                 let path = format!("/{member}");

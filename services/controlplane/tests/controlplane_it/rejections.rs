@@ -87,6 +87,16 @@ pub fn refused(shown: &Shown, operation: OperationName) -> (Request, Code) {
             let request = Request::of("submitter", input).typed(&words);
             (request, Code::ExecutionNotFound)
         }
+        OperationName::CallAuthorize => {
+            let mut input = crate::stage::local_call();
+            input["executionId"] = json!(NOBODY);
+            (Request::of("submitter", input), Code::ExecutionNotFound)
+        }
+        OperationName::CallReport => {
+            let input =
+                json!({ "executionId": NOBODY, "token": "0".repeat(64), "outcome": "completed" });
+            (Request::of("submitter", input), Code::ExecutionNotFound)
+        }
         OperationName::ExecutionCallerReport => {
             let input = json!({ "executionId": NOBODY, "state": "collected" });
             (Request::of("submitter", input), Code::ExecutionNotFound)

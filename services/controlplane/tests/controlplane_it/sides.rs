@@ -279,6 +279,11 @@ pub fn requests_for(side: &Side, about: &Ids, own: &Ids) -> Vec<(&'static str, O
             Op::ExecutionShutdown,
             json!({ "runId": run, "shutdownBy": admin }),
         ),
+        (Op::CallAuthorize, of_execution(crate::stage::local_call())),
+        (
+            Op::CallReport,
+            of_execution(json!({ "token": "0".repeat(64), "outcome": "completed" })),
+        ),
         (Op::StepReport, of_step(report)),
         (Op::ExecutionCancelMany, by_ids()),
         (Op::ExecutionPauseMany, by_ids()),
@@ -313,6 +318,8 @@ fn role(operation: Op) -> &'static str {
         | Op::ExecutionCancel
         | Op::ExecutionSignal
         | Op::ExecutionComment
+        | Op::CallAuthorize
+        | Op::CallReport
         | Op::ExecutionCallerReport => "submitter",
         Op::ApprovalList | Op::ExecutionApprove | Op::ExecutionReject | Op::ExecutionCorrect => {
             "approver"

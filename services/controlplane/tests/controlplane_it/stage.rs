@@ -27,6 +27,7 @@ const SIGNER: [u8; 32] = [7; 32];
 
 /// The skill that the worker serves. The bundle trusts its publisher.
 pub const SKILL: &str = "test.desk";
+const LOCAL_SKILL: &str = "test.local";
 const PUBLISHER: &str = "test";
 const PROVENANCE: &str = "ci:test/desk";
 
@@ -269,6 +270,17 @@ impl Stage {
         self.report(&self.run_draft(&desk("later"), accepted).await)
     }
 
+    /// Installs the skill that [`local_call`] uses.
+    pub async fn install_local_tools(&self) {
+        let mut local = manifest("1.0.0");
+        LOCAL_SKILL.clone_into(&mut local.skill.key);
+        "caller".clone_into(&mut local.skill.entry_point);
+        let signed = sign(&local, &keygen(SIGNER), Validity::default()).unwrap();
+        self.plane
+            .admin(OperationName::SkillInstall, &installation(&signed))
+            .await;
+    }
+
     /// Returns a success report for the last attempt that the worker received.
     pub fn report(&self, execution: &str) -> Value {
         let token = self.tokens.lock().unwrap()[execution].clone();
@@ -416,4 +428,10 @@ pub fn installation(manifest: &SkillManifest) -> Value {
         "artifactDigest": manifest.artifact.digest,
         "manifest": manifest,
     })
+}
+
+/// Returns a `call.authorize` request for a read.
+#[must_use]
+pub fn local_call() -> Value {
+    json!({ "skillKey": LOCAL_SKILL, "action": "later", "inputs": {}, "token": client::secrets::random_secret() })
 }

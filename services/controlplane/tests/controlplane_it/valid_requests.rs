@@ -112,6 +112,20 @@ pub async fn valid(
             let words = ["execution", "comment", &execution, "it is urgent"];
             Request::of("submitter", input).typed(&words)
         }
+        OperationName::CallAuthorize => {
+            stage.install_local_tools().await;
+            Request::of("submitter", crate::stage::local_call())
+        }
+        OperationName::CallReport => {
+            stage.install_local_tools().await;
+            let call = crate::stage::local_call();
+            let allowed = stage
+                .plane
+                .ask("submitter", OperationName::CallAuthorize, &call)
+                .await;
+            let input = json!({ "executionId": allowed.text("executionId"), "token": call["token"], "outcome": "completed" });
+            Request::of("submitter", input)
+        }
         OperationName::ExecutionCallerReport => {
             let execution = stage.blocked(None).await.execution;
             let input = json!({ "executionId": execution, "state": "disconnected" });

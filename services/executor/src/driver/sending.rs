@@ -30,7 +30,7 @@ pub(super) struct Start {
 /// The action to take after a `StepStarted` event has been stored.
 enum Effect {
     Call(Box<Call>),
-    /// Nothing is sent, because the step only waits for a timer or a signal.
+    /// Nothing is sent, because the step only waits for a timer or a signal, or runs in its caller.
     None,
     Undispatchable(&'static str),
 }
@@ -98,7 +98,7 @@ impl Driver<'_> {
             .valid_state()
             .and_then(|state| state.run());
         let step = run.and_then(|run| run.evaluated.compiled.plan.step(&started.step_id));
-        step.is_some_and(steps::is_wait_only)
+        step.is_some_and(steps::needs_no_call)
     }
 
     /// Returns `true` if the execution has not been stopped, or if the step is a compensation step.
@@ -189,7 +189,7 @@ impl Driver<'_> {
             return Effect::Undispatchable("the step is not in the plan");
         };
         let skill = catalogue.skill(&state.workspace, &step.uses);
-        if skill.is_some_and(|skill| skill.entry_point.is_wait_only()) {
+        if step.runs_in_caller || skill.is_some_and(|skill| skill.entry_point.is_wait_only()) {
             return Effect::None;
         }
         // These are the same inputs that were evaluated when the step was allowed to start.

@@ -112,7 +112,7 @@ async fn check_workers<'c>(
         .iter()
         .filter_map(|available| match &available.skill.entry_point {
             EntryPoint::Nats(name) => Some(name.as_str()),
-            EntryPoint::Builtin(_) => None,
+            EntryPoint::Builtin(_) | EntryPoint::Caller => None,
         })
         .collect();
     let checks = names.into_iter().map(async |name| {
@@ -163,8 +163,9 @@ impl AvailableAction<'_> {
             description: action.description.clone(),
             mcp: action.mcp.clone(),
             visible: (!action.visible.is_empty()).then(|| action.visible.keys().cloned().collect()),
+            runs_in_caller: (self.skill.entry_point == EntryPoint::Caller).then_some(true),
             is_served: match &self.skill.entry_point {
-                EntryPoint::Builtin(_) => Some(true),
+                EntryPoint::Builtin(_) | EntryPoint::Caller => Some(true),
                 EntryPoint::Nats(name) => connected.get(name.as_str()).copied().flatten(),
             },
         }

@@ -22,6 +22,11 @@ impl ContextStore {
         self.0.join("contexts").join(format!("{name}.json"))
     }
 
+    /// Returns the directory in which hooks keep the state of their sessions.
+    pub fn hook_sessions(&self) -> PathBuf {
+        self.0.join("hook-sessions")
+    }
+
     pub fn contains(&self, file: &Path) -> bool {
         file.starts_with(self.0.join("contexts"))
     }

@@ -93,6 +93,20 @@ payload! {
         catalogue: u64,
     }
 
+    /// A step that runs in its caller is allowed to start, and is waiting for the caller to claim it.
+    StepOffered {
+        execution_id: ExecutionId,
+        run_id: RunId,
+        step_id: StepId,
+        offered_at: Timestamp,
+        /// The time at which the execution fails if the step has not been claimed.
+        expires_at: Timestamp,
+        /// The time until which the step keeps its turn in the queue of a concurrency limit.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        turn_until: Option<Timestamp>,
+        catalogue: u64,
+    }
+
     /// The slots of a concurrency limit changed hands. A slot is taken before the step's start event is stored.
     SlotsUpdated {
         limit: ConcurrencyLimit,

@@ -113,6 +113,19 @@ payload! {
         rejected_at: Timestamp,
     }
 
+    /// The requester is ready to run an offered step. It may do so only after the step has started under this claim.
+    StepClaimed {
+        execution_id: ExecutionId,
+        run_id: RunId,
+        step_id: StepId,
+        /// The hash of the token that the requester will report the result with.
+        token_hash: Digest,
+        by: Actor,
+        claimed_at: Timestamp,
+        /// The time after which the step cannot start under this claim.
+        expires_at: Timestamp,
+    }
+
     /// The result of an asynchronous step was reported.
     StepReported {
         execution_id: ExecutionId,
@@ -130,6 +143,9 @@ payload! {
         /// Whether a retry may succeed.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         retryable: Option<bool>,
+        /// Whether a step that failed may still have taken effect.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        may_have_been_done: bool,
         #[serde(default, skip_serializing_if = "Option::is_none")]
         by: Option<Actor>,
         reported_at: Timestamp,

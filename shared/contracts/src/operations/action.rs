@@ -59,6 +59,8 @@ message! {
         description: String,
         /// Whether a worker is currently connected for the action. Omitted if the broker does not report this.
         is_served: bool,
+        /// Present if the action runs in its caller, which must use `call.authorize`.
+        runs_in_caller: bool,
         /// The names of the inputs that policies can read.
         visible: BTreeSet<String>,
         /// Present if the action was imported from an MCP server.

@@ -63,6 +63,8 @@ pub enum Standing {
     Worker,
     /// A step is waiting for a free slot of a concurrency limit.
     Capacity,
+    /// A step is waiting for its caller, which runs the step itself.
+    Caller,
     /// The execution is waiting for the result of an asynchronous step.
     Completion,
     /// A step will be retried later.

@@ -63,7 +63,13 @@ pub enum Join {
     /// Return the earlier execution only if it requires approval. Use this for reads, whose results must be
     /// current.
     IfApprovalRequired,
+    /// Return the earlier execution only if none of its steps has started. Use this if every request should have
+    /// its own effect, but a repeated one should find its pending approval.
+    IfNotStarted,
 }
 
 /// The `channelKey` of the intents that agents submit over MCP.
 pub const MCP_CHANNEL: &str = "mcp";
+
+/// The `channelKey` of the intents that `call.authorize` submits.
+pub const CALLER_CHANNEL: &str = "caller";

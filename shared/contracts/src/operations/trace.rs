@@ -140,6 +140,8 @@ impl Stage {
             | EventName::StepCorrected
             | EventName::StepReopened
             | EventName::StepQueued
+            | EventName::StepOffered
+            | EventName::StepClaimed
             | EventName::StepStarted
             | EventName::StepAccepted
             | EventName::StepCompleted

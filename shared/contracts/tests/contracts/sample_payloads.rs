@@ -94,6 +94,13 @@ fn fields(event: EventName) -> Value {
         | EventName::PrincipalChanged
         | EventName::PrincipalTokensChanged
         | EventName::PrincipalRevoked => principals(event),
+        EventName::StepOffered => {
+            of_step(json!({ "offeredAt": AT, "expiresAt": AT, "turnUntil": AT, "catalogue": 17 }))
+        }
+        EventName::StepClaimed => of_step(json!({
+            "tokenHash": "fcde2b2edba56bf408601fb721fe9b5c338d10ee429ea04fae5511b68fbf8fb9", "by": ada(),
+            "claimedAt": AT, "expiresAt": AT,
+        })),
         EventName::StepQueued => of_step(json!({
             "limit": { "of": "support.desk", "max": 2 }, "queuedAt": AT, "catalogue": 17,
         })),
@@ -248,6 +255,7 @@ fn requests(event: EventName) -> Value {
             "error": "the bank refused",
             "errorCode": "CARD_DECLINED",
             "retryable": true,
+            "mayHaveBeenDone": true,
             "by": ada(),
             "reportedAt": AT,
         })),

@@ -163,8 +163,11 @@ impl Outcome {
                     .to_owned(),
                 message: report.error.clone(),
                 retryable: report.retryable.unwrap_or(false),
-                // A reported failure means that the effect did not happen.
-                outcome: EffectOutcome::NotDone,
+                outcome: if report.may_have_been_done {
+                    EffectOutcome::Unknown
+                } else {
+                    EffectOutcome::NotDone
+                },
                 unsent: false,
                 unavailable: None,
                 native: None,

@@ -4,11 +4,13 @@
 //! * `legal`: shared legality checks
 //! * [`planning`]: drafts, plans and plan verdicts
 //! * [`steps`]: the steps of a run
+//! * [`offers`]: steps that wait for their caller
 //! * [`votes`]: approval requests and votes
 //! * [`interventions`]: resolutions, corrections and retries
 
 mod interventions;
 mod legal;
+mod offers;
 mod planning;
 mod steps;
 mod votes;
@@ -149,6 +151,8 @@ fn apply(known: &mut ExecutionState, recorded: &RecordedEvent) -> FoldResult {
         Event::ExecutionRejected(event) => votes::rejected(known, recorded, event),
         Event::VoteLapsed(event) => votes::vote_lapsed(known, event),
         Event::StepQueued(event) => steps::queued(known, event),
+        Event::StepOffered(event) => offers::offered(known, event),
+        Event::StepClaimed(event) => offers::claimed(known, event),
         Event::StepStarted(event) => steps::started(known, recorded, event),
         Event::StepAccepted(event) => steps::accepted(known, event),
         Event::StepReported(event) => steps::reported(known, event),

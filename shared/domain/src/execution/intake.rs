@@ -3,6 +3,7 @@
 //!
 //! * `submission`: submitting an intent
 //! * `caller`: duplicate requests, and whether the requester is still waiting
+//! * `calls`: claiming a step that runs in its caller, and whether the caller may run it
 //! * `control`: cancelling an execution, and pausing, resuming and retrying a run
 //! * `corrections`: changing the inputs of steps, and rerunning them
 //! * `drafts`: submitting a draft, and requesting the plan
@@ -13,6 +14,7 @@
 //! * `rejection`: the reasons for rejecting a request
 
 mod caller;
+mod calls;
 mod control;
 mod corrections;
 mod drafts;
@@ -37,7 +39,8 @@ use contracts::{
 use self::rejection::check_open;
 pub(crate) use self::submission::derive_uuid;
 pub use self::{
-    caller::{JOIN_WINDOW_MS, is_joinable, repetition_id, report_caller},
+    caller::{JOIN_WINDOW_MS, check_requester, is_joinable, repetition_id, report_caller},
+    calls::{CLAIM_MS, CallProgress, call_progress, caller_step, claim},
     control::{
         RESTORE_ACTOR, Retry, cancel, cancel_run, last_run, pause, resume, retried_compensations,
         retry, retry_from, retry_in_bulk, unresolved_steps,

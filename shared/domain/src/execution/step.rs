@@ -8,8 +8,10 @@ use contracts::{
     canonical::Digest,
     concurrency::Queued,
     events::{
-        executor::{EffectOutcome, StepBlocked, StepFailed, VoteLapsed},
-        intake::{ReportedOutcome, Resolution, StepCorrected, StepReported, StepResolved},
+        executor::{EffectOutcome, StepBlocked, StepFailed, StepOffered, VoteLapsed},
+        intake::{
+            ReportedOutcome, Resolution, StepClaimed, StepCorrected, StepReported, StepResolved,
+        },
         verifier::StepJudged,
     },
     facts::{Actor, ApprovalRule},
@@ -40,6 +42,7 @@ pub const CALL_LOST: &str = "CALL_LOST";
 /// Like [`CALL_LOST`], for an attempt in a run that is stopping.
 pub const ABANDONED: &str = "ABANDONED";
 
+#[expect(clippy::struct_excessive_bools, reason = "the flags are independent")]
 #[derive(Debug, Clone, PartialEq)]
 pub struct Step {
     pub state: StepState,
@@ -109,10 +112,29 @@ pub struct Step {
     pub held: Option<Arc<Hold>>,
     /// Set if the step had to wait for a concurrency limit at the executor's last check.
     pub queued: Option<Queued>,
+    /// Set from when the step is offered to its caller until it starts, or has to wait for something else.
+    pub offer: Option<Offer>,
+    /// Whether a known outcome was reported for the last attempt, even if the report has since been processed.
+    pub was_reported: bool,
     /// The last resolution of the step.
     pub resolved: Option<Arc<StepResolved>>,
     /// Set if `resolved` was recorded during a rollback.
     pub resolved_during: Option<Rollback>,
+}
+
+/// The offer of a step to its caller.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Offer {
+    pub offered: Arc<StepOffered>,
+    /// The last claim, which may have expired.
+    pub claim: Option<Arc<StepClaimed>>,
+}
+
+impl Offer {
+    /// Returns the claim that the step can start under.
+    pub fn valid_claim(&self, now: Timestamp) -> Option<&StepClaimed> {
+        self.claim.as_deref().filter(|it| now < it.expires_at)
+    }
 }
 
 /// The rollback during which a step was resolved.
@@ -337,6 +359,8 @@ impl Step {
             awaits_worker_since: None,
             held: None,
             queued: None,
+            offer: None,
+            was_reported: false,
             resolved: None,
             resolved_during: None,
         }
@@ -364,6 +388,11 @@ impl Step {
     /// Returns the concurrency limit that the step is waiting for.
     pub fn awaited_slot(&self) -> Option<&Queued> {
         self.queued.as_ref().filter(|_| self.is_waiting_to_start())
+    }
+
+    /// Returns the offer that the step's caller can claim.
+    pub fn open_offer(&self) -> Option<&Offer> {
+        self.offer.as_ref().filter(|_| self.is_waiting_to_start())
     }
 
     /// Returns whether the step is waiting for a hold or a slot, in which case its own retry time has passed.

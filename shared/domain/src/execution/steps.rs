@@ -3,12 +3,14 @@
 //! * [`permission`]: whether policy and approvers allow the step to start
 //! * [`in_flight`]: what happens to an attempt that has started
 //! * [`lapsing`]: whether a vote no longer counts
+//! * [`offering`]: whether the step waits for its caller
 //! * [`queueing`]: whether the step waits for a concurrency limit
 //! * [`skipping`]: whether the step is skipped
 //! * [`warnings`]: the warnings shown to its approvers
 
 mod in_flight;
 mod lapsing;
+mod offering;
 mod permission;
 mod queueing;
 mod skipping;
@@ -46,6 +48,7 @@ use self::{
 };
 pub(super) use self::{
     in_flight::finish_while_stopping,
+    offering::offer_due_at,
     permission::{asks_people, leave},
     skipping::missed,
 };
@@ -100,6 +103,9 @@ pub(super) fn next_transition(
         && let Some(event) = lapsing::lapse_event(known, run, &step.id, state, context)
     {
         return Transition::Advance(event);
+    }
+    if let Some(reason) = offering::check_expiry(step, state, context.now) {
+        return Transition::Stop(reason);
     }
     match &state.state {
         StepState::Started(attempt) => drive_in_flight(known, run, step, attempt, context),
@@ -258,8 +264,9 @@ fn try_start(
         }
         .into(),
         Permission::Granted => {
-            return queueing::wait_for_slot(known, run, step, state, context).unwrap_or_else(
-                || {
+            return queueing::wait_for_slot(known, run, step, state, context)
+                .or_else(|| offering::wait_for_caller(known, run, step, state, context))
+                .unwrap_or_else(|| {
                     Transition::Advance(started(
                         known,
                         run,
@@ -269,8 +276,7 @@ fn try_start(
                         &read,
                         context,
                     ))
-                },
-            );
+                });
         }
         Permission::NeedsApproval { rule, reason } => StepBlocked {
             execution_id: known.id,
@@ -356,6 +362,7 @@ fn started(
     read: &CatalogueReadSet,
     context: &Context<'_>,
 ) -> Event {
+    let claim = state.offer.as_ref().and_then(|it| it.claim.as_ref());
     let attempt = state.attempts + 1;
     StepStarted {
         execution_id: known.id,
@@ -368,7 +375,10 @@ fn started(
         idempotency_key: known.effective_for(step).idempotency_key(),
         pin: step.uses.clone(),
         inputs_digest,
-        token_hash: (context.token_hash)(&step.id, attempt),
+        token_hash: claim.map_or_else(
+            || (context.token_hash)(&step.id, attempt),
+            |it| it.token_hash,
+        ),
         timeout_at: context.now.plus_ms(step.timeout_ms),
         catalogue: context.catalogue.sequence(),
         facts_digest: read.digest(),
@@ -406,6 +416,11 @@ pub fn wait_ends_at(
 /// Comparing skill keys is enough, because the `core.wait` and `core.signal` keys are reserved.
 pub fn is_wait_only(step: &PlanStep) -> bool {
     step.uses.key.as_str() == "core.wait" || awaits_signal(step)
+}
+
+/// Returns whether the executor sends no call for a step, so that no executor owns its attempts.
+pub fn needs_no_call(step: &PlanStep) -> bool {
+    is_wait_only(step) || step.runs_in_caller
 }
 
 pub fn awaits_signal(step: &PlanStep) -> bool {

@@ -38,6 +38,10 @@ pub enum WaitKind {
     Elapsed(StepId),
     /// The deadline for an asynchronous completion.
     Accepted(StepId),
+    /// The deadline for a caller to claim a step.
+    Claim(StepId),
+    /// The deadline for a caller to report the result of a step.
+    Report(StepId),
 }
 
 impl WaitKind {
@@ -52,6 +56,8 @@ impl WaitKind {
             Self::Approval(step) => format!("approval-{step}"),
             Self::Elapsed(step) => format!("elapsed-{step}"),
             Self::Accepted(step) => format!("accepted-{step}"),
+            Self::Claim(step) => format!("claim-{step}"),
+            Self::Report(step) => format!("report-{step}"),
         }
     }
 }
@@ -128,12 +134,25 @@ pub fn executor_timers(state: &Execution, catalogue: &Catalogue) -> Vec<Wait> {
 /// run is stopping, because the calling process waits for its timeout. [`remote_attempts`] covers the calls of
 /// other processes.
 fn run_timers(known: &ExecutionState, run: &Run, catalogue: &Catalogue) -> Vec<Wait> {
-    let mut waits = Vec::new();
+    let reports = run.steps_with_state().filter_map(|(planned, step)| {
+        Some(Wait {
+            due: step
+                .attempt()
+                .filter(|_| planned.runs_in_caller)?
+                .timeout_at,
+            kind: WaitKind::Report(planned.id.clone()),
+        })
+    });
+    let mut waits: Vec<Wait> = reports.collect();
     let is_paused = run.paused && known.stop.is_none();
     for (plan_step, step) in run
         .steps_with_state()
         .filter(|(_, step)| known.may_progress(step))
     {
+        waits.extend(steps::offer_due_at(run, step).map(|due| Wait {
+            due,
+            kind: WaitKind::Claim(plan_step.id.clone()),
+        }));
         if let Some(block) = step.open_block() {
             waits.push(Wait {
                 due: block.opened.expires_at,
@@ -251,7 +270,7 @@ pub fn remote_attempts(state: &Execution, owner: Incarnation) -> Vec<RemoteAttem
     };
     run.steps_with_state()
         .filter_map(|(step, state)| {
-            let attempt = state.attempt().filter(|_| !steps::is_wait_only(step))?;
+            let attempt = state.attempt().filter(|_| !steps::needs_no_call(step))?;
             let due = attempt.timeout_at.plus_ms(OWNER_GRACE_MS);
             (attempt.owner != owner).then(|| RemoteAttempt {
                 step: step.id.clone(),

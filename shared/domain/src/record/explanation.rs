@@ -270,9 +270,19 @@ fn explain_queue(step: &StepSummary) -> Option<Explained> {
     Some(with_next_action(explained, next, []))
 }
 
+fn explain_offer(step: &StepSummary) -> Explained {
+    let description = "is allowed, and is waiting for its caller to run it";
+    with_next_action(
+        explain_step(Standing::Caller, step, description, None, step.due_at),
+        "Have the agent repeat the call, or cancel the execution.",
+        [OperationName::ExecutionCancel],
+    )
+}
+
 /// Explains what a step is waiting for.
 fn explain_step_wait(record: &ExecutionRecord, step: &StepSummary) -> Option<Explained> {
     match step.status {
+        _ if step.awaits_caller == Some(true) => Some(explain_offer(step)),
         StepStatus::Blocked => {
             let approval = step.approval.as_ref()?;
             let description = format!(

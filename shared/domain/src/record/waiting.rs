@@ -53,6 +53,9 @@ fn run_waiting_for(known: &ExecutionState, run: &Run) -> BTreeSet<WaitingFor> {
         if step.awaited_slot().is_some() && !is_paused {
             waits.insert(WaitingFor::Capacity);
         }
+        if step.open_offer().is_some() && !is_paused {
+            waits.insert(WaitingFor::Caller);
+        }
         match &step.state {
             StepState::RetryWait { .. } if step.is_delayed() => false,
             StepState::RetryWait { .. } => waits.insert(WaitingFor::Retry),

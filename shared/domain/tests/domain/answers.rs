@@ -168,7 +168,7 @@ fn every_error_code_of_a_command_is_in_the_table() {
 }
 
 /// A new execution command must be added to the table. Bulk commands are exempt: they respond for each execution as
-/// the single command does.
+/// the single command does. `caller_steps` covers the `call` commands.
 #[test]
 fn every_execution_command_is_in_the_table() {
     let covered: BTreeSet<OperationName> =
@@ -178,7 +178,9 @@ fn every_execution_command_is_in_the_table() {
         let mut kinds = entry.emits.iter().take(1).map(|event| event.aggregate());
         let is_to_an_execution =
             entry.kind == Kind::Command && kinds.any(|kind| kind == AggregateKind::Execution);
-        if entry.key.rsplit('.').next() == Some("many") {
+        if entry.key.rsplit('.').next() == Some("many")
+            || entry.key.starts_with("controlPlane.call.")
+        {
             continue;
         }
         assert_eq!(

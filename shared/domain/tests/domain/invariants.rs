@@ -234,6 +234,9 @@ fn the_random_histories_reach_every_kind_of_state() {
         EventName::CallerReported,
         EventName::VoteLapsed,
         EventName::StepQueued,
+        // The tests in `caller_steps` cover these.
+        EventName::StepOffered,
+        EventName::StepClaimed,
     ];
     for name in EventName::ALL {
         let of_an_execution = name.aggregate() == contracts::subject::AggregateKind::Execution;

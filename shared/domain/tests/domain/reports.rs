@@ -20,6 +20,7 @@ fn broken(retryable: bool) -> ReportedFailure {
         code: Some("SOLD_OUT".to_owned()),
         message: Some("no lamp is left".to_owned()),
         retryable,
+        may_have_been_done: false,
     }
 }
 

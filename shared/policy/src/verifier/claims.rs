@@ -104,6 +104,7 @@ fn entry_point_conflict(
     let owner = catalogue.available_skills(workspace).find(|skill| {
         skill.pin.key != *request.skill_key
             && (is_exclusive || skill.publisher != request.manifest.publisher.id)
+            && skill.entry_point != compiler::skills::EntryPoint::Caller
             && skill.entry_point.to_string() == *entry_point
     })?;
     Some(format!(

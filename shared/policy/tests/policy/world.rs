@@ -189,6 +189,7 @@ pub fn plan(steps: &[(&str, &str, Value)]) -> Plan {
                 retry: RetryPolicy::default(),
                 timeout_ms: 5_000,
                 ask_before_repeat: false,
+                runs_in_caller: false,
             }
         })
         .collect();

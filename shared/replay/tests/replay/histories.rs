@@ -37,6 +37,7 @@ async fn the_histories_contain_every_event_that_has_a_decider() {
 
     let without_decider = [
         EventName::StepReported,
+        EventName::StepClaimed,
         EventName::Paused,
         EventName::Resumed,
         EventName::RetryRequested,
@@ -67,6 +68,8 @@ async fn the_histories_contain_every_event_that_has_a_decider() {
         // These two have deciders. The simulation replays them.
         EventName::VoteLapsed,
         EventName::StepQueued,
+        // The CLI's tests replay this one.
+        EventName::StepOffered,
         EventName::StepAccepted,
         EventName::StepCompensated,
         EventName::SlotsUpdated,

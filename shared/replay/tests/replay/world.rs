@@ -484,7 +484,7 @@ impl World {
                 EntryPoint::Builtin(Builtin::Echo) => {
                     Some(Outcome::completed(known.effective_for(step).inputs().ok()?))
                 }
-                EntryPoint::Builtin(Builtin::Wait | Builtin::Signal) => None,
+                EntryPoint::Builtin(Builtin::Wait | Builtin::Signal) | EntryPoint::Caller => None,
                 EntryPoint::Nats(_) => worker.call(&step.id),
             };
             if let Some(outcome) = outcome {

@@ -152,6 +152,7 @@ impl Execution {
         })
     }
 
+    #[expect(clippy::too_many_lines, reason = "one arm for each event")]
     pub fn apply(&mut self, recorded: &RecordedEvent, shared: &mut SharedState) -> Check {
         self.decision_time.apply(recorded, shared.now);
         self.check_event_allowed(recorded)?;
@@ -214,7 +215,10 @@ impl Execution {
                     format!("signal `{}` was already received", event.name)
                 })
             }
-            Event::ExecutionCommented(_) | Event::CallerReported(_) => Ok(()),
+            Event::ExecutionCommented(_)
+            | Event::CallerReported(_)
+            | Event::StepOffered(_)
+            | Event::StepClaimed(_) => Ok(()),
             Event::Paused(_) => self.set_paused(true),
             Event::Resumed(_) => self.set_paused(false),
             Event::ExecutionStopping(event) => self.on_stopping(recorded, event, shared),

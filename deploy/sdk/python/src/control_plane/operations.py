@@ -184,6 +184,8 @@ class ActionSummary(TypedDict):
     output: Any
     # The risk declared by the publisher. Policy may assign a higher risk.
     risk: DeclaredRisk
+    # Present if the action runs in its caller, which must use `call.authorize`.
+    runsInCaller: NotRequired[bool]
     skillKey: str
     # The name to use in a draft, such as `support.refunds/refund`.
     uses: str
@@ -394,6 +396,95 @@ class ApprovalListOutput(TypedDict):
     total: int
 
 
+class ProposedAction(TypedDict):
+    """A tool's signature."""
+
+    description: NotRequired[str]
+    # The JSON Schema of the tool's arguments.
+    input: Any
+
+
+class Proposal(TypedDict):
+    """Tools that an application proposes for installation. It cannot specify their effects or risks."""
+
+    actions: dict[str, ProposedAction]
+
+
+class CallAuthorizeInput(TypedDict):
+    """`controlPlane.call.authorize`: Requests permission to run a tool in the caller's own process. The call becomes a
+    one-step plan. Run the tool only if the decision is `allowed`, and then send `call.report`."""
+
+    action: str
+    # The execution of an earlier `pending` response, to continue waiting for it.
+    executionId: NotRequired[str]
+    inputs: dict[str, Any]
+    # The caller's tools. Recorded for an administrator if the action is not installed, or if the installed action has
+    # another schema that rejects the inputs.
+    proposal: NotRequired[Proposal]
+    # Whether to evaluate the call even if an identical one is running or has an unknown outcome. This is always the
+    # case for reads.
+    repeat: NotRequired[bool]
+    # A skill with the entry point `caller`.
+    skillKey: str
+    # A random string that identifies this call. Use a new one for each call, and the same one when you repeat the
+    # request.
+    token: str
+    # How long to wait for an approver, a hold or a concurrency limit. Defaults to 0.
+    waitMs: NotRequired[int]
+
+# What the caller must do with a call.
+CallDecision = Literal["allowed", "pending", "denied", "unknown", "completed"]
+
+
+class CallAuthorizeOutput(TypedDict):
+    decision: CallDecision
+    executionId: str
+    # If `allowed`: the inputs to run the tool with. An approver may have corrected them.
+    inputs: NotRequired[Any]
+    # If `completed`: the output that an operator recorded.
+    output: NotRequired[Any]
+    # An opaque log position. Pass it back unchanged; do not parse or compare it.
+    position: NotRequired[str]
+    # Why the tool must not run now.
+    reason: NotRequired[str]
+    # If `allowed`: the time at which a missing report becomes an unknown outcome.
+    reportBy: NotRequired[str]
+
+# The reported outcome of an asynchronous step.
+ReportedOutcome = Literal["completed", "failed"]
+
+
+class CallReportInput(TypedDict):
+    """`controlPlane.call.report`: Reports the result of a call that `call.authorize` allowed. Only the first report is
+    used."""
+
+    # A human-readable error message for a failed call.
+    error: NotRequired[str]
+    # A stable error code for a failed call.
+    errorCode: NotRequired[str]
+    executionId: str
+    # For a failed call: `false` if it certainly had no effect, which releases its budget. Defaults to `true`.
+    mayHaveBeenDone: NotRequired[bool]
+    outcome: ReportedOutcome
+    # The output of a completed call.
+    output: NotRequired[Any]
+    # The token that the call was authorized with.
+    token: str
+
+# The status of an execution.
+Status = Literal[
+    "received", "awaiting_draft", "drafted", "compiled", "verified", "running", "paused", "stopping", "completed",
+    "failed", "rejected", "blocked", "corrupt"
+]
+
+
+class CallReportOutput(TypedDict):
+    executionId: str
+    # An opaque log position. Pass it back unchanged; do not parse or compare it.
+    position: NotRequired[str]
+    status: Status
+
+
 class EventListInput(TypedDict):
     """`controlPlane.event.list`: Lists the workspace's events exactly as stored, including archived events and the
     shared skills, policies and holds of the `global` workspace. Catalog events come first, and each stream's events
@@ -532,12 +623,6 @@ class ExecutionAbortInput(TypedDict):
     abortedBy: str
     reason: NotRequired[str]
     runId: str
-
-# The status of an execution.
-Status = Literal[
-    "received", "awaiting_draft", "drafted", "compiled", "verified", "running", "paused", "stopping", "completed",
-    "failed", "rejected", "blocked", "corrupt"
-]
 
 
 class ExecutionAbortOutput(TypedDict):
@@ -886,6 +971,8 @@ class StepSummary(TypedDict):
     attempts: int
     # The name of the signal that the step is waiting for, if any.
     awaitedSignal: NotRequired[str]
+    # Present while the step is waiting for its caller to claim it, until `dueAt`.
+    awaitsCaller: NotRequired[bool]
     # Present while the step is waiting for a tool that is unreachable or rate-limited.
     awaitsTool: NotRequired[bool]
     # The time the step most recently started waiting for approval. This field, `startedAt`, `endedAt` and `votes`
@@ -945,7 +1032,7 @@ class StepSummary(TypedDict):
 
 # An external condition that an execution is waiting for.
 WaitingFor = Literal[
-    "draft", "start", "approval", "resume", "retry", "completion", "time", "hold", "signal", "capacity"
+    "draft", "start", "approval", "resume", "retry", "completion", "time", "hold", "signal", "capacity", "caller"
 ]
 
 
@@ -1013,7 +1100,7 @@ class ExecutionRecord(TypedDict):
 # The state that an explanation describes. The values that most need attention are listed first.
 Standing = Literal[
     "corrupt", "failed", "rejected", "completed", "stopping", "paused", "observed", "in_doubt", "held", "approval",
-    "draft", "start", "worker", "capacity", "completion", "retry", "time", "resolved", "working"
+    "draft", "start", "worker", "capacity", "caller", "completion", "retry", "time", "resolved", "working"
 ]
 
 
@@ -1379,9 +1466,6 @@ class ExecutionStartOutput(TypedDict):
     startedAt: str
     status: Status
 
-# The reported outcome of an asynchronous step.
-ReportedOutcome = Literal["completed", "failed"]
-
 
 class ExecutionStepReportInput(TypedDict):
     """`controlPlane.execution.step.report`: Reports the result of a step that its skill accepted for asynchronous
@@ -1561,7 +1645,7 @@ class IncidentResolveOutput(TypedDict):
     resolvedAt: str
 
 # When a request returns the execution of an earlier identical request instead of creating a new one.
-Join = Literal["always", "if_approval_required"]
+Join = Literal["always", "if_approval_required", "if_not_started"]
 
 
 class IntentSubmitInput(TypedDict):
@@ -2445,7 +2529,7 @@ class ManifestSignature(TypedDict):
 
 
 class ManifestSkill(TypedDict):
-    # The entry point that runs the skill: `nats:<name>` or `builtin:<name>`.
+    # The entry point that runs the skill: `nats:<name>`, `caller` or `builtin:<name>`.
     entryPoint: str
     key: str
     version: str
@@ -2938,6 +3022,16 @@ class Asks:
 
     @overload
     def ask(
+        self, operation: Literal["call.authorize"], input: CallAuthorizeInput
+    ) -> CallAuthorizeOutput: ...
+
+    @overload
+    def ask(
+        self, operation: Literal["call.report"], input: CallReportInput
+    ) -> CallReportOutput: ...
+
+    @overload
+    def ask(
         self, operation: Literal["event.list"], input: EventListInput = ...
     ) -> EventListOutput: ...
 
@@ -3286,6 +3380,16 @@ class AsksAsync:
     async def ask(
         self, operation: Literal["approval.list"], input: ApprovalListInput = ...
     ) -> ApprovalListOutput: ...
+
+    @overload
+    async def ask(
+        self, operation: Literal["call.authorize"], input: CallAuthorizeInput
+    ) -> CallAuthorizeOutput: ...
+
+    @overload
+    async def ask(
+        self, operation: Literal["call.report"], input: CallReportInput
+    ) -> CallReportOutput: ...
 
     @overload
     async def ask(

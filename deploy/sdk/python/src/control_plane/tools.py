@@ -28,6 +28,7 @@ class Tool:
 
 
 def tools(actions: Sequence[ActionSummary]) -> list[Tool]:
+    actions = [action for action in actions if not action.get("runsInCaller")]
     short = Counter(_short(action["uses"]) for action in actions)
     return [_tool(action, short[_short(action["uses"])] > 1) for action in actions]
 

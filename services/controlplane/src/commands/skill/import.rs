@@ -3,6 +3,7 @@
 mod credentials;
 mod files;
 mod installation;
+mod proposal;
 mod report;
 
 use std::path::{Path, PathBuf};
@@ -43,6 +44,8 @@ pub enum Command {
         #[command(flatten)]
         source: Box<OpenApi>,
     },
+    /// Import the in-process tools that an application has proposed
+    Proposal(proposal::Args),
 }
 
 #[derive(Debug, clap::Args)]
@@ -117,6 +120,7 @@ pub struct OpenApi {
 
 pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
     let (common, described) = match command {
+        Command::Proposal(args) => return proposal::run(args, global).await,
         Command::Mcp { common, source } => {
             let described = describe_mcp(&common, source).await?;
             (common, described)

@@ -21,6 +21,7 @@ use skills::{
 use terminal::{screen::print_line, session::GlobalArgs};
 
 use super::print_findings;
+use crate::manifests::publisher_key;
 
 pub fn keygen(global: &GlobalArgs, out: &Path) -> Result<(), Failure> {
     if out.exists() {
@@ -76,25 +77,4 @@ pub fn sign(
         format!("signed for `{}`: {}", signed.publisher.id, out.display())
     });
     Ok(())
-}
-
-pub fn publisher_key(global: &GlobalArgs, publisher: &str) -> Result<PathBuf, Failure> {
-    let keys = global.context()?.keys.ok_or_else(|| {
-        Failure::Usage(
-            "the context has no key directory: sign the manifest with `skill sign --key FILE`"
-                .to_owned(),
-        )
-    })?;
-    // The publisher name comes from an untrusted file, so use only its last path component.
-    let key = Path::new(publisher)
-        .file_name()
-        .map(|name| keys.join(format!("{}.pem", name.display())));
-    match key.filter(|key| key.is_file()) {
-        Some(key) => Ok(key),
-        None => Err(Failure::Usage(format!(
-            "no key for publisher `{publisher}` in `{}`: copy `{publisher}.pem` there, or sign the manifest with \
-             `skill sign --key FILE`",
-            keys.display()
-        ))),
-    }
 }

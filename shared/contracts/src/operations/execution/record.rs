@@ -181,6 +181,8 @@ message! {
         awaits_tool: bool,
         /// Present while the step is waiting for a free slot of a concurrency limit.
         queued: crate::concurrency::Queued,
+        /// Present while the step is waiting for its caller to claim it, until `dueAt`.
+        awaits_caller: bool,
         /// Present if the step is a completed read, which has no side effects.
         completed_read: bool,
         /// Present if the step completed after another attempt had an unknown outcome. That attempt may have taken
@@ -303,10 +305,12 @@ pub enum WaitingFor {
     Signal,
     /// A free slot of a concurrency limit.
     Capacity,
+    /// The caller, which runs the step itself.
+    Caller,
 }
 
 impl WaitingFor {
-    pub const ALL: [Self; 10] = [
+    pub const ALL: [Self; 11] = [
         Self::Draft,
         Self::Start,
         Self::Approval,
@@ -317,6 +321,7 @@ impl WaitingFor {
         Self::Hold,
         Self::Signal,
         Self::Capacity,
+        Self::Caller,
     ];
 
     pub const fn as_str(self) -> &'static str {
@@ -331,6 +336,7 @@ impl WaitingFor {
             Self::Hold => "hold",
             Self::Signal => "signal",
             Self::Capacity => "capacity",
+            Self::Caller => "caller",
         }
     }
 }

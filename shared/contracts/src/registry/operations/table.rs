@@ -8,8 +8,8 @@ use super::{Grant, GrantVariation, InputVisitor, Kind, Operation, Section, error
 use crate::{
     event::EventName,
     operations::{
-        access, action, approval, event, evidence, execution, health, hold, incident, intent, many,
-        notice, plan, policy, principal, schedule, skill, step, task, trace, workspace,
+        access, action, approval, call, event, evidence, execution, health, hold, incident, intent,
+        many, notice, plan, policy, principal, schedule, skill, step, task, trace, workspace,
     },
     problem::Code,
     registry::{
@@ -435,6 +435,40 @@ operations! {
             example: || json!({
                 "executionId": EXECUTION, "stepId": "hello", "token": TOKEN, "outcome": "completed",
                 "output": { "message": "hello" },
+            }),
+        }
+    CallAuthorize = "controlPlane.call.authorize", call::AuthorizeInput => call::AuthorizeOutput,
+        command(Grant::IntentSubmit) {
+            large_values: Some(&["inputs"]),
+            section: Section::Extension,
+            pii: &["inputs"],
+            output_pii: &["inputs", "output"],
+            errors: &[Code::ExecutionNotFound, Code::ExecutionCorrupt],
+            emits: &[
+                EventName::IntentReceived, EventName::StepClaimed, EventName::StepReported, EventName::CallerReported,
+            ],
+            example: || json!({
+                "skillKey": "acme.tools", "action": "lookup", "inputs": { "order": "4711" }, "token": TOKEN,
+            }),
+        }
+    CallReport = "controlPlane.call.report", call::ReportInput => call::ReportOutput,
+        command(Grant::IntentSubmit) {
+            large_values: Some(&["output"]),
+            section: Section::Extension,
+            pii: &["output"],
+            errors: &[
+                Code::ExecutionNotFound,
+                Code::StepNotFound,
+                Code::TokenInvalid,
+                Code::StepNotInFlight,
+                Code::NotRunning,
+                Code::AlreadyReported,
+                Code::ExecutionEnded,
+                Code::ExecutionCorrupt,
+            ],
+            emits: &[EventName::StepReported],
+            example: || json!({
+                "executionId": EXECUTION, "token": TOKEN, "outcome": "completed", "output": { "status": "shipped" },
             }),
         }
     SkillInstall = "controlPlane.skill.install", skill::InstallInput => skill::InstallOutput,

@@ -382,6 +382,8 @@ fn reset_for_retry(step: &Step, is_repeated: bool, keeps_reports: bool) -> Step 
         awaits_worker_since: None,
         held: None,
         queued: None,
+        offer: None,
+        was_reported: false,
         is_rejected: false,
         ..step.clone()
     }

@@ -97,7 +97,7 @@ pub(super) fn held(known: &mut ExecutionState, event: &ExecutionHeld) -> FoldRes
             match step.state {
                 StepState::Pending | StepState::RetryWait { .. } if step.open_block().is_none() => {
                     step.held = Some(Arc::clone(&hold));
-                    step.queued = None;
+                    (step.queued, step.offer) = (None, None);
                 }
                 _ => return Err("the step is not waiting to start".to_owned()),
             }
@@ -111,7 +111,7 @@ pub(super) fn queued(known: &mut ExecutionState, event: &StepQueued) -> FoldResu
     if !step.is_waiting_to_start() || step.open_block().is_some() {
         return Err("the step is not waiting to start".to_owned());
     }
-    step.held = None;
+    (step.held, step.offer) = (None, None);
     step.queued = Some(Queued {
         limit: event.limit.clone(),
         since: event.queued_at,
@@ -210,6 +210,7 @@ pub(super) fn started(
             .insert(abandoned.number, unknown_outcome);
     }
     step.clear_delay();
+    (step.offer, step.was_reported) = (None, false);
     step.attempts = event.attempt;
     step.reservations.record_attempt();
     step.tokens.insert(event.attempt, event.token_hash);
@@ -273,7 +274,8 @@ pub(super) fn reported(known: &mut ExecutionState, event: &Arc<StepReported>) ->
         return Err("the attempt was already reported".to_owned());
     }
     step.report = Some(Arc::clone(event));
-    if has_failed && event.outcome == ReportedOutcome::Failed {
+    step.was_reported = !event.may_have_been_done;
+    if has_failed && event.outcome == ReportedOutcome::Failed && !event.may_have_been_done {
         step.unknown_outcomes.remove(&event.attempt);
         outcome_became_known(known, event.run_id, &event.step_id, event.rules)?;
     }

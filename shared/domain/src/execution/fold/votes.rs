@@ -37,6 +37,7 @@ pub(super) fn blocked(known: &mut ExecutionState, event: &Arc<StepBlocked>) -> F
             step.blocks += 1;
             step.lapse = None;
             step.clear_delay();
+            step.offer = None;
             step.block = Some(Block {
                 opened: Arc::clone(event),
                 tier,

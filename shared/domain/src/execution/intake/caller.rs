@@ -19,6 +19,7 @@ use contracts::{
 use uuid::Uuid;
 
 use super::{
+    calls::is_settled_with_caller,
     rejection::{Decision, Rejection, check_open},
     submission::derive_uuid,
 };
@@ -55,6 +56,13 @@ pub fn is_joinable(known: &ExecutionState, join: Join, now: Timestamp) -> bool {
     if join == Join::IfApprovalRequired && record::record(known).requires_approval != Some(true) {
         return false;
     }
+    let mut steps = known.steps().into_iter().flatten();
+    if join == Join::IfNotStarted && steps.any(|(_, step)| step.attempts > 0) {
+        return false;
+    }
+    if is_settled_with_caller(known) {
+        return false;
+    }
     if is_cancelled_without_effect(known) {
         return false;
     }
@@ -74,15 +82,8 @@ fn is_cancelled_without_effect(known: &ExecutionState) -> bool {
         })
 }
 
-/// Records whether the requester is waiting, has disconnected or has collected the result. A report that changes
-/// nothing or no longer applies appends no event and is not an error, because the execution may finish or be
-/// retried concurrently.
-pub fn report_caller(
-    known: &ExecutionState,
-    state: CallerState,
-    by: &Actor,
-    now: Timestamp,
-) -> Decision {
+/// Rejects anyone but the principal and the task that requested the execution.
+pub fn check_requester(known: &ExecutionState, by: &Actor) -> Result<(), Rejection> {
     let requester = known.requester();
     let task_id = |actor: &Actor| actor.task.map(|it| it.id);
     if by.acting_principal() != requester.acting_principal()
@@ -93,6 +94,19 @@ pub fn report_caller(
             requester.acting_principal().clone(),
         ));
     }
+    Ok(())
+}
+
+/// Records whether the requester is waiting, has disconnected or has collected the result. A report that changes
+/// nothing or no longer applies appends no event and is not an error, because the execution may finish or be
+/// retried concurrently.
+pub fn report_caller(
+    known: &ExecutionState,
+    state: CallerState,
+    by: &Actor,
+    now: Timestamp,
+) -> Decision {
+    check_requester(known, by)?;
     let is_change = match state {
         CallerState::Disconnected => {
             let is_below_limit = known.head.version < DISCONNECTS_UNTIL_VERSION;

@@ -28,12 +28,14 @@ pub struct Report {
     pub result: Result<Value, ReportedFailure>,
 }
 
-/// A reported failure, which means that the effect did not happen.
+/// A reported failure.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ReportedFailure {
     pub code: Option<String>,
     pub message: Option<String>,
     pub retryable: bool,
+    /// Whether the effect may have happened despite the failure.
+    pub may_have_been_done: bool,
 }
 
 /// Accepts or rejects a reported result. A success is accepted for any attempt, and a failure only for the current
@@ -78,7 +80,15 @@ pub fn report(known: &ExecutionState, report: &Report, now: Timestamp) -> Decisi
             Ok(_) => ReportedOutcome::Completed,
             Err(_) => ReportedOutcome::Failed,
         },
-        output: report.result.as_ref().ok().cloned(),
+        // A stored `null` is read back as an absent output.
+        output: report
+            .result
+            .as_ref()
+            .ok()
+            .filter(|it| !it.is_null())
+            .cloned(),
+        may_have_been_done: reported_failure(report)
+            .is_some_and(|failed| failed.may_have_been_done),
         error: reported_failure(report).and_then(|failed| failed.message.clone()),
         error_code: reported_failure(report).and_then(|failed| failed.code.clone()),
         retryable: reported_failure(report).map(|failed| failed.retryable),
@@ -136,4 +146,5 @@ fn is_same_report(one: &StepReported, other: &StepReported) -> bool {
         && one.error == other.error
         && one.error_code == other.error_code
         && one.retryable == other.retryable
+&& one.may_have_been_done == other.may_have_been_done
 }

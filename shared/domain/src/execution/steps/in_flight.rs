@@ -29,7 +29,7 @@ pub(super) fn drive_in_flight(
     if is_ownerless(known, step, context.catalogue) {
         return finish_wait(known, run, step, attempt, context);
     }
-    if !is_abandoned(&step.id, attempt, context) {
+    if !is_abandoned(step, attempt, context) {
         // Leave the attempt to the process that started it, which will store the result.
         return Transition::Idle;
     }
@@ -52,8 +52,12 @@ pub(super) fn drive_in_flight(
 
 /// Returns whether no process is running the attempt anymore. This is the case if the broker redelivered the
 /// attempt's trigger event to this process, the owning process let the attempt time out, or this process lost track
-/// of its own attempt.
-fn is_abandoned(step: &StepId, attempt: &Attempt, context: &Context<'_>) -> bool {
+/// of its own attempt. An attempt that runs in its caller is abandoned when it times out.
+fn is_abandoned(step: &PlanStep, attempt: &Attempt, context: &Context<'_>) -> bool {
+    if step.runs_in_caller {
+        return context.now >= attempt.timeout_at;
+    }
+    let step = &step.id;
     if attempt.owner == context.owner {
         return !(context.in_flight)(step, attempt.number);
     }
@@ -124,7 +128,7 @@ pub(in crate::execution) fn finish_while_stopping(
                 context.now,
             ))
         }
-        StepState::Started(attempt) if is_abandoned(&step.id, attempt, context) => Some(abandoned(
+        StepState::Started(attempt) if is_abandoned(step, attempt, context) => Some(abandoned(
             known,
             run,
             &step.id,

@@ -25,6 +25,7 @@ pub fn reported_failure() -> ReportedFailure {
         code: None,
         message: None,
         retryable: true,
+        may_have_been_done: false,
     }
 }
 

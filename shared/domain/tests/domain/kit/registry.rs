@@ -276,10 +276,11 @@ pub fn policy(name: &str) -> Digest {
     bundle(name).hash().unwrap()
 }
 
+/// The skill `local` runs in its caller.
 pub fn manifest(key: &str, version: &str, metadata: &Value) -> SkillManifest {
     serde_json::from_value(json!({
         "schemaVersion": "1.0.0",
-        "skill": { "key": key, "version": version, "entryPoint": "nats:ops" },
+        "skill": { "key": key, "version": version, "entryPoint": if key == "local" { "caller" } else { "nats:ops" } },
         "publisher": { "id": "acme", "provenance": "internal" },
         "artifact": { "digest": "sha256:00" },
         "compatibility": {},

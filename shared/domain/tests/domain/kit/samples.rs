@@ -111,6 +111,7 @@ pub fn sample(name: EventName, world: &World) -> Event {
             error: None,
             error_code: None,
             retryable: None,
+            may_have_been_done: false,
             by: Some(by),
             reported_at: time,
             rules,
@@ -321,6 +322,28 @@ pub fn sample(name: EventName, world: &World) -> Event {
             reason: None,
             by: None,
             revoked_at: time,
+            rules,
+        }
+        .into(),
+        EventName::StepOffered => executor::StepOffered {
+            execution_id,
+            run_id,
+            step_id,
+            offered_at: time,
+            expires_at: time,
+            turn_until: None,
+            catalogue: 0,
+            rules,
+        }
+        .into(),
+        EventName::StepClaimed => intake::StepClaimed {
+            execution_id,
+            run_id,
+            step_id,
+            token_hash: contracts::canonical::Digest::of(b"token"),
+            by,
+            claimed_at: time,
+            expires_at: time,
             rules,
         }
         .into(),

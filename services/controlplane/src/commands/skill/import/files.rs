@@ -79,14 +79,14 @@ impl Files<'_> {
     }
 }
 
-fn read<T: DeserializeOwned>(file: &Path, schema: &Value) -> Result<Option<T>, Failure> {
+pub fn read<T: DeserializeOwned>(file: &Path, schema: &Value) -> Result<Option<T>, Failure> {
     if fs::metadata(file).is_err_and(|error| error.kind() == io::ErrorKind::NotFound) {
         return Ok(None);
     }
     InputText::read_file(file)?.document(schema).map(Some)
 }
 
-fn replace(file: &Path, content: &impl Serialize) -> Result<(), Failure> {
+pub fn replace(file: &Path, content: &impl Serialize) -> Result<(), Failure> {
     let text = serde_json::to_string_pretty(content).map_err(anyhow::Error::new)? + "\n";
     if fs::read(file).is_ok_and(|old| old != text.as_bytes()) {
         fs::copy(file, backup(file))

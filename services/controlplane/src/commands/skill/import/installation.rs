@@ -15,7 +15,10 @@ use ops::keys;
 use skills::signature::Validity;
 use terminal::session::GlobalArgs;
 
-use crate::commands::skill::{all_versions, install_and_warn, signing};
+use crate::{
+    commands::skill::{all_versions, install_and_warn},
+    manifests::publisher_key,
+};
 
 pub async fn sign_and_install(
     global: &GlobalArgs,
@@ -37,7 +40,7 @@ pub async fn sign_and_install(
         }
     }
     for manifest in manifests {
-        let key = signing::publisher_key(global, &manifest.publisher.id)?;
+        let key = publisher_key(global, &manifest.publisher.id)?;
         let signed = keys::sign_manifest(manifest, &key, Validity::default())?;
         let digest = signed.artifact.digest.clone();
         let installed = install_and_warn(&session, signed, digest, None).await;

@@ -1,0 +1,28 @@
+/** Governs tools that run in this process. */
+import type { ControlPlane } from './client.js';
+import { ControlPlaneError } from './errors.js';
+import type { Operations } from './operations.js';
+type Response = Operations['call.authorize']['output'];
+/** A tool in the format of the Vercel AI SDK. */
+export interface LocalTool {
+    description?: unknown;
+    /** A Zod 4 schema or another Standard JSON Schema, the result of `jsonSchema()`, or a plain JSON Schema. */
+    inputSchema: unknown;
+    execute?: ((...parameters: never[]) => unknown) | undefined;
+}
+export interface GovernOptions {
+    /** How long a call waits for approval. Defaults to two minutes. */
+    waitMs?: number;
+    /** Whether a call that is not allowed throws `NotAllowed`, instead of returning a message for the model. */
+    throws?: boolean;
+    /** Returns whether an error means that the tool had no effect. Any other error leaves the outcome unknown. */
+    hadNoEffect?: (error: unknown) => boolean;
+}
+/** The tool was not called. */
+export declare class NotAllowed extends ControlPlaneError {
+    readonly executionId: string;
+    constructor({ decision, executionId }: Response, message: string);
+}
+/** Returns tools that run only if policy allows it. Each becomes the action of `skillKey` with the same name. */
+export declare function govern<Tools extends Record<string, LocalTool>>(plane: ControlPlane, skillKey: string, tools: Tools, { waitMs, throws, hadNoEffect }?: GovernOptions): Tools;
+export {};

@@ -1,0 +1,148 @@
+//! Maps the tools of coding agents to the actions of the skill `coding`, so that one policy covers all agents.
+
+use std::path::{Component, Path, PathBuf};
+
+use serde_json::{Value, json};
+
+use super::Program;
+
+/// The number of symbolic links that one path may go through.
+const LINKS_MAX: usize = 40;
+
+/// The lines of a Codex patch that contain a path.
+const PATCH_HEADERS: [&str; 4] = [
+    "*** Add File:",
+    "*** Delete File:",
+    "*** Update File:",
+    "*** Move to:",
+];
+
+pub struct Directories<'a> {
+    pub project: &'a Path,
+    pub current: &'a Path,
+}
+
+/// Returns the action and the inputs for a tool call. An unknown tool, or a known one with unexpected arguments, maps
+/// to the action `other`.
+pub fn to_action(
+    program: Program,
+    tool: &str,
+    input: &Value,
+    directories: &Directories<'_>,
+) -> (&'static str, Value) {
+    known_action(program, tool, input, directories)
+        .unwrap_or_else(|| ("other", json!({ "tool": tool, "arguments": input })))
+}
+
+fn known_action(
+    program: Program,
+    tool: &str,
+    input: &Value,
+    directories: &Directories<'_>,
+) -> Option<(&'static str, Value)> {
+    let field = |name: &str| input.get(name)?.as_str();
+    let project = directories.project.to_str()?;
+    let files = |action, paths: Vec<&str>| {
+        let paths: Option<Vec<_>> = paths
+            .iter()
+            .map(|it| resolve(directories.current, it))
+            .collect();
+        let paths = paths.filter(|it| !it.is_empty())?;
+        Some((
+            action,
+            json!({ "paths": paths, "project": project, "tool": tool, "arguments": input }),
+        ))
+    };
+    match (program, tool) {
+        (_, "Bash") => {
+            // A model rewords the description when it repeats a call, which must still find the same approval.
+            let mut options = input.as_object()?.clone();
+            options
+                .retain(|name, _| !["command", "description", "timeout"].contains(&name.as_str()));
+            let (command, directory) = (field("command")?, resolve(directories.current, ".")?);
+            let inputs = json!({ "command": command, "directory": directory, "project": project, "options": options });
+            Some(("shell", inputs))
+        }
+        (Program::Codex, "apply_patch") => files("edit", patch_paths(field("command")?)?),
+        (Program::Codex, "view_image") => files("read", vec![field("path")?]),
+        (Program::ClaudeCode, "Edit" | "MultiEdit" | "Write") => {
+            files("edit", vec![field("file_path")?])
+        }
+        (Program::ClaudeCode, "NotebookEdit") => files("edit", vec![field("notebook_path")?]),
+        (Program::ClaudeCode, "Read") => files("read", vec![field("file_path")?]),
+        (Program::ClaudeCode, "Grep" | "Glob") => {
+            let directory = field("path").unwrap_or(".");
+            let pattern = field(if tool == "Glob" { "pattern" } else { "glob" });
+            let matched = pattern.map(|it| Path::new(directory).join(it));
+            files(
+                "read",
+                [directory]
+                    .into_iter()
+                    .chain(matched.as_deref().and_then(Path::to_str))
+                    .collect(),
+            )
+        }
+        (Program::ClaudeCode, "WebFetch") => Some(("fetch", json!({ "url": field("url")? }))),
+        _ => None,
+    }
+}
+
+/// Returns the files that a patch changes, or `None` if it contains an unknown instruction.
+fn patch_paths(text: &str) -> Option<Vec<&str>> {
+    let mut paths = Vec::new();
+    // Codex accepts indented instructions, so a context line that looks like one counts too.
+    for line in text.lines().filter(|line| line.trim().starts_with("*** ")) {
+        let path = PATCH_HEADERS
+            .iter()
+            .find_map(|header| line.trim().strip_prefix(header));
+        let is_marker =
+            ["*** Begin Patch", "*** End Patch", "*** End of File"].contains(&line.trim());
+        match path.and_then(|it| it.strip_prefix(' ')) {
+            Some(path) => paths.push(path),
+            None if is_marker || line.starts_with(' ') => {}
+            None => return None,
+        }
+    }
+    Some(paths)
+}
+
+/// Returns the file that a path refers to. Returns `None` if tools disagree about that: they may expand `~`, trim
+/// spaces, or resolve `..` before or after symbolic links.
+fn resolve(directory: &Path, path: &str) -> Option<String> {
+    let joined = directory.join(path);
+    let (real, mut normalized) = (real_path(&joined), PathBuf::new());
+    for component in joined.components() {
+        if component == Component::ParentDir {
+            normalized.pop();
+        } else {
+            normalized.push(component);
+        }
+    }
+    let is_plain = !path.starts_with('~') && path.trim() == path && real == real_path(&normalized);
+    real.into_os_string()
+        .into_string()
+        .ok()
+        .filter(|_| is_plain)
+}
+
+/// Resolves symbolic links. Unlike `fs::canonicalize`, it accepts a file that does not exist yet, even behind a link.
+pub fn real_path(path: &Path) -> PathBuf {
+    let mut links_left = LINKS_MAX;
+    follow(PathBuf::new(), path, &mut links_left)
+}
+
+fn follow(mut real: PathBuf, path: &Path, links_left: &mut usize) -> PathBuf {
+    for component in path.components().filter(|it| *it != Component::CurDir) {
+        if component == Component::ParentDir {
+            real.pop();
+            continue;
+        }
+        real.push(component);
+        if let Some(target) = real.read_link().ok().filter(|_| *links_left > 0) {
+            *links_left -= 1;
+            real.pop();
+            real = follow(real, &target, links_left);
+        }
+    }
+    real
+}

@@ -1,0 +1,372 @@
+//! `controlPlane.call.authorize` and `.report`: calls whose tool runs in the caller's own process.
+
+mod submission;
+
+use std::time::Duration;
+
+use compiler::{input::one_finding, schema::findings::INVALID_VALUE};
+use contracts::{
+    canonical::Digest,
+    events::intake::{CallerState, ReportedOutcome},
+    ids::ExecutionId,
+    operations::{
+        call::{AuthorizeInput, AuthorizeOutput, CallDecision, ReportInput, ReportOutput},
+        intent::Join,
+        step,
+    },
+    plan::Status,
+    problem::Problem,
+    time::Timestamp,
+};
+use domain::{
+    execution::{
+        Execution, ExecutionState,
+        intake::{self, CallProgress, Rejection, Report, ReportedFailure},
+    },
+    record::{self, explanation::explain_execution},
+};
+use serde_json::Value;
+use tokio::time::Instant;
+
+use self::submission::{CallRequest, step_id};
+use crate::{
+    call::Call,
+    error_response::IntoProblem,
+    execution::{commit_on_existing, status},
+    history::History,
+    repeat,
+};
+
+/// The error code of a step that started, but that its caller was not allowed to run.
+const NOT_RUN: &str = "NOT_RUN";
+
+pub(crate) async fn authorize(
+    call: &Call<'_>,
+    input: AuthorizeInput,
+) -> Result<AuthorizeOutput, Problem> {
+    let request = CallRequest::new(call, &input).await?;
+    let mut earlier = input.execution_id;
+    loop {
+        let id = match earlier.take() {
+            Some(id) => id,
+            None => {
+                repeat::submit(call, &request.submission, None, request.join)
+                    .await?
+                    .output
+                    .execution_id
+            }
+        };
+        let history = commit_on_existing(call, id, |state, _| {
+            intake::check_requester(state, call.actor()).map(|()| Vec::new())
+        });
+        let mut authorization = Authorization {
+            call,
+            request: &request,
+            id,
+            history: history.await?,
+            has_claimed: false,
+        };
+        if !request.is_for(authorization.state()?) {
+            let message = "belongs to a call with another action or other inputs".to_owned();
+            return Err(one_finding("/executionId", INVALID_VALUE, message));
+        }
+        if let Some(output) = authorization.decide().await? {
+            return Ok(output);
+        }
+    }
+}
+
+/// One request for the execution of a call.
+struct Authorization<'a> {
+    call: &'a Call<'a>,
+    request: &'a CallRequest,
+    id: ExecutionId,
+    history: History<Execution>,
+    /// Whether this request made the claim, so that no earlier response can have allowed the call.
+    has_claimed: bool,
+}
+
+impl Authorization<'_> {
+    /// Claims the step when it is offered, and waits for a decision. Returns `None` if an identical call has used the
+    /// execution, so that this call needs its own.
+    async fn decide(&mut self) -> Result<Option<AuthorizeOutput>, Problem> {
+        let (call, token_hash) = (self.call, self.request.token_hash);
+        let wait_until = call.received + self.request.wait;
+        let work_until = wait_until.max(call.received + call.intake.outcome_timeout);
+        let mut has_waited = false;
+        loop {
+            let progress = self.progress(&self.history);
+            let (waits, until) = match progress {
+                CallProgress::Started(due) if !self.is_held().await? => {
+                    return self.allow(due).map(Some);
+                }
+                CallProgress::Started(_) | CallProgress::Withdrawn => {
+                    return self.withdraw().await.map(Some);
+                }
+                CallProgress::Finished => return self.finish().await.map(Some),
+                CallProgress::Used => {
+                    let reason = "this token has already been used for the call: use a new one for each call";
+                    return Ok(Some(self.response(CallDecision::Denied, reason)));
+                }
+                CallProgress::Taken
+                    if !intake::is_joinable(
+                        self.state()?,
+                        self.request.join,
+                        call.intake.host.now(),
+                    ) =>
+                {
+                    return Ok(None);
+                }
+                CallProgress::Claimable
+                    if Instant::now() >= work_until
+                        || (has_waited && !self.is_authenticated().await) =>
+                {
+                    return self.pending().map(Some);
+                }
+                CallProgress::Claimable => {
+                    let claim =
+                        |state: &_, now| intake::claim(state, token_hash, call.actor(), now);
+                    self.history = commit_on_existing(call, self.id, claim).await?;
+                    self.has_claimed = true;
+                    continue;
+                }
+                // The response must wait until the claim ends, or the step could start with nobody to run it.
+                CallProgress::Claimed(expires_at) => {
+                    let left = Duration::from_millis(expires_at.since_ms(call.intake.host.now()));
+                    (&call.intake.waits, Instant::now() + left)
+                }
+                CallProgress::Processing => (&call.intake.waits, work_until),
+                CallProgress::Delayed | CallProgress::Taken => {
+                    (&call.intake.long_waits, wait_until)
+                }
+            };
+            has_waited |= matches!(progress, CallProgress::Delayed | CallProgress::Taken);
+            if Instant::now() >= until || !self.wait_for_change(progress, (waits, until)).await {
+                return self.pending().map(Some);
+            }
+        }
+    }
+
+    async fn wait_for_change(
+        &mut self,
+        progress: CallProgress,
+        limits: (&tokio::sync::Semaphore, Instant),
+    ) -> bool {
+        let (call, token_hash) = (self.call, self.request.token_hash);
+        let is_joinable = |history: &History<Execution>| {
+            let state = history.state().valid_state();
+            state.is_some_and(|it| intake::is_joinable(it, Join::Always, call.intake.host.now()))
+        };
+        let was_joinable = is_joinable(&self.history);
+        let changed = |history: &History<Execution>| {
+            (progress_of(call, history, token_hash) != progress
+                || is_joinable(history) != was_joinable)
+                .then_some(())
+        };
+        let aggregate = call.execution(self.id);
+        call.watch(&mut self.history, &aggregate, limits, changed)
+            .await
+            .is_some()
+    }
+
+    fn progress(&self, history: &History<Execution>) -> CallProgress {
+        progress_of(self.call, history, self.request.token_hash)
+    }
+
+    fn state(&self) -> Result<&ExecutionState, Problem> {
+        intake::require_existing(self.history.state(), self.id).map_err(IntoProblem::problem)
+    }
+
+    /// Returns whether the request's credential is still valid. If not, the caller must send a new request.
+    async fn is_authenticated(&self) -> bool {
+        let principal = self
+            .call
+            .intake
+            .authenticator
+            .authenticate(self.call.headers)
+            .await;
+        principal.as_ref() == Ok(self.call.principal)
+    }
+
+    /// Returns whether a hold was placed after the executor last checked.
+    async fn is_held(&self) -> Result<bool, Problem> {
+        let catalogue = self.call.intake.latest_catalogue().await?;
+        let state = self.state()?;
+        let step = intake::caller_step(state);
+        Ok(step.is_some_and(|(it, _)| {
+            catalogue
+                .covering_hold(&state.workspace, state.requester(), &it.uses)
+                .is_some()
+        }))
+    }
+
+    fn response(&self, decision: CallDecision, reason: &str) -> AuthorizeOutput {
+        AuthorizeOutput {
+            execution_id: self.id,
+            decision,
+            inputs: None,
+            report_by: None,
+            output: None,
+            reason: Some(reason.to_owned()).filter(|it| !it.is_empty()),
+            position: Some(self.history.position()),
+        }
+    }
+
+    fn allow(&self, due: Timestamp) -> Result<AuthorizeOutput, Problem> {
+        let state = self.state()?;
+        let inputs =
+            intake::caller_step(state).and_then(|(it, _)| state.effective_for(it).inputs().ok());
+        Ok(AuthorizeOutput {
+            inputs: Some(inputs.ok_or_else(crate::execution::missing_event_error)?),
+            report_by: Some(due),
+            ..self.response(CallDecision::Allowed, "")
+        })
+    }
+
+    fn pending(&self) -> Result<AuthorizeOutput, Problem> {
+        let reason = if self.progress(&self.history) == CallProgress::Taken {
+            "An identical call has started, and has not reported its result yet.".to_owned()
+        } else {
+            let sentences = explain_execution(&record::record(self.state()?));
+            sentences
+                .into_iter()
+                .map(|it| it.text)
+                .collect::<Vec<_>>()
+                .join(" ")
+        };
+        Ok(self.response(CallDecision::Pending, &reason))
+    }
+
+    /// Denies a call whose step has started.
+    async fn withdraw(&mut self) -> Result<AuthorizeOutput, Problem> {
+        let reason = "the call was cancelled, put on hold or delayed just after it was allowed";
+        if self.has_claimed {
+            let failure = ReportedFailure {
+                code: Some(NOT_RUN.to_owned()),
+                message: Some(reason.to_owned()),
+                retryable: false,
+                may_have_been_done: false,
+            };
+            self.history =
+                store_report(self.call, self.id, self.request.token_hash, Err(failure)).await?;
+        }
+        Ok(self.response(CallDecision::Denied, reason))
+    }
+
+    /// Returns the result of a finished execution. Unless its outcome is unknown, the next identical call starts a new one.
+    async fn finish(&mut self) -> Result<AuthorizeOutput, Problem> {
+        let (state, id) = (self.state()?, self.id);
+        let step = intake::caller_step(state).map(|(_, step)| step);
+        if step.is_some_and(|it| it.describe_unknown_attempts().is_some()) {
+            let reason = format!(
+                "an identical call has an unknown outcome, and may have taken effect: an operator must check it, \
+                 and record its outcome with `controlplane execution resolve {id} {}`",
+                step_id()?
+            );
+            return Ok(self.response(CallDecision::Unknown, &reason));
+        }
+        let output = if state.status() == Status::Completed {
+            AuthorizeOutput {
+                output: step.and_then(|it| it.output().cloned()),
+                ..self.response(
+                    CallDecision::Completed,
+                    "an operator confirmed that an identical call took effect",
+                )
+            }
+        } else {
+            self.response(CallDecision::Denied, &denial_reason(state))
+        };
+        let collect = |state: &_, now| {
+            intake::report_caller(state, CallerState::Collected, self.call.actor(), now)
+        };
+        commit_on_existing(self.call, id, collect).await?;
+        Ok(output)
+    }
+}
+
+fn progress_of(call: &Call<'_>, history: &History<Execution>, token_hash: Digest) -> CallProgress {
+    let state = history.state().valid_state();
+    state.map_or(CallProgress::Finished, |it| {
+        intake::call_progress(it, token_hash, call.intake.host.now())
+    })
+}
+
+fn denial_reason(state: &ExecutionState) -> String {
+    let record = record::record(state);
+    let findings = record.findings.into_iter().flatten().map(|it| {
+        match it.path.strip_prefix("/steps/0/with") {
+            Some(path) if !path.is_empty() => format!("`{path}`: {}", it.message),
+            Some(_) | None => it.message,
+        }
+    });
+    let findings = findings.reduce(|one, other| format!("{one}; {other}"));
+    let reason = findings.or_else(|| record.failure.map(|it| it.message.unwrap_or(it.code)));
+    let reason = reason.unwrap_or_else(|| format!("the execution is {}", state.status()));
+    if submission::has_proposal(state) {
+        return format!(
+            "{reason}. The tools were proposed for installation: an administrator can review them with \
+             `controlplane skill import proposal {}`",
+            state.id
+        );
+    }
+    reason
+}
+
+pub(crate) async fn report(call: &Call<'_>, input: ReportInput) -> Result<ReportOutput, Problem> {
+    let (id, token_hash) = (input.execution_id, Digest::of(input.token.as_bytes()));
+    let is_completed = input.outcome == ReportedOutcome::Completed;
+    let result = crate::step::parse_result(step::ReportInput {
+        execution_id: id,
+        step_id: step_id()?,
+        token: input.token,
+        outcome: input.outcome,
+        output: input.output.or_else(|| is_completed.then_some(Value::Null)),
+        error_code: input.error_code,
+        error: input.error,
+        retryable: None,
+    })?;
+    let result = result.map_err(|failure| ReportedFailure {
+        may_have_been_done: input.may_have_been_done.unwrap_or(true),
+        ..failure
+    });
+    let mut history = store_report(call, id, token_hash, result).await?;
+    // The task's next call can use the result only once the step has completed. The report is stored either way.
+    let finished = |history: &History<Execution>| status(history).is_terminal().then_some(Ok(()));
+    let _ = call
+        .outcome(&mut history, &call.execution(id), finished)
+        .await;
+    Ok(ReportOutput {
+        execution_id: id,
+        status: status(&history),
+        position: Some(history.position()),
+    })
+}
+
+async fn store_report(
+    call: &Call<'_>,
+    id: ExecutionId,
+    token_hash: Digest,
+    result: Result<Value, ReportedFailure>,
+) -> Result<History<Execution>, Problem> {
+    let report = Report {
+        step: step_id()?,
+        token_hash,
+        by: call.actor().clone(),
+        result,
+    };
+    commit_on_existing(call, id, |state, now| {
+        intake::check_requester(state, call.actor())?;
+        let (_, step) = intake::caller_step(state)
+            .ok_or_else(|| Rejection::StepNotFound(report.step.clone()))?;
+        match intake::report(state, &report, now) {
+            // The response to the first report was lost.
+            Err(Rejection::Finished(Status::Completed))
+                if step.was_reported && report.result.is_ok() =>
+            {
+                Ok(Vec::new())
+            }
+            decision => decision,
+        }
+    })
+    .await
+}

@@ -1,0 +1,124 @@
+//! Validates a `call.authorize` request, and builds its intent.
+
+use std::time::Duration;
+
+use compiler::{
+    binding,
+    input::one_finding,
+    schema::{self, findings::INVALID_VALUE},
+    skills::EntryPoint,
+};
+use contracts::{
+    canonical::Digest,
+    facts::facts_digest,
+    ids::StepId,
+    manifest::{ActionDefinition, Effect},
+    operations::{
+        call::{
+            AuthorizeInput, PROPOSAL_FIELD, Proposal, TOKEN_CHARS_MAX, TOKEN_CHARS_MIN, WAIT_MS_MAX,
+        },
+        intent::{CALLER_CHANNEL, Join},
+    },
+    plan::{Mode, Start},
+    problem::{Code, Problem},
+};
+use domain::execution::{ExecutionState, intake::Submission};
+use serde_json::{Map, Value, json};
+
+use crate::call::Call;
+
+const STEP: &str = "call";
+
+pub(super) struct CallRequest {
+    pub submission: Submission,
+    pub join: Join,
+    pub token_hash: Digest,
+    pub wait: Duration,
+}
+
+impl CallRequest {
+    pub async fn new(call: &Call<'_>, input: &AuthorizeInput) -> Result<Self, Problem> {
+        let invalid = |path, message| Err(one_finding(path, INVALID_VALUE, message));
+        if !(TOKEN_CHARS_MIN..=TOKEN_CHARS_MAX).contains(&input.token.chars().count()) {
+            return invalid(
+                "/token",
+                format!("must have {TOKEN_CHARS_MIN} to {TOKEN_CHARS_MAX} random characters"),
+            );
+        }
+        let wait_ms = input.wait_ms.unwrap_or(0);
+        if wait_ms > WAIT_MS_MAX {
+            return invalid("/waitMs", format!("must be at most {WAIT_MS_MAX}"));
+        }
+        let catalogue = call.catalogue().await?;
+        let skill = catalogue.resolve(&call.principal.workspace, &input.skill_key, None);
+        if skill.is_some_and(|it| it.entry_point != EntryPoint::Caller) {
+            let message =
+                "this skill does not run in its caller: use `intent.submit`, or another skill key";
+            return invalid("/skillKey", message.to_owned());
+        }
+        let action = skill.and_then(|it| it.metadata.actions.get(&input.action));
+        let is_repeatable =
+            input.repeat == Some(true) || action.is_some_and(|it| it.effect == Effect::Read);
+        let (uses, inputs) = (
+            format!("{}/{}", input.skill_key, input.action),
+            Value::Object(input.inputs.clone()),
+        );
+        let proposal = input
+            .proposal
+            .as_ref()
+            .filter(|it| is_needed(it, input, action, &inputs));
+        Ok(Self {
+            submission: Submission {
+                actor: call.actor().clone(),
+                channel_key: Some(CALLER_CHANNEL.to_owned()),
+                text: format!("An agent calls `{uses}`."),
+                metadata: proposal
+                    .map(|it| Map::from_iter([(PROPOSAL_FIELD.to_owned(), json!(it))])),
+                draft: Some(
+                    json!({ "steps": [{ "id": STEP, "uses": uses, "with": binding::escape_data(&inputs) }] }),
+                ),
+                start: Start::default(),
+                mode: Mode::default(),
+                deadline_at: None,
+                schedule: None,
+            },
+            join: if is_repeatable {
+                Join::IfNotStarted
+            } else {
+                Join::Always
+            },
+            token_hash: Digest::of(input.token.as_bytes()),
+            wait: Duration::from_millis(wait_ms),
+        })
+    }
+
+    /// Returns whether the execution was submitted for the same action and inputs.
+    pub fn is_for(&self, execution: &ExecutionState) -> bool {
+        facts_digest(&execution.intent.draft) == facts_digest(&self.submission.draft)
+    }
+}
+
+/// Returns whether the call can succeed only after the proposal is installed.
+fn is_needed(
+    proposal: &Proposal,
+    input: &AuthorizeInput,
+    installed: Option<&ActionDefinition>,
+    inputs: &Value,
+) -> bool {
+    proposal.actions.get(&input.action).is_some_and(|proposed| {
+        installed.is_none_or(|it| {
+            it.input != proposed.input
+                && schema::validate_instance(&it.input, inputs).is_ok_and(|found| !found.is_empty())
+        })
+    })
+}
+
+pub(super) fn has_proposal(execution: &ExecutionState) -> bool {
+    let metadata = execution.intent.metadata.as_ref();
+    metadata.is_some_and(|it| it.contains_key(PROPOSAL_FIELD))
+}
+
+/// Returns the ID of a call's only step.
+pub(super) fn step_id() -> Result<StepId, Problem> {
+    STEP.parse().map_err(|_| Problem::of(Code::Internal))
+}

@@ -1,0 +1,124 @@
+//! The `controlPlane.call.*` operations, with which an application runs a tool in its own process under policy.
+
+use std::collections::BTreeMap;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value};
+
+use crate::{
+    events::intake::ReportedOutcome,
+    ids::{ActionName, ExecutionId, SkillKey},
+    plan::Status,
+    position::Positions,
+    time::Timestamp,
+};
+
+/// The longest wait of one request. Together with a claim, it stays below the 30 s after which clients time out.
+pub const WAIT_MS_MAX: u64 = 15_000;
+
+pub const TOKEN_CHARS_MIN: usize = 32;
+pub const TOKEN_CHARS_MAX: usize = 256;
+
+/// The field of an intent's `metadata` that contains a [`Proposal`].
+pub const PROPOSAL_FIELD: &str = "proposal";
+
+message! {
+    /// `controlPlane.call.authorize`: Requests permission to run a tool in the caller's own process. The call becomes
+    /// a one-step plan. Run the tool only if the decision is `allowed`, and then send `call.report`.
+    input AuthorizeInput {
+        /// A skill with the entry point `caller`.
+        skill_key: SkillKey,
+        action: ActionName,
+        #[schemars(extend("x-pii" = true))]
+        inputs: Map<String, Value>,
+        /// A random string that identifies this call. Use a new one for each call, and the same one when you repeat
+        /// the request.
+        #[schemars(extend("minLength" = TOKEN_CHARS_MIN, "maxLength" = TOKEN_CHARS_MAX))]
+        token: String,
+    }, optional {
+        /// The execution of an earlier `pending` response, to continue waiting for it.
+        execution_id: ExecutionId,
+        /// How long to wait for an approver, a hold or a concurrency limit. Defaults to 0.
+        #[schemars(extend("maximum" = WAIT_MS_MAX))]
+        wait_ms: u64,
+        /// Whether to evaluate the call even if an identical one is running or has an unknown outcome. This is always
+        /// the case for reads.
+        repeat: bool,
+        /// The caller's tools. Recorded for an administrator if the action is not installed, or if the installed
+        /// action has another schema that rejects the inputs.
+        proposal: Proposal,
+    }
+
+    output AuthorizeOutput {
+        execution_id: ExecutionId,
+        decision: CallDecision,
+    }, optional {
+        /// If `allowed`: the inputs to run the tool with. An approver may have corrected them.
+        #[schemars(extend("x-pii" = true))]
+        inputs: Value,
+        /// If `allowed`: the time at which a missing report becomes an unknown outcome.
+        report_by: Timestamp,
+        /// If `completed`: the output that an operator recorded.
+        #[schemars(extend("x-pii" = true))]
+        output: Value,
+        /// Why the tool must not run now.
+        reason: String,
+        position: Positions,
+    }
+
+    /// Tools that an application proposes for installation. It cannot specify their effects or risks.
+    input Proposal {
+        actions: BTreeMap<ActionName, ProposedAction>,
+    }
+
+    /// A tool's signature.
+    input ProposedAction {
+        /// The JSON Schema of the tool's arguments.
+        input: Value,
+    }, optional {
+        description: String,
+    }
+
+    /// `controlPlane.call.report`: Reports the result of a call that `call.authorize` allowed. Only the first report
+    /// is used.
+    input ReportInput {
+        execution_id: ExecutionId,
+        /// The token that the call was authorized with.
+        token: String,
+        outcome: ReportedOutcome,
+    }, optional {
+        /// The output of a completed call.
+        #[schemars(extend("x-pii" = true))]
+        output: Value,
+        /// A stable error code for a failed call.
+        error_code: String,
+        /// A human-readable error message for a failed call.
+        error: String,
+        /// For a failed call: `false` if it certainly had no effect, which releases its budget. Defaults to `true`.
+        may_have_been_done: bool,
+    }
+
+    output ReportOutput {
+        execution_id: ExecutionId,
+        status: Status,
+    }, optional {
+        position: Positions,
+    }
+}
+
+/// What the caller must do with a call.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum CallDecision {
+    /// Run the tool now, once.
+    Allowed,
+    /// Do not run the tool yet. Repeat the request with `executionId`.
+    Pending,
+    /// Do not run the tool. The call was denied, rejected or cancelled, has expired, or is invalid.
+    Denied,
+    /// Do not run the tool. An identical call may have taken effect, and an operator must resolve it.
+    Unknown,
+    /// Do not run the tool. An operator has confirmed that an identical call took effect.
+    Completed,
+}

@@ -1,0 +1,90 @@
+//! Steps that run in their caller. An allowed step is offered, the caller claims it, and only then does it start. Holds,
+//! votes and policy are therefore checked when the tool is about to run, however long the caller was away.
+
+use contracts::{
+    events::{
+        RULES_VERSION,
+        executor::{FailureCode, StepOffered},
+    },
+    plan::PlanStep,
+    time::Timestamp,
+};
+
+use super::Transition;
+use crate::{
+    execution::{
+        attempt_outcome::WORKER_WAIT_MS,
+        context::{Context, StopReason},
+        intake::{CLAIM_MS, JOIN_WINDOW_MS},
+        state::{ExecutionState, Run},
+        step::Step,
+    },
+    slots,
+};
+
+/// Returns the transition of a step that has no valid claim, or `None` if the step can start.
+pub(super) fn wait_for_caller(
+    known: &ExecutionState,
+    run: &Run,
+    step: &PlanStep,
+    state: &Step,
+    context: &Context<'_>,
+) -> Option<Transition> {
+    let now = context.now;
+    let (expires_at, turn_until) = match &state.offer {
+        _ if !step.runs_in_caller => return None,
+        Some(offer) if offer.valid_claim(now).is_some() => return None,
+        Some(offer) if offer.offered.turn_until.is_none_or(|until| now < until) => {
+            return Some(Transition::Idle);
+        }
+        // The caller has missed its turn, so the next execution in the queue gets the slot.
+        Some(offer) => (offer.offered.expires_at, None),
+        None => {
+            // An approval can arrive long after the agent has stopped waiting.
+            let wait_ms = if state.block.is_some() {
+                JOIN_WINDOW_MS
+            } else {
+                WORKER_WAIT_MS
+            };
+            let limit = slots::limit_of(known, step, context.catalogue);
+            (now.plus_ms(wait_ms), limit.map(|_| now.plus_ms(CLAIM_MS)))
+        }
+    };
+    let offered = StepOffered {
+        execution_id: known.id,
+        run_id: run.id(known.id),
+        step_id: step.id.clone(),
+        offered_at: now,
+        expires_at,
+        turn_until,
+        catalogue: context.catalogue.sequence(),
+        rules: RULES_VERSION,
+    };
+    Some(Transition::Advance(offered.into()))
+}
+
+/// Returns the time at which an open offer next needs a decision.
+pub(in crate::execution) fn offer_due_at(run: &Run, state: &Step) -> Option<Timestamp> {
+    let offer = state.open_offer()?;
+    let turn_until = offer.offered.turn_until.filter(|_| !run.paused);
+    let due = turn_until.unwrap_or(offer.offered.expires_at);
+    Some(
+        offer
+            .claim
+            .as_ref()
+            .map_or(due, |claim| due.max(claim.expires_at)),
+    )
+}
+
+pub(super) fn check_expiry(step: &PlanStep, state: &Step, now: Timestamp) -> Option<StopReason> {
+    let offer = state
+        .open_offer()
+        .filter(|it| it.valid_claim(now).is_none())?;
+    (now >= offer.offered.expires_at).then(|| {
+        let message = format!(
+            "step `{}` was allowed, but its caller did not return to run it",
+            step.id
+        );
+        StopReason::of_step(FailureCode::DeadlineExceeded, &step.id, message)
+    })
+}
