@@ -151,7 +151,7 @@ export function identitySteps({ base, run, contextFile, newContext, watchErrors,
       await submit(agent, home, `By the agent ${run}`);
       const { page, denied } = await openAs(agent, '/');
       await page.getByRole('link', { name: `By the agent ${run}` }).click();
-      await page.getByText('Waiting for an approver').waitFor();
+      await page.getByText('Waiting for an approver until').waitFor();
       await page.getByRole('button', { name: 'Cancel' }).waitFor();
       const links = page.getByRole('navigation', { name: 'Pages' }).getByRole('link');
       assert.deepEqual(await links.allTextContents(), ['Executions', 'Skills', 'Schedules', 'Log']);
