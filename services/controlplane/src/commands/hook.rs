@@ -61,7 +61,7 @@ pub struct Options {
     /// The principal that the agent's calls are recorded for
     #[arg(long, value_name = "ID", default_value = "desktop-agent")]
     agent: PrincipalId,
-    /// How long a call waits for approval before the agent is told to retry it later
+    /// How long a call waits for approval before the hook denies it as still pending
     #[arg(long, value_name = "SECONDS", default_value_t = 30, value_parser = clap::value_parser!(u64).range(..=3600))]
     wait: u64,
 }
