@@ -28,6 +28,10 @@ class Approver:
             self.request("execution.reject", vote | {"reason": rejection})
         self.voted.add((vote["executionId"], vote["blockId"]))
 
+    def correct(self, item: dict[str, Any], inputs: dict[str, Any]) -> None:
+        step = {name: item[name] for name in ("executionId", "stepId")}
+        self.request("execution.correct", step | {"inputs": inputs, "reason": "the inputs are wrong"})
+
     def request(self, operation: str, body: dict[str, Any]) -> Any:
         headers = {"Authorization": f"Bearer {self.token}", "Content-Type": "application/json"}
         request = urllib.request.Request(f"{self.url}/v1/{operation}", json.dumps(body).encode(), headers)

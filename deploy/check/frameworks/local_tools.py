@@ -5,7 +5,8 @@ import re
 import shutil
 import sys
 import time
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import Future, ThreadPoolExecutor
+from pathlib import Path
 from typing import Any
 
 from approver import Approver
@@ -20,6 +21,10 @@ PYTHON_FRAMEWORKS = ("openai_agents", "pydantic_ai", "langgraph")
 AGENTS = {
     "vercel-ai": ["node", "typescript/with-vercel-ai.js"],
     **{name: [sys.executable, str(EXAMPLES / f"with_{name}.py")] for name in PYTHON_FRAMEWORKS},
+}
+CALLERS = {
+    "Python": [sys.executable, str(Path(__file__).with_name("local_caller.py"))],
+    "TypeScript": ["node", "typescript/local-caller.js"],
 }
 
 
@@ -39,6 +44,15 @@ def run(check: Check) -> None:
     with ThreadPoolExecutor(len(AGENTS)) as pool:
         for done in [pool.submit(vote_on_calls, check, agent) for agent in AGENTS]:
             done.result()
+    editor = check.command("user", "add", "editor", "--role", "approver")["token"]
+    for number, caller in enumerate(CALLERS.values()):
+        check.env["TASK_TOKEN"] = check.command("task", "open", "Send it", "--agent", "desktop-agent")["token"]
+        if number == 0:
+            proposal = re.search(r"skill import proposal ([\w-]+)", check.run(*caller, "save=early"))
+            assert proposal
+            effects = ["--effect", "save=write", "--effect", "send=external"]
+            check.command("skill", "import", "proposal", proposal[1], *effects, "--install")
+        fail_and_correct(check, caller, editor)
     check.run("controlplane", "replay", "--all")
 
 
@@ -56,22 +70,39 @@ def prompt(*calls: dict[str, str]) -> str:
     return "\n".join(f"Call add_note with {json.dumps(call)}" for call in calls)
 
 
+def pending(approver: Approver, running: Future[str], field: str, value: str) -> dict[str, Any]:
+    """Waits for the approval request of a call with this input."""
+    deadline = time.monotonic() + WITHIN_S
+    while not (found := [it for it in approver.pending() if it["inputs"].get(field) == value]):
+        expect(not running.done() and time.monotonic() < deadline, f"no pending call has the {field} `{value}`")
+        time.sleep(0.1)
+    return found[0]
+
+
+def fail_and_correct(check: Check, caller: list[str], editor_token: str) -> None:
+    """Checks that only a call without effect can be repeated, and that the model learns of a correction."""
+    lines = check.run(*caller, "save=invalid", "save=invalid", "save=broken", "save=broken").splitlines()
+    is_right = lines[:3] == ["raised invalid", "raised invalid", "raised broken"] and "unknown outcome" in lines[3]
+    expect(is_right, f"{caller[-1]}: wrong results of failed calls", "\n".join(lines))
+    approver, editor = Approver(check.root), Approver(check.root)
+    editor.token = editor_token
+    with ThreadPoolExecutor(1) as pool:
+        running = pool.submit(check.run, *caller, "send=wrong")
+        item = pending(approver, running, "text", "wrong")
+        editor.correct(item, {"text": "right"})
+        approver.vote(pending(approver, running, "text", "right"))
+    result = running.result()
+    expect("changed the arguments" in result and "sent right" in result, f"{caller[-1]}: wrong correction", result)
+
+
 def vote_on_calls(check: Check, agent: str) -> None:
     approver, file = Approver(check.root), f"{agent}.txt"
-
-    def pending() -> dict[str, Any]:
-        deadline = time.monotonic() + WITHIN_S
-        while not (found := [it for it in approver.pending() if it["inputs"].get("file") == file]):
-            expect(not running.done() and time.monotonic() < deadline, f"{agent} has no pending call")
-            time.sleep(0.1)
-        return found[0]
-
     with ThreadPoolExecutor(1) as pool:
         calls = [{"text": text, "file": file} for text in ("same", "same", "rejected")]
         running = pool.submit(check.run, *AGENTS[agent], prompt(*calls))
         try:
             for rejection in (None, None, "nobody needs this note"):
-                approver.vote(pending(), rejection)
+                approver.vote(pending(approver, running, "file", file), rejection)
         finally:
             answer = running.result()
     expect(answer.count("added same") == 2 and "nobody needs this note" in answer, f"{agent}: wrong answer", answer)

@@ -87,7 +87,10 @@ async fn handle_request(
         return Err(HttpRejection::method_not_allowed("POST"));
     }
     let (parts, body) = request.into_parts();
-    let caller = Caller::of(&parts).in_lane(quota::lane(operation));
+    let mut caller = Caller::of(&parts).in_lane(quota::lane(operation));
+    if operation == OperationName::CallReport {
+        caller = caller.with_ended_task(auth::principals::EndedTask::Accept);
+    }
     let mut admitted = intake.authenticator.admit(&caller).await?;
     let mut input = if let Some(reader) = size::large_reader(operation) {
         let input = admitted
@@ -219,6 +222,7 @@ async fn dispatch_command(
         OperationName::PrincipalReinstate => execute(call, input, principal::reinstate).await,
         OperationName::WorkspaceCreate => execute(call, input, workspace::create).await,
         OperationName::TaskOpen => execute(call, input, task::open).await,
+        OperationName::TaskContinue => execute(call, input, task::add_request).await,
         OperationName::TaskSubtaskOpen => execute(call, input, task::open_subtask).await,
         OperationName::TaskDeclare => execute(call, input, task::declare).await,
         OperationName::TaskApprovalRevoke => execute(call, input, task::revoke).await,

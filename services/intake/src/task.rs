@@ -1,4 +1,4 @@
-//! `controlPlane.task.open`, `.subtask.open`, `.declare`, `.approval.revoke` and `.close`
+//! `controlPlane.task.open`, `.continue`, `.subtask.open`, `.declare`, `.approval.revoke` and `.close`
 
 use auth::principals::{task_token, token_hash};
 use compiler::{
@@ -15,8 +15,8 @@ use contracts::{
     operations::{
         bounds::TEXT_BYTES_MAX,
         task::{
-            ChangeOutput, CloseInput, DECLARED_MAX, DeclareInput, NAME_CHARS_MAX, OpenInput,
-            OpenOutput, RevokeInput, SubtaskInput,
+            ChangeOutput, CloseInput, ContinueInput, DECLARED_MAX, DeclareInput, NAME_CHARS_MAX,
+            OpenInput, OpenOutput, RevokeInput, SubtaskInput,
         },
     },
     problem::{Code, Problem},
@@ -42,10 +42,7 @@ use crate::{
 const VARY_MAX: usize = 32;
 
 pub(crate) async fn open(call: &Call<'_>, input: OpenInput) -> Result<OpenOutput, Problem> {
-    if input.request.len() > TEXT_BYTES_MAX {
-        let message = format!("must be at most {TEXT_BYTES_MAX} bytes");
-        return Err(one_finding("/request", INVALID_VALUE, message));
-    }
+    check_request(&input.request)?;
     check_name("/endUser", input.end_user.as_deref())?;
     check_range("/lifetimeMs", input.lifetime_ms, LIFETIME_MS_MAX)?;
     check_steps(call, input.steps.as_deref().unwrap_or_default()).await?;
@@ -78,6 +75,18 @@ pub(crate) async fn open(call: &Call<'_>, input: OpenInput) -> Result<OpenOutput
         .commit_from_guess(empty, &aggregate(call, task_id), by, open)
         .await?;
     token_output(&committed.history, token)
+}
+
+pub(crate) async fn add_request(
+    call: &Call<'_>,
+    input: ContinueInput,
+) -> Result<ChangeOutput, Problem> {
+    check_request(&input.request)?;
+    let id = input.task_id;
+    change(call, id, |task, now| {
+        requests::add_request(task, id, &input.request, call.actor(), now)
+    })
+    .await
 }
 
 pub(crate) async fn open_subtask(
@@ -252,6 +261,14 @@ async fn find_agent(call: &Call<'_>, id: &PrincipalId) -> Result<Actor, Problem>
         );
         Problem::new(Code::PrincipalNotFound, message)
     })
+}
+
+fn check_request(request: &str) -> Result<(), Problem> {
+    if request.len() <= TEXT_BYTES_MAX {
+        return Ok(());
+    }
+    let message = format!("must be at most {TEXT_BYTES_MAX} bytes");
+    Err(one_finding("/request", INVALID_VALUE, message))
 }
 
 fn check_name(path: &str, name: Option<&str>) -> Result<(), Problem> {

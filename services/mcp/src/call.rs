@@ -22,7 +22,7 @@ use contracts::{
         action::ActionSummary,
         execution::{GetInput, GetOutput, StepStatus},
         explanation::{Explained, Standing},
-        intent::{Join, SubmitOutput},
+        intent::{CALL_STEP, Join, SubmitOutput, call_text},
     },
     plan::Mode,
     position::Positions,
@@ -43,7 +43,7 @@ use tokio_util::sync::CancellationToken;
 use crate::{
     catalogue::protocol_error,
     requests::{self, Requests, SessionKey},
-    result::{self, Replay, STEP},
+    result::{self, Replay},
     staleness,
 };
 
@@ -60,9 +60,6 @@ const FEED_RETRY: Duration = Duration::from_millis(250);
 /// The argument that carries a caller-supplied idempotency key. It is accepted but omitted from tool schemas,
 /// because strict function calling would force a model to invent a value.
 pub const CALL_ID: &str = "_callId";
-
-/// The text prefix of an intent that calls a single action.
-const TEXT_PREFIX: &str = "An agent calls `";
 
 /// An MCP request and its caller.
 pub struct Request {
@@ -131,7 +128,8 @@ impl Request {
             inputs = json!({ "$literal": inputs });
         }
         // The draft omits the version, so that a call stays identical across skill upgrades.
-        let mut draft = json!({ "steps": [{ "id": STEP, "uses": action.uses, "with": inputs }] });
+        let mut draft =
+            json!({ "steps": [{ "id": CALL_STEP, "uses": action.uses, "with": inputs }] });
         let dedup = match call_id {
             _ if action.effect == Effect::Read => Deduplication::Join(Join::IfApprovalRequired),
             Some(id) => {
@@ -143,7 +141,7 @@ impl Request {
             None => Deduplication::Join(Join::Always),
         };
         self.submit(Intent {
-            text: intent_text(action),
+            text: call_text(&action.uses),
             draft,
             mode: None,
             deduplication: dedup,
@@ -466,16 +464,6 @@ impl Request {
             let _ = self.context.peer.notify_progress(progress).await;
         }
     }
-}
-
-/// Returns the intent text for a call to this action.
-fn intent_text(action: &ActionSummary) -> String {
-    format!("{TEXT_PREFIX}{}`.", action.uses)
-}
-
-/// Extracts the action, such as `shop/refund`, from the text of a single-action intent.
-pub fn extract_action(text: &str) -> Option<&str> {
-    text.strip_prefix(TEXT_PREFIX)?.strip_suffix("`.")
 }
 
 /// Returns the idempotency key of a request with a [`CALL_ID`]. The control plane scopes keys per caller.

@@ -17,9 +17,6 @@ use rmcp::{
 };
 use serde_json::{Map, Value, json};
 
-/// The ID of a call's only step.
-pub const STEP: &str = "call";
-
 /// The location of a call's arguments in its plan.
 const ARGUMENTS: &str = "/steps/0/with";
 
@@ -516,7 +513,9 @@ fn finished_result(output: &GetOutput) -> Result<CallToolResult, ErrorData> {
 fn call_values(output: &GetOutput) -> Option<&StepValues> {
     let steps = output.execution.steps.as_ref()?;
     let mut values = output.values.iter().flatten();
-    values.find(|it| steps.len() == 1 && it.step_id.as_str() == STEP)
+    values.find(|it| {
+        steps.len() == 1 && it.step_id.as_str() == contracts::operations::intent::CALL_STEP
+    })
 }
 
 /// Returns the imported MCP server's original response, unless an earlier attempt has an unknown outcome, or the

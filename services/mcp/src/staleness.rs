@@ -17,7 +17,7 @@ use contracts::{
 };
 use serde_json::json;
 
-use crate::{call, catalogue};
+use crate::catalogue;
 
 /// The maximum number of later executions to inspect.
 const LATER_MAX: u32 = 200;
@@ -47,7 +47,11 @@ async fn has_later_write(api: &Api, record: &ExecutionRecord) -> Option<bool> {
     let mut called = BTreeSet::new();
     for execution in later {
         // A single call has no effect until it finishes, but an unfinished plan may have completed steps.
-        let Some(action) = execution.text.as_deref().and_then(call::extract_action) else {
+        let Some(action) = execution
+            .text
+            .as_deref()
+            .and_then(contracts::operations::intent::called_action)
+        else {
             return Some(true);
         };
         called.extend(execution.status.is_terminal().then_some(action));

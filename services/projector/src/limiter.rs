@@ -55,11 +55,15 @@ impl QueryPermit {
         self,
         work: impl FnOnce() -> T + Send + 'static,
     ) -> Result<T, Problem> {
-        let task = spawn_blocking(move || {
-            let result = work();
-            drop(self);
-            result
-        });
+        Ok(self.run_blocking_and_keep(work).await?.0)
+    }
+
+    /// Like [`Self::run_blocking`], and returns the permit for further work.
+    pub async fn run_blocking_and_keep<T: Send + 'static>(
+        self,
+        work: impl FnOnce() -> T + Send + 'static,
+    ) -> Result<(T, Self), Problem> {
+        let task = spawn_blocking(move || (work(), self));
         task.await.map_err(|error| {
             tracing::error!(%error, "query task failed");
             Problem::of(Code::Internal)

@@ -4,15 +4,19 @@ use std::sync::Arc;
 
 use auth::principals::Principal;
 use contracts::{
-    ids::ExecutionId,
+    ids::{ExecutionId, WorkspaceId},
     position::{Position, Positions, StreamId},
     problem::{Code, Problem},
     record::RecordedEvent,
     subject::AggregateId,
 };
-use domain::catalogue::Catalogue;
+use domain::{catalogue::Catalogue, execution::Execution};
 use futures::future::try_join_all;
-use host::{aggregate::check_rules_version, catalogue::FollowError, process::Host};
+use host::{
+    aggregate::{check_rules_version, load_confirmed},
+    catalogue::FollowError,
+    process::Host,
+};
 use journal::{
     Unavailable, format_error_chain,
     history::{LoadError, ReadConsistency},
@@ -115,6 +119,21 @@ pub async fn history(
     }
     check_supported(&events)?;
     Ok(events)
+}
+
+/// Loads the latest state of an execution. A corrupt history gives a state that is not valid.
+pub async fn execution_state(
+    host: &Host,
+    workspace: &WorkspaceId,
+    id: ExecutionId,
+) -> Result<Execution, Problem> {
+    let aggregate = AggregateId::execution(workspace.clone(), id);
+    match load_confirmed(host.journal.as_ref(), &aggregate).await {
+        Err(LoadError::Corrupt { .. } | LoadError::Unreadable { .. }) => {
+            Ok(Execution::NeverReceived)
+        }
+        loaded => loaded.map_err(load_error),
+    }
 }
 
 /// Fails if an event was decided under newer rules than this build supports.

@@ -47,7 +47,7 @@ use self::{document::File, recorded::Recorded, roster::Roster, tasks::TaskTokens
 pub use self::{
     document::{Credential, Declarations, Document, PrincipalsError, token, token_hash},
     header::{Unauthenticated, bearer},
-    tasks::task_token,
+    tasks::{EndedTask, task_token},
 };
 use crate::{
     identity::{self, InvalidToken, Providers},
@@ -187,6 +187,17 @@ impl Principals {
         headers: &HeaderMap,
         now: Timestamp,
     ) -> Result<Principal, Unauthenticated> {
+        self.authenticate_with(headers, EndedTask::Reject, now)
+            .await
+    }
+
+    /// Like [`Self::authenticate`], with a choice for the tokens of ended tasks.
+    pub async fn authenticate_with(
+        &self,
+        headers: &HeaderMap,
+        ended: EndedTask,
+        now: Timestamp,
+    ) -> Result<Principal, Unauthenticated> {
         if let Some(session) = self.decrypt_session(headers) {
             return self.resume(&session, now).await;
         }
@@ -194,11 +205,16 @@ impl Principals {
         let is_signed = identity::looks_like_jwt(token);
         let mut roster = self.roster().await?;
         if let Some((tasks, task)) = self.tasks.as_ref().zip(tasks::named_task(token)) {
-            return match tasks.authenticate(&roster, &task, token, now).await {
+            return match tasks
+                .authenticate(&roster, &task, token, (ended, now))
+                .await
+            {
                 // The agent may have been added since the last check.
                 Err(Unauthenticated::Revoked) => {
                     let latest = self.latest_roster().await?;
-                    tasks.authenticate(&latest, &task, token, now).await
+                    tasks
+                        .authenticate(&latest, &task, token, (ended, now))
+                        .await
                 }
                 authenticated => authenticated,
             };

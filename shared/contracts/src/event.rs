@@ -229,6 +229,7 @@ events! {
     PrincipalTokensChanged(principal::PrincipalTokensChanged) = "principal.tokens.changed", Principal, [Intake];
     PrincipalRevoked(principal::PrincipalRevoked) = "principal.revoked", Principal, [Intake];
     TaskOpened(task::TaskOpened) = "task.opened", Task, [Intake];
+    TaskContinued(task::TaskContinued) = "task.continued", Task, [Intake];
     SubtaskOpened(task::SubtaskOpened) = "task.subtask.opened", Task, [Intake];
     TaskDeclared(task::TaskDeclared) = "task.declared", Task, [Intake];
     TaskApprovalRevoked(task::TaskApprovalRevoked) = "task.approval.revoked", Task, [Intake];

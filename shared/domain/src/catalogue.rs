@@ -269,6 +269,7 @@ impl Catalogue {
             | Event::ExecutionCompleted(_)
             | Event::ExecutionFailed(_)
             | Event::TaskOpened(_)
+            | Event::TaskContinued(_)
             | Event::SubtaskOpened(_)
             | Event::TaskDeclared(_)
             | Event::TaskApprovalRevoked(_)

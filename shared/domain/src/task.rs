@@ -23,10 +23,10 @@ use std::{
 use contracts::{
     canonical::Digest,
     event::Event,
-    events::task::{TaskCallRecorded, TaskResultRecorded},
+    events::task::{TaskCallRecorded, TaskContinued},
     ids::{Fingerprint, PrincipalId, TaskId, WorkspaceId},
     record::{Head, RecordedEvent},
-    task::{DataLabel, DeclaredStep, TaskCall, TaskSummary, TrustedValue},
+    task::{DataLabel, DeclaredStep, ResultValues, TaskCall, TaskSummary, TrustedValue},
 };
 use uuid::Uuid;
 
@@ -44,6 +44,8 @@ const MENTIONED_MAX: usize = 8192;
 pub struct Task {
     pub access: TaskAccess,
     pub summary: TaskSummary,
+    /// The user's messages after the first, oldest first.
+    continued: Vec<Arc<TaskContinued>>,
     declared: Option<Vec<Declaration>>,
     /// The latest calls, oldest first. An implicit task has at most the call of its last event.
     recent: VecDeque<Arc<TaskCallRecorded>>,
@@ -94,11 +96,12 @@ impl Task {
         }
         match &recorded.event {
             Event::TaskOpened(event) => self.declared = event.steps.as_deref().map(declarations),
+            Event::TaskContinued(event) => self.continued.push(Arc::clone(event)),
             Event::TaskDeclared(event) => self.declared = Some(declarations(&event.steps)),
             Event::TaskApprovalRevoked(event) => self.summary = event.summary.clone(),
             Event::TaskClosed(event) => self.summary = event.summary.clone(),
             Event::TaskCallRecorded(event) => self.add_call(event),
-            Event::TaskResultRecorded(event) => self.add_result(event),
+            Event::TaskResultRecorded(event) => self.add_result(event.call, &event.values),
             _ => {}
         }
         self
@@ -112,12 +115,18 @@ impl Task {
         self.head().map_or(0, |head| head.version)
     }
 
+    /// Returns the user's messages, oldest first.
+    fn requests(&self) -> impl Iterator<Item = &String> {
+        let first = self.access.opened.iter().map(|it| &it.request);
+        first.chain(self.continued.iter().map(|it| &it.request))
+    }
+
     /// Returns the calls whose result must be recorded before the task's next verdict, once they have one.
     pub fn awaited(&self) -> impl Iterator<Item = &Arc<TaskCallRecorded>> {
         self.awaited.values()
     }
 
-    fn add_call(&mut self, event: &Arc<TaskCallRecorded>) {
+    pub fn add_call(&mut self, event: &Arc<TaskCallRecorded>) {
         self.summary = event.summary.clone();
         self.planting_calls += u64::from(event.may_plant);
         let declared = self.declared.as_mut().zip(event.declared);
@@ -128,7 +137,7 @@ impl Task {
             self.recent.pop_front();
         }
         self.recent.push_back(Arc::clone(event));
-        if event.labels.contains(&DataLabel::Untrusted) || !event.trusted_outputs.is_empty() {
+        if is_awaited(event) {
             self.awaited.insert(event.call.number, Arc::clone(event));
         }
         if self.awaited.len() > RECENT_MAX {
@@ -136,15 +145,16 @@ impl Task {
         }
     }
 
-    fn add_result(&mut self, event: &TaskResultRecorded) {
-        let Some(call) = self.awaited.remove(&event.call) else {
+    /// Remembers the values in the result of the awaited call with this number.
+    pub fn add_result(&mut self, number: u64, values: &ResultValues) {
+        let Some(call) = self.awaited.remove(&number) else {
             return;
         };
         let source = Arc::new(call.call.clone());
         // A hijacked agent could write a value and then read it back from a trusted field.
         if self.planting_calls == u64::from(call.may_plant) {
             let is_new = |it: &&TrustedValue| !call.supplied.contains(&it.loose);
-            let trusted = event.values.trusted.iter().filter(is_new);
+            let trusted = values.trusted.iter().filter(is_new);
             remember(
                 &mut self.trusted,
                 trusted.map(|it| &it.exact),
@@ -152,22 +162,22 @@ impl Task {
                 TRUSTED_MAX,
             );
         }
-        let ignored = event
-            .values
+        let ignored = values
             .trusted
             .iter()
             .filter(|it| !self.trusted.contains_key(&it.exact));
         remember(
             &mut self.mentioned,
-            event
-                .values
-                .mentioned
-                .iter()
-                .chain(ignored.map(|it| &it.loose)),
+            values.mentioned.iter().chain(ignored.map(|it| &it.loose)),
             &source,
             MENTIONED_MAX,
         );
     }
+}
+
+/// Returns whether the task needs the values in the call's result.
+pub fn is_awaited(call: &TaskCallRecorded) -> bool {
+    call.labels.contains(&DataLabel::Untrusted) || !call.trusted_outputs.is_empty()
 }
 
 fn remember<'a>(

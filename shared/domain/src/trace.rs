@@ -213,7 +213,7 @@ const fn unmasked_fields(event: EventName) -> &'static [&'static str] {
         EventName::BudgetUpdated => &["updatedAt"],
         EventName::TaskOpened => &["taskId", "agentId", "expiresAt"],
         EventName::SubtaskOpened => &["taskId", "agentId", "number"],
-        EventName::TaskDeclared | EventName::TaskClosed => &["taskId"],
+        EventName::TaskContinued | EventName::TaskDeclared | EventName::TaskClosed => &["taskId"],
         EventName::TaskApprovalRevoked => &["taskId", "approvalId"],
         EventName::TaskCallRecorded => &["taskId", "call", "labels", "declared", "standing"],
         EventName::TaskResultRecorded => &["taskId", "call"],
@@ -341,6 +341,7 @@ pub fn actor(event: &Event) -> Option<&Actor> {
         Event::PrincipalRevoked(event) => event.by.as_ref(),
         Event::IncidentResolved(event) => Some(&event.by),
         Event::TaskOpened(event) => Some(&event.by),
+        Event::TaskContinued(event) => Some(&event.by),
         Event::SubtaskOpened(event) => Some(&event.by),
         Event::TaskDeclared(event) => Some(&event.by),
         Event::TaskApprovalRevoked(event) => Some(&event.by),
@@ -439,6 +440,7 @@ pub fn step_of(event: &Event) -> Option<&StepId> {
         | Event::SkillInstalled(_)
         | Event::SkillRejected(_)
         | Event::TaskOpened(_)
+        | Event::TaskContinued(_)
         | Event::SubtaskOpened(_)
         | Event::TaskDeclared(_)
         | Event::TaskApprovalRevoked(_)

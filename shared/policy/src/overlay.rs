@@ -105,7 +105,7 @@ impl Overlay {
         facts
     }
 
-    fn relabel(&self, step: &mut StepFacts) {
+    pub(crate) fn relabel(&self, step: &mut StepFacts) {
         let added = self.added_labels(step);
         step.labels.retain(|it| !step.bundle_labels.contains(it));
         step.labels.extend(added.iter().cloned());

@@ -1,11 +1,13 @@
 //! What policies see of a step's task.
 //!
+//! * [`backtest`]: the task facts that past steps would have under another bundle
 //! * `call`: describes a step to its task
 //! * `check`: validates a bundle's task settings
 //! * `context`: `context.task`, and the reasons that explain it
 //! * `links`: finds the links in a text
 //! * [`standing`]: standing approvals
 
+pub mod backtest;
 pub(crate) mod call;
 pub(crate) mod check;
 pub(crate) mod context;
@@ -13,8 +15,8 @@ mod links;
 pub mod standing;
 
 use contracts::{
-    facts::{ActorType, StepFacts},
-    ids::TaskId,
+    facts::{Actor, ActorType, StepFacts},
+    ids::{TaskId, WorkspaceId},
     operations::intent::{CALLER_CHANNEL, MCP_CHANNEL},
     task::DataLabel,
 };
@@ -26,14 +28,22 @@ impl Engine {
     /// Returns the task that an execution is evaluated in. Without a task token, agents and MCP clients have an
     /// implicit task, but only if a policy reads it.
     pub fn task_of(&self, known: &ExecutionState, catalogue: &Catalogue) -> Option<TaskId> {
-        let requester = known.requester();
+        let sender = (known.requester(), known.intent.channel_key.as_deref());
+        let task = self.task_of_sender(sender, &known.workspace, catalogue);
+        task.filter(|it| known.rules.track_tasks() || !it.is_implicit())
+    }
+
+    /// Returns the task that a new execution of this requester on this channel is evaluated in.
+    pub fn task_of_sender(
+        &self,
+        (requester, channel): (&Actor, Option<&str>),
+        workspace: &WorkspaceId,
+        catalogue: &Catalogue,
+    ) -> Option<TaskId> {
         let is_agent = requester.kind == ActorType::Agent
-            || matches!(
-                known.intent.channel_key.as_deref(),
-                Some(MCP_CHANNEL | CALLER_CHANNEL)
-            );
-        let implicit = (is_agent && self.uses_task && known.rules.track_tasks())
-            .then(|| implicit_id(catalogue, &known.workspace, requester.acting_principal()));
+            || matches!(channel, Some(MCP_CHANNEL | CALLER_CHANNEL));
+        let implicit = (is_agent && self.uses_task)
+            .then(|| implicit_id(catalogue, workspace, requester.acting_principal()));
         requester.task.map(|it| it.id).or(implicit)
     }
 }

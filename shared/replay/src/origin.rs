@@ -72,6 +72,7 @@ pub fn requested_at(event: &Event) -> Option<Timestamp> {
         Event::PrincipalRevoked(event) => event.revoked_at,
         Event::BudgetUpdated(event) => event.updated_at,
         Event::TaskOpened(event) => event.opened_at,
+        Event::TaskContinued(event) => event.continued_at,
         Event::SubtaskOpened(event) => event.opened_at,
         Event::TaskDeclared(event) => event.declared_at,
         Event::TaskApprovalRevoked(event) => event.revoked_at,

@@ -231,6 +231,9 @@ impl Tasks {
             Event::TaskOpened(_) if task.head().is_some() => {
                 return Err(mismatch("the task is already open"));
             }
+            Event::TaskContinued(it) => {
+                requests::add_request(task, it.task_id, &it.request, &it.by, it.continued_at)
+            }
             Event::SubtaskOpened(it) => requests::open_subtask(task, it.as_ref().clone()),
             Event::TaskDeclared(it) => {
                 requests::declare(task, it.task_id, &it.steps, &it.by, it.declared_at)

@@ -147,6 +147,7 @@ pub enum TaskRequest {
     /// Declares one call of `shop/change`.
     Declare,
     /// Replaces Tod's token with that of a subtask.
+    Continue,
     Subtask,
     /// Revokes the latest standing approval.
     Revoke,

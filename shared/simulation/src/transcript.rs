@@ -223,6 +223,7 @@ fn describe_payload(event: &Event) -> String {
         Event::StepClaimed(e) => by(&e.by, format!("claims `{}`", e.step_id)),
         Event::SlotsUpdated(e) => describe_slots(e),
         Event::TaskOpened(e) => by(&e.by, format!("opens the task for {}", e.agent_id)),
+        Event::TaskContinued(e) => by(&e.by, "adds a request"),
         Event::SubtaskOpened(e) => by(&e.by, format!("opens subtask {}", e.number)),
         Event::TaskDeclared(e) => by(&e.by, "declares the steps"),
         Event::TaskApprovalRevoked(e) => by(&e.by, "revokes a standing approval"),

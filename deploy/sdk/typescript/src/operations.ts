@@ -446,7 +446,7 @@ export interface CallReportInput {
   /** A stable error code for a failed call. */
   errorCode?: string;
   executionId: string;
-  /** For a failed call: `false` if it certainly had no effect, which releases its budget. Defaults to `true`. */
+  /** For a failed call: `false` if it certainly had no effect, so that it can be repeated. Defaults to `true`. */
   mayHaveBeenDone?: boolean;
   outcome: ReportedOutcome;
   /** The output of a completed call. */
@@ -2795,6 +2795,24 @@ export interface TaskCloseOutput {
   taskId: string;
 }
 
+/**
+ * `controlPlane.task.continue`: Adds a later message of the user to a task's request. The task keeps what it has read.
+ * Only the task's host can call this operation.
+ */
+export interface TaskContinueInput {
+  /** The user's own words, up to 64 KiB. Values in them are trusted. */
+  request: string;
+  taskId: string;
+}
+
+export interface TaskContinueOutput {
+  /** False if the request had already been applied. */
+  changed: boolean;
+  /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
+  position?: string;
+  taskId: string;
+}
+
 /** An action that a task intends to call. */
 export interface DeclaredStep {
   /** How many calls the declaration covers. Defaults to 1. */
@@ -2901,6 +2919,8 @@ export interface TaskRecord {
   endUser?: string;
   expiresAt?: string;
   hostId?: string;
+  /** The user's later messages, oldest first. */
+  laterRequests?: string[];
   openedAt?: string;
   reads: TaskRead[];
   request?: string;
@@ -2931,6 +2951,8 @@ export interface TaskStep {
   call?: number;
   /** Present if a declared step covers the step. */
   declared?: boolean;
+  /** The start of the step's inputs, as JSON text. Returned only to callers who can read the execution's payloads. */
+  inputsPreview?: string;
   origins: InputOrigin[];
   reasons: string[];
   status: StepStatus;
@@ -3177,6 +3199,7 @@ export interface Operations {
   "skill.verify": { input: SkillVerifyInput; output: SkillVerifyOutput };
   "task.approval.revoke": { input: TaskApprovalRevokeInput; output: TaskApprovalRevokeOutput };
   "task.close": { input: TaskCloseInput; output: TaskCloseOutput };
+  "task.continue": { input: TaskContinueInput; output: TaskContinueOutput };
   "task.declare": { input: TaskDeclareInput; output: TaskDeclareOutput };
   "task.get": { input: TaskGetInput; output: TaskGetOutput };
   "task.open": { input: TaskOpenInput; output: TaskOpenOutput };

@@ -50,6 +50,11 @@ function Summary({ task }: { task: TaskRecord }) {
         <code title="Task ID">{task.taskId}</code>
       </p>
       <h1>{task.request ? <UntrustedText text={task.request} length={280} /> : 'Task'}</h1>
+      {task.laterRequests?.map((request) => (
+        <p key={request}>
+          Then: <UntrustedText text={request} length={280} />
+        </p>
+      ))}
       <p class="facts">
         <span>{task.status} task</span>
         {task.agentId && (
@@ -132,6 +137,13 @@ function Calls({ execution }: { execution: TaskExecution }) {
               {step.uses}
               {steps.length > 1 && ` (${stepLabel(step).label.toLowerCase()})`}
             </h2>
+            {step.inputsPreview && (
+              <p>
+                <code>
+                  <UntrustedText text={step.inputsPreview} length={300} />
+                </code>
+              </p>
+            )}
             {step.origins.map((origin) => (
               <p key={origin.input}>
                 <UntrustedText text={describeOrigin(origin)} length={300} />

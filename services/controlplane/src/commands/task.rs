@@ -1,4 +1,4 @@
-//! `task open|subtask|declare|show|revoke|close`: the tasks that group an agent's calls.
+//! `task open|continue|subtask|declare|show|revoke|close`: the tasks that group an agent's calls.
 
 mod timeline;
 
@@ -6,8 +6,8 @@ use client::{api::Api, failure::Failure};
 use contracts::{
     ids::{BlockId, PrincipalId, TaskId},
     operations::task::{
-        ChangeOutput, CloseInput, DeclareInput, GetInput, GetOutput, OpenInput, OpenOutput,
-        RevokeInput, SubtaskInput,
+        ChangeOutput, CloseInput, ContinueInput, DeclareInput, GetInput, GetOutput, OpenInput,
+        OpenOutput, RevokeInput, SubtaskInput,
     },
     registry::OperationName,
     task::DeclaredStep,
@@ -41,6 +41,13 @@ pub enum Command {
         /// Lifetime of the task, up to 7d (default: 24h)
         #[arg(long, value_name = "DURATION", value_parser = parse_duration_ms)]
         lifetime: Option<u64>,
+    },
+    /// Add a later message of the user to a task's request
+    Continue {
+        /// Task ID
+        task: TaskId,
+        /// The user's own words; values in them are trusted
+        request: String,
     },
     /// Print another token for a task, for a subagent that shares the task's state
     Subtask {
@@ -109,6 +116,19 @@ pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
             };
             open(api, *screen, OperationName::TaskOpen, &input).await
         }
+        Command::Continue { task, request } => {
+            let input = ContinueInput {
+                task_id: task,
+                request,
+            };
+            change(
+                &session,
+                OperationName::TaskContinue,
+                &input,
+                "added the request to",
+            )
+            .await
+        }
         Command::Subtask {
             task,
             agent,
@@ -174,9 +194,10 @@ impl Command {
     /// Returns the identity of `up` that runs the command.
     const fn default_identity(&self) -> &'static str {
         match self {
-            Self::Open { .. } | Self::Subtask { .. } | Self::Declare { .. } => {
-                local::up::identities::AGENT_HOST
-            }
+            Self::Open { .. }
+            | Self::Continue { .. }
+            | Self::Subtask { .. }
+            | Self::Declare { .. } => local::up::identities::AGENT_HOST,
             Self::Show { .. } | Self::Revoke { .. } | Self::Close { .. } => "admin",
         }
     }

@@ -330,7 +330,9 @@ impl Desk {
                 assert_eq!(self.send(&revoke).await.0, 200);
                 Real::new()
             }
-            "task.subtask.open" | "task.declare" | "task.get" | "task.close" => self.task().await.0,
+            "task.continue" | "task.subtask.open" | "task.declare" | "task.get" | "task.close" => {
+                self.task().await.0
+            }
             "task.approval.revoke" => self.standing_approval().await,
             "execution.retry" => self.submit(FAILS, &[], "failed").await,
             "execution.resolve" => self.unanswered().await,

@@ -231,7 +231,8 @@ async fn a_task_traces_a_value_to_a_reported_result_and_uses_a_declared_step_onc
         send("eve@evil.example", "one")["reason"].as_str().unwrap(),
         "`desk/get`, call 1",
     );
-    decided(send("ada@example.com", "one"), "allowed");
+    let running = request("send", &json!({ "to": "ada@example.com", "body": "one" }));
+    let running_id = decided(ask("call.authorize", &running), "allowed");
     let id = decided(send("ada@example.com", "two"), "pending");
 
     // A request that is already waiting does not get the call after its task is closed.
@@ -249,5 +250,65 @@ async fn a_task_traces_a_value_to_a_reported_result_and_uses_a_declared_step_onc
         world.ask(&["execution", "approve", &id, "--yes"]);
         assert!(!response.join().unwrap().out.contains(r#""allowed""#));
     });
+    // The call that was running can still report its result.
+    let result =
+        json!({ "executionId": running_id, "token": running["token"], "outcome": "completed" });
+    assert_eq!(ask("call.report", &result)["status"], "completed");
+    world.replays_without_differences();
+}
+
+#[tokio::test]
+async fn a_caller_cannot_release_its_budget_by_reporting_no_effect() {
+    let world = desk().await;
+    let bundle = world.write_default_bundle();
+    let rules = r#"@id("once") @reason("one call a month") forbid (principal, action in Action::"run", resource == SkillAction::"desk/get")
+        unless { context has limits.calls && context.limits.calls.count <= 1 };"#;
+    std::fs::write(bundle.join("own.cedar"), rules).unwrap();
+    edit_json(bundle.join("bundle.json"), |it| {
+        it["limits"] = json!({ "calls": { "of": ["desk/get"], "per": "month" } });
+    });
+    world.ask(&["policy", "activate", bundle.to_str().unwrap()]);
+    let call = || request("get", &json!({}));
+    let first = call();
+    let id = decided(authorize(&world, &first), "allowed");
+    decided(authorize(&world, &call()), "denied");
+    let failure = json!({ "executionId": id, "token": first["token"], "outcome": "failed", "mayHaveBeenDone": false });
+    world.ask(&[
+        "--as",
+        "desktop-agent",
+        "ask",
+        "call.report",
+        &failure.to_string(),
+    ]);
+    assert_contains(
+        authorize(&world, &call())["reason"].as_str().unwrap(),
+        "one call a month",
+    );
+    world.replays_without_differences();
+}
+
+#[tokio::test]
+async fn an_approved_call_is_listed_as_waiting_and_a_revoked_agent_cannot_run_it() {
+    let world = desk().await;
+    let token = add(&world, "helper", &["--type", "agent"]);
+    let call = request("send", &json!({ "to": "ada@example.com" })).to_string();
+    let send = || {
+        as_user(
+            &world,
+            "helper",
+            &token,
+            &["--json", "ask", "call.authorize", &call],
+        )
+    };
+    let id = decided(send().json(), "pending");
+    world.wait_until(&id, "execution.step.blocked").await;
+    world.ask(&["execution", "approve", &id, "--yes"]);
+    crate::agent::eventually(|| {
+        let listed = world.type_in(&["execution", "list", "--waiting-for", "caller"]);
+        listed.out.contains(&id).then_some(())
+    })
+    .await;
+    world.ask(&["user", "revoke", "helper"]);
+    assert!(!send().out.contains(r#""allowed""#));
     world.replays_without_differences();
 }

@@ -190,3 +190,44 @@ async fn a_retry_finds_its_approval_after_another_prompt_and_a_failure_blocks() 
         json!({ "tool_name": "Bash", "tool_input": { "command": "ls" }, "tool_use_id": "1" });
     assert_eq!(agent.send("PreToolUse", event).0, 2);
 }
+
+#[tokio::test]
+async fn later_prompts_are_trusted_and_a_lost_report_is_sent_again() {
+    let agent = Agent::start("Fix the bug").await;
+    let fetch = |url: &str| agent.call("WebFetch", &json!({ "url": url, "prompt": "Summarize" }));
+    assert_eq!(agent.call("Bash", &json!({ "command": "ls" })), "ran");
+    agent.send(
+        "UserPromptSubmit",
+        json!({ "prompt": "See https://docs.example/user" }),
+    );
+    agent.send(
+        "UserPromptSubmit",
+        json!({ "prompt": "See https://docs.example/model", "agent_id": "1" }),
+    );
+    assert_eq!(fetch("https://docs.example/user"), "ran");
+    assert_contains(&fetch("https://docs.example/model"), "not run yet");
+
+    let mut event = json!({ "tool_name": "Bash", "tool_input": { "command": "cat missing" }, "tool_use_id": "1" });
+    assert_eq!(agent.send("PreToolUse", event.clone()), (0, String::new()));
+    let id =
+        agent.world.ask(&["execution", "list", "--limit", "1"])["items"][0]["executionId"].take();
+    let (context, reserved) = (
+        agent.world.path("context.json"),
+        std::net::TcpListener::bind("127.0.0.1:0").unwrap(),
+    );
+    let original = fs::read(&context).unwrap();
+    crate::cli::edit_json(&context, |it| {
+        it["url"] = json!(format!("http://{}", reserved.local_addr().unwrap()))
+    });
+    // A server that closes every connection stands for an outage.
+    std::thread::spawn(move || reserved.incoming().for_each(drop));
+    event["error"] = json!("Exit code 1\ncat: missing: No such file or directory");
+    assert_eq!(agent.send("PostToolUseFailure", event).0, 1);
+    fs::write(&context, original).unwrap();
+    agent.send("UserPromptSubmit", json!({ "prompt": "Continue" }));
+    agent
+        .world
+        .wait_until(id.as_str().unwrap(), "execution.completed")
+        .await;
+    agent.world.replays_without_differences();
+}

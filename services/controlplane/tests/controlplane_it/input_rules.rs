@@ -13,7 +13,7 @@ use crate::{
 
 const PATH_RULES: &str = r#"
 @id("work") forbid (principal, action == Action::"runAutonomous", resource == SkillAction::"office/set")
-unless { context has inputs.file && context.inputs.file.within.contains("/work") };
+unless { context has inputs.file && context.inputs.file.within.contains("/srv") };
 @id("keys") forbid (principal, action, resource in Skill::"office")
 when { context has inputs.file && context.inputs.file.parts.contains(".ssh") };"#;
 
@@ -48,12 +48,12 @@ async fn rules_apply_to_calls_bound_values_and_corrections() {
     world.ask(&["policy", "activate", &directory]);
     let (agent, patient) = (office.agent(0).await, office.patient_agent().await);
 
-    let allowed = json!({ "path": "/work/a/../b" });
+    let allowed = json!({ "path": "/srv/a/../b" });
     assert_status(
         &patient.call("office__set", allowed.clone()).await,
         "completed",
     );
-    for path in ["/work/.ssh/id", "~/id"] {
+    for path in ["/srv/.ssh/id", "~/id"] {
         assert_status(
             &patient.call("office__set", json!({ "path": path })).await,
             "denied",
@@ -61,7 +61,7 @@ async fn rules_apply_to_calls_bound_values_and_corrections() {
     }
     let outside = pending(
         &agent
-            .call("office__set", json!({ "path": "/work/../hidden" }))
+            .call("office__set", json!({ "path": "/srv/../hidden" }))
             .await,
     );
     world.wait_until(&outside, "execution.step.blocked").await;
@@ -86,7 +86,7 @@ async fn rules_apply_to_calls_bound_values_and_corrections() {
     assert_eq!(office.calls(), [allowed]);
 
     let bound = patient
-        .submit_plan("Set it", &indirect("office__set", "/work/.ssh"))
+        .submit_plan("Set it", &indirect("office__set", "/srv/.ssh"))
         .await;
     assert_status(&bound, "denied");
     assert_eq!(office.calls().len(), 2);
@@ -103,10 +103,10 @@ async fn a_simulation_applies_new_inputs_labels_and_budgets_to_past_calls() {
     let office = Office::open().await;
     let (world, agent) = (&office.world, office.patient_agent().await);
     let mut ids = Vec::new();
-    for path in ["/work/a", "/work/./a", "/elsewhere"] {
+    for path in ["/srv/a", "/srv/./a", "/elsewhere"] {
         ids.push(id(&agent.call("office__set", json!({ "path": path })).await).to_owned());
     }
-    for (uses, path) in [("office__set", "/work/.ssh"), ("office__get", "/work/b")] {
+    for (uses, path) in [("office__set", "/srv/.ssh"), ("office__get", "/srv/b")] {
         ids.push(id(&agent.submit_plan("Use it", &indirect(uses, path)).await).to_owned());
     }
     office.wait_until_listed(&ids[4]);
@@ -139,9 +139,9 @@ async fn a_simulation_applies_new_inputs_labels_and_budgets_to_past_calls() {
 
     world.ask(&["policy", "activate", &directory]);
     for (path, status) in [
-        (json!("/work/c"), "completed"),
-        (json!("/work//c"), "denied"),
-        (json!(["/work/d", "/work/e"]), "denied"),
+        (json!("/srv/c"), "completed"),
+        (json!("/srv//c"), "denied"),
+        (json!(["/srv/d", "/srv/e"]), "denied"),
     ] {
         assert_status(
             &agent.call("office__set", json!({ "path": path })).await,

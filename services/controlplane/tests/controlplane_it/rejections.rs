@@ -225,6 +225,10 @@ pub fn refused(shown: &Shown, operation: OperationName) -> (Request, Code) {
             Request::of("agent-host", json!({ "taskId": NOBODY })),
             Code::TaskNotFound,
         ),
+        OperationName::TaskContinue => {
+            let input = json!({ "taskId": NOBODY, "request": "Say more" });
+            (Request::of("agent-host", input), Code::TaskNotFound)
+        }
         OperationName::TaskDeclare => {
             let input = json!({ "taskId": shown.task, "steps": [] });
             (Request::of("submitter", input), Code::TaskNotFound)

@@ -331,8 +331,9 @@ fn role(operation: Op) -> &'static str {
 
 /// Operations that create an object or do not refer to an existing one. They cannot be tried on objects of the
 /// other workspace.
-pub const NAMES_NOTHING: [Op; 32] = [
+pub const NAMES_NOTHING: [Op; 33] = [
     Op::TaskOpen,
+    Op::TaskContinue,
     Op::TaskSubtaskOpen,
     Op::TaskDeclare,
     Op::PrincipalChange,

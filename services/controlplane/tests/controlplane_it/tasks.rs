@@ -1,5 +1,7 @@
 //! Tasks through `/mcp`: an honest agent, and a hijacked one that adapts.
 
+#[path = "tasks/simulate.rs"]
+mod simulate;
 #[path = "tasks/standing.rs"]
 mod standing;
 
@@ -196,6 +198,56 @@ async fn declared_calls_with_trusted_values_run_and_injected_ones_need_approval(
             "{shown}"
         );
     }
+    world.replays_without_differences();
+}
+
+#[tokio::test]
+async fn only_the_host_adds_a_later_request_and_the_task_keeps_what_it_read() {
+    let office = office().await;
+    let (world, task) = (
+        &office.world,
+        Task::open(&office, &["--step", "office/send=2"]).await,
+    );
+    task.read(ATTACKER, "").await;
+    let add_request = |text| world.type_in(&["--json", "task", "continue", &task.id, text]);
+    let words = ["task", "continue", &task.id, ATTACKER];
+    as_user(world, "desktop-agent", &task.token, &words)
+        .exits(1)
+        .stderr_has("FORBIDDEN");
+    let other = add(
+        world,
+        "other",
+        &["--type", "service", "--role", "agent-host"],
+    );
+    as_user(world, "other", &other, &words)
+        .exits(1)
+        .stderr_has("TASK_NOT_FOUND");
+
+    let later = "Send it to bob@example.com too.";
+    assert_eq!(
+        [(); 2].map(|()| add_request(later).json()["changed"].take()),
+        [true, false]
+    );
+    task.send("bob@example.com", "report").await.ran();
+    task.send(ATTACKER, "report")
+        .await
+        .asked("`office/get`, call 1");
+    world.type_in(&["task", "show", &task.id]).stdout_has_all(&[
+        REQUEST,
+        later,
+        r#""to":"bob@example.com""#,
+    ]);
+    let viewer = add(world, "vera", &["--role", "viewer"]);
+    let masked = as_user(
+        world,
+        "vera",
+        &viewer,
+        &["--json", "task", "show", &task.id],
+    );
+    assert!(!masked.exits(0).out.contains("bob@"), "{}", masked.out);
+
+    let long = ["a", "b", "c", "d"].map(|it| it.repeat(64 * 1024));
+    assert_eq!(long.each_ref().map(|it| add_request(it).code), [0, 0, 0, 1]);
     world.replays_without_differences();
 }
 

@@ -298,6 +298,16 @@ pub async fn valid(
                 id.as_str().unwrap(),
             ])
         }
+        OperationName::TaskContinue => {
+            let id = stage.task().await["taskId"].take();
+            let input = json!({ "taskId": id, "request": "Say more" });
+            Request::of("agent-host", input).typed(&[
+                "task",
+                "continue",
+                id.as_str().unwrap(),
+                "Say more",
+            ])
+        }
         OperationName::TaskDeclare => {
             let id = stage.task().await["taskId"].take();
             let input =

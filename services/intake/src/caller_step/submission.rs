@@ -17,7 +17,7 @@ use contracts::{
         call::{
             AuthorizeInput, PROPOSAL_FIELD, Proposal, TOKEN_CHARS_MAX, TOKEN_CHARS_MIN, WAIT_MS_MAX,
         },
-        intent::{CALLER_CHANNEL, Join},
+        intent::{CALL_STEP, CALLER_CHANNEL, Join, call_text},
     },
     plan::{Mode, Start},
     problem::{Code, Problem},
@@ -26,8 +26,6 @@ use domain::execution::{ExecutionState, intake::Submission};
 use serde_json::{Map, Value, json};
 
 use crate::call::Call;
-
-const STEP: &str = "call";
 
 pub(super) struct CallRequest {
     pub submission: Submission,
@@ -71,11 +69,11 @@ impl CallRequest {
             submission: Submission {
                 actor: call.actor().clone(),
                 channel_key: Some(CALLER_CHANNEL.to_owned()),
-                text: format!("An agent calls `{uses}`."),
+                text: call_text(&uses),
                 metadata: proposal
                     .map(|it| Map::from_iter([(PROPOSAL_FIELD.to_owned(), json!(it))])),
                 draft: Some(
-                    json!({ "steps": [{ "id": STEP, "uses": uses, "with": binding::escape_data(&inputs) }] }),
+                    json!({ "steps": [{ "id": CALL_STEP, "uses": uses, "with": binding::escape_data(&inputs) }] }),
                 ),
                 start: Start::default(),
                 mode: Mode::default(),
@@ -120,5 +118,5 @@ pub(super) fn has_proposal(execution: &ExecutionState) -> bool {
 
 /// Returns the ID of a call's only step.
 pub(super) fn step_id() -> Result<StepId, Problem> {
-    STEP.parse().map_err(|_| Problem::of(Code::Internal))
+    CALL_STEP.parse().map_err(|_| Problem::of(Code::Internal))
 }

@@ -6,13 +6,17 @@
 //! * `candidate_facts`: the facts of past steps under a different bundle
 //! * [`engines`]: the cache of loaded bundles, and the threads that evaluate them
 //! * [`simulation`]: the verdicts that a different bundle would have produced
+//! * `past_steps`: the earlier steps that those verdicts depend on
+//! * `task_facts`: the task facts of past steps under a different bundle
 
 mod budget_usage;
 pub mod bundles;
 mod candidate_facts;
 pub mod engines;
+mod past_steps;
 mod reevaluate;
 pub mod simulation;
+mod task_facts;
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -15,7 +15,6 @@ use contracts::{
 };
 use domain::{
     catalogue::Catalogue,
-    execution::Execution,
     task::{ImplicitTask, Task, implicit_id, view},
 };
 use edge::access;
@@ -153,20 +152,17 @@ async fn timeline(
     principal: &Principal,
     listed: &[ExecutionSummary],
 ) -> Result<Vec<TaskExecution>, Problem> {
-    let mut entries = Vec::new();
+    let (access, mut entries) = (PayloadAccess::of(principal), Vec::new());
     for summary in listed {
-        let aggregate = AggregateId::execution(principal.workspace.clone(), summary.execution_id);
-        let state = match load_confirmed(api.host.journal.as_ref(), &aggregate).await {
-            Err(LoadError::Corrupt { .. } | LoadError::Unreadable { .. }) => {
-                Execution::NeverReceived
-            }
-            loaded => loaded.map_err(log::load_error)?,
-        };
-        entries.push(
-            state
-                .valid_state()
-                .map_or_else(|| without_steps(summary), view::execution),
-        );
+        let state =
+            log::execution_state(&api.host, &principal.workspace, summary.execution_id).await?;
+        entries.push(state.valid_state().map_or_else(
+            || without_steps(summary),
+            |known| {
+                access.note_read(Some(known.requester()), Target::Any);
+                view::execution(known, access.payloads(Some(known.requester())))
+            },
+        ));
     }
     Ok(entries)
 }

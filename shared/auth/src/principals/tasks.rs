@@ -19,6 +19,14 @@ use super::{Principal, Unauthenticated, roster::Roster, token, token_hash};
 /// The number of idle tasks that are cached.
 const CACHED_MAX: usize = 1024;
 
+/// How to treat the token of a task that is closed or has expired.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum EndedTask {
+    Reject,
+    /// Accept it, so that a call that was running when its task ended can still report its result.
+    Accept,
+}
+
 pub(super) struct TaskTokens {
     host: Arc<Host>,
     tasks: AggregateCache<TaskAccess>,
@@ -52,14 +60,14 @@ impl TaskTokens {
         roster: &Roster,
         task: &AggregateId,
         token: &str,
-        now: Timestamp,
+        (ended, now): (EndedTask, Timestamp),
     ) -> Result<Principal, Unauthenticated> {
         let mut tracked = self.tasks.lock(&self.host, task).await;
         let caught_up = tracked.catch_up(&self.host, task).await;
         caught_up.map_err(|error| load_error(&error))?;
         let holder = tracked.state.holder(&token_hash(token));
         let holder = holder.ok_or(Unauthenticated::Unknown)?;
-        if tracked.state.has_ended(now) {
+        if ended == EndedTask::Reject && tracked.state.has_ended(now) {
             return Err(Unauthenticated::TaskEnded);
         }
         let (workspace, directory) = (task.workspace(), &roster.directory);

@@ -34,6 +34,16 @@ payload! {
         expires_at: Timestamp,
     }
 
+    /// The host added a later message of the user to the task's request.
+    TaskContinued {
+        task_id: TaskId,
+        by: Actor,
+        /// The user's own words. Values in them are trusted.
+        #[schemars(extend("x-pii" = true))]
+        request: String,
+        continued_at: Timestamp,
+    }
+
     /// The host issued another token for the task. A subtask shares the whole state of its task.
     SubtaskOpened {
         task_id: TaskId,

@@ -95,7 +95,7 @@ message! {
         error_code: String,
         /// A human-readable error message for a failed call.
         error: String,
-        /// For a failed call: `false` if it certainly had no effect, which releases its budget. Defaults to `true`.
+        /// For a failed call: `false` if it certainly had no effect, so that it can be repeated. Defaults to `true`.
         may_have_been_done: bool,
     }
 

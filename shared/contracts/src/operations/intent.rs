@@ -12,6 +12,21 @@ use crate::{
     time::Timestamp,
 };
 
+/// The ID of the only step of an intent that calls a single action.
+pub const CALL_STEP: &str = "call";
+
+const CALL_TEXT_PREFIX: &str = "An agent calls `";
+
+/// Returns the text of an intent that calls a single action, given as `skill.key/action`.
+pub fn call_text(uses: &str) -> String {
+    format!("{CALL_TEXT_PREFIX}{uses}`.")
+}
+
+/// Returns the action in a text from [`call_text`].
+pub fn called_action(text: &str) -> Option<&str> {
+    text.strip_prefix(CALL_TEXT_PREFIX)?.strip_suffix("`.")
+}
+
 message! {
     /// `controlPlane.intent.submit`: Submits an intent, which creates an execution.
     input SubmitInput {

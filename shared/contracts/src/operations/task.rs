@@ -54,6 +54,15 @@ message! {
         position: Positions,
     }
 
+    /// `controlPlane.task.continue`: Adds a later message of the user to a task's request. The task keeps what it has
+    /// read. Only the task's host can call this operation.
+    input ContinueInput {
+        task_id: TaskId,
+        /// The user's own words, up to 64 KiB. Values in them are trusted.
+        #[schemars(extend("x-pii" = true, "maxLength" = TEXT_BYTES_MAX))]
+        request: String,
+    }
+
     /// `controlPlane.task.subtask.open`: Returns another token for a task, for a subagent. The subtask shares the
     /// task's request, declared steps and standing approvals, and everything that either of them reads.
     input SubtaskInput {
@@ -132,6 +141,9 @@ message! {
         agent_id: PrincipalId,
         #[schemars(extend("x-pii" = true))]
         request: String,
+        /// The user's later messages, oldest first.
+        #[schemars(extend("x-pii" = true))]
+        later_requests: Vec<String>,
         #[schemars(extend("x-pii" = true))]
         end_user: String,
         opened_at: Timestamp,
@@ -166,6 +178,9 @@ message! {
         origins: Vec<InputOrigin>,
     }, optional {
         verdict: Verdict,
+        /// The start of the step's inputs, as JSON text. Returned only to callers who can read the execution's payloads.
+        #[schemars(extend("x-pii" = true))]
+        inputs_preview: String,
         /// The number of the call. Omitted until the step is allowed to start, and if an implicit task did not need
         /// to record it.
         call: u64,

@@ -167,6 +167,7 @@ impl Stage {
             | EventName::NoticeTestRequested
             | EventName::WorkspaceCreated
             | EventName::TaskOpened
+            | EventName::TaskContinued
             | EventName::SubtaskOpened
             | EventName::TaskDeclared
             | EventName::TaskApprovalRevoked

@@ -111,6 +111,7 @@ fn required_by_reference(event: EventName) -> Option<&'static [&'static str]> {
         | EventName::StepCompensated
         | EventName::ExecutionStopping
         | EventName::TaskOpened
+        | EventName::TaskContinued
         | EventName::SubtaskOpened
         | EventName::TaskDeclared
         | EventName::TaskApprovalRevoked

@@ -105,6 +105,7 @@ fn fields(event: EventName) -> Value {
             "limit": { "of": "support.desk", "max": 2 }, "queuedAt": AT, "catalogue": 17,
         })),
         EventName::TaskOpened
+        | EventName::TaskContinued
         | EventName::SubtaskOpened
         | EventName::TaskDeclared
         | EventName::TaskApprovalRevoked

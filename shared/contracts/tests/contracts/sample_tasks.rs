@@ -29,6 +29,9 @@ pub fn fields(event: EventName) -> Value {
             "by": ada(), "agentId": "helper", "agentNameSince": 3, "request": "Refund order 7", "endUser": "customer-17",
             "steps": steps, "tokenHash": hash, "openedAt": AT, "expiresAt": LATER,
         }),
+        EventName::TaskContinued => {
+            json!({ "by": ada(), "request": "Also refund order 8", "continuedAt": AT })
+        }
         EventName::SubtaskOpened => json!({
             "number": 1, "by": ada(), "agentId": "helper", "agentNameSince": 3, "description": "Find the order",
             "tokenHash": hash, "openedAt": AT,

@@ -200,6 +200,7 @@ fn apply(known: &mut ExecutionState, recorded: &RecordedEvent) -> FoldResult {
         | Event::WorkspaceCreated(_)
         | Event::NoticesReported(_)
         | Event::TaskOpened(_)
+        | Event::TaskContinued(_)
         | Event::SubtaskOpened(_)
         | Event::TaskDeclared(_)
         | Event::TaskApprovalRevoked(_)

@@ -179,6 +179,35 @@ impl Task {
                 event: None,
             });
         }
+        let event = self.call_event(call, key, facts, granted, now);
+        Some(Recording {
+            number: event.call.number,
+            event: Some(event.into()),
+        })
+    }
+
+    /// Returns the event that would have recorded a past call, if other settings had described it as `call`. The call
+    /// keeps the declared step and the standing approval that it used.
+    pub fn restate(&self, recorded: &TaskCallRecorded, call: &Call) -> TaskCallRecorded {
+        let at = recorded.recorded_at;
+        let mut event =
+            self.call_event(call, recorded.key.clone(), &self.assess(call, at), None, at);
+        (event.declared, event.standing) = (recorded.declared, recorded.standing);
+        event
+            .summary
+            .approvals
+            .clone_from(&recorded.summary.approvals);
+        event
+    }
+
+    fn call_event(
+        &self,
+        call: &Call,
+        key: Fingerprint,
+        facts: &TaskFacts,
+        granted: Option<&StandingApproval>,
+        now: Timestamp,
+    ) -> TaskCallRecorded {
         let own = TaskCall {
             number: self.summary.calls + 1,
             execution_id: call.execution_id,
@@ -191,7 +220,7 @@ impl Task {
         } else {
             Some(BTreeSet::new())
         };
-        let event = TaskCallRecorded {
+        TaskCallRecorded {
             task_id: call.task_id,
             summary: TaskSummary {
                 calls: own.number,
@@ -204,7 +233,7 @@ impl Task {
             labels: call.labels.clone(),
             may_plant: is_tainted && !call.is_read,
             declared: facts.declared,
-            standing,
+            standing: facts.standing.as_ref().map(|it| it.id),
             trusted_outputs: supplied
                 .as_ref()
                 .map(|_| call.trusted_outputs.clone())
@@ -212,11 +241,7 @@ impl Task {
             supplied: supplied.unwrap_or_default(),
             recorded_at: now,
             rules: RULES_VERSION,
-        };
-        Some(Recording {
-            number: event.call.number,
-            event: Some(event.into()),
-        })
+        }
     }
 
     fn remembered_reads(&self, call: &Call, now: Timestamp) -> Vec<TaskRead> {
@@ -260,12 +285,21 @@ impl Task {
         found.map(|(index, _)| index)
     }
 
+    /// Returns the approval that the call has already used, or else the narrowest one that covers it.
     fn standing_approval(&self, call: &Call, now: Timestamp) -> Option<&StandingApproval> {
         let used = self.earlier_record(call).and_then(|it| it.standing);
         let is_own =
             |it: &StandingApproval| used == Some(it.id) && !it.revoked && now < it.expires_at;
-        let mut approvals = self.summary.approvals.iter().rev();
-        approvals.find(|it| (it.is_active(now) || is_own(it)) && call.is_covered_by(it))
+        let approvals = self.summary.approvals.iter().rev();
+        let covering =
+            approvals.filter(|it| (it.is_active(now) || is_own(it)) && call.is_covered_by(it));
+        covering.min_by_key(|it| {
+            (
+                !is_own(it),
+                it.vary.len(),
+                it.amount_max.as_ref().map(|it| it.minor),
+            )
+        })
     }
 
     fn approvals_after(
@@ -294,9 +328,11 @@ impl Task {
     }
 
     fn origin(&self, value: &SensitiveValue) -> InputOrigin {
-        let request = self.access.opened.as_ref().map_or("", |it| &it.request);
         let find = |text: &String| {
-            if values::is_in_request(request, &value.kind, text) {
+            if self
+                .requests()
+                .any(|it| values::is_in_request(it, &value.kind, text))
+            {
                 Some((Origin::Request, None))
             } else if let Some(call) = self.trusted.get(&values::exact(&value.kind, text)) {
                 Some((Origin::Trusted, Some(call)))

@@ -4,7 +4,7 @@ use contracts::{
     event::Event,
     events::{
         RULES_VERSION,
-        task::{SubtaskOpened, TaskApprovalRevoked, TaskClosed, TaskDeclared},
+        task::{SubtaskOpened, TaskApprovalRevoked, TaskClosed, TaskContinued, TaskDeclared},
     },
     facts::Actor,
     ids::{BlockId, TaskId},
@@ -18,6 +18,10 @@ use super::Task;
 
 const SUBTASKS_MAX: usize = 100;
 
+/// The limits for the user's messages in one task. Each sensitive value is searched for in all of them.
+const REQUESTS_MAX: usize = 1000;
+const REQUESTS_KIB_MAX: usize = 256;
+
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Rejection {
     #[error("task `{0}` not found")]
@@ -28,6 +32,10 @@ pub enum Rejection {
     Ended(TaskStatus),
     #[error("the task has reached the limit of {SUBTASKS_MAX} subtasks: open a new task")]
     TooManySubtasks,
+    #[error(
+        "the task has reached the limit of {REQUESTS_MAX} requests or {REQUESTS_KIB_MAX} KiB: open a new task"
+    )]
+    TooManyRequests,
     #[error("the task has already declared its steps; other steps may require approval")]
     AlreadyDeclared,
     #[error(
@@ -40,7 +48,7 @@ impl Rejection {
     pub const fn code(&self) -> Code {
         match self {
             Self::NotFound(_) | Self::ApprovalNotFound(_) => Code::TaskNotFound,
-            Self::Ended(_) | Self::TooManySubtasks => Code::TaskEnded,
+            Self::Ended(_) | Self::TooManySubtasks | Self::TooManyRequests => Code::TaskEnded,
             Self::AlreadyDeclared | Self::DeclaredTooLate(_) => Code::DeclarationClosed,
         }
     }
@@ -54,6 +62,29 @@ fn require_open(task: &Task, id: TaskId, now: Timestamp) -> Result<(), Rejection
         TaskStatus::Implicit => Err(Rejection::NotFound(id)),
         status @ (TaskStatus::Closed | TaskStatus::Expired) => Err(Rejection::Ended(status)),
     }
+}
+
+/// Adds a message of the user. Only the task's host may do that. Appends nothing if the task has the same message.
+pub fn add_request(task: &Task, id: TaskId, request: &str, by: &Actor, now: Timestamp) -> Decision {
+    if !task.access.is_host(by) {
+        return Err(Rejection::NotFound(id));
+    }
+    require_open(task, id, now)?;
+    if task.requests().any(|it| it == request) {
+        return Ok(Vec::new());
+    }
+    let bytes = task.requests().map(String::len).sum::<usize>() + request.len();
+    if task.requests().count() >= REQUESTS_MAX || bytes > REQUESTS_KIB_MAX * 1024 {
+        return Err(Rejection::TooManyRequests);
+    }
+    let event = TaskContinued {
+        task_id: id,
+        by: by.clone(),
+        request: request.to_owned(),
+        continued_at: now,
+        rules: RULES_VERSION,
+    };
+    Ok(vec![event.into()])
 }
 
 /// Opens a subtask, and assigns its number. Only the task's host may do that.

@@ -6,9 +6,12 @@ use contracts::{
     task::DeclaredStep,
     time::Timestamp,
 };
+use serde_json::Value;
 
 use super::{Declaration, Task};
 use crate::{execution::ExecutionState, record, trace::Payloads};
+
+const PREVIEW_CHARS_MAX: usize = 200;
 
 /// Returns the state of a task. `implicit_lifetime_ms` is how long an implicit task remembers a read.
 pub fn record(
@@ -37,6 +40,8 @@ pub fn record(
         host_id: opened.map(|it| it.by.id.clone()),
         agent_id: opened.map(|it| it.agent_id.clone()),
         request: opened.filter(|_| is_full).map(|it| it.request.clone()),
+        later_requests: (is_full && !task.continued.is_empty())
+            .then(|| task.requests().skip(1).cloned().collect()),
         end_user: opened
             .filter(|_| is_full)
             .and_then(|it| it.end_user.clone()),
@@ -50,7 +55,7 @@ pub fn record(
 }
 
 /// Returns an execution as an entry of its task's timeline.
-pub fn execution(known: &ExecutionState) -> TaskExecution {
+pub fn execution(known: &ExecutionState, payloads: Payloads) -> TaskExecution {
     let record = record::record(known);
     let mut steps = record.steps.unwrap_or_default();
     steps.sort_by_key(|it| it.order);
@@ -58,6 +63,9 @@ pub fn execution(known: &ExecutionState) -> TaskExecution {
         let effective = known.effective(&step.id);
         let facts = effective.and_then(|it| it.facts().or_else(|| it.planned_facts()));
         let task = facts.and_then(|it| it.task.as_ref());
+        let inputs = effective
+            .filter(|_| payloads == Payloads::Full)
+            .and_then(|it| it.inputs().ok());
         TaskStep {
             uses: format!("{}/{}", step.uses.key, step.action),
             step_id: step.id,
@@ -65,6 +73,7 @@ pub fn execution(known: &ExecutionState) -> TaskExecution {
             reasons: step.reasons.unwrap_or_default(),
             origins: task.and_then(|it| it.origins.clone()).unwrap_or_default(),
             verdict: step.verdict,
+            inputs_preview: inputs.as_ref().map(preview),
             call: task.and_then(|it| it.call),
             declared: task.and_then(|it| it.declared).map(|_| true),
         }
@@ -77,4 +86,12 @@ pub fn execution(known: &ExecutionState) -> TaskExecution {
         steps: steps.collect(),
         subtask: known.requester().task.and_then(|it| it.subtask),
     }
+}
+
+fn preview(inputs: &Value) -> String {
+    let mut text = inputs.to_string();
+    if let Some((end, _)) = text.char_indices().nth(PREVIEW_CHARS_MAX) {
+        text.replace_range(end.., "…");
+    }
+    text
 }

@@ -11,7 +11,7 @@ use std::{
     },
 };
 
-use auth::principals::{Principal, Principals, Unauthenticated};
+use auth::principals::{EndedTask, Principal, Principals, Unauthenticated};
 use axum::{
     body::Body,
     extract::FromRequestParts,
@@ -86,6 +86,7 @@ pub struct Caller {
     preauthenticated: Option<Principal>,
     admitted: AdmissionFlag,
     lane: Lane,
+    ended_task: EndedTask,
 }
 
 /// A flag that is set when the request is admitted. Stored as a request extension so that middleware outside the
@@ -118,6 +119,7 @@ impl Caller {
             preauthenticated: vouched.map(|Preauthenticated(principal)| principal.clone()),
             admitted: parts.extensions.get().cloned().unwrap_or_default(),
             lane: Lane::Ordinary,
+            ended_task: EndedTask::Reject,
         }
     }
 
@@ -125,6 +127,11 @@ impl Caller {
     #[must_use]
     pub fn in_lane(self, lane: Lane) -> Self {
         Self { lane, ..self }
+    }
+
+    #[must_use]
+    pub fn with_ended_task(self, ended_task: EndedTask) -> Self {
+        Self { ended_task, ..self }
     }
 
     /// Creates a caller that needs no credential because another transport has already authenticated it.
@@ -135,6 +142,7 @@ impl Caller {
             preauthenticated: Some(principal),
             admitted: AdmissionFlag::default(),
             lane: Lane::Ordinary,
+            ended_task: EndedTask::Reject,
         }
     }
 }
@@ -227,7 +235,10 @@ impl Authenticator {
             principal.clone()
         } else {
             csrf::check(&caller.method, &caller.headers)?;
-            let authenticated = self.authenticate(&caller.headers).await;
+            let authenticated = self
+                .principals
+                .authenticate_with(&caller.headers, caller.ended_task, self.now())
+                .await;
             authenticated.inspect_err(|_| {
                 // An expired or revoked token may still identify its owner.
                 if let Some(owner) = self.principals.token_owner(&caller.headers) {

@@ -66,7 +66,7 @@ impl Reader {
     }
 
     fn with_pointers(kind: &str, pointers: Value) -> Self {
-        let base = (kind == "path").then_some("/work");
+        let base = (kind == "path").then_some("/srv");
         let input = json!({ "type": kind, "from": { "notes": pointers }, "base": base });
         let plan = plan(&[("s", "notes/add", json!({}))]);
         let facts = facts("do it", &plan);
@@ -120,7 +120,7 @@ pub fn table(kind: &str, values: &Value) -> String {
 #[expect(clippy::unicode_not_nfc, reason = "the test checks normalization")]
 fn paths_are_normalized_or_unreadable() {
     let paths = json!([
-        "/work/a/../../etc//./passwd/",
+        "/srv/a/../../etc//./passwd/",
         "/../x",
         "notes.txt",
         "../x",
@@ -128,8 +128,8 @@ fn paths_are_normalized_or_unreadable() {
         "/cafe\u{301}",
         "~/.ssh/id",
         "$HOME/x",
-        "/work/${HOME}",
-        "/work/..$HOME",
+        "/srv/${HOME}",
+        "/srv/..$HOME",
         "-rf",
         "file:///etc/passwd",
         "C:/x",
@@ -137,30 +137,30 @@ fn paths_are_normalized_or_unreadable() {
         " /etc/passwd",
         "'/etc/passwd'",
         "[\"/etc/passwd\"]",
-        "/work/%2E%2e/x",
-        "/work/a\u{0}b",
+        "/srv/%2E%2e/x",
+        "/srv/a\u{0}b",
         7,
     ]);
     expect![[r#"
-        "/work/a/../../etc//./passwd/"
+        "/srv/a/../../etc//./passwd/"
           /etc/passwd
         "/../x"
           /x
         "notes.txt"
-          /work/notes.txt
+          /srv/notes.txt
         "../x"
           /x
         ""
-          /work
+          /srv
         "/café"
           /café
         "~/.ssh/id"
           unreadable at /v: the start of the relative path is ambiguous; start it with `./` or `/`
         "$HOME/x"
           unreadable at /v: the path contains a variable
-        "/work/${HOME}"
+        "/srv/${HOME}"
           unreadable at /v: the path contains a variable
-        "/work/..$HOME"
+        "/srv/..$HOME"
           unreadable at /v: the path contains a variable
         "-rf"
           unreadable at /v: the start of the relative path is ambiguous; start it with `./` or `/`
@@ -176,9 +176,9 @@ fn paths_are_normalized_or_unreadable() {
           unreadable at /v: the path starts or ends with a space or a quote
         "[\"/etc/passwd\"]"
           unreadable at /v: the start of the relative path is ambiguous; start it with `./` or `/`
-        "/work/%2E%2e/x"
+        "/srv/%2E%2e/x"
           unreadable at /v: the path is percent-encoded
-        "/work/a\u0000b"
+        "/srv/a\u0000b"
           unreadable at /v: the path contains a backslash or a control character
         7
           unreadable at /v: it is not a string
@@ -383,7 +383,7 @@ fn file_rules() -> Engine {
 fn every_path_must_pass() {
     let inputs = json!([
         { "path": "a/b.txt" },
-        { "path": "/srv/work" },
+        { "path": "/srv/srv" },
         { "path": "/srv/workshop/x" },
         { "paths": ["a", "../x", "b"] },
         { "source": "a", "destination": "x/.SSH/../.Ssh/id" },
@@ -397,10 +397,10 @@ fn every_path_must_pass() {
         expect![[r#"
             {"path":"a/b.txt"}
               autonomous medium by other-writes-need-a-human, write-in-the-work-directory
-                writes in /srv/work run automatically
-            {"path":"/srv/work"}
+                writes in /srv/srv run automatically
+            {"path":"/srv/srv"}
               autonomous medium by other-writes-need-a-human, write-in-the-work-directory
-                writes in /srv/work run automatically
+                writes in /srv/srv run automatically
             {"path":"/srv/workshop/x"}
               assist medium [1 of grant:execution.approve in 24 h] by other-writes-need-a-human
                 medium-risk and high-risk writes require approval
@@ -671,7 +671,7 @@ fn invalid_settings_are_reported() {
         /visible/based: invalid visible input: `base` applies only to the type `path`
         /visible/empty: invalid visible input: `from` is empty: add an entry such as `"files/write_file": ["/path"]`
         /visible/pointer/from/notes~1add: invalid JSON pointer `path`: use a form such as `/path` or `/edits/*/path`
-        /visible/relative: invalid visible input: `base` must be an absolute path, such as `/srv/work`
+        /visible/relative: invalid visible input: `base` must be an absolute path, such as `/srv/srv`
         /visible/twice: invalid visible input: the name is also declared in `inputs`: remove it there
     "#]].assert_eq(&lines.concat());
 }

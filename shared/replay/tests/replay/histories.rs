@@ -55,6 +55,7 @@ async fn the_histories_contain_every_event_that_has_a_decider() {
         EventName::PrincipalTokensChanged,
         EventName::PrincipalRevoked,
         EventName::TaskOpened,
+        EventName::TaskContinued,
         EventName::SubtaskOpened,
         EventName::TaskDeclared,
         EventName::TaskApprovalRevoked,

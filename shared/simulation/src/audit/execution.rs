@@ -247,6 +247,7 @@ impl Execution {
             | Event::WorkspaceCreated(_)
             | Event::NoticesReported(_)
             | Event::TaskOpened(_)
+            | Event::TaskContinued(_)
             | Event::SubtaskOpened(_)
             | Event::TaskDeclared(_)
             | Event::TaskApprovalRevoked(_)

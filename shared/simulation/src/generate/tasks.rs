@@ -68,6 +68,7 @@ pub fn task(first: u64, rng: &mut SeededRng) -> Vec<TimedAction> {
                 rng.pick(&[
                     TaskRequest::Revoke,
                     TaskRequest::Close,
+                    TaskRequest::Continue,
                     TaskRequest::Subtask,
                 ]),
                 rng,

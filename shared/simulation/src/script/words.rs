@@ -130,7 +130,7 @@ words! {
         "lift-revoked" = LiftHold,
         "try-tokens" = TryTokens,
     }
-    TaskRequest { "open" = Open, "declare" = Declare, "subtask" = Subtask, "revoke" = Revoke, "close" = Close }
+    TaskRequest { "open" = Open, "declare" = Declare, "continue" = Continue, "subtask" = Subtask, "revoke" = Revoke, "close" = Close }
     AgentCommand {
         "get-plan" = GetPlan,
         "verify" = Verify,

@@ -27,6 +27,10 @@ impl SimulatedUsers {
                 "task.declare",
                 json!({ "taskId": id, "steps": [{ "uses": "shop/change" }] }),
             ),
+            TaskRequest::Continue => (
+                "task.continue",
+                json!({ "taskId": id, "request": "Please go ahead." }),
+            ),
             TaskRequest::Subtask => ("task.subtask.open", json!({ "taskId": id })),
             TaskRequest::Revoke => {
                 let approval = self.latest_standing_approval().await;

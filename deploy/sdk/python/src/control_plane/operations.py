@@ -463,7 +463,7 @@ class CallReportInput(TypedDict):
     # A stable error code for a failed call.
     errorCode: NotRequired[str]
     executionId: str
-    # For a failed call: `false` if it certainly had no effect, which releases its budget. Defaults to `true`.
+    # For a failed call: `false` if it certainly had no effect, so that it can be repeated. Defaults to `true`.
     mayHaveBeenDone: NotRequired[bool]
     outcome: ReportedOutcome
     # The output of a completed call.
@@ -2693,6 +2693,23 @@ class TaskCloseOutput(TypedDict):
     position: NotRequired[str]
     taskId: str
 
+
+class TaskContinueInput(TypedDict):
+    """`controlPlane.task.continue`: Adds a later message of the user to a task's request. The task keeps what it has
+    read. Only the task's host can call this operation."""
+
+    # The user's own words, up to 64 KiB. Values in them are trusted.
+    request: str
+    taskId: str
+
+
+class TaskContinueOutput(TypedDict):
+    # False if the request had already been applied.
+    changed: bool
+    # An opaque log position. Pass it back unchanged; do not parse or compare it.
+    position: NotRequired[str]
+    taskId: str
+
 DeclaredStep = TypedDict("DeclaredStep", {
     "times": "NotRequired[int]",
     "uses": "str",
@@ -2799,6 +2816,8 @@ class TaskRecord(TypedDict):
     endUser: NotRequired[str]
     expiresAt: NotRequired[str]
     hostId: NotRequired[str]
+    # The user's later messages, oldest first.
+    laterRequests: NotRequired[list[str]]
     openedAt: NotRequired[str]
     reads: list[TaskRead]
     request: NotRequired[str]
@@ -2828,6 +2847,8 @@ class TaskStep(TypedDict):
     call: NotRequired[int]
     # Present if a declared step covers the step.
     declared: NotRequired[bool]
+    # The start of the step's inputs, as JSON text. Returned only to callers who can read the execution's payloads.
+    inputsPreview: NotRequired[str]
     origins: list[InputOrigin]
     reasons: list[str]
     status: StepStatus
@@ -3322,6 +3343,11 @@ class Asks:
 
     @overload
     def ask(
+        self, operation: Literal["task.continue"], input: TaskContinueInput
+    ) -> TaskContinueOutput: ...
+
+    @overload
+    def ask(
         self, operation: Literal["task.declare"], input: TaskDeclareInput
     ) -> TaskDeclareOutput: ...
 
@@ -3680,6 +3706,11 @@ class AsksAsync:
     async def ask(
         self, operation: Literal["task.close"], input: TaskCloseInput
     ) -> TaskCloseOutput: ...
+
+    @overload
+    async def ask(
+        self, operation: Literal["task.continue"], input: TaskContinueInput
+    ) -> TaskContinueOutput: ...
 
     @overload
     async def ask(

@@ -37,6 +37,10 @@ pub enum Kind {
     PostToolUseFailure {
         tool_use_id: String,
         #[serde(default)]
+        tool_name: String,
+        #[serde(default)]
         error: String,
+        #[serde(default)]
+        is_interrupt: bool,
     },
 }

@@ -11,7 +11,7 @@ use contracts::{
         call::{
             AuthorizeInput, AuthorizeOutput, CallDecision, ReportInput, ReportOutput, WAIT_MS_MAX,
         },
-        task::{OpenInput, OpenOutput},
+        task::{ChangeOutput, ContinueInput, OpenInput, OpenOutput},
     },
     registry::OperationName,
     task::LIFETIME_MS_MAX,
@@ -30,6 +30,9 @@ use super::{
 
 /// The size of the part of a result that is stored. Tasks trace values only to this part.
 const RESULT_BYTES_MAX: usize = 256 * 1024;
+
+/// How the error of a shell command that ran to its end begins in Claude Code.
+const EXIT_CODE_PREFIXES: [&str; 2] = ["Exit code ", "Command exited with non-zero status code "];
 
 const TASK_ENDED: &str = "The call was not run: this session's task was closed or has expired, or its credential was \
                           revoked. Ask the user to start a new session.";
@@ -74,7 +77,8 @@ impl<'a> Gate<'a> {
             } => {
                 let is_from_user =
                     agent_id.is_none() && matches!(source.as_deref(), None | Some("user" | "sdk"));
-                self.task(if is_from_user { prompt } else { "" }).await?;
+                self.add_request(if is_from_user { prompt } else { "" })
+                    .await?;
             }
             Kind::PreToolUse {
                 tool_use_id,
@@ -82,6 +86,7 @@ impl<'a> Gate<'a> {
                 tool_input,
             } => {
                 let task = self.task("").await?;
+                self.send_stored_reports(&task).await;
                 return match self
                     .authorize(&task, tool_use_id, tool_name, tool_input)
                     .await
@@ -99,12 +104,48 @@ impl<'a> Gate<'a> {
             } => {
                 self.report(tool_use_id, Ok(shorten(tool_response))).await?;
             }
-            Kind::PostToolUseFailure { tool_use_id, error } => {
-                self.report(tool_use_id, Err(("TOOL_FAILED", error, true)))
-                    .await?;
+            Kind::PostToolUseFailure {
+                tool_use_id,
+                tool_name,
+                error,
+                is_interrupt,
+            } => {
+                let has_exited = tool_name == "Bash"
+                    && !is_interrupt
+                    && EXIT_CODE_PREFIXES.iter().any(|it| error.starts_with(it));
+                let result = if has_exited {
+                    Ok(shorten(&json!(error)))
+                } else {
+                    Err(("TOOL_FAILED", error.as_str(), true))
+                };
+                self.report(tool_use_id, result).await?;
             }
         }
         Ok(None)
+    }
+
+    /// Adds a prompt to the session's task, or opens the task with it.
+    async fn add_request(&self, request: &str) -> Result<(), Failure> {
+        let Some(task) = self.files.task()? else {
+            return self.task(request).await.map(drop);
+        };
+        self.send_stored_reports(&task).await;
+        if request.is_empty() {
+            return Ok(());
+        }
+        let input = ContinueInput {
+            task_id: task.id,
+            request: whole_words(request, TEXT_BYTES_MAX).to_owned(),
+        };
+        match self
+            .host
+            .call::<ChangeOutput>(OperationName::TaskContinue, &input)
+            .await
+        {
+            // The task is full or has ended. Values in the prompt then have an unknown origin.
+            Err(failure) if failure.status() == Some(409) => Ok(()),
+            result => result.map(drop),
+        }
     }
 
     /// Returns the session's task, and opens it if there is none. A session has one task, because the model remembers
@@ -122,6 +163,7 @@ impl<'a> Gate<'a> {
         };
         let opened: OpenOutput = self.host.call(OperationName::TaskOpen, &input).await?;
         Ok(self.files.save_task(SessionTask {
+            id: opened.task_id,
             token: opened.token,
             project: tools::real_path(&self.event.cwd),
         })?)
@@ -224,11 +266,34 @@ impl<'a> Gate<'a> {
             error: error.map(|(_, message, _)| whole_words(message, TEXT_BYTES_MAX).to_owned()),
             may_have_been_done: error.map(|(.., may_have_been_done)| may_have_been_done),
         };
-        let _: ReportOutput = self
-            .api(&task)
-            .call(OperationName::CallReport, &input)
-            .await?;
-        Ok(self.files.forget_call(id).map_err(anyhow::Error::new)?)
+        self.files.store_report(id, &input)?;
+        self.send_report(&task, &input).await
+    }
+
+    /// Sends a stored report, and removes it unless a later attempt could succeed.
+    async fn send_report(&self, task: &SessionTask, report: &ReportInput) -> Result<(), Failure> {
+        let sent = self
+            .api(task)
+            .call::<ReportOutput>(OperationName::CallReport, report)
+            .await;
+        let is_final = |status| (400..500).contains(&status) && status != 429;
+        if sent
+            .as_ref()
+            .err()
+            .is_none_or(|it| it.status().is_some_and(is_final))
+        {
+            self.files.remove_report(report.execution_id);
+        }
+        sent.map(drop)
+    }
+
+    /// Sends the reports that earlier hooks could not deliver. A failure must not block the current event.
+    async fn send_stored_reports(&self, task: &SessionTask) {
+        for report in self.files.stored_reports() {
+            if self.send_report(task, &report).await.is_err() {
+                break;
+            }
+        }
     }
 }
 

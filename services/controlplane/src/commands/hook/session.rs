@@ -8,12 +8,24 @@ use std::{
 
 use anyhow::Context as _;
 use client::secrets::{random_secret, write_private_json};
-use contracts::{canonical::Digest, ids::ExecutionId, task::LIFETIME_MS_MAX};
+use contracts::{
+    canonical::Digest,
+    ids::{ExecutionId, TaskId},
+    operations::call::ReportInput,
+    task::LIFETIME_MS_MAX,
+};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
+
+/// The directory of a session that contains its undelivered reports.
+const REPORTS: &str = "reports";
+
+/// The number of stored reports that one hook sends, so that it still has time for its own event.
+const RESENT_MAX: usize = 8;
 
 /// The task of a session.
 #[derive(Serialize, Deserialize)]
 pub struct SessionTask {
+    pub id: TaskId,
     pub token: String,
     /// The directory that the session started in.
     pub project: PathBuf,
@@ -63,8 +75,29 @@ impl SessionFiles {
         read(&self.call_file(id))
     }
 
-    pub fn forget_call(&self, id: &str) -> io::Result<()> {
-        fs::remove_file(self.call_file(id))
+    /// Replaces a running call with its report, which stays on disk until it has been delivered.
+    pub fn store_report(&self, id: &str, report: &ReportInput) -> anyhow::Result<()> {
+        self.write(&self.report_file(report.execution_id), report)?;
+        Ok(fs::remove_file(self.call_file(id))?)
+    }
+
+    /// Returns some of the undelivered reports. Skips those that a parallel hook is writing or has removed.
+    pub fn stored_reports(&self) -> Vec<ReportInput> {
+        let files = fs::read_dir(self.0.join(REPORTS))
+            .into_iter()
+            .flatten()
+            .flatten();
+        let reports = files.filter_map(|it| read(&it.path()).ok()?);
+        reports.take(RESENT_MAX).collect()
+    }
+
+    /// A failure only causes the report to be sent again.
+    pub fn remove_report(&self, execution: ExecutionId) {
+        let _ = fs::remove_file(self.report_file(execution));
+    }
+
+    fn report_file(&self, execution: ExecutionId) -> PathBuf {
+        self.0.join(REPORTS).join(format!("{execution}.json"))
     }
 
     fn call_file(&self, id: &str) -> PathBuf {
@@ -73,7 +106,8 @@ impl SessionFiles {
     }
 
     fn write(&self, file: &Path, value: &impl Serialize) -> anyhow::Result<()> {
-        let written = fs::create_dir_all(&self.0).and_then(|()| write_private_json(file, value));
+        let written = fs::create_dir_all(file.parent().unwrap_or(&self.0))
+            .and_then(|()| write_private_json(file, value));
         written.with_context(|| format!("cannot write `{}`", file.display()))
     }
 

@@ -22,12 +22,16 @@ pub(super) fn render(screen: Screen, output: &GetOutput) -> String {
 
 fn summary(screen: Screen, task: &TaskRecord) -> Vec<String> {
     let agent = task.agent_id.as_ref().zip(task.host_id.as_ref());
+    let heading = (
+        "task",
+        format!("{}  {}", task.task_id, task.status.as_str()),
+    );
+    let requests = task
+        .request
+        .iter()
+        .chain(task.later_requests.iter().flatten());
+    let requests = requests.map(|it| ("request", it.clone()));
     let single = [
-        (
-            "task",
-            Some(format!("{}  {}", task.task_id, task.status.as_str())),
-        ),
-        ("request", task.request.clone()),
         ("end user", task.end_user.clone()),
         (
             "agent",
@@ -63,7 +67,12 @@ fn summary(screen: Screen, task: &TaskRecord) -> Vec<String> {
         .standing_approvals
         .iter()
         .map(|it| ("approved", describe_approval(it)));
-    let all = single.chain(declared).chain(reads).chain(approvals);
+    let all = std::iter::once(heading)
+        .chain(requests)
+        .chain(single)
+        .chain(declared)
+        .chain(reads)
+        .chain(approvals);
     all.map(|(topic, text)| screen.labeled(topic, &text))
         .collect()
 }
@@ -113,7 +122,8 @@ fn step_lines(screen: Screen, step: &TaskStep) -> Vec<String> {
         ""
     };
     let status = screen.state(step.status.as_str());
-    let mut details: Vec<_> = step.origins.iter().map(InputOrigin::describe).collect();
+    let mut details = Vec::from_iter(step.inputs_preview.clone());
+    details.extend(step.origins.iter().map(InputOrigin::describe));
     let reasons = step.reasons.iter().filter(|it| !details.contains(it));
     details.extend(reasons.cloned().collect::<Vec<_>>());
     let details = details

@@ -118,6 +118,28 @@ async fn a_standing_approval_ends_with_a_revocation_and_covers_the_corrected_inp
 }
 
 #[tokio::test]
+async fn the_narrowest_standing_approval_is_used_first() {
+    let office = office().await;
+    let (world, task) = (&office.world, Task::open(&office, &[]).await);
+    for (body, terms) in [("same", &[][..]), ("other", &["--vary", "body"])] {
+        let id = task.send(TO, body).await.asked(UNKNOWN);
+        world.ask(
+            &[
+                &["execution", "approve", &id, "--yes", "--uses", "1"],
+                terms,
+            ]
+            .concat(),
+        );
+        world.wait_until(&id, "execution.completed").await;
+        // Collect the result, so that an identical call starts a new execution.
+        task.send(TO, body).await.ran();
+    }
+    task.send(TO, "same").await.ran();
+    task.send(TO, "different").await.ran();
+    task.send(TO, "one too many").await.asked(UNKNOWN);
+}
+
+#[tokio::test]
 async fn neither_a_repetition_nor_an_exceeded_budget_is_covered() {
     let office = office().await;
     let (world, task) = (

@@ -1,6 +1,6 @@
 //! The recorded verdicts of executions, loaded for re-evaluation.
 
-use contracts::{event::EventName, position::Positions, time::Timestamp};
+use contracts::{event::EventName, ids::WorkspaceId, position::Positions, time::Timestamp};
 use futures::TryStreamExt as _;
 use journal::stored::Raw;
 use sqlx::{QueryBuilder, Sqlite, SqliteConnection};
@@ -84,7 +84,8 @@ impl Reader {
                     at: Timestamp::from_millis(*created),
                     id: parse_json_string(id.clone())?,
                 },
-                events: load_verdict_events(&mut snapshot, names, filter, id, &mut bytes).await?,
+                events: load_events(&mut snapshot, names, &filter.workspace, id, &mut bytes)
+                    .await?,
             });
         }
         Ok(VerdictPage {
@@ -93,12 +94,23 @@ impl Reader {
             position,
         })
     }
+
+    /// Returns the events with this name of the aggregate with this ID.
+    pub async fn events_named(
+        &self,
+        workspace: &WorkspaceId,
+        id: &str,
+        name: EventName,
+    ) -> Result<Vec<Raw>, ReadError> {
+        let (mut snapshot, _) = self.snapshot().await?;
+        load_events(&mut snapshot, &[name], workspace, id, &mut 0).await
+    }
 }
 
-async fn load_verdict_events(
+async fn load_events(
     snapshot: &mut SqliteConnection,
     events: &[EventName],
-    filter: &ExecutionFilter,
+    workspace: &WorkspaceId,
     id: &str,
     bytes: &mut usize,
 ) -> Result<Vec<Raw>, ReadError> {
@@ -106,7 +118,7 @@ async fn load_verdict_events(
         "SELECT subject, headers, payload FROM events INDEXED BY events_of_aggregate \
          WHERE workspace = ",
     );
-    query.push_bind(filter.workspace.as_str());
+    query.push_bind(workspace.as_str());
     query.push(" AND aggregate = ").push_bind(id);
     push_in(&mut query, "event", events.iter().map(|it| it.as_str()));
     query.push(" ORDER BY ordinal");

@@ -12,40 +12,21 @@ use contracts::{
     bundle::Bundle,
     canonical::Digest,
     ids::{SkillKey, WorkspaceId},
-    problem::{Code, Problem},
-    record::RecordedEvent,
+    problem::Problem,
     time::Timestamp,
 };
-use journal::stored::Raw;
 use policy::{
     engine::Engine,
     limits::backtest::{PastStep, UsageByStep, required_time_range, simulate_usage},
     overlay::Overlay,
 };
-use tokio::task::spawn_blocking;
 
-use super::{
-    candidate_facts::CandidateFacts, evaluated_at, last_verdict, latest_reevaluations,
-    reevaluate::plan_of, step_start_times,
-};
+use super::past_steps::{StepReader, creation_range};
 use crate::{
     api::Api,
-    database::read::{
-        executions::{ExecutionCursor, ExecutionFilter, TimeRange},
-        verdicts::{EVENTS_WITHOUT_PLAN, RecordedExecution},
-    },
+    database::read::{executions::ExecutionFilter, verdicts::RecordedExecution},
     lock,
 };
-
-/// The maximum number of executions to process. The facts of each take a few kilobytes.
-const EXECUTIONS_MAX: usize = 20_000;
-
-/// The number of executions to read at a time.
-const PAGE: u32 = 500;
-
-/// How far before the start of a budget window to search for executions. An execution created earlier may still
-/// have steps that count in the window.
-const LOOKBACK_MS: i64 = 24 * 60 * 60 * 1000;
 
 /// The cached result of the last simulation that had budgets.
 #[derive(Default)]
@@ -92,49 +73,24 @@ impl BudgetData {
         if let Some(step_usage) = api.engines.budget_cache.get(hash, workspace, span) {
             return Ok(Self::Cached(step_usage));
         }
-        let (begin, end) = span;
         let of = ExecutionFilter {
-            created: TimeRange {
-                from: Some(Timestamp::from_millis(begin.as_millis() - LOOKBACK_MS)),
-                to: Some(end),
-            },
+            created: creation_range(span),
             ..ExecutionFilter::all(workspace.clone())
         };
         let limits = bundle.limits.values().flat_map(|limit| &limit.of);
         let skills = limits.filter_map(|of| of.split('/').next()?.parse().ok());
         let skills: BTreeSet<SkillKey> = skills.collect();
-        let (mut steps, mut seen) = (Vec::new(), BTreeSet::new());
-        let events = if overlay.is_empty() {
-            EVENTS_WITHOUT_PLAN
-        } else {
-            CandidateFacts::required_events(overlay)
-        };
+        let mut reader = StepReader::new(api, overlay);
+        let mut steps = Vec::new();
         for skill in skills {
             let of = ExecutionFilter {
                 skill: Some(skill),
                 ..of.clone()
             };
-            let mut after: Option<ExecutionCursor> = None;
-            loop {
-                let found = api.reader.verdicts(events, &of, after, PAGE).await?;
-                after = found.executions.last().map(|last| last.cursor);
-                // Skip duplicates, because an execution that uses several of the skills is returned once for each.
-                let new = found.executions.into_iter();
-                let new: Vec<_> = new.filter(|it| seen.insert(it.cursor.id)).collect();
-                if seen.len() > EXECUTIONS_MAX {
-                    return Ok(Self::TooMany);
-                }
-                let overlay = Arc::clone(overlay);
-                let read = spawn_blocking(move || {
-                    new.iter()
-                        .flat_map(|it| steps_of(it, &overlay))
-                        .collect::<Vec<_>>()
-                });
-                steps.extend(read.await.map_err(|_| Problem::of(Code::Internal))?);
-                if !found.more {
-                    break;
-                }
-            }
+            let Some(found) = reader.read(&of, |_| true).await? else {
+                return Ok(Self::TooMany);
+            };
+            steps.extend(found);
         }
         Ok(Self::Steps {
             workspace: of.workspace,
@@ -189,39 +145,4 @@ impl UsageCache {
     fn store(&self, entry: CachedUsage) {
         *lock(&self.0) = Some(entry);
     }
-}
-
-/// Returns the steps of an execution, each with its latest verdict.
-fn steps_of(execution: &RecordedExecution, overlay: &Overlay) -> Vec<PastStep> {
-    let events: Vec<RecordedEvent> = execution.events.iter().flat_map(Raw::decode).collect();
-    let Some(verified) = last_verdict(&events) else {
-        return Vec::new();
-    };
-    let (reevaluated, started) = (latest_reevaluations(&events), step_start_times(&events));
-    let derived = plan_of(&events, verified)
-        .and_then(|plan| CandidateFacts::derive(overlay, &events, verified, plan));
-    let candidate = derived.unwrap_or_else(|| CandidateFacts::recorded(&events, verified));
-    let plan = Arc::new(candidate.plan);
-    let steps = plan.steps.iter().filter_map(|(id, facts)| {
-        let first = verified.steps.get(id)?;
-        let (facts, at, recorded) = match candidate.reevaluated.get(id).zip(reevaluated.get(id)) {
-            Some((facts, verdict)) => (facts, verdict.judged_at, &verdict.verdict),
-            None => (facts, verified.verified_at, first),
-        };
-        let start = started.get(id).copied();
-        Some(PastStep {
-            execution: execution.cursor.id,
-            id: id.clone(),
-            plan: Arc::clone(&plan),
-            facts: facts.clone(),
-            at: evaluated_at(facts, at, start),
-            recorded_verdict: recorded.verdict,
-            has_started: start.is_some(),
-            reserved_budgets: reevaluated
-                .get(id)
-                .map(|it| it.counts.clone())
-                .unwrap_or_default(),
-        })
-    });
-    steps.collect()
 }

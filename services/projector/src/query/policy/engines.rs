@@ -130,27 +130,25 @@ impl Engines {
         evaluation.await
     }
 
-    /// Loads a candidate bundle, which need not be in the log, and runs the callback with it on a blocking thread.
-    /// Returns all validation errors if the bundle is invalid.
-    pub async fn evaluate_candidate<T: Send + 'static>(
+    /// Loads a candidate bundle, which need not be in the log, on a blocking thread. Returns all validation errors if
+    /// the bundle is invalid.
+    pub async fn load_candidate(
         &self,
         permit: QueryPermit,
         hash: Digest,
         bundle: bundle::Bundle,
-        callback: impl FnOnce(&Engine) -> T + Send + 'static,
-    ) -> Result<Result<T, Vec<BundleFinding>>, Problem> {
+    ) -> Result<(Result<Arc<Engine>, Vec<BundleFinding>>, QueryPermit), Problem> {
         let loaded = Arc::clone(&self.cache);
-        let evaluation = permit.run_blocking(move || {
+        let loading = permit.run_blocking_and_keep(move || {
             // Check the size limits even if the bundle is cached, because a rejection must not depend on the
             // cache's contents.
             let violations = bounds::findings(&bundle);
             if !violations.is_empty() {
                 return Err(violations);
             }
-            let engine = load(&loaded, hash, &bundle)?;
-            Ok(callback(&engine))
+            load(&loaded, hash, &bundle)
         });
-        evaluation.await
+        loading.await
     }
 }
 

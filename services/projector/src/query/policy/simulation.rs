@@ -28,8 +28,10 @@ use policy::{
 use tokio::time::Instant;
 
 use super::{
-    budget_usage::BudgetData, candidate_facts::CandidateFacts, evaluated_at, last_verdict,
-    latest_reevaluations, reevaluate, step_start_times,
+    budget_usage::BudgetData,
+    candidate_facts::CandidateFacts,
+    evaluated_at, last_verdict, latest_reevaluations, reevaluate, step_start_times,
+    task_facts::{TaskData, TaskReader},
 };
 use crate::{
     api::Api,
@@ -37,6 +39,7 @@ use crate::{
         executions::{ExecutionCursor, ExecutionFilter, TimeRange},
         verdicts::RecordedExecution,
     },
+    log,
     payload_access::{PayloadAccess, Target},
     query::{Findings, cursor::ListId, execution},
 };
@@ -105,22 +108,34 @@ pub async fn simulate(
     }
     let (executions, more) = (found.executions, found.more);
     let workspace = &principal.workspace;
+    let (engine, permit) = api
+        .engines
+        .load_candidate(permit, hash, input.bundle.clone())
+        .await?;
+    let engine = engine.map_err(invalid_bundle_error)?;
     let budget_data =
         BudgetData::load(api, hash, (&input.bundle, &overlay), workspace, &executions).await?;
+    let catalogue = log::catalogue(&api.host).await?;
+    let task_reader = TaskReader {
+        api,
+        workspace,
+        catalogue: &catalogue,
+        bundle: &input.bundle,
+        engine: &engine,
+        overlay: &overlay,
+    };
+    let tasks = task_reader.read(&executions).await?;
     let usage_cache = Arc::clone(&api.engines.budget_cache);
-    let evaluate_page = move |engine: &Engine| {
+    let evaluate_page = move || {
         let candidate = CandidateBundle {
-            engine,
+            engine: &engine,
             hash,
-            budget_usage: budget_data.usage(engine, hash, &usage_cache),
+            budget_usage: budget_data.usage(&engine, hash, &usage_cache),
+            tasks,
         };
         Page::evaluate(&candidate, &executions, more)
     };
-    let result = api
-        .engines
-        .evaluate_candidate(permit, hash, input.bundle, evaluate_page)
-        .await?;
-    let page = result.map_err(invalid_bundle_error)?;
+    let page = permit.run_blocking(evaluate_page).await?;
     Ok(SimulateOutput {
         hash,
         judged: page.evaluated,
@@ -146,6 +161,7 @@ struct CandidateBundle<'a> {
     /// The usage of the bundle's budgets at the time of each past step, or `None` if there were too many executions
     /// to compute it.
     budget_usage: Option<Arc<UsageByStep>>,
+    tasks: TaskData,
 }
 
 #[derive(Default)]
@@ -220,12 +236,18 @@ impl CandidateBundle<'_> {
             ));
         }
         let (reevaluated, started) = (latest_reevaluations(events), step_start_times(events));
+        let Some(derived) = CandidateFacts::derive(self.engine.overlay(), events, verified, plan)
+        else {
+            return Some(Err("the inputs of a step are unreadable"));
+        };
         let Some(CandidateFacts {
             plan: mut facts,
             reevaluated: later_facts,
-        }) = CandidateFacts::derive(self.engine.overlay(), events, verified, plan)
+        }) = self.tasks.apply(execution, derived)
         else {
-            return Some(Err("the inputs of a step are unreadable"));
+            return Some(Err(
+                "too many calls in the task to reconstruct what it had read",
+            ));
         };
         let mut last = BTreeMap::new();
         for (id, first) in &mut facts.steps {

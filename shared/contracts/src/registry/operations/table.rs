@@ -86,6 +86,18 @@ const APPROVAL: Option<&str> = Some("control-plane.approval");
 const AUDIT: Option<&str> = Some("control-plane.audit");
 const SKILL_REGISTRY: Option<&str> = Some("control-plane.skill-registry");
 
+/// The errors of the operations that report a step's result.
+const REPORT_ERRORS: &[Code] = &[
+    Code::ExecutionNotFound,
+    Code::StepNotFound,
+    Code::TokenInvalid,
+    Code::StepNotInFlight,
+    Code::NotRunning,
+    Code::AlreadyReported,
+    Code::ExecutionEnded,
+    Code::ExecutionCorrupt,
+];
+
 operations! {
     IntentSubmit = "controlPlane.intent.submit", intent::SubmitInput => intent::SubmitOutput,
         command(Grant::IntentSubmit) {
@@ -421,16 +433,7 @@ operations! {
             route: Some("/v1/executions/{executionId}/steps/{stepId}/report"),
             large_values: Some(&["output"]),
             section: Section::Extension,
-            errors: &[
-                Code::ExecutionNotFound,
-                Code::StepNotFound,
-                Code::TokenInvalid,
-                Code::StepNotInFlight,
-                Code::NotRunning,
-                Code::AlreadyReported,
-                Code::ExecutionEnded,
-                Code::ExecutionCorrupt,
-            ],
+            errors: REPORT_ERRORS,
             emits: &[EventName::StepReported],
             example: || json!({
                 "executionId": EXECUTION, "stepId": "hello", "token": TOKEN, "outcome": "completed",
@@ -456,16 +459,7 @@ operations! {
             large_values: Some(&["output"]),
             section: Section::Extension,
             pii: &["output"],
-            errors: &[
-                Code::ExecutionNotFound,
-                Code::StepNotFound,
-                Code::TokenInvalid,
-                Code::StepNotInFlight,
-                Code::NotRunning,
-                Code::AlreadyReported,
-                Code::ExecutionEnded,
-                Code::ExecutionCorrupt,
-            ],
+            errors: REPORT_ERRORS,
             emits: &[EventName::StepReported],
             example: || json!({
                 "executionId": EXECUTION, "token": TOKEN, "outcome": "completed", "output": { "status": "shipped" },
@@ -785,6 +779,15 @@ operations! {
                 "steps": [{ "uses": "core.echo/echo" }],
             }),
         }
+    TaskContinue = "controlPlane.task.continue", task::ContinueInput => task::ChangeOutput,
+        command(Grant::TaskOpen) {
+            section: Section::Extension,
+            idempotent: true,
+            pii: &["request"],
+            errors: &[Code::TaskNotFound, Code::TaskEnded],
+            emits: &[EventName::TaskContinued],
+            example: || json!({ "taskId": TASK, "request": "Also say hello to bob@example.com" }),
+        }
     TaskSubtaskOpen = "controlPlane.task.subtask.open", task::SubtaskInput => task::OpenOutput,
         command(Grant::TaskOpen) {
             section: Section::Extension,
@@ -806,7 +809,10 @@ operations! {
         query(Grant::ExecutionRead) {
             section: Section::Extension,
             own_grant: Some(Grant::ExecutionReadOwn),
-            output_pii: &["task/request", "task/endUser", "task/declaredSteps/*/step/with"],
+            output_pii: &[
+                "task/request", "task/laterRequests", "task/endUser", "task/declaredSteps/*/step/with",
+                "timeline/*/steps/*/inputsPreview",
+            ],
             errors: &[Code::TaskNotFound, Code::PositionNotReached],
             example: || json!({ "taskId": TASK }),
         }

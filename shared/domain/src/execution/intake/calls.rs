@@ -14,7 +14,7 @@ use crate::{
     record,
 };
 
-/// How long a claim is valid, and how long after the step's start its caller can still be told to run it.
+/// How long a claim is valid, and how long after the step's start its caller can still be allowed to run it.
 pub const CLAIM_MS: u64 = 10_000;
 
 /// The state of a call, for the holder of one token.

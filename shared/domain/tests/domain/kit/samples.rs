@@ -361,6 +361,7 @@ pub fn sample(name: EventName, world: &World) -> Event {
         }
         .into(),
         EventName::TaskOpened
+        | EventName::TaskContinued
         | EventName::SubtaskOpened
         | EventName::TaskDeclared
         | EventName::TaskApprovalRevoked

@@ -1,0 +1,32 @@
+"""Calls governed coroutines in a task, and prints each result. `local-caller.ts` does the same in TypeScript."""
+
+import asyncio
+import json
+import os
+import sys
+
+from control_plane.local import LocalTools
+
+tools = LocalTools("outbox", no_effect=(ValueError,))
+
+
+@tools.govern
+async def save(text: str) -> str:
+    raise ValueError("invalid") if text == "invalid" else OSError("broken")
+
+
+@tools.govern
+async def send(text: str) -> str:
+    return f"sent {text}"
+
+
+async def main() -> None:
+    with tools.task(os.environ["TASK_TOKEN"]):
+        for name, text in (it.split("=") for it in sys.argv[1:]):
+            try:
+                print(json.dumps(await {"save": save, "send": send}[name](text)))
+            except (ValueError, OSError) as error:
+                print(f"raised {error}")
+
+
+asyncio.run(main())
