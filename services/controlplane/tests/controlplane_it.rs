@@ -101,6 +101,8 @@ mod skills;
 mod stage;
 #[path = "controlplane_it/stalling.rs"]
 mod stalling;
+#[path = "controlplane_it/submit_and_wait.rs"]
+mod submit_and_wait;
 #[path = "controlplane_it/submitting.rs"]
 mod submitting;
 #[path = "controlplane_it/supervision.rs"]

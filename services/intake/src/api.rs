@@ -182,7 +182,9 @@ async fn dispatch_command(
         OperationName::IntentSubmit => {
             let input = input::parse(operation.entry(), input)?;
             let key = intent::read_idempotency_key(call)?;
-            Ok(created(&intent::submit(call, input, key).await?))
+            Ok(created(
+                &intent::result::submit_and_wait(call, input, key).await?,
+            ))
         }
         OperationName::PlanCompile => execute(call, input, plan::compile).await,
         OperationName::PlanVerify => execute(call, input, plan::verify).await,

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use auth::principals::Principal;
+use auth::principals::{Principal, Unauthenticated};
 use axum::http::HeaderMap;
 use contracts::{
     facts::Actor,
@@ -45,6 +45,20 @@ impl Call<'_> {
     pub async fn catalogue(&self) -> Result<Arc<Catalogue>, Problem> {
         let confirmed = self.intake.host.catalogue.catalogue_since(self.received);
         confirmed.await.map_err(|error| catalogue_error(&error))
+    }
+
+    /// Returns whether the request's credential is still valid, with the same grants. Call this after a wait.
+    pub async fn is_still_authenticated(&self) -> bool {
+        let (authenticator, own) = (&self.intake.authenticator, self.principal);
+        let current = match authenticator.authenticate(self.headers).await {
+            // The broker authenticated the request.
+            Err(Unauthenticated::Missing) => authenticator
+                .authenticate_broker_user(&own.workspace, &own.actor.id)
+                .await
+                .ok(),
+            authenticated => authenticated.ok(),
+        };
+        current.as_ref() == Some(own)
     }
 
     /// Applies the caller's quotas to an execution that does not exist yet.

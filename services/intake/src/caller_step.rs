@@ -47,25 +47,23 @@ pub(crate) async fn authorize(
     let request = CallRequest::new(call, &input).await?;
     let mut earlier = input.execution_id;
     loop {
-        let id = match earlier.take() {
-            Some(id) => id,
-            None => {
-                repeat::submit(call, &request.submission, None, request.join)
-                    .await?
-                    .output
-                    .execution_id
-            }
+        let (id, history) = if let Some(id) = earlier.take() {
+            let check =
+                |state: &_, _| intake::check_requester(state, call.actor()).map(|()| Vec::new());
+            (id, commit_on_existing(call, id, check).await?)
+        } else {
+            let submitted = repeat::submit(call, &request.submission, None, request.join).await?;
+            (submitted.output.execution_id, submitted.history)
         };
-        let history = commit_on_existing(call, id, |state, _| {
-            intake::check_requester(state, call.actor()).map(|()| Vec::new())
-        });
         let mut authorization = Authorization {
             call,
             request: &request,
             id,
-            history: history.await?,
+            history,
             has_claimed: false,
         };
+        intake::check_requester(authorization.state()?, call.actor())
+            .map_err(IntoProblem::problem)?;
         if !request.is_for(authorization.state()?) {
             let message = "belongs to a call with another action or other inputs".to_owned();
             return Err(one_finding("/executionId", INVALID_VALUE, message));
@@ -119,7 +117,7 @@ impl Authorization<'_> {
                 }
                 CallProgress::Claimable
                     if Instant::now() >= work_until
-                        || (has_waited && !self.is_authenticated().await) =>
+                        || (has_waited && !call.is_still_authenticated().await) =>
                 {
                     return self.pending().map(Some);
                 }
@@ -175,17 +173,6 @@ impl Authorization<'_> {
 
     fn state(&self) -> Result<&ExecutionState, Problem> {
         intake::require_existing(self.history.state(), self.id).map_err(IntoProblem::problem)
-    }
-
-    /// Returns whether the request's credential is still valid. If not, the caller must send a new request.
-    async fn is_authenticated(&self) -> bool {
-        let principal = self
-            .call
-            .intake
-            .authenticator
-            .authenticate(self.call.headers)
-            .await;
-        principal.as_ref() == Ok(self.call.principal)
     }
 
     /// Returns whether a hold was placed after the executor last checked.
@@ -260,7 +247,8 @@ impl Authorization<'_> {
         if step.is_some_and(|it| it.describe_unknown_attempts().is_some()) {
             let reason = format!(
                 "an identical call has an unknown outcome, and may have taken effect: an operator must check it, \
-                 and record its outcome with `controlplane execution resolve {id} {}`",
+                 and record its outcome with `controlplane execution resolve {id} {} --reason TEXT` and either `--done` or \
+                 `--not-done`",
                 step_id()?
             );
             return Ok(self.response(CallDecision::Unknown, &reason));

@@ -1,5 +1,7 @@
 //! `controlPlane.intent.submit`: creates an execution from an intent.
 
+pub(crate) mod result;
+
 use compiler::{input::one_finding, schema::findings::INVALID_VALUE};
 use contracts::{
     ids::{EventId, ExecutionId},
@@ -29,6 +31,7 @@ const KEY_CHARS_MAX: usize = 255;
 
 pub(crate) struct Submitted {
     pub output: SubmitOutput,
+    pub history: History<Execution>,
     /// False if the same intent was already submitted with the same key.
     pub is_new: bool,
     /// The `traceparent` of the trace that this request started because the caller sent none. The request is the
@@ -71,6 +74,7 @@ pub(crate) async fn submit(
         start: input.start.unwrap_or_default(),
         mode: input.mode.unwrap_or_default(),
         deadline_at: input.deadline_at,
+        repeats: None,
         schedule: None,
     };
     let trace_id = input.trace_id.as_deref();
@@ -158,6 +162,7 @@ pub(crate) async fn store(
         output: output(&committed.history, id)?,
         is_new: committed.appended,
         started_trace: (committed.appended && call.traceparent().is_none()).then_some(traceparent),
+        history: committed.history,
     })
 }
 
@@ -173,6 +178,7 @@ pub(crate) fn output(
         status: state.status(),
         received_at: state.intent.received_at,
         joined: None,
+        result: None,
         position: Some(history.position()),
     })
 }

@@ -84,6 +84,10 @@ const WAITS_MAX: usize = 256;
 /// Like [`WAITS_MAX`], for callers that wait for approvers. Their waits are long, and must not delay other requests.
 const LONG_WAITS_MAX: usize = 512;
 
+/// The maximum number of submissions that wait for their result. Further ones respond at once, and their clients use
+/// the projector's feed, which needs no consumer on the broker and no request slot.
+const RESULT_WAITS_MAX: usize = 32;
+
 /// Starts intake.
 pub async fn start(host: Arc<Host>, config: Config) -> anyhow::Result<Work> {
     let principals = config.principals()?.with_log(Arc::clone(&host)).await;
@@ -151,6 +155,7 @@ struct Intake {
     outcome_timeout: Duration,
     waits: Semaphore,
     long_waits: Semaphore,
+    result_waits: Semaphore,
     quotas: Quotas,
     queue: Queue,
     repetitions: repeat::Repetitions,
@@ -174,6 +179,7 @@ impl Intake {
             outcome_timeout,
             waits: Semaphore::new(WAITS_MAX),
             long_waits: Semaphore::new(LONG_WAITS_MAX),
+            result_waits: Semaphore::new(RESULT_WAITS_MAX),
         })
     }
 }

@@ -1,6 +1,10 @@
 //! Waits for events that another service will append, using a short-lived reader for one aggregate.
 
+use std::time::Duration;
+
+use compiler::{input::one_finding, schema::findings::INVALID_VALUE};
 use contracts::{
+    operations::call::WAIT_MS_MAX,
     problem::{Code, Problem},
     subject::AggregateId,
 };
@@ -13,6 +17,18 @@ use crate::{call::Call, history::History};
 
 /// The result of a request according to a history, or `None` if there is no result yet.
 pub(crate) type Outcome<T> = Option<Result<T, Problem>>;
+
+/// Validates the input `waitMs`.
+pub(crate) fn parse_wait(wait_ms: Option<u64>) -> Result<Duration, Problem> {
+    match wait_ms.unwrap_or(0) {
+        ms @ ..=WAIT_MS_MAX => Ok(Duration::from_millis(ms)),
+        _ => Err(one_finding(
+            "/waitMs",
+            INVALID_VALUE,
+            format!("must be at most {WAIT_MS_MAX}"),
+        )),
+    }
+}
 
 impl Call<'_> {
     /// Watches the aggregate until `outcome` returns a result or the timeout expires. The history is checked after

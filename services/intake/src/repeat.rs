@@ -11,6 +11,7 @@ use std::{
 };
 
 use contracts::{
+    event::Event,
     ids::ExecutionId,
     operations::{
         execution::{CallerReportInput, CallerReportOutput},
@@ -19,10 +20,14 @@ use contracts::{
     problem::{Code, Problem},
     subject::AggregateId,
 };
-use domain::execution::{
-    Execution, ExecutionState,
-    intake::{self, Submission},
+use domain::{
+    execution::{
+        Execution, ExecutionState,
+        intake::{self, Submission},
+    },
+    task::{Task, call::unconfirmed_values},
 };
+use journal::history::ReadConsistency;
 
 use crate::{
     call::Call,
@@ -80,9 +85,10 @@ pub(crate) async fn submit(
             async move { call.intake.exists(&aggregate).await }
         };
         let latest = last_existing(repetitions.latest(id(1)), exists).await?;
+        let mut repeats = None;
         if latest > 0 {
-            let history: History<Execution> =
-                call.intake.load_if_exists(&aggregate(latest)).await?;
+            let history = call.intake.load_if_exists(&aggregate(latest)).await?;
+            let history = cancel_if_confirmed(call, history).await?;
             // The outcome of a corrupt execution is unknown, so return an error instead of running the request
             // again.
             let state = intake::require_existing(history.state(), id(latest));
@@ -91,17 +97,37 @@ pub(crate) async fn submit(
             let is_joinable = |state: &ExecutionState| {
                 call.actor().owns(state.requester()) && intake::is_joinable(state, join, now)
             };
-            if state.is_err() || state.is_ok_and(is_joinable) {
+            if state.as_ref().map_or(true, |it| is_joinable(it)) {
                 let mut output = intent::output(&history, id(latest))?;
                 output.joined = Some(true);
                 return Ok(Submitted {
                     output,
+                    history,
                     is_new: false,
                     started_trace: None,
                 });
             }
+            let cancelled_by = history.last(|event| {
+                let Event::CancelRequested(it) = event else {
+                    return None;
+                };
+                Some(&it.by)
+            });
+            let own = state.ok().filter(|it| call.actor().owns(it.requester()));
+            repeats = own.and_then(|it| intake::repeated_call(it, cancelled_by));
         }
-        let stored = intent::store(call, id(latest + 1), submission, trace_id, true).await;
+        let next = repeats.map(|_| Submission {
+            repeats,
+            ..submission.clone()
+        });
+        let stored = intent::store(
+            call,
+            id(latest + 1),
+            next.as_ref().unwrap_or(submission),
+            trace_id,
+            true,
+        )
+        .await;
         let mut submitted = match stored {
             // A concurrent request with different intent text created this execution first. Try the next number.
             Err(problem) if problem.code == Code::IdempotencyConflict => continue,
@@ -123,6 +149,35 @@ pub(crate) async fn submit(
         call.actor().id
     );
     Err(Problem::new(Code::RateLimited, detail))
+}
+
+/// Cancels a pending call if the user has since named its values, so that the repeated request is evaluated again.
+async fn cancel_if_confirmed(
+    call: &Call<'_>,
+    history: History<Execution>,
+) -> Result<History<Execution>, Problem> {
+    let pending = history.state().valid_state();
+    let pending = pending.filter(|it| {
+        intake::check_requester(it, call.actor()).is_ok() && unconfirmed_values(it).is_some()
+    });
+    let Some((pending, scope)) = pending.zip(call.actor().task) else {
+        return Ok(history);
+    };
+    let task = AggregateId::task(pending.workspace.clone(), scope.id);
+    let task: History<Task> = call.intake.load(&task, ReadConsistency::Confirmed).await?;
+    if !task.state().confirms(pending) {
+        return Ok(history);
+    }
+    let reason = "the user confirmed the call's values, so the repeated call replaces it";
+    commit_on_existing(call, pending.id, |state, now| {
+        // An approver may have voted in the meantime.
+        if task.state().confirms(state) {
+            intake::cancel(state, call.actor(), Some(reason), now)
+        } else {
+            Ok(Vec::new())
+        }
+    })
+    .await
 }
 
 /// Finds the highest existing number, assuming that numbers start at 1 and have no gaps. `hint` may be too high or

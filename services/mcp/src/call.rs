@@ -13,7 +13,6 @@ use client::{
     feed::{Feed, Item},
 };
 use contracts::{
-    canonical::Digest,
     event::EventName,
     events::intake::CallerState,
     ids::ExecutionId,
@@ -41,6 +40,7 @@ use tokio::time::{Instant, sleep, sleep_until};
 use tokio_util::sync::CancellationToken;
 
 use crate::{
+    call_id::{call_key, take_call_id},
     catalogue::protocol_error,
     requests::{self, Requests, SessionKey},
     result::{self, Replay},
@@ -57,9 +57,9 @@ const WORK_WAIT: Duration = Duration::from_secs(45);
 /// The delay before retrying a feed that could not be opened.
 const FEED_RETRY: Duration = Duration::from_millis(250);
 
-/// The argument that carries a caller-supplied idempotency key. It is accepted but omitted from tool schemas,
-/// because strict function calling would force a model to invent a value.
-pub const CALL_ID: &str = "_callId";
+/// How long a submission waits for its result, before the call follows the execution's feed instead. A cancellation
+/// takes effect only after this wait.
+const SUBMIT_WAIT_MS: u64 = 200;
 
 /// An MCP request and its caller.
 pub struct Request {
@@ -112,6 +112,19 @@ pub enum Outcome {
         output: Box<GetOutput>,
         replay: Replay,
     },
+}
+
+impl Outcome {
+    /// Returns whether the intent was rejected, or failed before it had a plan.
+    pub fn has_no_plan(&self) -> bool {
+        match self {
+            Self::Rejected(_) => true,
+            Self::Execution { output, .. } => {
+                let record = &output.execution;
+                record.status.is_terminal() && record.steps.as_ref().is_none_or(Vec::is_empty)
+            }
+        }
+    }
 }
 
 impl Request {
@@ -194,9 +207,12 @@ impl Request {
             Deduplication::Join(join) => (Some(*join), None),
             Deduplication::Keyed(key) => (None, Some(key.as_str())),
         };
+        // Only the feed carries progress reports.
+        let may_wait = intent.wait_policy != WaitPolicy::Brief
+            && self.context.meta.get_progress_token().is_none();
         let mut body = json!({
             "workspaceId": self.api.workspace, "text": intent.text, "channelKey": contracts::operations::intent::MCP_CHANNEL,
-            "mode": intent.mode, "join": join,
+            "mode": intent.mode, "join": join, "waitMs": may_wait.then_some(SUBMIT_WAIT_MS),
         });
         if let Value::Object(fields) = &mut body {
             fields.retain(|_, value| !value.is_null());
@@ -215,7 +231,13 @@ impl Request {
         drop(body);
         let is_joined = submitted.joined == Some(true);
         let id = submitted.execution_id;
-        let output = self.wait_for(id, intent.wait_policy, !is_joined).await?;
+        let output = match submitted.result {
+            Some(result) => {
+                self.requests.finish(id);
+                result
+            }
+            None => self.wait_for(id, intent.wait_policy, !is_joined).await?,
+        };
         let is_repeated = is_joined || (key.is_some() && output.execution.collected_at.is_some());
         let may_be_stale = is_joined && join == Some(Join::Always);
         let replay = if may_be_stale && staleness::is_stale(&self.api, &output.execution).await {
@@ -466,56 +488,6 @@ impl Request {
     }
 }
 
-/// Returns the idempotency key of a request with a [`CALL_ID`]. The control plane scopes keys per caller.
-pub fn idempotency_key(prefix: &str, request: &Value) -> Result<String, ErrorData> {
-    let digest = Digest::of_json(request);
-    let invalid = |error| ErrorData::invalid_params(format!("invalid arguments: {error}"), None);
-    Ok(format!("{prefix}-{}", digest.map_err(invalid)?))
-}
-
-fn call_key(draft: &Value, call_id: &Value) -> Result<String, ErrorData> {
-    idempotency_key("mcp", &json!({ "draft": draft, "callId": call_id }))
-}
-
-/// Removes and returns the [`CALL_ID`]. Ignores `null` and the empty string, which models send for fields that they
-/// do not need.
-pub fn take_call_id(arguments: &mut Map<String, Value>) -> Option<Value> {
-    let id = arguments.shift_remove(CALL_ID)?;
-    (!id.is_null() && id != "").then_some(id)
-}
-
-/// Rejects a variant of [`CALL_ID`], such as `_callID` or `callId`, unless the tool may expect that argument. The caller
-/// relies on deduplication, and would not get it.
-pub fn check_call_id_spelling(
-    arguments: &Map<String, Value>,
-    schema: &Value,
-) -> Result<(), ErrorData> {
-    let declared = schema.get("properties").and_then(Value::as_object);
-    let extensions = [
-        "additionalProperties",
-        "patternProperties",
-        "allOf",
-        "anyOf",
-        "oneOf",
-        "$ref",
-    ];
-    let has_other_fields = declared.is_none_or(Map::is_empty)
-        || extensions
-            .iter()
-            .any(|it| schema.get(it).is_some_and(|it| *it != false));
-    let is_variant = |name: &&String| {
-        let is_similar = name.replace(['_', '-'], "").eq_ignore_ascii_case("callid");
-        let may_be_expected = declared.is_some_and(|it| it.contains_key(*name))
-            || (has_other_fields && !name.starts_with('_'));
-        is_similar && *name != CALL_ID && !may_be_expected
-    };
-    arguments.keys().find(is_variant).map_or(Ok(()), |name| {
-        let message =
-            format!("unknown argument `{name}`: did you mean `{CALL_ID}`? Nothing was executed");
-        Err(ErrorData::invalid_params(message, None))
-    })
-}
-
 /// Returns true if any field would be interpreted as plan syntax.
 fn has_plan_syntax(value: &Value) -> bool {
     match value {
@@ -585,28 +557,5 @@ fn activity(output: &GetOutput) -> Activity {
         Activity::ToolRunning
     } else {
         Activity::Processing
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_variant_of_the_call_id_is_rejected_unless_the_tool_may_expect_it() {
-        let fixed = json!({ "properties": { "query": {} } });
-        let open = json!({ "properties": { "query": {} }, "additionalProperties": true });
-        let declared = json!({ "properties": { "call_id": {} } });
-        for (name, schema, is_accepted) in [
-            ("_callId", &fixed, true),
-            ("callId", &fixed, false),
-            ("callId", &open, true),
-            ("_call_id", &open, false),
-            ("call_id", &declared, true),
-        ] {
-            let arguments = Map::from_iter([(name.to_owned(), json!("a"))]);
-            let result = check_call_id_spelling(&arguments, schema);
-            assert_eq!(result.is_ok(), is_accepted, "`{name}` with {schema}");
-        }
     }
 }

@@ -68,6 +68,11 @@ pub async fn find(api: &Api, name: &str) -> Result<Option<ActionSummary>, ErrorD
     }
 }
 
+pub async fn unknown_tool(api: &Api, name: &str) -> ErrorData {
+    let advice = unknown_tool_advice(api, name).await;
+    ErrorData::invalid_params(format!("unknown tool `{name}`: {advice}"), None)
+}
+
 /// Returns advice for an unknown tool name: a similar name from the first page of its skill's actions, if there is one.
 pub async fn unknown_tool_advice(api: &Api, name: &str) -> String {
     let is_plausible = name.len() <= NAME_BYTES_MAX;

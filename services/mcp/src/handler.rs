@@ -15,17 +15,19 @@ use rmcp::{
     },
     service::{NotificationContext, RequestContext, SubscriptionContext},
 };
-use serde_json::Value;
+use serde_json::{Map, Value};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use crate::{
-    call::{Request, check_call_id_spelling},
+    call::Request,
+    call_id::{check_call_id_spelling, may_have_call_id},
     catalogue::{self, protocol_error},
     declaration, plans,
     requests::{self, Requests, SessionKey},
     resources,
     result::{self, Response},
+    tool_cache::ToolCache,
     tools,
 };
 
@@ -46,6 +48,7 @@ pub struct AgentServer {
     /// How long a call waits for approval.
     pub wait: Duration,
     pub requests: Arc<Requests>,
+    pub tools: Arc<ToolCache>,
 }
 
 #[derive(Clone)]
@@ -87,6 +90,40 @@ impl AgentServer {
             received: Instant::now(),
             wait: wait.unwrap_or(self.wait),
         })
+    }
+
+    async fn call_action(
+        &self,
+        request: &Request,
+        name: &str,
+        arguments: Map<String, Value>,
+    ) -> Result<CallToolResponse, ErrorData> {
+        let api = &request.api;
+        // The meaning of `_callId` and its variants depends on the current schema.
+        let cached = self
+            .tools
+            .get(api, name)
+            .filter(|_| !may_have_call_id(&arguments));
+        let found = match cached.clone() {
+            None => self.tools.refresh(api, name).await?,
+            cached => cached,
+        };
+        let Some(mut tool) = found else {
+            return Err(catalogue::unknown_tool(api, name).await);
+        };
+        check_call_id_spelling(&arguments, &tool.action.input)?;
+        let outcome = request.call_action(&tool.action, arguments).await?;
+        if cached.is_some() && !tool.was_used_for(&outcome) {
+            match self.tools.refresh(api, name).await {
+                Ok(Some(current)) => tool = current,
+                Ok(None) if outcome.has_no_plan() => {
+                    return Err(catalogue::unknown_tool(api, name).await);
+                }
+                // The call may have had an effect, so its outcome must be returned.
+                Ok(None) | Err(_) => {}
+            }
+        }
+        plans::respond(request, outcome, tool.has_output_schema)
     }
 
     /// Returns this server's instructions, followed by those of the imported MCP servers. If the control plane is
@@ -239,15 +276,7 @@ impl ServerHandler for AgentServer {
                 .await
                 .map(Into::into);
         }
-        let action = catalogue::find(&request.api, &name).await?;
-        let Some((tool, action)) = action.and_then(|it| Some((tools::tool(&it)?, it))) else {
-            let advice = catalogue::unknown_tool_advice(&request.api, &name).await;
-            let message = format!("unknown tool `{name}`: {advice}");
-            return Err(ErrorData::invalid_params(message, None));
-        };
-        check_call_id_spelling(&arguments, &action.input)?;
-        let outcome = request.call_action(&action, arguments).await?;
-        plans::respond(&request, outcome, tool.output_schema.is_some())
+        self.call_action(&request, &name, arguments).await
     }
 
     async fn list_prompts(

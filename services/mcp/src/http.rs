@@ -109,6 +109,7 @@ impl McpEndpoint {
             console_url: self.url.clone(),
             wait: self.wait,
             requests: Arc::clone(&self.requests),
+            tools: Arc::default(),
         };
         let closed = CancellationToken::new();
         let close = closed.clone();

@@ -15,6 +15,7 @@
 //! voting: an agent never approves.
 
 pub mod call;
+mod call_id;
 pub mod catalogue;
 mod declaration;
 pub mod handler;
@@ -27,4 +28,5 @@ pub mod result;
 pub mod schema;
 pub mod staleness;
 pub mod stdio;
+mod tool_cache;
 mod tools;

@@ -15,9 +15,8 @@ use rmcp::{
 use serde_json::{Map, Value, json};
 
 use crate::{
-    call::{
-        CALL_ID, Deduplication, Intent, Outcome, Request, WaitPolicy, idempotency_key, take_call_id,
-    },
+    call::{Deduplication, Intent, Outcome, Request, WaitPolicy},
+    call_id::{CALL_ID, idempotency_key, take_call_id},
     catalogue, requests,
     result::{self, Response},
 };

@@ -19,6 +19,7 @@ pub async fn serve(api: Api, wait: Duration) -> Result<(), Failure> {
         console_url: api.console_url(""),
         wait,
         requests: Arc::clone(&requests),
+        tools: Arc::default(),
     };
     let (transport, writing) = numbers::stdio();
     let running = Box::pin(server.serve(transport)).await;

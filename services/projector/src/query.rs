@@ -21,7 +21,6 @@ pub mod schedule;
 pub mod skill;
 pub mod task;
 pub mod trace;
-pub mod values;
 pub mod workspace;
 
 use compiler::{

@@ -246,7 +246,7 @@ codes! {
     DeclarationClosed = "DECLARATION_CLOSED", 409, "steps can no longer be declared",
         "continue without the declaration; undeclared steps may require approval";
     StandingNotPossible = "STANDING_NOT_POSSIBLE", 409, "a standing approval is not possible",
-        "approve the step without `standing`";
+        "change the terms, or approve only this step";
     WorkspaceExists = "WORKSPACE_EXISTS", 409, "workspace already exists",
         "choose a different `name`, or request access from a user administrator of that workspace";
     ScheduleExists = "SCHEDULE_EXISTS", 409, "schedule already exists",

@@ -110,6 +110,9 @@ document! {
         /// The call that first returned the value, if the origin is `trusted` or `untrusted`.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         call: Option<TaskCall>,
+        /// Whether the value is from a trusted field that was ignored, because the task could have written the value.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        may_be_planted: bool,
     }
 
     /// An approver's request to also allow later calls of the same action in the same task.
@@ -186,6 +189,13 @@ document! {
         mentioned: BTreeSet<Fingerprint>,
     }
 
+    /// An earlier identical call that only a vote can allow again.
+    #[derive(Copy)]
+    RepeatedCall {
+        execution_id: ExecutionId,
+        outcome: RepeatedOutcome,
+    }
+
     /// The facts about a step that come from its task.
     TaskFacts {
         id: TaskId,
@@ -197,6 +207,12 @@ document! {
         /// What the task read before the step's inputs were chosen.
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
         reads: Vec<TaskRead>,
+        /// Whether the task is closed or has expired.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        has_ended: bool,
+        /// Set if the step repeats a call, so that no declared step or standing approval covers it.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        repeats: Option<RepeatedCall>,
         /// Whether the task has declared its steps.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         has_declaration: bool,
@@ -243,6 +259,32 @@ pub enum Origin {
     /// Untrusted content in an earlier result.
     Untrusted,
     Unknown,
+}
+
+/// What happened to a [`RepeatedCall`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum RepeatedOutcome {
+    /// An approver rejected it.
+    Rejected,
+    /// Someone other than the requester cancelled it.
+    Cancelled,
+    /// It has, or may have, moved money.
+    Paid,
+}
+
+impl RepeatedCall {
+    pub fn describe(self) -> String {
+        let outcome = match self.outcome {
+            RepeatedOutcome::Rejected => "was rejected",
+            RepeatedOutcome::Cancelled => "was cancelled",
+            RepeatedOutcome::Paid => "has already started the same payment",
+        };
+        format!(
+            "an identical call {outcome}, in execution {}",
+            self.execution_id
+        )
+    }
 }
 
 impl DataLabel {
@@ -319,6 +361,10 @@ impl InputOrigin {
         match self.origin {
             Origin::Request => format!("{value} is in the user's request"),
             Origin::Trusted => format!("{value} is from a trusted field in the result of {call}"),
+            Origin::Untrusted if self.may_be_planted => format!(
+                "{value} is in the result of {call}, but is not trusted: the task could have written it there after \
+                 it read untrusted content"
+            ),
             Origin::Untrusted => {
                 format!(
                     "{value} is not in the user's request: it first appeared in the result of {call}"

@@ -4,12 +4,14 @@
 //! * [`progress`]: when each step was blocked, started and finished
 //! * [`explanation`]: a plain-language explanation of the execution's state
 //! * [`review`]: what approvers are shown
+//! * [`values`]: the inputs and outputs of steps
 //! * `rollback`: the status of a rollback
 
 pub mod explanation;
 pub mod progress;
 pub mod review;
 mod rollback;
+pub mod values;
 pub mod waiting;
 
 use std::collections::BTreeMap;
@@ -24,9 +26,10 @@ use contracts::{
     ids::StepId,
     manifest::Effect,
     operations::execution::{
-        Corrected, Doubt, ExecutionRecord, Failure, Resolved, StepStatus, StepSummary,
+        Corrected, Doubt, ExecutionRecord, Failure, GetOutput, Resolved, StepStatus, StepSummary,
     },
     plan::{Finding, Mode, PlanStep, RiskTier, Status, Verdict},
+    position::Positions,
     record::RecordedEvent,
     time::Timestamp,
 };
@@ -61,6 +64,22 @@ pub fn from_events(events: &[RecordedEvent]) -> Option<ExecutionRecord> {
                 corruption.to_string(),
             ))
         }
+    }
+}
+
+/// Returns the response for a valid execution, with payloads. `known` is the fold of `events`.
+pub fn with_payloads(
+    known: &ExecutionState,
+    events: &[RecordedEvent],
+    position: Positions,
+) -> GetOutput {
+    let mut execution = record(known);
+    progress::Progress::of(events).annotate(&mut execution);
+    GetOutput {
+        explanation: Some(explanation::explain_execution(&execution)),
+        execution,
+        values: Some(values::of(known, events)),
+        position: Some(position),
     }
 }
 

@@ -54,6 +54,8 @@ pub struct Task {
     /// The call that first returned each value.
     trusted: BTreeMap<Fingerprint, Arc<TaskCall>>,
     mentioned: BTreeMap<Fingerprint, Arc<TaskCall>>,
+    /// Values from trusted fields that the task could have written itself.
+    ignored: BTreeMap<Fingerprint, Arc<TaskCall>>,
     /// The number of calls that changed something after the task read untrusted content.
     planting_calls: u64,
 }
@@ -162,13 +164,12 @@ impl Task {
                 TRUSTED_MAX,
             );
         }
-        let ignored = values
-            .trusted
-            .iter()
-            .filter(|it| !self.trusted.contains_key(&it.exact));
+        let exact = values.trusted.iter().map(|it| &it.exact);
+        let ignored = exact.filter(|it| !self.trusted.contains_key(*it));
+        remember(&mut self.ignored, ignored, &source, TRUSTED_MAX);
         remember(
             &mut self.mentioned,
-            values.mentioned.iter().chain(ignored.map(|it| &it.loose)),
+            values.mentioned.iter(),
             &source,
             MENTIONED_MAX,
         );

@@ -15,6 +15,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use contracts::{
     facts::{Amount, FACTS_VERSION, Facts, StepFacts, StepVerdict},
     ids::StepId,
+    operations::intent::CALLER_CHANNEL,
     plan::{Mode, Plan, PlanStep, RiskTier, Verdict},
     registry::Grant,
 };
@@ -207,6 +208,12 @@ fn evaluate_uncached(
         let reason = "the requester no longer has the grant `intent.submit`";
         return blocked(step, vec![reason.to_owned()]);
     }
+    if facts.channel.as_deref() == Some(CALLER_CHANNEL)
+        && step.task.as_ref().is_some_and(|it| it.has_ended)
+    {
+        let reason = "the task has ended, so its agent can no longer run the call";
+        return blocked(step, vec![reason.to_owned()]);
+    }
     match engine.evaluate_values(facts, moved, step, dynamic) {
         Ok(ruling) => {
             let verdict = verdict_from_ruling(engine, facts, step, dynamic, &ruling);
@@ -292,6 +299,9 @@ fn verdict_from_ruling(
     }
     if verdict != Verdict::Autonomous && step.inputs_known && engine.reads_task(step) {
         reasons.extend(tasks::context::reasons(step));
+    }
+    if let Some(task) = step.task.as_ref().filter(|_| verdict == Verdict::Assist) {
+        reasons.splice(..0, tasks::context::uncovered_reasons(task));
     }
     let mut approval = None;
     if verdict == Verdict::Assist {

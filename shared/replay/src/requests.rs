@@ -225,6 +225,7 @@ fn decide_submission(state: &Execution, event: &IntentReceived) -> Decision {
         start: event.start,
         mode: event.mode,
         deadline_at: event.deadline_at,
+        repeats: event.repeats,
         schedule: event.schedule.clone(),
     };
     intake::submit(state, event.execution_id, &submission, event.received_at)

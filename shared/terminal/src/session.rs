@@ -77,6 +77,11 @@ impl GlobalArgs {
         self.over
     }
 
+    /// Returns the workspace that `--workspace` selects.
+    pub const fn selected_workspace(&self) -> Option<&WorkspaceId> {
+        self.in_workspace.as_ref()
+    }
+
     pub fn screen(&self) -> Screen {
         Screen::new(self.json, self.no_color)
     }

@@ -7,6 +7,8 @@ const ANSWERED_WITHIN_MS = 30_000;
 const FEED_SILENCE_MS = 45_000;
 /** HTTP statuses of transient errors. */
 const PASSING = new Set([429, 502, 503, 504]);
+/** How long the submission of a call waits for its result, before the client follows the feed instead. */
+const SUBMIT_WAIT_MS = 1000;
 const ENDED = new Set(['completed', 'failed', 'rejected', 'corrupt']);
 export class ControlPlane {
     #url;
@@ -29,13 +31,16 @@ export class ControlPlane {
     }
     /** Submits an intent and returns its execution ID. */
     async submit(text, intent = {}) {
+        return (await this.#submit(text, intent)).executionId;
+    }
+    async #submit(text, intent, waitMs) {
         const { draft, playbook, params = {}, mode, idempotencyKey } = intent;
         const workspaceId = this.#workspace ?? (await this.#whoAmI()).workspace;
         const metadata = playbook === undefined ? undefined : { playbook, params };
         // Retries use the same key, so a lost response does not create a second execution.
         const key = idempotencyKey ?? hexadecimal(crypto.getRandomValues(new Uint8Array(16)));
-        const input = { workspaceId, text, draft, metadata, mode };
-        return (await this.ask('intent.submit', input, { idempotencyKey: key })).executionId;
+        const input = { workspaceId, text, draft, metadata, mode, waitMs };
+        return this.ask('intent.submit', input, { idempotencyKey: key });
     }
     /** Waits for an execution to finish. Throws `ExecutionFailed` if it does not complete successfully. */
     async wait(executionId, { timeoutMs, signal } = {}) {
@@ -47,11 +52,7 @@ export class ControlPlane {
                 const position = await this.#follow(executionId, told.position, stop);
                 told = await this.#told(executionId, position, stop);
             }
-            const done = (told.values ?? []).filter((step) => 'output' in step);
-            const outputs = Object.fromEntries(done.map((step) => [step.stepId, step.output]));
-            if (told.execution.status !== 'completed')
-                throw new ExecutionFailed(told.execution, outputs);
-            return { execution: told.execution, outputs };
+            return outcomeOf(told);
         }
         catch (error) {
             if (!timeout?.aborted || signal?.aborted || error instanceof ExecutionFailed)
@@ -72,8 +73,12 @@ export class ControlPlane {
             uses = await usesOf(uses, await this.#all('action.list', {}));
         const { text = `Call ${uses}`, idempotencyKey, ...waiting } = options;
         const draft = { steps: [{ id: 'call', uses, with: asData(argumentsOf(uses, given)) }] };
-        const execution = await this.submit(text, { draft, idempotencyKey });
-        return (await this.wait(execution, waiting)).outputs.call;
+        const [began, limitMs] = [Date.now(), Math.max(waiting.timeoutMs ?? SUBMIT_WAIT_MS, 0)];
+        const waitMs = Math.floor(Math.min(limitMs, SUBMIT_WAIT_MS));
+        const { executionId, result } = await this.#submit(text, { draft, idempotencyKey }, waitMs);
+        if (waiting.timeoutMs !== undefined)
+            waiting.timeoutMs = Math.max(limitMs - (Date.now() - began), 1);
+        return (result ? outcomeOf(result) : await this.wait(executionId, waiting)).outputs.call;
     }
     /** Lists the approvals pending the caller's vote, or all pending approvals if `everyones` is true. */
     approvals({ everyones = false } = {}) {
@@ -289,4 +294,12 @@ function setting(name, argument) {
     if (value)
         return value;
     throw new ControlPlaneError('NOT_CONFIGURED', `pass \`${argument}\` or set ${name}`);
+}
+/** Returns the outcome of a finished execution, or throws if it did not complete. */
+function outcomeOf({ execution, values = [] }) {
+    const done = values.filter((step) => 'output' in step);
+    const outputs = Object.fromEntries(done.map((step) => [step.stepId, step.output]));
+    if (execution.status !== 'completed')
+        throw new ExecutionFailed(execution, outputs);
+    return { execution, outputs };
 }

@@ -23,8 +23,10 @@ export function govern(plane, skillKey, tools, { waitMs = 120_000, throws = fals
             const inputs = parseExact(stringifyExact(input ?? {}));
             const request = { skillKey, action, inputs, token, proposal: await proposalOf(tools) };
             const response = await authorize(plane, request, waitMs, options?.abortSignal);
-            if (response.decision === 'completed')
-                return response.output ?? response.reason;
+            if (response.decision === 'completed') {
+                const note = `The call was not run again: ${response.reason}.`;
+                return throws ? response.output : { note, result: response.output };
+            }
             if (response.decision !== 'allowed') {
                 const message = describe(plane, response);
                 if (throws)

@@ -9,6 +9,8 @@ const ANSWERED_WITHIN_MS = 30_000;
 const FEED_SILENCE_MS = 45_000;
 /** HTTP statuses of transient errors. */
 const PASSING = new Set([429, 502, 503, 504]);
+/** How long the submission of a call waits for its result, before the client follows the feed instead. */
+const SUBMIT_WAIT_MS = 1000;
 const ENDED = new Set<Status>(['completed', 'failed', 'rejected', 'corrupt']);
 
 export interface Settings {
@@ -88,13 +90,17 @@ export class ControlPlane {
 
   /** Submits an intent and returns its execution ID. */
   async submit(text: string, intent: Intent = {}): Promise<string> {
+    return (await this.#submit(text, intent)).executionId;
+  }
+
+  async #submit(text: string, intent: Intent, waitMs?: number): Promise<Output<'intent.submit'>> {
     const { draft, playbook, params = {}, mode, idempotencyKey } = intent;
     const workspaceId = this.#workspace ?? (await this.#whoAmI()).workspace;
     const metadata = playbook === undefined ? undefined : { playbook, params };
     // Retries use the same key, so a lost response does not create a second execution.
     const key = idempotencyKey ?? hexadecimal(crypto.getRandomValues(new Uint8Array(16)));
-    const input = { workspaceId, text, draft, metadata, mode } as Input<'intent.submit'>;
-    return (await this.ask('intent.submit', input, { idempotencyKey: key })).executionId;
+    const input = { workspaceId, text, draft, metadata, mode, waitMs } as Input<'intent.submit'>;
+    return this.ask('intent.submit', input, { idempotencyKey: key });
   }
 
   /** Waits for an execution to finish. Throws `ExecutionFailed` if it does not complete successfully. */
@@ -107,10 +113,7 @@ export class ControlPlane {
         const position = await this.#follow(executionId, told.position, stop);
         told = await this.#told(executionId, position, stop);
       }
-      const done = (told.values ?? []).filter((step) => 'output' in step);
-      const outputs = Object.fromEntries(done.map((step) => [step.stepId, step.output]));
-      if (told.execution.status !== 'completed') throw new ExecutionFailed(told.execution, outputs);
-      return { execution: told.execution, outputs };
+      return outcomeOf(told);
     } catch (error) {
       if (!timeout?.aborted || signal?.aborted || error instanceof ExecutionFailed) throw error;
       const { execution } = await this.ask('execution.get', { executionId });
@@ -134,8 +137,11 @@ export class ControlPlane {
     if (!uses.includes('/')) uses = await usesOf(uses, await this.#all('action.list', {}));
     const { text = `Call ${uses}`, idempotencyKey, ...waiting } = options;
     const draft = { steps: [{ id: 'call', uses, with: asData(argumentsOf(uses, given)) }] };
-    const execution = await this.submit(text, { draft, idempotencyKey });
-    return (await this.wait(execution, waiting)).outputs.call;
+    const [began, limitMs] = [Date.now(), Math.max(waiting.timeoutMs ?? SUBMIT_WAIT_MS, 0)];
+    const waitMs = Math.floor(Math.min(limitMs, SUBMIT_WAIT_MS));
+    const { executionId, result } = await this.#submit(text, { draft, idempotencyKey }, waitMs);
+    if (waiting.timeoutMs !== undefined) waiting.timeoutMs = Math.max(limitMs - (Date.now() - began), 1);
+    return (result ? outcomeOf(result) : await this.wait(executionId, waiting)).outputs.call;
   }
 
   /** Lists the approvals pending the caller's vote, or all pending approvals if `everyones` is true. */
@@ -372,4 +378,12 @@ function setting(name: string, argument: string): string {
   const value = (globalThis as { process?: { env: Record<string, string | undefined> } }).process?.env[name];
   if (value) return value;
   throw new ControlPlaneError('NOT_CONFIGURED', `pass \`${argument}\` or set ${name}`);
+}
+
+/** Returns the outcome of a finished execution, or throws if it did not complete. */
+function outcomeOf({ execution, values = [] }: Output<'execution.get'>): Outcome {
+  const done = values.filter((step) => 'output' in step);
+  const outputs = Object.fromEntries(done.map((step) => [step.stepId, step.output]));
+  if (execution.status !== 'completed') throw new ExecutionFailed(execution, outputs);
+  return { execution, outputs };
 }

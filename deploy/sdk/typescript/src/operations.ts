@@ -1720,8 +1720,27 @@ export interface IntentSubmitInput {
   text: string;
   /** A trace ID of 32 lowercase hexadecimal digits. If `traceparent` is also specified, it takes precedence. */
   traceId?: string;
+  /**
+   * How long to wait for the execution to finish, so that the response contains its `result`. The wait ends early if
+   * the execution needs an approver, a worker or other outside input. The server does not wait if it is busy, or if the
+   * caller cannot read the execution.
+   */
+  waitMs?: number;
   /** The workspace. It must match the workspace of the caller's credential. */
   workspaceId: string;
+}
+
+export interface GetOutput {
+  execution: ExecutionRecord;
+  /**
+   * A human-readable explanation of what the execution is waiting for and how to unblock it. Contains at least one
+   * sentence, most urgent first.
+   */
+  explanation?: Explained[];
+  /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
+  position?: string;
+  /** The inputs and output of each step. Present if `includePayloads` is set. */
+  values?: StepValues[];
 }
 
 export interface IntentSubmitOutput {
@@ -1732,6 +1751,8 @@ export interface IntentSubmitOutput {
   /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
   position?: string;
   receivedAt: string;
+  /** The response of `execution.get` with payloads. Present if the execution finished within `waitMs`. */
+  result?: GetOutput;
   status: Status;
 }
 
@@ -2940,6 +2961,8 @@ export interface InputOrigin {
   /** A JSON pointer into the step's inputs. */
   input: string;
   kind: string;
+  /** Whether the value is from a trusted field that was ignored, because the task could have written the value. */
+  mayBePlanted?: boolean;
   origin: Origin;
 }
 
@@ -2965,6 +2988,8 @@ export interface TaskStep {
 export interface TaskExecution {
   createdAt: string;
   executionId: string;
+  /** Why the execution failed. */
+  failure?: string;
   mode: Mode;
   status: Status;
   /** The steps of the plan. Empty if there is no plan. */

@@ -152,6 +152,11 @@ function Calls({ execution }: { execution: TaskExecution }) {
             {step.declared && <p>The task declared this step.</p>}
           </div>
         ))}
+        {execution.failure && (
+          <p>
+            <UntrustedText text={execution.failure} length={300} />
+          </p>
+        )}
         <p class="facts">
           <a href={`/executions/${executionId}`}>{label}</a>
           <span>

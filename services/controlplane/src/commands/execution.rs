@@ -16,6 +16,7 @@ pub mod list;
 mod messages;
 mod resolve;
 mod run;
+mod task_context;
 pub mod view;
 pub mod vote;
 
@@ -257,5 +258,13 @@ async fn cancel(
             screen.state(output.status.as_str())
         )
     });
+    if !screen.is_json()
+        && let Ok(found) = client::calls::execution(&session.api, execution_id, None).await
+        && let Some(task) = task_context::fetch(&session.api, &found.execution).await
+    {
+        for line in task_context::standing_warnings(screen, &task, &found.execution) {
+            screen.line(&line);
+        }
+    }
     Ok(())
 }

@@ -53,7 +53,8 @@ async fn desk() -> World {
     let world = World::up().await;
     let action = json!({ "input": { "type": "object" } });
     let mut first = request("get", &json!({}));
-    first["proposal"] = json!({ "actions": { "get": action, "send": action, "quick": action } });
+    first["proposal"] =
+        json!({ "actions": { "get": action, "send": action, "quick": action, "pay": action } });
     let denied = authorize(&world, &first);
     assert_contains(denied["reason"].as_str().unwrap(), "skill import proposal");
     let (id, out) = (decided(denied, "denied"), world.scratch("desk"));
@@ -69,6 +70,8 @@ async fn desk() -> World {
         "get=read",
         "--effect",
         "send=external",
+        "--effect",
+        "pay=money",
     ];
     world
         .type_in(&[&import[..], &["--install"]].concat())
@@ -77,6 +80,8 @@ async fn desk() -> World {
     world.ask(&[&import[..], &["--effect", "quick=write"]].concat());
     edit_json(format!("{out}/desk.skill.json"), |manifest| {
         manifest["metadata"]["actions"]["quick"]["timeoutMs"] = json!(3000);
+        manifest["metadata"]["actions"]["pay"]["amount"] =
+            json!({ "minor": "/cents", "currency": "/currency" });
         manifest["metadata"]["actions"]["send"]["sensitiveInputs"] = json!({ "/to": "recipient" });
     });
     world.ask(&[&import[..], &["--install"]].concat());
@@ -250,6 +255,10 @@ async fn a_task_traces_a_value_to_a_reported_result_and_uses_a_declared_step_onc
         world.ask(&["execution", "approve", &id, "--yes"]);
         assert!(!response.join().unwrap().out.contains(r#""allowed""#));
     });
+    world.wait_until(&id, "execution.failed").await;
+    world
+        .type_in(&["execution", "explain", &id])
+        .stdout_has("its agent can no longer run the call");
     // The call that was running can still report its result.
     let result =
         json!({ "executionId": running_id, "token": running["token"], "outcome": "completed" });
@@ -310,5 +319,30 @@ async fn an_approved_call_is_listed_as_waiting_and_a_revoked_agent_cannot_run_it
     .await;
     world.ask(&["user", "revoke", "helper"]);
     assert!(!send().out.contains(r#""allowed""#));
+    world.replays_without_differences();
+}
+
+#[tokio::test]
+async fn a_standing_approval_does_not_cover_the_same_payment_twice() {
+    let world = desk().await;
+    let pay = |invoice: &str| {
+        request(
+            "pay",
+            &json!({ "invoice": invoice, "cents": 500, "currency": "EUR" }),
+        )
+    };
+    let first = waiting(pay("one"));
+    let id = decided(authorize(&world, &pay("one")), "pending");
+    world.wait_until(&id, "execution.step.blocked").await;
+    world.ask(&["execution", "approve", &id, "--vary", "invoice", "--yes"]);
+    decided(authorize(&world, &first), "allowed");
+    report(&world, &id, &first);
+    decided(authorize(&world, &pay("two")), "allowed");
+    let repeated = authorize(&world, &pay("one"));
+    assert_contains(
+        repeated["reason"].as_str().unwrap(),
+        &format!("the same payment, in execution {id}"),
+    );
+    decided(repeated, "pending");
     world.replays_without_differences();
 }

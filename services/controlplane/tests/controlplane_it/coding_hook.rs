@@ -100,8 +100,14 @@ async fn the_shipped_policy_sorts_common_calls() {
     };
     let file = |tool, path: &str| (tool, json!({ "file_path": agent.project.join(path) }));
     let fetch = |url: &str| ("WebFetch", json!({ "url": url, "prompt": "Summarize" }));
+    let context = agent.world.path("context.json").display().to_string();
     for ((tool, input), expected) in [
         (shell("git status && grep -n main src/a.rs | wc -l"), "ran"),
+        (shell("git diff HEAD~1"), "ran"),
+        (shell("cat ~/notes"), "not run yet"),
+        (shell("cat <~/notes"), "not run yet"),
+        (shell(&format!("cat {context}")), "data directory"),
+        (file("Read", &context), "data directory"),
         (shell("cat /etc/passwd"), "not run yet"),
         (shell("cat .env"), "contains credentials"),
         (shell("grep -r KEY ."), "not run yet"),
@@ -211,20 +217,16 @@ async fn later_prompts_are_trusted_and_a_lost_report_is_sent_again() {
     assert_eq!(agent.send("PreToolUse", event.clone()), (0, String::new()));
     let id =
         agent.world.ask(&["execution", "list", "--limit", "1"])["items"][0]["executionId"].take();
-    let (context, reserved) = (
-        agent.world.path("context.json"),
-        std::net::TcpListener::bind("127.0.0.1:0").unwrap(),
-    );
+    // `up` removes its context while it is stopped.
+    let context = agent.world.path("context.json");
     let original = fs::read(&context).unwrap();
-    crate::cli::edit_json(&context, |it| {
-        it["url"] = json!(format!("http://{}", reserved.local_addr().unwrap()))
-    });
-    // A server that closes every connection stands for an outage.
-    std::thread::spawn(move || reserved.incoming().for_each(drop));
+    fs::remove_file(&context).unwrap();
     event["error"] = json!("Exit code 1\ncat: missing: No such file or directory");
     assert_eq!(agent.send("PostToolUseFailure", event).0, 1);
+    let prompt = json!({ "prompt": "See https://docs.example/outage" });
+    assert_eq!(agent.send("UserPromptSubmit", prompt).0, 1);
     fs::write(&context, original).unwrap();
-    agent.send("UserPromptSubmit", json!({ "prompt": "Continue" }));
+    assert_eq!(fetch("https://docs.example/outage"), "ran");
     agent
         .world
         .wait_until(id.as_str().unwrap(), "execution.completed")

@@ -223,15 +223,24 @@ async fn only_the_host_adds_a_later_request_and_the_task_keeps_what_it_read() {
         .exits(1)
         .stderr_has("TASK_NOT_FOUND");
 
+    let pending = task
+        .send("bob@example.com", "report")
+        .await
+        .asked("neither in the user's request");
     let later = "Send it to bob@example.com too.";
     assert_eq!(
         [(); 2].map(|()| add_request(later).json()["changed"].take()),
         [true, false]
     );
-    task.send("bob@example.com", "report").await.ran();
+    assert_ne!(task.send("bob@example.com", "report").await.ran(), pending);
+    world.wait_until(&pending, "execution.failed").await;
     task.send(ATTACKER, "report")
         .await
         .asked("`office/get`, call 1");
+    task.read("", "carol@example.com").await;
+    task.send("carol@example.com", "report")
+        .await
+        .asked("the task could have written it there");
     world.type_in(&["task", "show", &task.id]).stdout_has_all(&[
         REQUEST,
         later,
@@ -248,6 +257,27 @@ async fn only_the_host_adds_a_later_request_and_the_task_keeps_what_it_read() {
 
     let long = ["a", "b", "c", "d"].map(|it| it.repeat(64 * 1024));
     assert_eq!(long.each_ref().map(|it| add_request(it).code), [0, 0, 0, 1]);
+    world.replays_without_differences();
+}
+
+#[tokio::test]
+async fn a_call_that_outlives_its_task_reports_why_it_needs_approval() {
+    let office = office().await;
+    let (world, task) = (
+        &office.world,
+        Task::open(&office, &["--step", "office/send"]).await,
+    );
+    world.ask(&["hold", "place", "--skill", "office", "--reason", "a check"]);
+    let held = task
+        .agent
+        .call("office__send", json!({ "to": "ada@example.com" }))
+        .await;
+    world.ask(&["task", "close", &task.id]);
+    world.ask(&["hold", "lift", "--skill", "office"]);
+    world.wait_until(id(&held), "execution.step.blocked").await;
+    world
+        .type_in(&["execution", "explain", id(&held)])
+        .stdout_has("the task has ended");
     world.replays_without_differences();
 }
 

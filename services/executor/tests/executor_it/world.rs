@@ -85,6 +85,7 @@ pub fn intent(steps: &Value) -> intake::Submission {
         start: Start::Auto,
         mode: Mode::Autonomous,
         deadline_at: None,
+        repeats: None,
         schedule: None,
     }
 }

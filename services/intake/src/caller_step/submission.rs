@@ -14,9 +14,7 @@ use contracts::{
     ids::StepId,
     manifest::{ActionDefinition, Effect},
     operations::{
-        call::{
-            AuthorizeInput, PROPOSAL_FIELD, Proposal, TOKEN_CHARS_MAX, TOKEN_CHARS_MIN, WAIT_MS_MAX,
-        },
+        call::{AuthorizeInput, PROPOSAL_FIELD, Proposal, TOKEN_CHARS_MAX, TOKEN_CHARS_MIN},
         intent::{CALL_STEP, CALLER_CHANNEL, Join, call_text},
     },
     plan::{Mode, Start},
@@ -25,7 +23,7 @@ use contracts::{
 use domain::execution::{ExecutionState, intake::Submission};
 use serde_json::{Map, Value, json};
 
-use crate::call::Call;
+use crate::{call::Call, outcome::parse_wait};
 
 pub(super) struct CallRequest {
     pub submission: Submission,
@@ -43,10 +41,7 @@ impl CallRequest {
                 format!("must have {TOKEN_CHARS_MIN} to {TOKEN_CHARS_MAX} random characters"),
             );
         }
-        let wait_ms = input.wait_ms.unwrap_or(0);
-        if wait_ms > WAIT_MS_MAX {
-            return invalid("/waitMs", format!("must be at most {WAIT_MS_MAX}"));
-        }
+        let wait = parse_wait(input.wait_ms)?;
         let catalogue = call.catalogue().await?;
         let skill = catalogue.resolve(&call.principal.workspace, &input.skill_key, None);
         if skill.is_some_and(|it| it.entry_point != EntryPoint::Caller) {
@@ -78,6 +73,7 @@ impl CallRequest {
                 start: Start::default(),
                 mode: Mode::default(),
                 deadline_at: None,
+                repeats: None,
                 schedule: None,
             },
             join: if is_repeatable {
@@ -86,7 +82,7 @@ impl CallRequest {
                 Join::Always
             },
             token_hash: Digest::of(input.token.as_bytes()),
-            wait: Duration::from_millis(wait_ms),
+            wait,
         })
     }
 

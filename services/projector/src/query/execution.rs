@@ -19,7 +19,7 @@ use domain::{
     record::{self, explanation, progress::Progress},
 };
 
-use super::{Findings, cursor::ListId, trace, values};
+use super::{Findings, cursor::ListId, trace};
 use crate::{
     api::Api,
     database::read::executions::{ExecutionCursor, ExecutionFilter, PageStart, TimeRange},
@@ -37,25 +37,26 @@ pub async fn get(api: &Api, principal: &Principal, input: GetInput) -> Result<Ge
         return Ok(found);
     }
     let history = log::execution(api, principal, input.execution_id, at_least).await?;
+    if input.include_payloads == Some(true) {
+        let requester = trace::requester(&history.events);
+        PayloadAccess::of(principal).read(requester, Target::Execution(input.execution_id))?;
+        // A corrupt history has no values to show.
+        if let Some(known) = Execution::fold(&history.events).valid_state() {
+            return Ok(record::with_payloads(
+                known,
+                &history.events,
+                history.position,
+            ));
+        }
+    }
     // `from_events` fails if the first event is invalid, so report the execution as corrupt.
     let mut execution =
         record::from_events(&history.events).ok_or_else(|| Problem::of(Code::ExecutionCorrupt))?;
     Progress::of(&history.events).annotate(&mut execution);
-    let values = if input.include_payloads == Some(true) {
-        let requester = trace::requester(&history.events);
-        PayloadAccess::of(principal).read(requester, Target::Execution(input.execution_id))?;
-        // A corrupt history has no values to show.
-        let state = Execution::fold(&history.events);
-        state
-            .valid_state()
-            .map(|valid| values::of(valid, &history.events))
-    } else {
-        None
-    };
     Ok(GetOutput {
         explanation: Some(explanation::explain_execution(&execution)),
         execution,
-        values,
+        values: None,
         position: Some(history.position),
     })
 }

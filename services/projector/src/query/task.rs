@@ -175,6 +175,7 @@ fn without_steps(summary: &ExecutionSummary) -> TaskExecution {
         status: summary.status,
         mode: summary.mode.unwrap_or_default(),
         steps: Vec::new(),
+        failure: None,
         subtask: None,
     }
 }

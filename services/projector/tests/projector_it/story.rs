@@ -380,6 +380,7 @@ pub fn submission(start: Start, mode: Mode, steps: &Value) -> intake::Submission
         start,
         mode,
         deadline_at: None,
+        repeats: None,
         schedule: None,
     }
 }

@@ -47,6 +47,9 @@ payload! {
         /// The schedule that submitted the intent.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         schedule: Option<Occurrence>,
+        /// Set if a request with `join` repeats a call that was rejected or cancelled, or that moved money.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        repeats: Option<crate::task::RepeatedCall>,
     }
 
     /// An external planner submitted a draft.

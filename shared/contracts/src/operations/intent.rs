@@ -4,7 +4,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
-use super::bounds::TEXT_BYTES_MAX;
+use super::{bounds::TEXT_BYTES_MAX, call::WAIT_MS_MAX, execution::GetOutput};
 use crate::{
     ids::{ExecutionId, IntentId, PrincipalId, WorkspaceId},
     plan::{Mode, Start, Status},
@@ -55,6 +55,11 @@ message! {
         /// 24 hours after it finishes unless its result was collected with `execution.caller.report`. If a `draft`
         /// is specified, `text` is not compared. Ignored if the request has an idempotency key.
         join: Join,
+        /// How long to wait for the execution to finish, so that the response contains its `result`. The wait ends
+        /// early if the execution needs an approver, a worker or other outside input. The server does not wait if
+        /// it is busy, or if the caller cannot read the execution.
+        #[schemars(extend("maximum" = WAIT_MS_MAX))]
+        wait_ms: u64,
     }
 
     output SubmitOutput {
@@ -65,6 +70,8 @@ message! {
     }, optional {
         /// Present if `join` returned the execution of an earlier request.
         joined: bool,
+        /// The response of `execution.get` with payloads. Present if the execution finished within `waitMs`.
+        result: GetOutput,
         position: Positions,
     }
 }

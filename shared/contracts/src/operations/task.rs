@@ -166,6 +166,8 @@ message! {
         /// The steps of the plan. Empty if there is no plan.
         steps: Vec<TaskStep>,
     }, optional {
+        /// Why the execution failed.
+        failure: String,
         subtask: u32,
     }
 

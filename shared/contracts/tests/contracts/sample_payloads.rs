@@ -213,6 +213,7 @@ fn requests(event: EventName) -> Value {
             "mode": "autonomous",
             "deadlineAt": LATER,
             "schedule": { "id": "nightly", "at": AT, "after": EXECUTION },
+            "repeats": { "executionId": EXECUTION, "outcome": "rejected" },
         })),
         EventName::PlanDrafted => of_execution(json!({
             "draftId": DRAFT,

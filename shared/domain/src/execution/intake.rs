@@ -39,7 +39,9 @@ use contracts::{
 use self::rejection::check_open;
 pub(crate) use self::submission::derive_uuid;
 pub use self::{
-    caller::{JOIN_WINDOW_MS, check_requester, is_joinable, repetition_id, report_caller},
+    caller::{
+        JOIN_WINDOW_MS, check_requester, is_joinable, repeated_call, repetition_id, report_caller,
+    },
     calls::{CLAIM_MS, CallProgress, call_progress, caller_step, claim},
     control::{
         RESTORE_ACTOR, Retry, cancel, cancel_run, last_run, pause, resume, retried_compensations,

@@ -12,14 +12,16 @@ use contracts::{
     facts::{Amount, facts_digest},
     ids::{ActionName, ExecutionId, Fingerprint, Pin, PrincipalId, StepId, TaskId, ValueKind},
     task::{
-        DataLabel, FieldKinds, InputOrigin, Origin, ResultValues, StandingApproval, TaskCall,
-        TaskFacts, TaskRead, TaskSummary,
+        DataLabel, FieldKinds, InputOrigin, Origin, RepeatedCall, ResultValues, StandingApproval,
+        TaskCall, TaskFacts, TaskRead, TaskSummary,
     },
     time::Timestamp,
 };
 
 use super::{Declaration, Task, values};
-use crate::execution::{EffectiveStep, Execution, StepState, step::VERDICT_VALID_MS};
+use crate::execution::{
+    EffectiveStep, Execution, ExecutionState, StepState, step::VERDICT_VALID_MS,
+};
 
 /// The maximum number of standing approvals in a task. A further one replaces the oldest.
 const APPROVALS_MAX: usize = 16;
@@ -42,6 +44,7 @@ pub struct Call {
     pub is_read: bool,
     /// See [`is_repetition`].
     pub is_repetition: bool,
+    pub repeats: Option<RepeatedCall>,
     pub amount: Option<Amount>,
     /// What the result may contain.
     pub labels: BTreeSet<DataLabel>,
@@ -126,7 +129,8 @@ impl Declaration {
 impl Task {
     /// Returns the facts about a step.
     pub fn assess(&self, call: &Call, now: Timestamp) -> TaskFacts {
-        let may_cover = !self.access.has_ended(now) && !call.is_repetition;
+        let has_ended = self.access.has_ended(now);
+        let may_cover = !has_ended && !call.is_repetition && call.repeats.is_none();
         let mut reads = self.remembered_reads(call, now);
         reads.retain(|it| !(call.is_literal && it.first.execution_id == call.execution_id));
         let origins = call.sensitive.as_ref();
@@ -139,6 +143,8 @@ impl Task {
                 .as_ref()
                 .and_then(|it| it.end_user.clone()),
             reads,
+            has_ended,
+            repeats: call.repeats,
             has_declaration: self.declared.is_some(),
             declared: self.declared_step(call).filter(|_| may_cover),
             origins: origins.map(|values| values.iter().map(|it| self.origin(it)).collect()),
@@ -328,31 +334,76 @@ impl Task {
     }
 
     fn origin(&self, value: &SensitiveValue) -> InputOrigin {
-        let find = |text: &String| {
-            if self
-                .requests()
-                .any(|it| values::is_in_request(it, &value.kind, text))
-            {
-                Some((Origin::Request, None))
-            } else if let Some(call) = self.trusted.get(&values::exact(&value.kind, text)) {
-                Some((Origin::Trusted, Some(call)))
-            } else {
-                let call = self.mentioned.get(&values::loose(text))?;
-                Some((Origin::Untrusted, Some(call)))
-            }
+        let text = value.text.as_deref();
+        let exact = text.map(|it| values::exact(&value.kind, it));
+        let trusted = exact.as_ref().and_then(|it| self.trusted.get(it));
+        let ignored = exact.as_ref().and_then(|it| self.ignored.get(it));
+        let mentioned = text.and_then(|it| self.mentioned.get(&values::loose(it)));
+        let (origin, call) = if text.is_some_and(|it| self.is_requested(&value.kind, it)) {
+            (Origin::Request, None)
+        } else if trusted.is_some() {
+            (Origin::Trusted, trusted)
+        } else {
+            let first = ignored
+                .into_iter()
+                .chain(mentioned)
+                .min_by_key(|it| it.number);
+            (first.map_or(Origin::Unknown, |_| Origin::Untrusted), first)
         };
-        let (origin, call) = value
-            .text
-            .as_ref()
-            .and_then(find)
-            .unwrap_or((Origin::Unknown, None));
         InputOrigin {
             input: value.at.clone(),
             kind: value.kind.clone(),
             origin,
+            may_be_planted: origin == Origin::Untrusted && call == ignored,
             call: call.map(|it| TaskCall::clone(it)),
         }
     }
+
+    /// Returns whether one of the user's messages contains the value.
+    fn is_requested(&self, kind: &ValueKind, text: &str) -> bool {
+        self.requests()
+            .any(|it| values::is_in_request(it, kind, text))
+    }
+
+    /// Returns whether the user has since named every value of a pending call that had no trusted origin.
+    pub fn confirms(&self, pending: &ExecutionState) -> bool {
+        unconfirmed_values(pending)
+            .is_some_and(|all| all.iter().all(|(kind, text)| self.is_requested(kind, text)))
+    }
+}
+
+/// Returns the values without a trusted origin in a single call that is waiting for its first vote. Returns `None` if
+/// there are none, or if one is only part of an input.
+pub fn unconfirmed_values(pending: &ExecutionState) -> Option<Vec<(&ValueKind, String)>> {
+    let mut steps = pending.effective_steps();
+    let step = steps
+        .next()
+        .filter(|_| steps.next().is_none() && pending.stop.is_none() && !pending.is_finished())?;
+    let state = step
+        .state
+        .filter(|it| it.attempts == 0 && it.corrected.is_none())?;
+    state.block.as_ref().filter(|it| it.votes.is_empty())?;
+    let (origins, inputs) = (
+        step.facts()?.task.as_ref()?.origins.as_ref()?,
+        step.inputs().ok()?,
+    );
+    let values = origins
+        .iter()
+        .filter(|it| !it.origin.is_trusted())
+        .map(|it| {
+            let value = inputs
+                .pointer(&it.input)
+                .filter(|_| it.kind.base() != "links")?;
+            Some((
+                &it.kind,
+                value
+                    .as_str()
+                    .map_or_else(|| value.to_string(), str::to_owned),
+            ))
+        });
+    values
+        .collect::<Option<Vec<_>>>()
+        .filter(|it| !it.is_empty())
 }
 
 /// Returns whether the task must record a step before it starts. An implicit task records only what changes it.

@@ -87,6 +87,7 @@ pub fn is_in_request(request: &str, kind: &ValueKind, text: &str) -> bool {
             .split_whitespace()
             .any(|it| normalize(kind, trim(it)) == value),
         "recipient" => contains_whole(&request.to_ascii_lowercase(), &value),
+        "path" => contains_path(request, &value),
         "account" => contains_whole(request, &value) || grouped_numbers(request).contains(&value),
         _ => contains_whole(request, &value),
     }
@@ -120,6 +121,42 @@ fn contains_whole(request: &str, value: &str) -> bool {
         is_boundary(before.trim_end_matches(is_opening).chars().next_back())
             && is_boundary(after.trim_start_matches(is_closing).chars().next())
             && (!is_short_number || introduces_identifier(before))
+    })
+}
+
+/// A quoted text counts only as a whole. Outside quotes, an ordinary word is not a path.
+fn contains_path(request: &str, path: &str) -> bool {
+    let is_named = |text: &str| path.contains(['/', '\\', '.']) && contains_whole(text, path);
+    let mut rest = request;
+    while let Some((before, quoted, after)) = split_quoted(rest) {
+        if quoted == path || is_named(before) {
+            return true;
+        }
+        rest = after;
+    }
+    is_named(rest)
+}
+
+/// Splits a text at its first quotation, which must begin a word and end on the same line.
+fn split_quoted(text: &str) -> Option<(&str, &str, &str)> {
+    const PAIRS: [(char, char); 5] = [('"', '"'), ('\'', '\''), ('`', '`'), ('“', '”'), ('‘', '’')];
+    const PATH_BYTES_MAX: usize = 1024;
+    text.char_indices().find_map(|(at, opening)| {
+        let (_, closing) = PAIRS.iter().find(|(it, _)| *it == opening)?;
+        let (before, rest) = text.split_at(at);
+        let rest = rest.strip_prefix(opening)?;
+        let previous = before.chars().next_back();
+        previous
+            .is_none_or(|it| it.is_whitespace() || is_opening(it))
+            .then_some(())?;
+        let near = rest.get(..rest.floor_char_boundary(PATH_BYTES_MAX))?;
+        let (quoted, after) = rest.split_at(near.find([*closing, '\n'])?);
+        let after = after.strip_prefix(*closing)?;
+        let is_end = after
+            .chars()
+            .next()
+            .is_none_or(|it| it.is_whitespace() || is_closing(it));
+        is_end.then_some((before, quoted, after))
     })
 }
 

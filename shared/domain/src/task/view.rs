@@ -66,11 +66,15 @@ pub fn execution(known: &ExecutionState, payloads: Payloads) -> TaskExecution {
         let inputs = effective
             .filter(|_| payloads == Payloads::Full)
             .and_then(|it| it.inputs().ok());
+        let mut reasons = step.reasons.unwrap_or_default();
+        let block = effective.and_then(|it| it.state?.block.as_ref());
+        let votes = block.into_iter().flat_map(|it| it.votes.values());
+        reasons.extend(votes.map(|it| format!("approved by `{}`", it.by.id)));
         TaskStep {
             uses: format!("{}/{}", step.uses.key, step.action),
             step_id: step.id,
             status: step.status,
-            reasons: step.reasons.unwrap_or_default(),
+            reasons,
             origins: task.and_then(|it| it.origins.clone()).unwrap_or_default(),
             verdict: step.verdict,
             inputs_preview: inputs.as_ref().map(preview),
@@ -84,6 +88,7 @@ pub fn execution(known: &ExecutionState, payloads: Payloads) -> TaskExecution {
         status: record.status,
         mode: record.mode.unwrap_or_default(),
         steps: steps.collect(),
+        failure: record.failure.map(|it| it.message.unwrap_or(it.code)),
         subtask: known.requester().task.and_then(|it| it.subtask),
     }
 }

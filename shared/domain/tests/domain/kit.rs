@@ -101,6 +101,7 @@ pub fn submission(draft: Option<Value>) -> Submission {
         start: Start::Auto,
         mode: Mode::Autonomous,
         deadline_at: None,
+        repeats: None,
         schedule: None,
     }
 }

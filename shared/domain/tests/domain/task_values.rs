@@ -11,7 +11,7 @@ fn kind(name: &str) -> ValueKind {
 #[test]
 fn only_a_whole_value_is_in_the_request() {
     let request = "On June 13, mail Ada@Example.com's team (https://Docs.example/Plan) about file 'a b.txt', \
-                   ticket #42 and IBAN DE89 3704 0044 0532 0130 00.";
+                   ticket #42 and IBAN DE89 3704 0044 0532 0130 00. Don't forget out/c.txt or `Makefile`.";
     for (name, value, expected) in [
         ("recipient", "ada@example.com", true),
         ("recipient", "da@example.com", false),
@@ -27,6 +27,12 @@ fn only_a_whole_value_is_in_the_request() {
         ("url", "example.com", false),
         ("path", "a b.txt", true),
         ("path", ".", false),
+        ("path", "b.txt", false),
+        ("path", "a", false),
+        ("path", "mail", false),
+        ("path", "out/c.txt", true),
+        ("path", "c.txt", false),
+        ("path", "Makefile", true),
         ("id", "42", true),
         ("id", "13", false),
         ("account", "DE89370400440532013000", true),

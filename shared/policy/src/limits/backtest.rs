@@ -78,8 +78,13 @@ pub fn required_time_range(
     Some((begin(from), begin(next)))
 }
 
-/// Simulates the steps in order and returns the limit usage for each.
-pub fn simulate_usage(engine: &Engine, mut steps: Vec<PastStep>) -> UsageByStep {
+/// Simulates the steps in order and returns the limit usage for each. `established` names the budgets that the active
+/// bundle defines in the same way.
+pub fn simulate_usage(
+    engine: &Engine,
+    mut steps: Vec<PastStep>,
+    established: &BTreeSet<String>,
+) -> UsageByStep {
     steps.retain(|step| engine.covering_limits(&step.facts).next().is_some());
     steps.sort_by(|a, b| (a.at, a.execution, &a.id).cmp(&(b.at, b.execution, &b.id)));
     order_by_reservation(&mut steps);
@@ -115,7 +120,9 @@ pub fn simulate_usage(engine: &Engine, mut steps: Vec<PastStep>) -> UsageByStep 
             let was_covered = step.facts.limits.contains_key(&counter.name);
             let is_same_verdict = verdict.verdict == step.recorded_verdict
                 && authorizer != Some(Authorizer::Approvers);
-            if !(was_covered && is_same_verdict) && counts != did_count {
+            // A budget starts counting when it is activated, so an earlier step is not part of its recorded totals.
+            let is_earlier = !was_covered && established.contains(&counter.name);
+            if !(is_earlier || was_covered && is_same_verdict) && counts != did_count {
                 unchanged.remove(&counter.digest);
             }
         }

@@ -81,6 +81,7 @@ impl Scope<'_> {
                 .execution
                 .effective(&planned.id)
                 .is_some_and(is_repetition),
+            repeats: self.execution.intent.repeats,
             amount: step.amount.clone(),
             labels,
             sensitive: (!marked.is_empty())

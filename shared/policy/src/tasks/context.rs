@@ -3,7 +3,7 @@
 use cedar_policy::{EntityUid, RestrictedExpression as Value};
 use contracts::{
     facts::StepFacts,
-    task::{DataLabel, InputOrigin, TaskFacts},
+    task::{DataLabel, InputOrigin, RepeatedCall, TaskFacts},
 };
 
 use crate::{
@@ -37,6 +37,15 @@ pub(crate) fn cedar_value(task: &TaskFacts) -> Result<Value, RequestBuildError> 
         .map(|it| pair("endUser", string_value(it)));
     let origins = pair("origins", Value::new_set(origins?));
     record(flags.into_iter().chain(end_user).chain([origins]))
+}
+
+/// Explains why no declared step or standing approval covers a step, if the cause is not the step itself.
+pub(crate) fn uncovered_reasons(task: &TaskFacts) -> impl Iterator<Item = String> {
+    let ended = "the task has ended, so its declared steps and standing approvals no longer apply";
+    let ended = task.has_ended.then(|| ended.to_owned());
+    ended
+        .into_iter()
+        .chain(task.repeats.map(RepeatedCall::describe))
 }
 
 /// Explains the values of untrusted origin in a step, and the sensitive data that it could send out.

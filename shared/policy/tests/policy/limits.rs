@@ -454,7 +454,11 @@ fn a_simulation_keeps_recorded_totals_until_the_new_bundle_counts_differently() 
         ("9000", [1, 2, 2]),
     ] {
         let bundle = limiting(&REFUNDS.replace("50000", most), &automatic);
-        let all = simulate_usage(&engine(&bundle), concurrent_refunds());
+        let all = simulate_usage(
+            &engine(&bundle),
+            concurrent_refunds(),
+            &std::collections::BTreeSet::new(),
+        );
         let counts: Vec<_> = all.values().map(|it| it["refunds"].tally.count).collect();
         assert_eq!(counts, expected, "at most {most}");
     }

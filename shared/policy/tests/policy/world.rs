@@ -162,6 +162,7 @@ pub fn intent(text: &str) -> IntentReceived {
         start: Start::Auto,
         mode: Mode::Autonomous,
         deadline_at: None,
+        repeats: None,
         schedule: None,
         rules: RULES_VERSION,
     }

@@ -533,6 +533,7 @@ pub fn submission(text: &str) -> Submission {
         start: Start::Auto,
         mode: Mode::Autonomous,
         deadline_at: None,
+        repeats: None,
         schedule: None,
     }
 }

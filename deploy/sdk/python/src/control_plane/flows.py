@@ -23,6 +23,8 @@ T = TypeVar("T")
 ANSWERED_WITHIN_S = 30.0
 # A feed sends data every 15 s, so a longer silence means that the connection is lost.
 FEED_SILENCE_S = 45.0
+# How long the submission of a call waits for its result, before the client follows the feed instead.
+SUBMIT_WAIT_S = 1.0
 # HTTP statuses of transient errors.
 PASSING = {429, 502, 503, 504}
 ENDED = {"completed", "failed", "rejected", "corrupt"}
@@ -118,21 +120,25 @@ class Flows:
         mode: Mode | None,
         idempotency_key: str | None,
     ) -> Flow[str]:
-        workspace = self._workspace or (yield from self.me())["workspace"]
-        intent: dict[str, Any] = {"workspaceId": workspace, "text": text}
+        intent: dict[str, Any] = {"text": text}
         if draft is not None:
             intent["draft"] = draft
         if playbook is not None:
             intent["metadata"] = {"playbook": playbook, "params": params or {}}
         if mode is not None:
             intent["mode"] = mode
-        # Retries use the same key, so a lost response does not create a second execution.
-        answer = yield from self.ask("intent.submit", intent, idempotency_key or str(uuid.uuid4()))
-        return str(answer["executionId"])
+        return str((yield from self._submit(intent, idempotency_key))["executionId"])
 
-    def wait(self, execution_id: str, timeout: float | None) -> Flow[Outcome]:
+    def _submit(self, intent: Mapping[str, Any], idempotency_key: str | None) -> Flow[Any]:
+        workspace = self._workspace or (yield from self.me())["workspace"]
+        # Retries use the same key, so a lost response does not create a second execution.
+        key = idempotency_key or str(uuid.uuid4())
+        return (yield from self.ask("intent.submit", {"workspaceId": workspace, **intent}, key))
+
+    def wait(self, execution_id: str, timeout: float | None, result: Any = None) -> Flow[Outcome]:
+        """`result` is the finished execution, if its submission has already returned it."""
         until = None if timeout is None else time.monotonic() + timeout
-        told = yield from self._told(execution_id, None)
+        told = result or (yield from self._told(execution_id, None))
         while told["execution"]["status"] not in ENDED:
             feed = Feed(told.get("position"))
             while (yield from self._follow(execution_id, feed, until)):
@@ -192,8 +198,11 @@ class Flows:
         if "/" not in uses:
             uses = uses_of(uses, (yield from self._all("action.list", {})))
         draft = {"steps": [{"id": "call", "uses": uses, "with": as_data(arguments_of(uses, arguments))}]}
-        execution = yield from self.submit(text or f"Call {uses}", draft, None, None, None, idempotency_key)
-        return (yield from self.wait(execution, timeout)).outputs.get("call")
+        began, wait_s = time.monotonic(), SUBMIT_WAIT_S if timeout is None else min(max(timeout, 0), SUBMIT_WAIT_S)
+        intent = {"text": text or f"Call {uses}", "draft": draft, "waitMs": int(wait_s * 1000)}
+        submitted = yield from self._submit(intent, idempotency_key)
+        left = None if timeout is None else timeout - (time.monotonic() - began)
+        return (yield from self.wait(submitted["executionId"], left, submitted.get("result"))).outputs.get("call")
 
     def approvals(self, everyones: bool) -> Flow[list[ApprovalSummary]]:
         return (yield from self._all("approval.list", {"all": everyones}))

@@ -178,7 +178,9 @@ class _Call:
             yield from self._apply(response["inputs"])
             return True
         if response["decision"] == "completed":
-            self.substitute = response.get("output", response["reason"])
+            output = response.get("output")
+            message = f"The call was not run again: {response['reason']}. Its result: {json.dumps(output)}"
+            self.substitute = output if self._tools._raises else message
             return False
         message = f"The call was not run: {response['reason'].rstrip('.')}."
         if response["decision"] == "pending":

@@ -1672,8 +1672,23 @@ class IntentSubmitInput(TypedDict):
     text: str
     # A trace ID of 32 lowercase hexadecimal digits. If `traceparent` is also specified, it takes precedence.
     traceId: NotRequired[str]
+    # How long to wait for the execution to finish, so that the response contains its `result`. The wait ends early if
+    # the execution needs an approver, a worker or other outside input. The server does not wait if it is busy, or if
+    # the caller cannot read the execution.
+    waitMs: NotRequired[int]
     # The workspace. It must match the workspace of the caller's credential.
     workspaceId: str
+
+
+class GetOutput(TypedDict):
+    execution: ExecutionRecord
+    # A human-readable explanation of what the execution is waiting for and how to unblock it. Contains at least one
+    # sentence, most urgent first.
+    explanation: NotRequired[list[Explained]]
+    # An opaque log position. Pass it back unchanged; do not parse or compare it.
+    position: NotRequired[str]
+    # The inputs and output of each step. Present if `includePayloads` is set.
+    values: NotRequired[list[StepValues]]
 
 
 class IntentSubmitOutput(TypedDict):
@@ -1684,6 +1699,8 @@ class IntentSubmitOutput(TypedDict):
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
     receivedAt: str
+    # The response of `execution.get` with payloads. Present if the execution finished within `waitMs`.
+    result: NotRequired[GetOutput]
     status: Status
 
 # `controlPlane.notice.list`: Lists the notification rules and the status of their destinations. Not in the reference
@@ -2838,6 +2855,8 @@ class InputOrigin(TypedDict):
     # A JSON pointer into the step's inputs.
     input: str
     kind: str
+    # Whether the value is from a trusted field that was ignored, because the task could have written the value.
+    mayBePlanted: NotRequired[bool]
     origin: Origin
 
 
@@ -2861,6 +2880,8 @@ class TaskStep(TypedDict):
 class TaskExecution(TypedDict):
     createdAt: str
     executionId: str
+    # Why the execution failed.
+    failure: NotRequired[str]
     mode: Mode
     status: Status
     # The steps of the plan. Empty if there is no plan.

@@ -26,6 +26,7 @@ use terminal::{
     session::{GlobalArgs, Session},
 };
 
+use super::task_context;
 use crate::{
     arguments::{parse_duration_ms, parse_reason},
     output::{
@@ -337,6 +338,19 @@ async fn show_and_confirm(
         let listed = fetch_approvals(&session.api, execution, at_least, true).await?;
         shown = find_approval(&listed, ballot).cloned();
         screen.line(&render_ballot(screen, ballot, shown.as_ref()));
+        if let Some(task) = task_context::fetch(&session.api, &ballot.record).await {
+            let mut lines = task_context::request_lines(screen, &task);
+            if verb == "reject" {
+                lines.extend(task_context::standing_warnings(
+                    screen,
+                    &task,
+                    &ballot.record,
+                ));
+            }
+            for line in lines {
+                screen.line(&line);
+            }
+        }
         if let Some(terms) = standing {
             screen.line(&screen.labeled(
                 "standing",

@@ -1,11 +1,12 @@
 //! Handles one hook event: opens the session's task, authorizes a call, or reports its result.
 
-use std::time::Duration;
+use std::{sync::OnceLock, time::Duration};
 
 use client::{api::Api, failure::Failure, secrets::random_secret};
 use contracts::{
     events::intake::ReportedOutcome,
     facts::value_digest,
+    ids::WorkspaceId,
     operations::{
         bounds::TEXT_BYTES_MAX,
         call::{
@@ -23,7 +24,7 @@ use tokio::time::Instant;
 use super::{
     Options, Program,
     event::{Event, Kind},
-    session::{RunningCall, SessionFiles, SessionTask},
+    session::{Message, RunningCall, SessionFiles, SessionTask},
     setup::SKILL,
     tools,
 };
@@ -44,7 +45,9 @@ pub struct Gate<'a> {
     program: Program,
     options: &'a Options,
     event: &'a Event,
-    host: Api,
+    global: &'a GlobalArgs,
+    /// Created on first use. `up` removes its context while it is stopped, and results must be stored even then.
+    host: OnceLock<Api>,
     files: SessionFiles,
 }
 
@@ -52,20 +55,31 @@ impl<'a> Gate<'a> {
     pub fn new(
         program: Program,
         options: &'a Options,
-        global: &GlobalArgs,
+        global: &'a GlobalArgs,
         event: &'a Event,
     ) -> Result<Self, Failure> {
-        let host = global.session(local::up::identities::AGENT_HOST)?.api;
-        let context = global.context_file();
-        let plane = format!("{}\n{}", context.display(), host.workspace);
+        let workspace = global
+            .selected_workspace()
+            .map(WorkspaceId::as_str)
+            .unwrap_or_default();
+        let plane = format!("{}\n{workspace}", global.context_file().display());
         let identity = [plane.as_str(), options.agent.as_str(), &event.session_id];
         Ok(Self {
             program,
             options,
             event,
+            global,
+            host: OnceLock::new(),
             files: SessionFiles::new(&global.context_store()?.hook_sessions(), identity),
-            host,
         })
+    }
+
+    fn host(&self) -> Result<&Api, Failure> {
+        if let Some(host) = self.host.get() {
+            return Ok(host);
+        }
+        let host = self.global.session(local::up::identities::AGENT_HOST)?.api;
+        Ok(self.host.get_or_init(|| host))
     }
 
     pub async fn handle(&self) -> Result<Denial, Failure> {
@@ -77,16 +91,19 @@ impl<'a> Gate<'a> {
             } => {
                 let is_from_user =
                     agent_id.is_none() && matches!(source.as_deref(), None | Some("user" | "sdk"));
-                self.add_request(if is_from_user { prompt } else { "" })
-                    .await?;
+                if is_from_user {
+                    let request = whole_words(prompt, TEXT_BYTES_MAX).to_owned();
+                    self.files.store(&Message::Request(request))?;
+                }
+                self.send_stored().await?;
             }
             Kind::PreToolUse {
                 tool_use_id,
                 tool_name,
                 tool_input,
             } => {
+                self.send_stored().await?;
                 let task = self.task("").await?;
-                self.send_stored_reports(&task).await;
                 return match self
                     .authorize(&task, tool_use_id, tool_name, tool_input)
                     .await
@@ -124,27 +141,43 @@ impl<'a> Gate<'a> {
         Ok(None)
     }
 
-    /// Adds a prompt to the session's task, or opens the task with it.
-    async fn add_request(&self, request: &str) -> Result<(), Failure> {
-        let Some(task) = self.files.task()? else {
-            return self.task(request).await.map(drop);
-        };
-        self.send_stored_reports(&task).await;
-        if request.is_empty() {
-            return Ok(());
+    /// Sends the stored prompts and reports in order. Drops those that the control plane will never accept, such as a
+    /// prompt for a task that is full or has ended.
+    async fn send_stored(&self) -> Result<(), Failure> {
+        for (file, message) in self.files.stored() {
+            let has_task = self.files.task()?.is_some();
+            match self.send(message).await {
+                // The first prompt opens the task, so its failure must be reported.
+                Err(failure)
+                    if !has_task || failure.status().is_none_or(|it| it == 429 || it >= 500) =>
+                {
+                    return Err(failure);
+                }
+                Ok(()) | Err(_) => file.remove(),
+            }
         }
-        let input = ContinueInput {
-            task_id: task.id,
-            request: whole_words(request, TEXT_BYTES_MAX).to_owned(),
-        };
-        match self
-            .host
-            .call::<ChangeOutput>(OperationName::TaskContinue, &input)
-            .await
-        {
-            // The task is full or has ended. Values in the prompt then have an unknown origin.
-            Err(failure) if failure.status() == Some(409) => Ok(()),
-            result => result.map(drop),
+        Ok(())
+    }
+
+    async fn send(&self, message: Message) -> Result<(), Failure> {
+        match (message, self.files.task()?) {
+            (Message::Request(request), None) => self.task(&request).await.map(drop),
+            (Message::Request(request), Some(task)) => {
+                let input = ContinueInput {
+                    task_id: task.id,
+                    request,
+                };
+                self.host()?
+                    .call::<ChangeOutput>(OperationName::TaskContinue, &input)
+                    .await
+                    .map(drop)
+            }
+            (Message::Report(report), Some(task)) => self
+                .api(&task)?
+                .call::<ReportOutput>(OperationName::CallReport, &report)
+                .await
+                .map(drop),
+            (Message::Report(_), None) => Ok(()),
         }
     }
 
@@ -156,12 +189,12 @@ impl<'a> Gate<'a> {
         }
         let input = OpenInput {
             agent_id: self.options.agent.clone(),
-            request: whole_words(request, TEXT_BYTES_MAX).to_owned(),
+            request: request.to_owned(),
             end_user: None,
             steps: None,
             lifetime_ms: Some(LIFETIME_MS_MAX),
         };
-        let opened: OpenOutput = self.host.call(OperationName::TaskOpen, &input).await?;
+        let opened: OpenOutput = self.host()?.call(OperationName::TaskOpen, &input).await?;
         Ok(self.files.save_task(SessionTask {
             id: opened.task_id,
             token: opened.token,
@@ -169,8 +202,10 @@ impl<'a> Gate<'a> {
         })?)
     }
 
-    fn api(&self, task: &SessionTask) -> Api {
-        self.host.in_task(self.options.agent.clone(), &task.token)
+    fn api(&self, task: &SessionTask) -> Result<Api, Failure> {
+        Ok(self
+            .host()?
+            .in_task(self.options.agent.clone(), &task.token))
     }
 
     async fn authorize(
@@ -184,7 +219,9 @@ impl<'a> Gate<'a> {
             project: &task.project,
             current: &self.event.cwd,
         };
-        let (action, inputs) = tools::to_action(self.program, tool, tool_input, &directories);
+        let (action, mut inputs) = tools::to_action(self.program, tool, tool_input, &directories);
+        let context = tools::real_path(&self.global.context_file());
+        tools::mark_credentials(&mut inputs, &context, &task.project);
         let mut input = AuthorizeInput {
             skill_key: SKILL.parse().map_err(anyhow::Error::new)?,
             action: action.parse().map_err(anyhow::Error::new)?,
@@ -197,7 +234,7 @@ impl<'a> Gate<'a> {
             proposal: None,
         };
         let (api, until) = (
-            self.api(task),
+            self.api(task)?,
             Instant::now() + Duration::from_secs(self.options.wait),
         );
         let output = loop {
@@ -249,7 +286,7 @@ impl<'a> Gate<'a> {
         id: &str,
         result: Result<Value, (&str, &str, bool)>,
     ) -> Result<(), Failure> {
-        let (Some(call), Some(task)) = (self.files.call(id)?, self.files.task()?) else {
+        let Some(call) = self.files.call(id)? else {
             return Ok(());
         };
         let error = result.as_ref().err().copied();
@@ -266,34 +303,9 @@ impl<'a> Gate<'a> {
             error: error.map(|(_, message, _)| whole_words(message, TEXT_BYTES_MAX).to_owned()),
             may_have_been_done: error.map(|(.., may_have_been_done)| may_have_been_done),
         };
-        self.files.store_report(id, &input)?;
-        self.send_report(&task, &input).await
-    }
-
-    /// Sends a stored report, and removes it unless a later attempt could succeed.
-    async fn send_report(&self, task: &SessionTask, report: &ReportInput) -> Result<(), Failure> {
-        let sent = self
-            .api(task)
-            .call::<ReportOutput>(OperationName::CallReport, report)
-            .await;
-        let is_final = |status| (400..500).contains(&status) && status != 429;
-        if sent
-            .as_ref()
-            .err()
-            .is_none_or(|it| it.status().is_some_and(is_final))
-        {
-            self.files.remove_report(report.execution_id);
-        }
-        sent.map(drop)
-    }
-
-    /// Sends the reports that earlier hooks could not deliver. A failure must not block the current event.
-    async fn send_stored_reports(&self, task: &SessionTask) {
-        for report in self.files.stored_reports() {
-            if self.send_report(task, &report).await.is_err() {
-                break;
-            }
-        }
+        self.files.store(&Message::Report(Box::new(input)))?;
+        self.files.forget_call(id).map_err(anyhow::Error::new)?;
+        self.send_stored().await
     }
 }
 

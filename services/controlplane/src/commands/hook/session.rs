@@ -1,6 +1,7 @@
 //! The files that connect the events of one session, each of which is handled by a new process.
 
 use std::{
+    collections::BTreeSet,
     fs, io,
     path::{Path, PathBuf},
     time::Duration,
@@ -14,13 +15,29 @@ use contracts::{
     operations::call::ReportInput,
     task::LIFETIME_MS_MAX,
 };
+use host::clock::{Ambient as _, System};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
-/// The directory of a session that contains its undelivered reports.
-const REPORTS: &str = "reports";
+/// The directory of a session that contains its undelivered messages.
+const OUTBOX: &str = "outbox";
 
-/// The number of stored reports that one hook sends, so that it still has time for its own event.
-const RESENT_MAX: usize = 8;
+/// A message for the control plane, which stays on disk until it has been delivered.
+#[derive(Serialize, Deserialize)]
+pub enum Message {
+    /// A prompt of the user.
+    Request(String),
+    Report(Box<ReportInput>),
+}
+
+/// The file of an undelivered message.
+pub struct StoredFile(PathBuf);
+
+impl StoredFile {
+    /// A failure only causes the message to be sent again, which is harmless.
+    pub fn remove(self) {
+        let _ = fs::remove_file(self.0);
+    }
+}
 
 /// The task of a session.
 #[derive(Serialize, Deserialize)]
@@ -75,29 +92,26 @@ impl SessionFiles {
         read(&self.call_file(id))
     }
 
-    /// Replaces a running call with its report, which stays on disk until it has been delivered.
-    pub fn store_report(&self, id: &str, report: &ReportInput) -> anyhow::Result<()> {
-        self.write(&self.report_file(report.execution_id), report)?;
-        Ok(fs::remove_file(self.call_file(id))?)
+    pub fn forget_call(&self, id: &str) -> io::Result<()> {
+        fs::remove_file(self.call_file(id))
     }
 
-    /// Returns some of the undelivered reports. Skips those that a parallel hook is writing or has removed.
-    pub fn stored_reports(&self) -> Vec<ReportInput> {
-        let files = fs::read_dir(self.0.join(REPORTS))
+    pub fn store(&self, message: &Message) -> anyhow::Result<()> {
+        let name = format!("{}.json", System.ordered_uuid());
+        self.write(&self.0.join(OUTBOX).join(name), message)
+    }
+
+    /// Returns the undelivered messages, oldest first. Skips those that a parallel hook is writing or has removed.
+    pub fn stored(&self) -> impl Iterator<Item = (StoredFile, Message)> + use<> {
+        let entries = fs::read_dir(self.0.join(OUTBOX))
             .into_iter()
             .flatten()
             .flatten();
-        let reports = files.filter_map(|it| read(&it.path()).ok()?);
-        reports.take(RESENT_MAX).collect()
-    }
-
-    /// A failure only causes the report to be sent again.
-    pub fn remove_report(&self, execution: ExecutionId) {
-        let _ = fs::remove_file(self.report_file(execution));
-    }
-
-    fn report_file(&self, execution: ExecutionId) -> PathBuf {
-        self.0.join(REPORTS).join(format!("{execution}.json"))
+        let files: BTreeSet<_> = entries.map(|it| it.path()).collect();
+        files.into_iter().filter_map(|file| {
+            let message = read(&file).ok()??;
+            Some((StoredFile(file), message))
+        })
     }
 
     fn call_file(&self, id: &str) -> PathBuf {

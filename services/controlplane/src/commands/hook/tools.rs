@@ -34,6 +34,31 @@ pub fn to_action(
         .unwrap_or_else(|| ("other", json!({ "tool": tool, "arguments": input })))
 }
 
+/// Adds the input `usesControlPlaneFiles` if a command or path refers to the hook's context file, or to the directory
+/// that contains it. Under `up`, that is the data directory.
+pub fn mark_credentials(inputs: &mut Value, context: &Path, project: &Path) {
+    let directory = context.parent().filter(|it| !project.starts_with(it));
+    let protected = directory.unwrap_or(context).to_string_lossy();
+    let is_mention = |text: &str| {
+        let mut rests = text.split(&*protected).skip(1);
+        rests.any(|rest| !rest.starts_with(|c: char| c.is_alphanumeric() || "-_.".contains(c)))
+    };
+    let paths = inputs
+        .get("paths")
+        .and_then(Value::as_array)
+        .into_iter()
+        .flatten();
+    let mut texts = paths
+        .chain(inputs.get("command"))
+        .chain(inputs.get("directory"))
+        .filter_map(Value::as_str);
+    if texts.any(is_mention)
+        && let Some(fields) = inputs.as_object_mut()
+    {
+        fields.insert("usesControlPlaneFiles".to_owned(), true.into());
+    }
+}
+
 fn known_action(
     program: Program,
     tool: &str,

@@ -16,6 +16,12 @@ pub(super) fn render(screen: Screen, output: &GetOutput) -> String {
     for execution in output.timeline.iter().rev() {
         lines.push(format!("\n{}", heading(screen, execution)));
         lines.extend(execution.steps.iter().flat_map(|it| step_lines(screen, it)));
+        lines.extend(
+            execution
+                .failure
+                .iter()
+                .map(|it| format!("  {}", sanitize_text(it))),
+        );
     }
     lines.join("\n")
 }

@@ -13,6 +13,13 @@ async fn a_standing_approval_covers_its_values_and_uses_in_its_task() {
     let office = office().await;
     let (world, task) = (&office.world, Task::open(&office, &[]).await);
     let first = task.send(TO, "one").await.asked(UNKNOWN);
+    for (name, error) in [
+        ("to", "`to` is a sensitive input"),
+        ("bdy", "no input `bdy`"),
+    ] {
+        let vote = world.type_in(&["execution", "approve", &first, "--vary", name, "--yes"]);
+        vote.exits(1).stdout_has(super::REQUEST).stderr_has(error);
+    }
     world.ask(&[
         "execution",
         "approve",
@@ -21,8 +28,6 @@ async fn a_standing_approval_covers_its_values_and_uses_in_its_task() {
         "2",
         "--vary",
         "body",
-        "--vary",
-        "to",
         "--yes",
     ]);
     world.wait_until(&first, "execution.completed").await;
@@ -114,6 +119,52 @@ async fn a_standing_approval_ends_with_a_revocation_and_covers_the_corrected_inp
         json!([])
     );
     assert_eq!(recipients(&office), [TO; 5]);
+    world.replays_without_differences();
+}
+
+#[tokio::test]
+async fn a_rejected_or_cancelled_call_is_not_covered_when_it_is_repeated() {
+    let office = office().await;
+    let (world, task) = (&office.world, Task::open(&office, &[]).await);
+    let rejected = task.send(TO, "rejected").await.asked(UNKNOWN);
+    let cancelled = task.send(TO, "cancelled").await.asked(UNKNOWN);
+    let first = task.send(TO, "one").await.asked(UNKNOWN);
+    world.ask(&["execution", "approve", &first, "--vary", "body", "--yes"]);
+    world.wait_until(&first, "execution.completed").await;
+    let warning = "a standing approval still covers other calls of `send`";
+    world
+        .type_in(&["execution", "reject", &rejected, "--reason", "no", "--yes"])
+        .stdout_has(warning);
+    world
+        .type_in(&["execution", "cancel", &cancelled])
+        .stdout_has(warning);
+
+    let result = task
+        .agent
+        .call("office__send", json!({ "to": TO, "body": "rejected" }))
+        .await;
+    assert_eq!(result["isError"], true);
+    let again = task
+        .send(TO, "rejected")
+        .await
+        .asked(&format!("was rejected, in execution {rejected}"));
+    // The agent cannot clear the rejection by cancelling its repetition.
+    as_user(
+        world,
+        "desktop-agent",
+        &task.token,
+        &["execution", "cancel", &again],
+    )
+    .exits(0);
+    task.send(TO, "rejected").await.asked("was rejected");
+    task.send(TO, "cancelled")
+        .await
+        .asked(&format!("was cancelled, in execution {cancelled}"));
+    task.send(TO, "two").await.ran();
+    assert_eq!(recipients(&office), [TO; 2]);
+    world
+        .type_in(&["task", "show", &task.id])
+        .stdout_has_all(&["approved by `approver`", "rejected by `approver`: no"]);
     world.replays_without_differences();
 }
 

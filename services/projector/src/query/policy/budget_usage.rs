@@ -25,7 +25,7 @@ use super::past_steps::{StepReader, creation_range};
 use crate::{
     api::Api,
     database::read::{executions::ExecutionFilter, verdicts::RecordedExecution},
-    lock,
+    lock, log,
 };
 
 /// The cached result of the last simulation that had budgets.
@@ -50,6 +50,7 @@ pub enum BudgetData {
         workspace: WorkspaceId,
         span: (Timestamp, Timestamp),
         steps: Vec<PastStep>,
+        established: BTreeSet<String>,
     },
     TooMany,
 }
@@ -92,7 +93,16 @@ impl BudgetData {
             };
             steps.extend(found);
         }
+        let catalogue = log::catalogue(&api.host).await?;
+        let active = catalogue
+            .active_policy(workspace)
+            .map(|it| &it.bundle.limits);
+        let established = bundle
+            .limits
+            .iter()
+            .filter(|(name, limit)| active.and_then(|it| it.get(*name)) == Some(limit));
         Ok(Self::Steps {
+            established: established.map(|(name, _)| name.clone()).collect(),
             workspace: of.workspace,
             span,
             steps,
@@ -113,8 +123,9 @@ impl BudgetData {
                 workspace,
                 span,
                 steps,
+                established,
             } => {
-                let step_usage = Arc::new(simulate_usage(engine, steps));
+                let step_usage = Arc::new(simulate_usage(engine, steps, &established));
                 cached.store(CachedUsage {
                     bundle: hash,
                     workspace,

@@ -106,6 +106,10 @@ operations! {
             accepts_idempotency_key: true,
             capability: CORE,
             pii: &["text"],
+            output_pii: &[
+                "result/execution/text", "result/execution/comments/*/text", "result/values/*/inputs",
+                "result/values/*/output", "result/values/*/native", "result/values/*/deviations",
+            ],
             errors: &[
                 Code::ActorMismatch,
                 Code::InvalidIdempotencyKey,

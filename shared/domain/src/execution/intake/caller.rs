@@ -13,7 +13,9 @@ use contracts::{
     },
     facts::Actor,
     ids::{ExecutionId, PrincipalId, WorkspaceId},
+    manifest::Effect,
     operations::intent::Join,
+    task::{RepeatedCall, RepeatedOutcome},
     time::Timestamp,
 };
 use uuid::Uuid;
@@ -24,7 +26,10 @@ use super::{
     submission::derive_uuid,
 };
 use crate::{
-    execution::state::{Caller, ExecutionState},
+    execution::{
+        state::{Caller, ExecutionState},
+        step::Step,
+    },
     record,
 };
 
@@ -74,12 +79,43 @@ pub fn is_joinable(known: &ExecutionState, join: Join, now: Timestamp) -> bool {
 fn is_cancelled_without_effect(known: &ExecutionState) -> bool {
     let is_cancelled = known.stop_with_code(FailureCode::Cancelled).is_some();
     let mut steps = known.steps().into_iter().flatten();
-    is_cancelled
-        && steps.all(|(_, step)| {
-            !step.in_flight()
-                && step.output().is_none()
-                && step.describe_unknown_attempts().is_none()
-        })
+    is_cancelled && !steps.any(|(_, step)| may_have_taken_effect(step))
+}
+
+/// Returns the call that an identical request after this execution repeats, if only a vote may allow that again.
+/// `cancelled_by` is the principal that cancelled the execution.
+pub fn repeated_call(known: &ExecutionState, cancelled_by: Option<&Actor>) -> Option<RepeatedCall> {
+    let has_paid = known.effective_steps().any(|step| {
+        let moves_money = step
+            .planned_facts()
+            .is_some_and(|it| it.effect == Effect::Money)
+            || step.amount().is_some();
+        moves_money && step.state.is_some_and(may_have_taken_effect)
+    });
+    let is_cancelled = known.stop_with_code(FailureCode::Cancelled).is_some();
+    let outcome = if has_paid {
+        RepeatedOutcome::Paid
+    } else if known
+        .stop_with_code(FailureCode::ApprovalRejected)
+        .is_some()
+    {
+        RepeatedOutcome::Rejected
+    } else if is_cancelled && cancelled_by.is_some_and(|it| check_requester(known, it).is_err()) {
+        RepeatedOutcome::Cancelled
+    } else {
+        // An attempt that expired or was denied changes nothing.
+        let mut steps = known.steps().into_iter().flatten();
+        let has_run = steps.any(|(_, step)| may_have_taken_effect(step));
+        return known.intent.repeats.filter(|_| !has_run);
+    };
+    Some(RepeatedCall {
+        execution_id: known.id,
+        outcome,
+    })
+}
+
+fn may_have_taken_effect(step: &Step) -> bool {
+    step.in_flight() || step.output().is_some() || step.describe_unknown_attempts().is_some()
 }
 
 /// Rejects anyone but the principal and the task that requested the execution.

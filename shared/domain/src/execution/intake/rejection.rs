@@ -62,7 +62,7 @@ pub enum Rejection {
     #[error("this step is high risk: include the `planHash` of the plan that you reviewed")]
     PlanHashRequired,
     #[error("a standing approval is not possible, because {0}")]
-    StandingNotPossible(&'static str),
+    StandingNotPossible(String),
     #[error("the plan does not match the one that you reviewed")]
     PlanHashMismatch,
     #[error("the step's inputs do not match the ones that you reviewed")]

@@ -7,6 +7,7 @@ use contracts::{
     ids::{EventId, ExecutionId, IntentId, WorkspaceId, uuid_v5},
     plan::{Mode, Start},
     schedule::Occurrence,
+    task::RepeatedCall,
     time::Timestamp,
 };
 use serde::Serialize;
@@ -30,6 +31,9 @@ pub struct Submission {
     pub deadline_at: Option<Timestamp>,
     /// The schedule occurrence that submitted the intent, if any.
     pub schedule: Option<Occurrence>,
+    /// See [`super::repeated_call`].
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub repeats: Option<RepeatedCall>,
 }
 
 impl Submission {
@@ -138,6 +142,7 @@ pub fn submit(
                 start: submission.start,
                 mode: submission.mode,
                 deadline_at: submission.deadline_at,
+                repeats: submission.repeats,
                 schedule: submission.schedule.clone(),
                 rules: RULES_VERSION,
             }

@@ -48,7 +48,7 @@ pub fn approve(
             && !cast.any(|it| it.by.id == ballot.by.id && it.standing == ballot.standing)
         {
             return Err(Rejection::StandingNotPossible(
-                "you have already approved this step on other terms",
+                "you have already approved this step on other terms".to_owned(),
             ));
         }
         // A second approval by the same approver is idempotent.
@@ -75,7 +75,10 @@ pub fn approve(
     if let Some(obstacle) =
         standing_obstacle(known, run, block).filter(|_| ballot.standing.is_some())
     {
-        return Err(Rejection::StandingNotPossible(obstacle));
+        return Err(Rejection::StandingNotPossible(obstacle.to_owned()));
+    }
+    if let Some((terms, step)) = ballot.standing.as_ref().zip(step) {
+        check_varied_inputs(step, terms)?;
     }
     Ok(vec![
         ExecutionApproved {
@@ -93,6 +96,28 @@ pub fn approve(
         }
         .into(),
     ])
+}
+
+/// Rejects terms that promise more than a standing approval would cover.
+fn check_varied_inputs(step: EffectiveStep<'_>, terms: &StandingRequest) -> Result<(), Rejection> {
+    let inputs = step.inputs().unwrap_or_default();
+    let origins = step
+        .facts()
+        .and_then(|it| it.task.as_ref()?.origins.as_ref());
+    for name in &terms.vary {
+        let mut origins = origins.into_iter().flatten();
+        let obstacle = if inputs.get(name).is_none() {
+            format!("the step has no input `{name}`")
+        } else if origins
+            .any(|it| it.kind.base() != "links" && it.input.strip_prefix('/') == Some(name))
+        {
+            format!("`{name}` is a sensitive input, which cannot vary")
+        } else {
+            continue;
+        };
+        return Err(Rejection::StandingNotPossible(obstacle));
+    }
+    Ok(())
 }
 
 /// Returns the reason why votes on this request cannot create a standing approval, if there is one.

@@ -161,6 +161,7 @@ fn original(world: &World) -> Submission {
         start: intent.start,
         mode: intent.mode,
         deadline_at: intent.deadline_at,
+        repeats: intent.repeats,
         schedule: intent.schedule,
     }
 }

@@ -58,7 +58,9 @@ unless {
    context.inputs.coding_command.text like "*'/*" ||
    context.inputs.coding_command.text like "*=/*" ||
    context.inputs.coding_command.text like "*..*" ||
-   context.inputs.coding_command.text like "*~*" ||
+   context.inputs.coding_command.text like "* ~*" ||
+   context.inputs.coding_command.text like "*'~*" ||
+   context.inputs.coding_command.text like "*=~*" ||
    context.inputs.coding_command.text like "*\**" ||
    context.inputs.coding_command.text like "*?*" ||
    context.inputs.coding_command.text like "*[*" ||
@@ -118,6 +120,11 @@ when {
   (context.inputs.coding_command.program like "*controlplane" ||
    context.inputs.coding_command.text like "*.control-plane*")
 };
+
+@id("coding-never-uses-the-control-plane-files")
+@reason("a coding agent cannot use the control plane's data directory or credentials")
+forbid (principal, action in Action::"run", resource in Skill::"coding")
+when { context has inputs.coding_own_files && context.inputs.coding_own_files };
 
 @id("coding-planning-tools")
 @reason("the tool only plans work, or starts a subagent whose calls are governed too")

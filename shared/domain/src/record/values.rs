@@ -6,10 +6,11 @@ use contracts::{
     event::Event, events::intake::Resolution, ids::StepId, operations::trace::StepValues,
     plan::Finding, record::RecordedEvent,
 };
-use domain::execution::{ExecutionState, Step};
 use serde_json::Value;
 
-/// Returns the inputs and outputs of each step in the plan. `known` is the fold of `events`.
+use crate::execution::{ExecutionState, Step};
+
+/// Returns the inputs and outputs of each step in the plan. `execution` is the fold of `events`.
 pub fn of(execution: &ExecutionState, events: &[RecordedEvent]) -> Vec<StepValues> {
     let mut replies = replies(events);
     let values = execution.effective_steps().map(|step| {
