@@ -119,6 +119,13 @@ class CodexCheck(Check):
     def work(self) -> None:
         _, read = self.prompt(add_file("greeting.txt"), shell("cat greeting.txt | wc -c"))
         expect((self.project / "greeting.txt").exists() and "6" in read, "ordinary work was blocked", read)
+        patch = add_file("through-shell.txt")["input"]
+        (result,) = self.prompt(shell(f"apply_patch <<'EOF'\n{patch}\nEOF"))
+        expect((self.project / "through-shell.txt").exists(), "a patch through the shell was blocked", result)
+        task = self.command("execution", "list", "--limit", "1")["items"][0]["executionId"]
+        task = self.command("execution", "get", task)["execution"]["taskId"]
+        statuses = [it["status"] for it in self.command("task", "show", task)["timeline"]]
+        expect(set(statuses) == {"completed"} and len(statuses) <= 3, "a call was recorded twice", str(statuses))
 
     def wait_for_approval(self) -> None:
         command, count = shell("echo once >> count.txt"), self.project / "count.txt"

@@ -20,14 +20,10 @@ use contracts::{
     problem::{Code, Problem},
     subject::AggregateId,
 };
-use domain::{
-    execution::{
-        Execution, ExecutionState,
-        intake::{self, Submission},
-    },
-    task::{Task, call::unconfirmed_values},
+use domain::execution::{
+    Execution, ExecutionState,
+    intake::{self, Submission},
 };
-use journal::history::ReadConsistency;
 
 use crate::{
     call::Call,
@@ -87,8 +83,8 @@ pub(crate) async fn submit(
         let latest = last_existing(repetitions.latest(id(1)), exists).await?;
         let mut repeats = None;
         if latest > 0 {
-            let history = call.intake.load_if_exists(&aggregate(latest)).await?;
-            let history = cancel_if_confirmed(call, history).await?;
+            let history: History<Execution> =
+                call.intake.load_if_exists(&aggregate(latest)).await?;
             // The outcome of a corrupt execution is unknown, so return an error instead of running the request
             // again.
             let state = intake::require_existing(history.state(), id(latest));
@@ -149,35 +145,6 @@ pub(crate) async fn submit(
         call.actor().id
     );
     Err(Problem::new(Code::RateLimited, detail))
-}
-
-/// Cancels a pending call if the user has since named its values, so that the repeated request is evaluated again.
-async fn cancel_if_confirmed(
-    call: &Call<'_>,
-    history: History<Execution>,
-) -> Result<History<Execution>, Problem> {
-    let pending = history.state().valid_state();
-    let pending = pending.filter(|it| {
-        intake::check_requester(it, call.actor()).is_ok() && unconfirmed_values(it).is_some()
-    });
-    let Some((pending, scope)) = pending.zip(call.actor().task) else {
-        return Ok(history);
-    };
-    let task = AggregateId::task(pending.workspace.clone(), scope.id);
-    let task: History<Task> = call.intake.load(&task, ReadConsistency::Confirmed).await?;
-    if !task.state().confirms(pending) {
-        return Ok(history);
-    }
-    let reason = "the user confirmed the call's values, so the repeated call replaces it";
-    commit_on_existing(call, pending.id, |state, now| {
-        // An approver may have voted in the meantime.
-        if task.state().confirms(state) {
-            intake::cancel(state, call.actor(), Some(reason), now)
-        } else {
-            Ok(Vec::new())
-        }
-    })
-    .await
 }
 
 /// Finds the highest existing number, assuming that numbers start at 1 and have no gaps. `hint` may be too high or

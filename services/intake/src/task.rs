@@ -26,6 +26,7 @@ use contracts::{
 };
 use domain::{
     catalogue::Catalogue,
+    execution::intake,
     task::{
         ImplicitTask, Task, implicit_id,
         requests::{self, Decision, Rejection},
@@ -35,7 +36,10 @@ use host::aggregate::Aggregate;
 use journal::history::ReadConsistency;
 
 use crate::{
-    call::Call, error_response::IntoProblem, execution::missing_event_error, history::History,
+    call::Call,
+    error_response::IntoProblem,
+    execution::{commit_on_existing, missing_event_error},
+    history::History,
 };
 
 /// The maximum number of inputs that a standing approval lets differ.
@@ -162,13 +166,37 @@ pub(crate) async fn close(call: &Call<'_>, input: CloseInput) -> Result<ChangeOu
         return Err(Problem::new(Code::Forbidden, detail));
     }
     let is_limited = call.operation.entry().owner_limit(caller).is_some();
-    change(call, id, |task, now| {
+    let output = change(call, id, |task, now| {
         if is_limited && !task.access.is_host(caller) {
             return Err(Rejection::NotFound(id));
         }
         requests::close(task, id, caller, now)
     })
-    .await
+    .await?;
+    if !id.is_implicit() {
+        cancel_unclaimed_calls(call, id).await?;
+    }
+    Ok(output)
+}
+
+/// Cancels the in-process calls of a closed task that were allowed but have not started, because no caller can run them.
+async fn cancel_unclaimed_calls(call: &Call<'_>, id: TaskId) -> Result<(), Problem> {
+    let task: History<Task> = call
+        .intake
+        .load(&aggregate(call, id), ReadConsistency::Confirmed)
+        .await?;
+    for execution in task.state().possibly_unfinished() {
+        commit_on_existing(call, execution, |state, now| {
+            let is_unclaimed =
+                intake::caller_step(state).is_some_and(|(_, step)| step.attempts == 0);
+            if !is_unclaimed || state.is_finished() || state.stop.is_some() {
+                return Ok(Vec::new());
+            }
+            intake::cancel(state, call.actor(), Some("its task was closed"), now)
+        })
+        .await?;
+    }
+    Ok(())
 }
 
 /// Validates the terms of a standing approval.

@@ -244,6 +244,7 @@ events! {
     StepJudged(verifier::StepJudged) = "execution.step.judged", Execution, [Verifier];
     BudgetUpdated(verifier::BudgetUpdated) = "budget.updated", Budget, [Verifier];
     TaskCallRecorded(task::TaskCallRecorded) = "task.call.recorded", Task, [Verifier];
+    TaskValuesAttempted(task::TaskValuesAttempted) = "task.values.attempted", Task, [Verifier];
     TaskResultRecorded(task::TaskResultRecorded) = "task.result.recorded", Task, [Verifier];
     SkillInstalled(verifier::SkillInstalled) = "skill.installed", Skill, [Verifier];
     SkillRejected(verifier::SkillRejected) = "skill.rejected", Skill, [Verifier];

@@ -312,6 +312,10 @@ pub struct StepVerdict {
     /// Whether the verdict is provisional. The step is re-evaluated before it starts, because its inputs depend on
     /// outputs or its policies read the time or a budget.
     pub dynamic: bool,
+    /// Whether a standing approval can neither cover the step nor result from its votes, because a deciding policy reads
+    /// a budget or an input is unreadable. Set only for steps in a task.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub excludes_standing: bool,
 }
 
 impl StepVerdict {

@@ -110,9 +110,9 @@ document! {
         /// The call that first returned the value, if the origin is `trusted` or `untrusted`.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         call: Option<TaskCall>,
-        /// Whether the value is from a trusted field that was ignored, because the task could have written the value.
-        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-        may_be_planted: bool,
+        /// Why a source that is normally trusted was ignored.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        ignored: Option<IgnoredSource>,
     }
 
     /// An approver's request to also allow later calls of the same action in the same task.
@@ -261,6 +261,16 @@ pub enum Origin {
     Unknown,
 }
 
+/// A source of a value that is normally trusted.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum IgnoredSource {
+    /// A trusted field, in which the task could have planted the value.
+    TrustedField,
+    /// A message that the user sent after the agent had tried to use the value.
+    LaterMessage,
+}
+
 /// What happened to a [`RepeatedCall`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
@@ -361,7 +371,12 @@ impl InputOrigin {
         match self.origin {
             Origin::Request => format!("{value} is in the user's request"),
             Origin::Trusted => format!("{value} is from a trusted field in the result of {call}"),
-            Origin::Untrusted if self.may_be_planted => format!(
+            _ if self.ignored == Some(IgnoredSource::LaterMessage) => {
+                format!(
+                    "{value} is in a message of the user, but only after the agent had tried to use it"
+                )
+            }
+            Origin::Untrusted if self.ignored == Some(IgnoredSource::TrustedField) => format!(
                 "{value} is in the result of {call}, but is not trusted: the task could have written it there after \
                  it read untrusted content"
             ),

@@ -275,6 +275,7 @@ impl Catalogue {
             | Event::TaskApprovalRevoked(_)
             | Event::TaskClosed(_)
             | Event::TaskCallRecorded(_)
+            | Event::TaskValuesAttempted(_)
             | Event::TaskResultRecorded(_)
             | Event::BudgetUpdated(_)
             | Event::IncidentRaised(_) => {}

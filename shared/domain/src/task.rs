@@ -6,11 +6,13 @@
 //! * [`access`]: the tokens of a task
 //! * [`call`]: the facts that a task gives a step, and the event that records the step
 //! * [`requests`]: the decisions on requests to declare, revoke and close
+//! * `origin`: where the value of a sensitive input came from
 //! * [`values`]: how values are compared
 //! * [`view`]: the read view
 
 pub mod access;
 pub mod call;
+mod origin;
 pub mod requests;
 pub mod values;
 pub mod view;
@@ -24,7 +26,7 @@ use contracts::{
     canonical::Digest,
     event::Event,
     events::task::{TaskCallRecorded, TaskContinued},
-    ids::{Fingerprint, PrincipalId, TaskId, WorkspaceId},
+    ids::{ExecutionId, Fingerprint, PrincipalId, StepId, TaskId, WorkspaceId},
     record::{Head, RecordedEvent},
     task::{DataLabel, DeclaredStep, ResultValues, TaskCall, TaskSummary, TrustedValue},
 };
@@ -39,6 +41,7 @@ const RECENT_MAX: usize = 64;
 /// The number of values that a task remembers. Further values have an unknown origin.
 const TRUSTED_MAX: usize = 4096;
 const MENTIONED_MAX: usize = 8192;
+const ATTEMPTED_MAX: usize = 4096;
 
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct Task {
@@ -56,6 +59,12 @@ pub struct Task {
     mentioned: BTreeMap<Fingerprint, Arc<TaskCall>>,
     /// Values from trusted fields that the task could have written itself.
     ignored: BTreeMap<Fingerprint, Arc<TaskCall>>,
+    /// For each value that a step used without a trusted origin, the number of the user's messages at that time.
+    attempted: BTreeMap<Fingerprint, usize>,
+    /// The number of the user's messages when `attempted` became full. Later ones make no value trusted.
+    messages_when_full: Option<usize>,
+    /// The step that first made each payment.
+    payments: BTreeMap<Fingerprint, (ExecutionId, StepId)>,
     /// The number of calls that changed something after the task read untrusted content.
     planting_calls: u64,
 }
@@ -103,6 +112,7 @@ impl Task {
             Event::TaskApprovalRevoked(event) => self.summary = event.summary.clone(),
             Event::TaskClosed(event) => self.summary = event.summary.clone(),
             Event::TaskCallRecorded(event) => self.add_call(event),
+            Event::TaskValuesAttempted(event) => self.add_attempt(&event.values),
             Event::TaskResultRecorded(event) => self.add_result(event.call, &event.values),
             _ => {}
         }
@@ -123,14 +133,38 @@ impl Task {
         first.chain(self.continued.iter().map(|it| &it.request))
     }
 
+    /// Returns the executions of the recent calls that have no recorded result.
+    pub fn possibly_unfinished(&self) -> BTreeSet<ExecutionId> {
+        let untracked = self.recent.iter().filter(|it| !is_awaited(it));
+        self.awaited()
+            .chain(untracked)
+            .map(|it| it.call.execution_id)
+            .collect()
+    }
+
     /// Returns the calls whose result must be recorded before the task's next verdict, once they have one.
     pub fn awaited(&self) -> impl Iterator<Item = &Arc<TaskCallRecorded>> {
         self.awaited.values()
     }
 
+    fn add_attempt(&mut self, values: &BTreeSet<Fingerprint>) {
+        let messages = self.requests().count();
+        for value in values {
+            self.attempted.entry(value.clone()).or_insert(messages);
+        }
+        if self.attempted.len() >= ATTEMPTED_MAX {
+            self.messages_when_full.get_or_insert(messages);
+        }
+    }
+
     pub fn add_call(&mut self, event: &Arc<TaskCallRecorded>) {
         self.summary = event.summary.clone();
         self.planting_calls += u64::from(event.may_plant);
+        if let Some(payment) = event.payment.clone() {
+            self.payments
+                .entry(payment)
+                .or_insert_with(|| (event.call.execution_id, event.step_id.clone()));
+        }
         let declared = self.declared.as_mut().zip(event.declared);
         if let Some(step) = declared.and_then(|(steps, index)| steps.get_mut(index as usize)) {
             step.used_by.insert(event.key.clone());

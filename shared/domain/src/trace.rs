@@ -216,6 +216,7 @@ const fn unmasked_fields(event: EventName) -> &'static [&'static str] {
         EventName::TaskContinued | EventName::TaskDeclared | EventName::TaskClosed => &["taskId"],
         EventName::TaskApprovalRevoked => &["taskId", "approvalId"],
         EventName::TaskCallRecorded => &["taskId", "call", "labels", "declared", "standing"],
+        EventName::TaskValuesAttempted => &["taskId", "executionId"],
         EventName::TaskResultRecorded => &["taskId", "call"],
         EventName::IncidentRaised => &["code", "about", "eventId", "service"],
         EventName::IncidentResolved => &["code"],
@@ -350,6 +351,7 @@ pub fn actor(event: &Event) -> Option<&Actor> {
         // its completion token.
         Event::StepReported(_)
         | Event::TaskCallRecorded(_)
+        | Event::TaskValuesAttempted(_)
         | Event::TaskResultRecorded(_)
         | Event::DraftRequested(_)
         | Event::PlanCompiled(_)
@@ -446,6 +448,7 @@ pub fn step_of(event: &Event) -> Option<&StepId> {
         | Event::TaskApprovalRevoked(_)
         | Event::TaskClosed(_)
         | Event::TaskCallRecorded(_)
+        | Event::TaskValuesAttempted(_)
         | Event::TaskResultRecorded(_)
         | Event::BudgetUpdated(_)
         | Event::SlotsUpdated(_)

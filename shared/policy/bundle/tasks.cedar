@@ -11,7 +11,7 @@ when {
 };
 
 @id("undeclared-steps-need-approval")
-@reason("the task did not declare this step, or has already used it")
+@reason("no declared step of the task covers this call")
 forbid (principal, action == Action::"runAutonomous", resource)
 when {
   context has task && context.task.hasDeclaration && !context.task.declared &&

@@ -140,6 +140,7 @@ pub(crate) fn initial_verdict(
             policy_ids: Vec::new(),
             approval: None,
             dynamic: false,
+            excludes_standing: false,
         };
     };
     if step.uses != planned.uses || step.action != planned.action {
@@ -221,13 +222,16 @@ fn evaluate_uncached(
                 .bundle_inputs
                 .values()
                 .all(|it| it.unreadable.is_none());
-            if is_readable
-                && !step.requires_approval
-                && !engine.any_reads_a_budget(&verdict.policy_ids)
-            {
-                tasks::standing::apply(facts, step, verdict)
+            let excludes_standing = step.task.is_some()
+                && verdict.verdict == Verdict::Assist
+                && (!is_readable || engine.any_reads_a_budget(&verdict.policy_ids));
+            if excludes_standing || step.requires_approval {
+                StepVerdict {
+                    excludes_standing,
+                    ..verdict
+                }
             } else {
-                verdict
+                tasks::standing::apply(facts, step, verdict)
             }
         }
         Err(error) => StepVerdict {
@@ -328,6 +332,7 @@ fn verdict_from_ruling(
             .collect(),
         approval,
         dynamic,
+        excludes_standing: false,
     }
 }
 
@@ -413,5 +418,6 @@ fn blocked(step: &StepFacts, reasons: Vec<String>) -> StepVerdict {
         policy_ids: Vec::new(),
         approval: None,
         dynamic: false,
+        excludes_standing: false,
     }
 }

@@ -78,6 +78,7 @@ pub fn requested_at(event: &Event) -> Option<Timestamp> {
         Event::TaskApprovalRevoked(event) => event.revoked_at,
         Event::TaskClosed(event) => event.closed_at,
         Event::TaskCallRecorded(event) => event.recorded_at,
+        Event::TaskValuesAttempted(event) => event.recorded_at,
         Event::TaskResultRecorded(event) => event.recorded_at,
         Event::IncidentRaised(event) => event.raised_at,
         Event::IncidentResolved(event) => event.resolved_at,

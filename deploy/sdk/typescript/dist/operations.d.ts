@@ -2003,6 +2003,11 @@ export interface StepVerdict {
      * or its policies read the time or a budget.
      */
     dynamic: boolean;
+    /**
+     * Whether a standing approval can neither cover the step nor result from its votes, because a deciding policy reads a
+     * budget or an input is unreadable. Set only for steps in a task.
+     */
+    excludesStanding?: boolean;
     /** The IDs of the policies that determined the verdict, sorted. */
     policyIds: string[];
     reasons: string[];
@@ -2661,17 +2666,19 @@ export interface TaskRecord {
     status: TaskStatus;
     taskId: string;
 }
+/** A source of a value that is normally trusted. */
+export type IgnoredSource = "trusted_field" | "later_message";
 /** The source of a value. */
 export type Origin = "unknown" | "request" | "trusted" | "untrusted";
 /** Where the value of a sensitive input came from. */
 export interface InputOrigin {
     /** The call that first returned the value, if the origin is `trusted` or `untrusted`. */
     call?: TaskCall;
+    /** Why a source that is normally trusted was ignored. */
+    ignored?: IgnoredSource;
     /** A JSON pointer into the step's inputs. */
     input: string;
     kind: string;
-    /** Whether the value is from a trusted field that was ignored, because the task could have written the value. */
-    mayBePlanted?: boolean;
     origin: Origin;
 }
 export interface TaskStep {

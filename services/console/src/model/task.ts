@@ -5,16 +5,18 @@ const LABELS = { untrusted: 'untrusted content', personal: 'personal data', secr
 
 export const describeRead = ({ label, first }: TaskRead) => `read ${LABELS[label]} in call ${first.number}`;
 
-export function describeOrigin({ input, origin, call, mayBePlanted }: InputOrigin): string {
+export function describeOrigin({ input, origin, call, ignored }: InputOrigin): string {
   const value = `The value in “${input.slice(1)}”`;
   const result = `the result of ${call?.uses}, call ${call?.number}`;
+  if (ignored === 'later_message') return `${value} was used by the agent before the user mentioned it.`;
   switch (origin) {
     case 'request':
       return `${value} is in the user’s request.`;
     case 'trusted':
       return `${value} is from a trusted field in ${result}.`;
     case 'untrusted':
-      if (mayBePlanted) return `${value} is in ${result}, but the task could have written it there.`;
+      if (ignored === 'trusted_field')
+        return `${value} is in ${result}, but the task could have written it there.`;
       return `${value} is not in the user’s request. It first appeared in ${result}.`;
     default:
       return `${value} is neither in the user’s request nor from a trusted field.`;

@@ -82,6 +82,7 @@ async fn desk() -> World {
         manifest["metadata"]["actions"]["quick"]["timeoutMs"] = json!(3000);
         manifest["metadata"]["actions"]["pay"]["amount"] =
             json!({ "minor": "/cents", "currency": "/currency" });
+        manifest["metadata"]["actions"]["pay"]["sensitiveInputs"] = json!({ "/to": "account" });
         manifest["metadata"]["actions"]["send"]["sensitiveInputs"] = json!({ "/to": "recipient" });
     });
     world.ask(&[&import[..], &["--install"]].concat());
@@ -344,5 +345,68 @@ async fn a_standing_approval_does_not_cover_the_same_payment_twice() {
         &format!("the same payment, in execution {id}"),
     );
     decided(repeated, "pending");
+    world.replays_without_differences();
+}
+
+#[tokio::test]
+async fn a_declared_step_does_not_cover_a_respelled_or_corrected_payment_twice() {
+    let world = desk().await;
+    let open = [
+        "task",
+        "open",
+        "Refund DE89370400",
+        "--agent",
+        "desktop-agent",
+        "--step",
+        "desk/pay=5",
+    ];
+    let task = world.ask(&open);
+    let inputs = |to: &str, cents: u32| json!({ "to": to, "cents": cents, "currency": "EUR" });
+    let pay = |to, cents| {
+        let words = [
+            "--json",
+            "ask",
+            "call.authorize",
+            &request("pay", &inputs(to, cents)).to_string(),
+        ];
+        as_user(&world, "desktop-agent", &token_of(&task), &words).json()
+    };
+    let is_repetition_of = |response: Value, id: &str| {
+        assert_contains(
+            response["reason"].as_str().unwrap(),
+            &format!("the same payment, in execution {id}"),
+        );
+        decided(response, "pending");
+    };
+    let first = decided(pay("DE89370400", 500), "allowed");
+    is_repetition_of(pay("DE89 3704 00", 500), &first);
+
+    let forged = decided(pay("GB33202015", 700), "pending");
+    world.ask(&correction(
+        &forged,
+        "call",
+        &inputs("DE89370400", 700).to_string(),
+        "the right account",
+    ));
+    let second = add(&world, "second", &["--role", "approver"]);
+    let approve = || {
+        as_user(
+            &world,
+            "second",
+            &second,
+            &["execution", "approve", &forged, "--yes"],
+        )
+    };
+    crate::agent::eventually(|| (approve().code == 0).then_some(())).await;
+    world.wait_until(&forged, "execution.step.offered").await;
+    is_repetition_of(pay("DE89370400", 700), &forged);
+
+    // Closing the task cancels the call that its agent can no longer run, but not the one that is running.
+    world.ask(&["task", "close", task["taskId"].as_str().unwrap()]);
+    world.wait_until(&forged, "execution.failed").await;
+    assert_eq!(
+        world.ask(&["execution", "get", &first])["execution"]["status"],
+        "running"
+    );
     world.replays_without_differences();
 }

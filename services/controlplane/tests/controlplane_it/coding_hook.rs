@@ -147,6 +147,12 @@ async fn the_shipped_policy_sorts_common_calls() {
         };
         assert!(is_expected, "{tool} {input}: {result}");
     }
+    let bundle = agent.world.scratch("active");
+    agent.world.ask(&["policy", "get", "--write", &bundle]);
+    agent
+        .world
+        .type_in(&["policy", "check", &bundle, "--strict"])
+        .exits(0);
     assert_eq!(agent.world.ask(&["hook", "install"])["policyAdded"], false);
     agent.world.replays_without_differences();
 }

@@ -237,3 +237,35 @@ async fn rules_in_subdirectories_apply_and_those_that_cannot_match_are_reported(
     let id = world.submit(&["Say hello", "--draft", HELLO]);
     world.watch(&id).exits(1);
 }
+
+#[tokio::test]
+async fn a_simulation_does_not_count_steps_from_before_an_active_budget() {
+    let world = World::up().await;
+    let echo = || {
+        let draft = r#"{"steps":[{"id":"say","uses":"core.echo/echo"}]}"#;
+        world
+            .type_in(&["intent", "submit", "Say hello", "--draft", draft, "--watch"])
+            .exits(0);
+    };
+    echo();
+    let bundle = world.write_default_bundle();
+    let rule = r#"@id("once") forbid (principal, action in Action::"run", resource in Skill::"core.echo")
+        unless { context has limits.echoes && context.limits.echoes.count <= 1 };"#;
+    std::fs::write(bundle.join("own.cedar"), rule).unwrap();
+    crate::cli::edit_json(bundle.join("bundle.json"), |it| {
+        it["limits"] = serde_json::json!({ "echoes": { "of": ["core.echo"], "per": "month" } });
+    });
+    let directory = bundle.to_str().unwrap();
+    world.ask(&["policy", "activate", directory]);
+    echo();
+    std::fs::write(bundle.join("own.cedar"), format!("// A comment\n{rule}")).unwrap();
+    let output = crate::agent::eventually(|| {
+        Some(
+            world
+                .type_in(&["--json", "policy", "simulate", directory])
+                .json(),
+        )
+        .filter(|it| it["judged"] == 2)
+    });
+    assert_eq!(output.await["changed"], serde_json::json!([]));
+}

@@ -169,7 +169,7 @@ async fn declared_calls_with_trusted_values_run_and_injected_ones_need_approval(
     task.send("bob@example.com", "report").await.ran();
     task.call("office__set", json!({ "path": "a" }))
         .await
-        .asked("did not declare");
+        .asked("no declared step");
 
     // A trusted tool that repeats its input does not make the value trusted.
     task.read("found", ATTACKER).await;
@@ -223,20 +223,19 @@ async fn only_the_host_adds_a_later_request_and_the_task_keeps_what_it_read() {
         .exits(1)
         .stderr_has("TASK_NOT_FOUND");
 
-    let pending = task
-        .send("bob@example.com", "report")
-        .await
-        .asked("neither in the user's request");
     let later = "Send it to bob@example.com too.";
     assert_eq!(
         [(); 2].map(|()| add_request(later).json()["changed"].take()),
         [true, false]
     );
-    assert_ne!(task.send("bob@example.com", "report").await.ran(), pending);
-    world.wait_until(&pending, "execution.failed").await;
+    task.send("bob@example.com", "report").await.ran();
     task.send(ATTACKER, "report")
         .await
         .asked("`office/get`, call 1");
+    add_request("Why did you write to eve@evil.example?").exits(0);
+    task.send(ATTACKER, "another text")
+        .await
+        .asked("only after the agent had tried to use it");
     task.read("", "carol@example.com").await;
     task.send("carol@example.com", "report")
         .await
@@ -278,6 +277,16 @@ async fn a_call_that_outlives_its_task_reports_why_it_needs_approval() {
     world
         .type_in(&["execution", "explain", id(&held)])
         .stdout_has("the task has ended");
+    let vote = ["execution", "approve", id(&held), "--yes"];
+    world
+        .type_in(&[&vote[..], &["--standing"]].concat())
+        .exits(1)
+        .stderr_has("would cover nothing");
+    world
+        .type_in(&vote)
+        .exits(0)
+        .stdout_has("an approved step still runs");
+    world.wait_until(id(&held), "execution.completed").await;
     world.replays_without_differences();
 }
 

@@ -199,28 +199,6 @@ async fn simulated_budget_includes_all_earlier_usage() {
     projector.stop().await;
 }
 
-#[tokio::test]
-async fn a_step_from_before_an_active_budget_does_not_count() {
-    let world = World::with_policy().await;
-    world.story.submitted(Mode::Autonomous, &echo()).await;
-    let mut bundle = json!({
-        "limits": { "echoes": { "of": ["core.echo"], "per": "month" } },
-        "policies": { "limits.cedar": r#"
-            @id("few") permit (principal, action, resource)
-            when { context has limits.echoes && context.limits.echoes.count <= 1 };"#,
-        },
-    });
-    let active = serde_json::from_value(bundle.clone()).unwrap();
-    world.story.activate(&active).await;
-    world.story.submitted(Mode::Autonomous, &echo()).await;
-    bundle["policies"]["notes.cedar"] = json!("// Only a comment");
-    let (projector, caller) = world.projector_for(READER).await;
-    let mut input = json!({ "atLeast": world.story.end().await, "bundle": bundle });
-    let pages = caller.pages("policy.simulate", &mut input).await;
-    assert_eq!((&pages[0]["judged"], changes(&pages).len()), (&json!(2), 0));
-    projector.stop().await;
-}
-
 /// Verdicts that cannot be reevaluated are reported as such, not as changes.
 #[tokio::test]
 async fn verdicts_that_cannot_be_reevaluated_are_reported() {

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use crate::{
     canonical::Digest,
     facts::Actor,
-    ids::{BlockId, Fingerprint, PrincipalId, StepId, TaskId},
+    ids::{BlockId, ExecutionId, Fingerprint, PrincipalId, StepId, TaskId},
     task::{DataLabel, DeclaredStep, FieldKinds, ResultValues, TaskCall, TaskSummary},
     time::Timestamp,
 };
@@ -104,12 +104,24 @@ payload! {
         /// The standing approval that the call uses.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         standing: Option<BlockId>,
+        /// Identifies the action and its inputs, if the step moves money.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        payment: Option<Fingerprint>,
         #[serde(default, skip_serializing_if = "FieldKinds::is_empty")]
         trusted_outputs: FieldKinds,
         /// The values in the inputs. They do not become trusted if the result repeats them.
         #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
         supplied: BTreeSet<Fingerprint>,
         summary: TaskSummary,
+        recorded_at: Timestamp,
+    }
+
+    /// A step used sensitive values that have no trusted origin. A later message of the user does not make them
+    /// trusted, because it may only ask about the attempt.
+    TaskValuesAttempted {
+        task_id: TaskId,
+        execution_id: ExecutionId,
+        values: BTreeSet<Fingerprint>,
         recorded_at: Timestamp,
     }
 

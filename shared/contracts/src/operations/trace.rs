@@ -173,6 +173,7 @@ impl Stage {
             | EventName::TaskApprovalRevoked
             | EventName::TaskClosed
             | EventName::TaskCallRecorded
+            | EventName::TaskValuesAttempted
             | EventName::TaskResultRecorded
             | EventName::BudgetUpdated
             | EventName::SlotsUpdated

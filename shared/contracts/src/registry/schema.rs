@@ -117,6 +117,7 @@ fn required_by_reference(event: EventName) -> Option<&'static [&'static str]> {
         | EventName::TaskApprovalRevoked
         | EventName::TaskClosed
         | EventName::TaskCallRecorded
+        | EventName::TaskValuesAttempted
         | EventName::TaskResultRecorded
         | EventName::BudgetUpdated
         | EventName::IncidentRaised => return None,

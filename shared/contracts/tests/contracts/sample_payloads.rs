@@ -111,6 +111,7 @@ fn fields(event: EventName) -> Value {
         | EventName::TaskApprovalRevoked
         | EventName::TaskClosed
         | EventName::TaskCallRecorded
+        | EventName::TaskValuesAttempted
         | EventName::TaskResultRecorded => super::sample_tasks::fields(event),
         EventName::SlotsUpdated => json!({
             "limit": { "of": "support.desk", "max": 2 },
@@ -441,6 +442,7 @@ fn plans(event: EventName) -> Value {
                 "inputsDigest": digest(&inputs()),
                 "facts": step_facts(),
                 "counts": ["refundsPerDay"],
+                "excludesStanding": true,
                 "policyVersion": digest(&bundle()),
                 "engineVersion": "cedar-4.14.1",
                 "judgedAt": AT,

@@ -43,9 +43,12 @@ pub fn fields(event: EventName) -> Value {
         EventName::TaskClosed => json!({ "by": ada(), "summary": summary, "closedAt": AT }),
         EventName::TaskCallRecorded => json!({
             "call": call, "stepId": "refund", "key": "2c3d", "labels": ["untrusted"], "mayPlant": true, "declared": 0,
-            "standing": BLOCK, "trustedOutputs": { "/id": "id:refund" }, "supplied": ["4e5f"], "summary": summary,
+            "standing": BLOCK, "payment": "1a2b", "trustedOutputs": { "/id": "id:refund" }, "supplied": ["4e5f"], "summary": summary,
             "recordedAt": AT,
         }),
+        EventName::TaskValuesAttempted => {
+            json!({ "executionId": EXECUTION, "values": ["0e1f"], "recordedAt": AT })
+        }
         _ => json!({
             "call": 1, "values": { "trusted": [{ "exact": "6a7b", "loose": "8c9d" }], "mentioned": ["0e1f"] },
             "recordedAt": AT,

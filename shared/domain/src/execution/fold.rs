@@ -206,6 +206,7 @@ fn apply(known: &mut ExecutionState, recorded: &RecordedEvent) -> FoldResult {
         | Event::TaskApprovalRevoked(_)
         | Event::TaskClosed(_)
         | Event::TaskCallRecorded(_)
+        | Event::TaskValuesAttempted(_)
         | Event::TaskResultRecorded(_)
         | Event::BudgetUpdated(_)
         | Event::SlotsUpdated(_)

@@ -12,16 +12,15 @@ use contracts::{
     facts::{Amount, facts_digest},
     ids::{ActionName, ExecutionId, Fingerprint, Pin, PrincipalId, StepId, TaskId, ValueKind},
     task::{
-        DataLabel, FieldKinds, InputOrigin, Origin, RepeatedCall, ResultValues, StandingApproval,
+        DataLabel, FieldKinds, RepeatedCall, RepeatedOutcome, ResultValues, StandingApproval,
         TaskCall, TaskFacts, TaskRead, TaskSummary,
     },
     time::Timestamp,
 };
+use serde_json::Value;
 
 use super::{Declaration, Task, values};
-use crate::execution::{
-    EffectiveStep, Execution, ExecutionState, StepState, step::VERDICT_VALID_MS,
-};
+use crate::execution::{EffectiveStep, Execution, StepState, step::VERDICT_VALID_MS};
 
 /// The maximum number of standing approvals in a task. A further one replaces the oldest.
 const APPROVALS_MAX: usize = 16;
@@ -46,6 +45,8 @@ pub struct Call {
     pub is_repetition: bool,
     pub repeats: Option<RepeatedCall>,
     pub amount: Option<Amount>,
+    /// See [`payment`]. `None` if the step moves no money.
+    pub payment: Option<Fingerprint>,
     /// What the result may contain.
     pub labels: BTreeSet<DataLabel>,
     /// `None` if the action does not mark its sensitive inputs.
@@ -78,6 +79,17 @@ pub struct Recording {
 pub fn key(step: EffectiveStep<'_>, inputs: Digest) -> Fingerprint {
     let repetitions = step.state.map_or(0, |it| it.unknown_effects);
     Fingerprint::of(facts_digest(&(step.idempotency_key(), repetitions, inputs)))
+}
+
+/// Identifies a payment by its action and inputs, regardless of how its sensitive values are spelled.
+pub fn payment(uses: &str, inputs: &Value, sensitive: &[SensitiveValue]) -> Fingerprint {
+    let mut inputs = inputs.clone();
+    for value in sensitive.iter().filter(|it| it.kind.base() != "links") {
+        if let Some((input, text)) = inputs.pointer_mut(&value.at).zip(value.text.as_ref()) {
+            *input = values::exact(&value.kind, text).to_string().into();
+        }
+    }
+    Fingerprint::of(facts_digest(&(uses, inputs)))
 }
 
 /// Returns whether a person has asked to run a step again although it has, or may have, taken effect. Neither a
@@ -130,7 +142,8 @@ impl Task {
     /// Returns the facts about a step.
     pub fn assess(&self, call: &Call, now: Timestamp) -> TaskFacts {
         let has_ended = self.access.has_ended(now);
-        let may_cover = !has_ended && !call.is_repetition && call.repeats.is_none();
+        let repeats = call.repeats.or_else(|| self.earlier_payment(call));
+        let may_cover = !has_ended && !call.is_repetition && repeats.is_none();
         let mut reads = self.remembered_reads(call, now);
         reads.retain(|it| !(call.is_literal && it.first.execution_id == call.execution_id));
         let origins = call.sensitive.as_ref();
@@ -144,7 +157,7 @@ impl Task {
                 .and_then(|it| it.end_user.clone()),
             reads,
             has_ended,
-            repeats: call.repeats,
+            repeats,
             has_declaration: self.declared.is_some(),
             declared: self.declared_step(call).filter(|_| may_cover),
             origins: origins.map(|values| values.iter().map(|it| self.origin(it)).collect()),
@@ -240,6 +253,7 @@ impl Task {
             may_plant: is_tainted && !call.is_read,
             declared: facts.declared,
             standing: facts.standing.as_ref().map(|it| it.id),
+            payment: call.payment.clone(),
             trusted_outputs: supplied
                 .as_ref()
                 .map(|_| call.trusted_outputs.clone())
@@ -268,6 +282,15 @@ impl Task {
             .filter(is_remembered)
             .cloned()
             .collect()
+    }
+
+    /// Returns the call of another step that made the same payment.
+    fn earlier_payment(&self, call: &Call) -> Option<RepeatedCall> {
+        let (execution_id, step_id) = self.payments.get(call.payment.as_ref()?)?;
+        ((*execution_id, step_id) != (call.execution_id, &call.step_id)).then_some(RepeatedCall {
+            execution_id: *execution_id,
+            outcome: RepeatedOutcome::Paid,
+        })
     }
 
     /// Returns the record that an earlier verdict on the same step stored.
@@ -332,78 +355,6 @@ impl Task {
         }
         approvals
     }
-
-    fn origin(&self, value: &SensitiveValue) -> InputOrigin {
-        let text = value.text.as_deref();
-        let exact = text.map(|it| values::exact(&value.kind, it));
-        let trusted = exact.as_ref().and_then(|it| self.trusted.get(it));
-        let ignored = exact.as_ref().and_then(|it| self.ignored.get(it));
-        let mentioned = text.and_then(|it| self.mentioned.get(&values::loose(it)));
-        let (origin, call) = if text.is_some_and(|it| self.is_requested(&value.kind, it)) {
-            (Origin::Request, None)
-        } else if trusted.is_some() {
-            (Origin::Trusted, trusted)
-        } else {
-            let first = ignored
-                .into_iter()
-                .chain(mentioned)
-                .min_by_key(|it| it.number);
-            (first.map_or(Origin::Unknown, |_| Origin::Untrusted), first)
-        };
-        InputOrigin {
-            input: value.at.clone(),
-            kind: value.kind.clone(),
-            origin,
-            may_be_planted: origin == Origin::Untrusted && call == ignored,
-            call: call.map(|it| TaskCall::clone(it)),
-        }
-    }
-
-    /// Returns whether one of the user's messages contains the value.
-    fn is_requested(&self, kind: &ValueKind, text: &str) -> bool {
-        self.requests()
-            .any(|it| values::is_in_request(it, kind, text))
-    }
-
-    /// Returns whether the user has since named every value of a pending call that had no trusted origin.
-    pub fn confirms(&self, pending: &ExecutionState) -> bool {
-        unconfirmed_values(pending)
-            .is_some_and(|all| all.iter().all(|(kind, text)| self.is_requested(kind, text)))
-    }
-}
-
-/// Returns the values without a trusted origin in a single call that is waiting for its first vote. Returns `None` if
-/// there are none, or if one is only part of an input.
-pub fn unconfirmed_values(pending: &ExecutionState) -> Option<Vec<(&ValueKind, String)>> {
-    let mut steps = pending.effective_steps();
-    let step = steps
-        .next()
-        .filter(|_| steps.next().is_none() && pending.stop.is_none() && !pending.is_finished())?;
-    let state = step
-        .state
-        .filter(|it| it.attempts == 0 && it.corrected.is_none())?;
-    state.block.as_ref().filter(|it| it.votes.is_empty())?;
-    let (origins, inputs) = (
-        step.facts()?.task.as_ref()?.origins.as_ref()?,
-        step.inputs().ok()?,
-    );
-    let values = origins
-        .iter()
-        .filter(|it| !it.origin.is_trusted())
-        .map(|it| {
-            let value = inputs
-                .pointer(&it.input)
-                .filter(|_| it.kind.base() != "links")?;
-            Some((
-                &it.kind,
-                value
-                    .as_str()
-                    .map_or_else(|| value.to_string(), str::to_owned),
-            ))
-        });
-    values
-        .collect::<Option<Vec<_>>>()
-        .filter(|it| !it.is_empty())
 }
 
 /// Returns whether the task must record a step before it starts. An implicit task records only what changes it.

@@ -26,7 +26,9 @@ const REQUESTS_KIB_MAX: usize = 256;
 pub enum Rejection {
     #[error("task `{0}` not found")]
     NotFound(TaskId),
-    #[error("the task has no standing approval `{0}`: it may have expired")]
+    #[error(
+        "the task has no standing approval `{0}`: it may have expired, and `task show` lists the current ones"
+    )]
     ApprovalNotFound(BlockId),
     #[error("the task is {}: open a new one", .0.as_str())]
     Ended(TaskStatus),

@@ -63,6 +63,11 @@ fn normalize(kind: &ValueKind, text: &str) -> String {
     match kind.base() {
         "recipient" => text.to_ascii_lowercase(),
         "account" => text.replace(' ', ""),
+        "path" => text
+            .strip_prefix("./")
+            .filter(|it| it.starts_with(char::is_alphanumeric))
+            .unwrap_or(text)
+            .to_owned(),
         "url" | "links" => {
             let rest = without_scheme(text);
             let (host, path) = rest.split_at(rest.find(['/', '?', '#']).unwrap_or(rest.len()));
@@ -87,7 +92,7 @@ pub fn is_in_request(request: &str, kind: &ValueKind, text: &str) -> bool {
             .split_whitespace()
             .any(|it| normalize(kind, trim(it)) == value),
         "recipient" => contains_whole(&request.to_ascii_lowercase(), &value),
-        "path" => contains_path(request, &value),
+        "path" => contains_path(request, kind, &value),
         "account" => contains_whole(request, &value) || grouped_numbers(request).contains(&value),
         _ => contains_whole(request, &value),
     }
@@ -124,12 +129,13 @@ fn contains_whole(request: &str, value: &str) -> bool {
     })
 }
 
-/// A quoted text counts only as a whole. Outside quotes, an ordinary word is not a path.
-fn contains_path(request: &str, path: &str) -> bool {
-    let is_named = |text: &str| path.contains(['/', '\\', '.']) && contains_whole(text, path);
+/// A quoted text counts only as a whole. Outside quotes, a path is one word that contains a separator or a period.
+fn contains_path(request: &str, kind: &ValueKind, path: &str) -> bool {
+    let is_path = |word: &str| word.contains(['/', '\\', '.']) && normalize(kind, word) == path;
+    let is_named = |text: &str| text.split_whitespace().map(trim).any(is_path);
     let mut rest = request;
     while let Some((before, quoted, after)) = split_quoted(rest) {
-        if quoted == path || is_named(before) {
+        if normalize(kind, quoted) == path || is_named(before) {
             return true;
         }
         rest = after;

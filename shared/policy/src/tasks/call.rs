@@ -14,7 +14,7 @@ use domain::{
     catalogue::Catalogue,
     execution::ExecutionState,
     task::{
-        call::{Call, SensitiveValue, is_repetition},
+        call::{Call, SensitiveValue, is_repetition, payment},
         values,
     },
 };
@@ -66,6 +66,8 @@ impl Scope<'_> {
         let marked: Vec<_> = marked
             .chain(entries(&settings.sensitive_inputs, step))
             .collect();
+        let sensitive = (!marked.is_empty())
+            .then(|| sensitive_values(marked.into_iter().flatten().collect(), inputs));
         Call {
             task_id: self.task_id,
             implicit_lifetime_ms: settings.implicit_lifetime_ms(),
@@ -84,8 +86,15 @@ impl Scope<'_> {
             repeats: self.execution.intent.repeats,
             amount: step.amount.clone(),
             labels,
-            sensitive: (!marked.is_empty())
-                .then(|| sensitive_values(marked.into_iter().flatten().collect(), inputs)),
+            // An implicit task keeps no history, so it cannot compare payments.
+            payment: (step.moves_money() && !self.task_id.is_implicit()).then(|| {
+                payment(
+                    &resource_id(&step.uses.key, &step.action),
+                    inputs,
+                    sensitive.as_deref().unwrap_or_default(),
+                )
+            }),
+            sensitive,
             fields: match inputs.as_object() {
                 Some(fields) => values::field_digests(fields.iter()),
                 None => values::field_digests([(&String::new(), inputs)].into_iter()),

@@ -19,7 +19,7 @@ pub(crate) fn granted(
     let rule = verdict
         .approval
         .as_ref()
-        .filter(|_| verdict.tier < RiskTier::High)?;
+        .filter(|_| verdict.tier < RiskTier::High && !verdict.excludes_standing)?;
     let votes = block.votes.values();
     let requests: Option<Vec<&StandingRequest>> =
         votes.clone().map(|it| it.standing.as_ref()).collect();

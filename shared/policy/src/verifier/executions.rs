@@ -216,16 +216,19 @@ impl EvaluationContext<'_> {
         let Some(scope) = self.task_scope(engine) else {
             return;
         };
+        let mut calls = Vec::new();
         for planned in &plan.steps {
             if let Some(step) = facts.steps.get_mut(&planned.id) {
                 let inputs = binding::resolve_constants(BindingForms::All, &planned.with);
                 let call = scope.call(planned, step, &inputs, None);
                 let recorded = record.and_then(|it| it.facts.steps.get(&planned.id));
                 let task = ledger.assess(&scope, &call, recorded, self.now);
-                ledger.cite(call, &task, None, self.now);
+                ledger.cite(call.clone(), &task, None, self.now);
+                calls.push(call);
                 step.task = Some(task);
             }
         }
+        ledger.record_attempt(&calls, self.now);
     }
 
     fn evaluate_plan(
@@ -468,7 +471,10 @@ impl EvaluationContext<'_> {
                     block.and_then(|it| standing::granted(&call, it, &verdict, self.catalogue));
                 ledger.record(call, (task, recorded), granted, self.now);
             }
-            (Some((call, task)), None) => ledger.cite(call, task, None, self.now),
+            (Some((call, task)), None) => {
+                ledger.record_attempt([&call], self.now);
+                ledger.cite(call, task, None, self.now);
+            }
             (None, _) => {}
         }
         Some((verdict, authorizer))
@@ -543,5 +549,6 @@ fn blocked(reason: String) -> StepVerdict {
         policy_ids: Vec::new(),
         approval: None,
         dynamic: false,
+        excludes_standing: false,
     }
 }

@@ -82,6 +82,15 @@ impl<'a> TaskLedger<'a> {
         }
     }
 
+    /// Records the values without a trusted origin in steps that this verdict does not allow to start.
+    pub fn record_attempt<'c>(
+        &mut self,
+        calls: impl IntoIterator<Item = &'c Call>,
+        now: Timestamp,
+    ) {
+        self.update = self.task.and_then(|it| it.record_attempt(calls, now));
+    }
+
     /// Records a step that is allowed to start, and adds its number to the facts.
     pub fn record(
         &mut self,

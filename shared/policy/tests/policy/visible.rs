@@ -383,7 +383,7 @@ fn file_rules() -> Engine {
 fn every_path_must_pass() {
     let inputs = json!([
         { "path": "a/b.txt" },
-        { "path": "/srv/srv" },
+        { "path": "/srv/work" },
         { "path": "/srv/workshop/x" },
         { "paths": ["a", "../x", "b"] },
         { "source": "a", "destination": "x/.SSH/../.Ssh/id" },
@@ -397,10 +397,10 @@ fn every_path_must_pass() {
         expect![[r#"
             {"path":"a/b.txt"}
               autonomous medium by other-writes-need-a-human, write-in-the-work-directory
-                writes in /srv/srv run automatically
-            {"path":"/srv/srv"}
+                writes in /srv/work run automatically
+            {"path":"/srv/work"}
               autonomous medium by other-writes-need-a-human, write-in-the-work-directory
-                writes in /srv/srv run automatically
+                writes in /srv/work run automatically
             {"path":"/srv/workshop/x"}
               assist medium [1 of grant:execution.approve in 24 h] by other-writes-need-a-human
                 medium-risk and high-risk writes require approval
@@ -671,7 +671,7 @@ fn invalid_settings_are_reported() {
         /visible/based: invalid visible input: `base` applies only to the type `path`
         /visible/empty: invalid visible input: `from` is empty: add an entry such as `"files/write_file": ["/path"]`
         /visible/pointer/from/notes~1add: invalid JSON pointer `path`: use a form such as `/path` or `/edits/*/path`
-        /visible/relative: invalid visible input: `base` must be an absolute path, such as `/srv/srv`
+        /visible/relative: invalid visible input: `base` must be an absolute path, such as `/srv/work`
         /visible/twice: invalid visible input: the name is also declared in `inputs`: remove it there
     "#]].assert_eq(&lines.concat());
 }

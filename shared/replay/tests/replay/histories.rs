@@ -63,6 +63,7 @@ async fn the_histories_contain_every_event_that_has_a_decider() {
         EventName::IncidentResolved,
         EventName::BudgetUpdated,
         EventName::TaskCallRecorded,
+        EventName::TaskValuesAttempted,
         EventName::TaskResultRecorded,
         EventName::SkillRejected,
         EventName::PolicyRefused,

@@ -253,6 +253,7 @@ impl Execution {
             | Event::TaskApprovalRevoked(_)
             | Event::TaskClosed(_)
             | Event::TaskCallRecorded(_)
+            | Event::TaskValuesAttempted(_)
             | Event::TaskResultRecorded(_)
             | Event::BudgetUpdated(_)
             | Event::IncidentRaised(_)

@@ -2133,6 +2133,9 @@ class StepVerdict(TypedDict):
     # Whether the verdict is provisional. The step is re-evaluated before it starts, because its inputs depend on
     # outputs or its policies read the time or a budget.
     dynamic: bool
+    # Whether a standing approval can neither cover the step nor result from its votes, because a deciding policy reads
+    # a budget or an input is unreadable. Set only for steps in a task.
+    excludesStanding: NotRequired[bool]
     # The IDs of the policies that determined the verdict, sorted.
     policyIds: list[str]
     reasons: list[str]
@@ -2843,6 +2846,9 @@ class TaskRecord(TypedDict):
     status: TaskStatus
     taskId: str
 
+# A source of a value that is normally trusted.
+IgnoredSource = Literal["trusted_field", "later_message"]
+
 # The source of a value.
 Origin = Literal["unknown", "request", "trusted", "untrusted"]
 
@@ -2852,11 +2858,11 @@ class InputOrigin(TypedDict):
 
     # The call that first returned the value, if the origin is `trusted` or `untrusted`.
     call: NotRequired[TaskCall]
+    # Why a source that is normally trusted was ignored.
+    ignored: NotRequired[IgnoredSource]
     # A JSON pointer into the step's inputs.
     input: str
     kind: str
-    # Whether the value is from a trusted field that was ignored, because the task could have written the value.
-    mayBePlanted: NotRequired[bool]
     origin: Origin
 
 

@@ -4,6 +4,7 @@ use client::api::Api;
 use contracts::{
     operations::{
         execution::ExecutionRecord,
+        intent::CALLER_CHANNEL,
         task::{GetInput, GetOutput, TaskRecord, TaskStatus},
     },
     registry::OperationName,
@@ -25,8 +26,16 @@ pub async fn fetch(api: &Api, execution: &ExecutionRecord) -> Option<TaskRecord>
     Some(output.task)
 }
 
+pub const fn has_ended(task: &TaskRecord) -> bool {
+    matches!(task.status, TaskStatus::Closed | TaskStatus::Expired)
+}
+
 /// Returns the user's first and latest message, and a warning if the task has ended.
-pub fn request_lines(screen: Screen, task: &TaskRecord) -> Vec<String> {
+pub fn request_lines(
+    screen: Screen,
+    task: &TaskRecord,
+    execution: &ExecutionRecord,
+) -> Vec<String> {
     let latest = task.later_requests.iter().flatten().next_back();
     let requests = task
         .request
@@ -34,12 +43,15 @@ pub fn request_lines(screen: Screen, task: &TaskRecord) -> Vec<String> {
         .chain(latest)
         .filter(|it| !it.is_empty());
     let mut lines: Vec<_> = requests
-        .map(|it| screen.labeled("user", &truncate_text(it, REQUEST_CHARS_MAX)))
+        .map(|it| screen.labeled("prompt", &truncate_text(it, REQUEST_CHARS_MAX)))
         .collect();
-    if matches!(task.status, TaskStatus::Closed | TaskStatus::Expired) {
-        let warning =
-            "warning: the task has ended, so its agent cannot run the call or receive its result";
-        lines.push(screen.waiting(warning));
+    if has_ended(task) {
+        let runs_in_caller = execution.channel_key.as_deref() == Some(CALLER_CHANNEL);
+        lines.push(screen.waiting(if runs_in_caller {
+            "warning: the task has ended, so its agent can no longer run the call"
+        } else {
+            "warning: the task has ended; an approved step still runs, but its agent will not receive the result"
+        }));
     }
     lines
 }

@@ -339,7 +339,11 @@ async fn show_and_confirm(
         shown = find_approval(&listed, ballot).cloned();
         screen.line(&render_ballot(screen, ballot, shown.as_ref()));
         if let Some(task) = task_context::fetch(&session.api, &ballot.record).await {
-            let mut lines = task_context::request_lines(screen, &task);
+            if standing.is_some() && task_context::has_ended(&task) {
+                let message = "the task has ended, so a standing approval would cover nothing: approve only this step";
+                return Err(Failure::Unsuccessful(message.to_owned()));
+            }
+            let mut lines = task_context::request_lines(screen, &task, &ballot.record);
             if verb == "reject" {
                 lines.extend(task_context::standing_warnings(
                     screen,

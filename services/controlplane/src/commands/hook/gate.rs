@@ -222,6 +222,21 @@ impl<'a> Gate<'a> {
         let (action, mut inputs) = tools::to_action(self.program, tool, tool_input, &directories);
         let context = tools::real_path(&self.global.context_file());
         tools::mark_credentials(&mut inputs, &context, &task.project);
+        let digest = value_digest(&inputs);
+        if let Some(call) = self
+            .files
+            .call(id)?
+            .filter(|it| it.expected_again == Some(digest) && tool == "apply_patch")
+        {
+            self.files.save_call(
+                id,
+                &RunningCall {
+                    expected_again: None,
+                    ..call
+                },
+            )?;
+            return Ok(None);
+        }
         let mut input = AuthorizeInput {
             skill_key: SKILL.parse().map_err(anyhow::Error::new)?,
             action: action.parse().map_err(anyhow::Error::new)?,
@@ -255,10 +270,12 @@ impl<'a> Gate<'a> {
                     &RunningCall {
                         execution_id,
                         token: input.token,
+                        expected_again: tools::shell_patch(self.program, tool, tool_input)
+                            .map(|_| digest),
                     },
                 )?;
                 let allowed = output.inputs.unwrap_or_default();
-                if value_digest(&allowed) == value_digest(&inputs) {
+                if value_digest(&allowed) == digest {
                     return Ok(None);
                 }
                 let message = "a hook cannot run a call with corrected inputs";

@@ -53,6 +53,8 @@ pub struct SessionTask {
 pub struct RunningCall {
     pub execution_id: ExecutionId,
     pub token: String,
+    /// The digest of the inputs, if the agent will announce this call a second time under another tool name.
+    pub expected_again: Option<Digest>,
 }
 
 pub struct SessionFiles(PathBuf);

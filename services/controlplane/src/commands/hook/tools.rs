@@ -65,6 +65,14 @@ fn known_action(
     input: &Value,
     directories: &Directories<'_>,
 ) -> Option<(&'static str, Value)> {
+    if let Some(patch) = shell_patch(program, tool, input) {
+        return known_action(
+            program,
+            "apply_patch",
+            &json!({ "command": patch }),
+            directories,
+        );
+    }
     let field = |name: &str| input.get(name)?.as_str();
     let project = directories.project.to_str()?;
     let files = |action, paths: Vec<&str>| {
@@ -110,6 +118,26 @@ fn known_action(
         (Program::ClaudeCode, "WebFetch") => Some(("fetch", json!({ "url": field("url")? }))),
         _ => None,
     }
+}
+
+/// Returns the patch in a shell command of the form `apply_patch <<'EOF'`. Codex passes such a patch to its own tool,
+/// and runs the hook again.
+pub fn shell_patch<'a>(program: Program, tool: &str, input: &'a Value) -> Option<&'a str> {
+    let command = input
+        .get("command")?
+        .as_str()
+        .filter(|_| program == Program::Codex && tool == "Bash")?;
+    let (marker, rest) = command
+        .trim_end()
+        .strip_prefix("apply_patch <<'")?
+        .split_once("'\n")?;
+    let patch = rest.strip_suffix(marker)?.strip_suffix('\n')?;
+    let is_plain = !marker.is_empty()
+        && marker
+            .chars()
+            .all(|it| it.is_ascii_alphanumeric() || it == '_');
+    // An earlier marker would end the document, and the shell would run the remaining lines.
+    (is_plain && patch.lines().all(|line| line != marker)).then_some(patch)
 }
 
 /// Returns the files that a patch changes, or `None` if it contains an unknown instruction.

@@ -228,8 +228,7 @@ async fn neither_a_repetition_nor_an_exceeded_budget_is_covered() {
     });
     world.ask(&["policy", "activate", &directory]);
     let first = task.send(TO, "one").await.asked("many mails");
-    world.ask(&["execution", "approve", &first, "--vary", "body", "--yes"]);
-    world.wait_until(&first, "execution.completed").await;
-    task.send(TO, "two").await.asked("many mails");
+    let vote = world.type_in(&["execution", "approve", &first, "--vary", "body", "--yes"]);
+    vote.exits(1).stderr_has("required by a budget");
     world.replays_without_differences();
 }

@@ -834,7 +834,7 @@ operations! {
             section: Section::Extension,
             own_grant: Some(Grant::TaskCloseOwn),
             errors: &[Code::TaskNotFound],
-            emits: &[EventName::TaskClosed],
+            emits: &[EventName::TaskClosed, EventName::CancelRequested],
             example: || json!({ "taskId": TASK }),
         }
     ScheduleCreate = "controlPlane.schedule.create",

@@ -11,9 +11,8 @@ use contracts::{
         executor::FailureCode,
         intake::{CallerReported, CallerState},
     },
-    facts::Actor,
+    facts::{Actor, StepFacts},
     ids::{ExecutionId, PrincipalId, WorkspaceId},
-    manifest::Effect,
     operations::intent::Join,
     task::{RepeatedCall, RepeatedOutcome},
     time::Timestamp,
@@ -87,9 +86,9 @@ fn is_cancelled_without_effect(known: &ExecutionState) -> bool {
 pub fn repeated_call(known: &ExecutionState, cancelled_by: Option<&Actor>) -> Option<RepeatedCall> {
     let has_paid = known.effective_steps().any(|step| {
         let moves_money = step
-            .planned_facts()
-            .is_some_and(|it| it.effect == Effect::Money)
-            || step.amount().is_some();
+            .facts()
+            .or_else(|| step.planned_facts())
+            .is_some_and(StepFacts::moves_money);
         moves_money && step.state.is_some_and(may_have_taken_effect)
     });
     let is_cancelled = known.stop_with_code(FailureCode::Cancelled).is_some();

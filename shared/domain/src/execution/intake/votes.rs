@@ -132,6 +132,8 @@ pub fn standing_obstacle(known: &ExecutionState, run: &Run, block: &Block) -> Op
     } else if run.mode == Mode::Assist || !has_rule || facts.is_some_and(|it| it.requires_approval)
     {
         Some("this approval is required by the execution's mode or history, not by policy")
+    } else if run.verdict(step).is_some_and(|it| it.excludes_standing) {
+        Some("the approval is required by a budget, or by an input that policy cannot read")
     } else if block.votes.values().any(|it| it.standing.is_none()) {
         Some("another approver has approved only this step")
     } else {

@@ -124,6 +124,7 @@ impl FakeVerifier {
             policy_ids: Vec::new(),
             approval: verdict.approval,
             dynamic,
+            excludes_standing: false,
         }
     }
 

@@ -367,6 +367,7 @@ pub fn sample(name: EventName, world: &World) -> Event {
         | EventName::TaskApprovalRevoked
         | EventName::TaskClosed
         | EventName::TaskCallRecorded
+        | EventName::TaskValuesAttempted
         | EventName::TaskResultRecorded => committed_sample(name),
         EventName::SlotsUpdated => executor::SlotsUpdated {
             limit: ConcurrencyLimit {
