@@ -56,7 +56,7 @@ async fn origins_follow_the_simulated_settings() {
         |it: &mut Value| it["tasks"]["trustedOutputs"]["office/get"]["/text"] = json!("recipient");
     assert_eq!(changes(&office, trust_text), only(&injected, "looser"));
     let personal = changes(&office, |it| {
-        it["labels"] = json!({ "office/get": ["personal"] })
+        it["labels"] = json!({ "office/get": ["personal"] });
     });
     let ids: Vec<_> = personal.iter().map(|(id, _)| id).collect();
     assert!(
@@ -75,7 +75,7 @@ async fn a_bundle_that_adopts_task_rules_sees_the_reads_of_implicit_tasks() {
     let rules = fs::read(directory.join("tasks.cedar")).unwrap();
     fs::remove_file(directory.join("tasks.cedar")).unwrap();
     edit_json(directory.join("bundle.json"), |it| {
-        it["labels"] = json!({ "office/get": ["personal"] })
+        it["labels"] = json!({ "office/get": ["personal"] });
     });
     world.ask(&["policy", "activate", directory.to_str().unwrap()]);
     let credential =
