@@ -63,8 +63,8 @@ pub struct Task {
     attempted: BTreeMap<Fingerprint, usize>,
     /// The number of the user's messages when `attempted` became full. Later ones make no value trusted.
     messages_when_full: Option<usize>,
-    /// The step that first made each payment.
-    payments: BTreeMap<Fingerprint, (ExecutionId, StepId)>,
+    /// The steps that have, or may have, made a payment, by payment and call number.
+    payments: BTreeMap<(Fingerprint, u64), (ExecutionId, StepId)>,
     /// The number of calls that changed something after the task read untrusted content.
     planting_calls: u64,
 }
@@ -113,7 +113,13 @@ impl Task {
             Event::TaskClosed(event) => self.summary = event.summary.clone(),
             Event::TaskCallRecorded(event) => self.add_call(event),
             Event::TaskValuesAttempted(event) => self.add_attempt(&event.values),
-            Event::TaskResultRecorded(event) => self.add_result(event.call, &event.values),
+            Event::TaskResultRecorded(event) => {
+                let call = self.awaited.get(&event.call).filter(|_| event.is_unpaid);
+                if let Some(payment) = call.and_then(|it| it.payment.clone()) {
+                    self.payments.remove(&(payment, event.call));
+                }
+                self.add_result(event.call, &event.values);
+            }
             _ => {}
         }
         self
@@ -161,9 +167,8 @@ impl Task {
         self.summary = event.summary.clone();
         self.planting_calls += u64::from(event.may_plant);
         if let Some(payment) = event.payment.clone() {
-            self.payments
-                .entry(payment)
-                .or_insert_with(|| (event.call.execution_id, event.step_id.clone()));
+            let step = (event.call.execution_id, event.step_id.clone());
+            self.payments.insert((payment, event.call.number), step);
         }
         let declared = self.declared.as_mut().zip(event.declared);
         if let Some(step) = declared.and_then(|(steps, index)| steps.get_mut(index as usize)) {
@@ -210,9 +215,11 @@ impl Task {
     }
 }
 
-/// Returns whether the task needs the values in the call's result.
+/// Returns whether the task needs the call's result.
 pub fn is_awaited(call: &TaskCallRecorded) -> bool {
-    call.labels.contains(&DataLabel::Untrusted) || !call.trusted_outputs.is_empty()
+    call.labels.contains(&DataLabel::Untrusted)
+        || !call.trusted_outputs.is_empty()
+        || call.payment.is_some()
 }
 
 fn remember<'a>(

@@ -41,7 +41,7 @@ pub struct Tasks {
 struct Collected {
     events: Vec<(Place, RecordedEvent)>,
     verdicts: Vec<(Place, TaskCitation)>,
-    /// The values in the trusted fields of each call's output.
+    /// The values in the trusted fields of each completed call's output.
     outputs: BTreeMap<u64, BTreeSet<TrustedValue>>,
 }
 
@@ -68,7 +68,7 @@ impl Tasks {
             && let Some(step) =
                 execution.and_then(|it| it.valid_state()?.effective(&completed.step_id))
             && let Some(facts) = EffectiveStep::facts(step).and_then(|it| it.task.as_ref())
-            && let Some(call) = facts.call.filter(|_| !facts.trusted_outputs.is_empty())
+            && let Some(call) = facts.call.filter(|_| !facts.id.is_implicit())
         {
             let values = values::of_result(&completed.output, &facts.trusted_outputs, false);
             let outputs = &mut self.task(aggregate, facts.id).outputs;
@@ -258,6 +258,9 @@ impl Tasks {
         collected: &Collected,
         result: &TaskResultRecorded,
     ) -> Result<(), Mismatch> {
+        if result.is_unpaid && collected.outputs.contains_key(&result.call) {
+            return Err(mismatch("the task forgets a payment that was completed"));
+        }
         let trusted = &result.values.trusted;
         let is_valid = match collected.outputs.get(&result.call) {
             Some(in_output) => trusted.is_subset(in_output),

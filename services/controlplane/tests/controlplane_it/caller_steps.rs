@@ -410,3 +410,61 @@ async fn a_declared_step_does_not_cover_a_respelled_or_corrected_payment_twice()
     );
     world.replays_without_differences();
 }
+
+#[tokio::test]
+async fn a_payment_without_effect_can_be_repeated_but_only_once() {
+    let world = desk().await;
+    let open = [
+        "task",
+        "open",
+        "Refund DE89370400",
+        "--agent",
+        "desktop-agent",
+        "--step",
+        "desk/pay=9",
+    ];
+    let token = token_of(&world.ask(&open));
+    let ask = |operation, input: &Value| {
+        as_user(
+            &world,
+            "desktop-agent",
+            &token,
+            &["--json", "ask", operation, &input.to_string()],
+        )
+        .json()
+    };
+    let pay = |to: &str, cents: u32| {
+        request(
+            "pay",
+            &json!({ "to": to, "cents": cents, "currency": "EUR" }),
+        )
+    };
+    let fail = |cents, may_have_been_done: bool| {
+        let call = pay("DE89370400", cents);
+        let id = decided(ask("call.authorize", &call), "allowed");
+        ask(
+            "call.report",
+            &json!({ "executionId": id, "token": call["token"], "outcome": "failed", "mayHaveBeenDone": may_have_been_done }),
+        );
+        id
+    };
+    fail(100, true);
+    decided(ask("call.authorize", &pay("DE89 370400", 100)), "pending");
+
+    let failed = fail(200, false);
+    decided(ask("call.authorize", &pay("DE89370400", 200)), "allowed");
+    world.ask(&["execution", "retry", &failed]);
+    world.wait_until(&failed, "execution.step.blocked").await;
+
+    // Another call makes the task forget the failed payment before an operator retries it.
+    let retried = fail(300, false);
+    decided(ask("call.authorize", &pay("DE89370400", 400)), "allowed");
+    world.ask(&["execution", "retry", &retried]);
+    crate::agent::eventually(|| {
+        let execution = world.ask(&["execution", "get", &retried])["execution"].take();
+        (execution["waitingFor"] == json!(["caller"])).then_some(())
+    })
+    .await;
+    decided(ask("call.authorize", &pay("DE89 370400", 300)), "pending");
+    world.replays_without_differences();
+}

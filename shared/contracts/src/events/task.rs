@@ -131,6 +131,9 @@ payload! {
         /// The number of the call.
         call: u64,
         values: ResultValues,
+        /// Whether the call was a payment that certainly had no effect, so that an identical one is not a repetition.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        is_unpaid: bool,
         recorded_at: Timestamp,
     }
 }

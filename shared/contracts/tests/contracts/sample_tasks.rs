@@ -50,7 +50,7 @@ pub fn fields(event: EventName) -> Value {
             json!({ "executionId": EXECUTION, "values": ["0e1f"], "recordedAt": AT })
         }
         _ => json!({
-            "call": 1, "values": { "trusted": [{ "exact": "6a7b", "loose": "8c9d" }], "mentioned": ["0e1f"] },
+            "call": 1, "isUnpaid": true, "values": { "trusted": [{ "exact": "6a7b", "loose": "8c9d" }], "mentioned": ["0e1f"] },
             "recordedAt": AT,
         }),
     };

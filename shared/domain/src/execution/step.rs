@@ -64,7 +64,8 @@ pub struct Step {
     /// The approval rule that applied before the step was corrected, was retried as a compensation, or had its
     /// approval withdrawn. The rule still applies even if policy now requires no approval.
     pub retained_approval: Option<ApprovalRule>,
-    /// Whether the step must be re-evaluated, because an amount in the plan may have changed since its verdict.
+    /// Whether the step must be re-evaluated, because an amount in the plan or its task may have changed since its
+    /// verdict.
     pub needs_verdict: bool,
     /// The effects that the step completed before it was reopened.
     pub earlier_effects: Vec<EarlierEffect>,
@@ -272,6 +273,11 @@ impl Block {
 }
 
 impl Step {
+    /// Returns whether the step is running, has completed, or has an unknown outcome.
+    pub fn may_have_taken_effect(&self) -> bool {
+        self.in_flight() || self.output().is_some() || self.describe_unknown_attempts().is_some()
+    }
+
     /// Returns the value of `tries` after an attempt failed with this code. An attempt that was never sent does not
     /// count toward the retry limit.
     pub(super) fn tries_after(&self, code: &str, unsent: bool) -> u32 {

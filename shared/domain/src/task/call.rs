@@ -190,6 +190,8 @@ impl Task {
                 !call.task_id.is_implicit() || now.since_ms(it.recorded_at) < VERDICT_VALID_MS;
             (&it.labels, it.declared, it.standing) == (&call.labels, facts.declared, standing)
                 && is_current
+                // An operator may retry a payment that the task has forgotten because it failed.
+                && call.payment.as_ref().is_none_or(|it| self.first_payer(it).is_some())
         });
         if let (Some(earlier), None) = (earlier, granted) {
             let number = earlier.call.number;
@@ -284,9 +286,16 @@ impl Task {
             .collect()
     }
 
+    fn first_payer(&self, payment: &Fingerprint) -> Option<&(ExecutionId, StepId)> {
+        let mut calls = self
+            .payments
+            .range((payment.clone(), 0)..=(payment.clone(), u64::MAX));
+        calls.next().map(|(_, step)| step)
+    }
+
     /// Returns the call of another step that made the same payment.
     fn earlier_payment(&self, call: &Call) -> Option<RepeatedCall> {
-        let (execution_id, step_id) = self.payments.get(call.payment.as_ref()?)?;
+        let (execution_id, step_id) = self.first_payer(call.payment.as_ref()?)?;
         ((*execution_id, step_id) != (call.execution_id, &call.step_id)).then_some(RepeatedCall {
             execution_id: *execution_id,
             outcome: RepeatedOutcome::Paid,
@@ -420,6 +429,8 @@ pub fn result_event(
         task_id: call.task_id,
         call: call.call.number,
         values,
+        is_unpaid: call.payment.is_some()
+            && state.is_some_and(|it| !it.may_have_taken_effect() && it.earlier_effects.is_empty()),
         recorded_at: now,
         rules: RULES_VERSION,
     };

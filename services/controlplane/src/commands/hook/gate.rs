@@ -153,8 +153,14 @@ impl<'a> Gate<'a> {
                 {
                     return Err(failure);
                 }
-                Ok(()) | Err(_) => file.remove(),
+                Err(failure) => self
+                    .global
+                    .screen()
+                    .with_notes_to_stderr()
+                    .note("not recorded", &failure.to_string()),
+                Ok(()) => {}
             }
+            file.remove();
         }
         Ok(())
     }

@@ -78,7 +78,7 @@ pub fn is_joinable(known: &ExecutionState, join: Join, now: Timestamp) -> bool {
 fn is_cancelled_without_effect(known: &ExecutionState) -> bool {
     let is_cancelled = known.stop_with_code(FailureCode::Cancelled).is_some();
     let mut steps = known.steps().into_iter().flatten();
-    is_cancelled && !steps.any(|(_, step)| may_have_taken_effect(step))
+    is_cancelled && !steps.any(|(_, step)| step.may_have_taken_effect())
 }
 
 /// Returns the call that an identical request after this execution repeats, if only a vote may allow that again.
@@ -89,7 +89,7 @@ pub fn repeated_call(known: &ExecutionState, cancelled_by: Option<&Actor>) -> Op
             .facts()
             .or_else(|| step.planned_facts())
             .is_some_and(StepFacts::moves_money);
-        moves_money && step.state.is_some_and(may_have_taken_effect)
+        moves_money && step.state.is_some_and(Step::may_have_taken_effect)
     });
     let is_cancelled = known.stop_with_code(FailureCode::Cancelled).is_some();
     let outcome = if has_paid {
@@ -104,17 +104,13 @@ pub fn repeated_call(known: &ExecutionState, cancelled_by: Option<&Actor>) -> Op
     } else {
         // An attempt that expired or was denied changes nothing.
         let mut steps = known.steps().into_iter().flatten();
-        let has_run = steps.any(|(_, step)| may_have_taken_effect(step));
+        let has_run = steps.any(|(_, step)| step.may_have_taken_effect());
         return known.intent.repeats.filter(|_| !has_run);
     };
     Some(RepeatedCall {
         execution_id: known.id,
         outcome,
     })
-}
-
-fn may_have_taken_effect(step: &Step) -> bool {
-    step.in_flight() || step.output().is_some() || step.describe_unknown_attempts().is_some()
 }
 
 /// Rejects anyone but the principal and the task that requested the execution.
