@@ -229,18 +229,7 @@ impl<'a> Gate<'a> {
         let context = tools::real_path(&self.global.context_file());
         tools::mark_credentials(&mut inputs, &context, &task.project);
         let digest = value_digest(&inputs);
-        if let Some(call) = self
-            .files
-            .call(id)?
-            .filter(|it| it.expected_again == Some(digest) && tool == "apply_patch")
-        {
-            self.files.save_call(
-                id,
-                &RunningCall {
-                    expected_again: None,
-                    ..call
-                },
-            )?;
+        if tool == "apply_patch" && self.files.take_handover(digest, id) {
             return Ok(None);
         }
         let mut input = AuthorizeInput {
@@ -271,17 +260,16 @@ impl<'a> Gate<'a> {
         let url = api.console_url(&format!("/executions/{execution_id}"));
         match output.decision {
             CallDecision::Allowed => {
-                self.files.save_call(
-                    id,
-                    &RunningCall {
-                        execution_id,
-                        token: input.token,
-                        expected_again: tools::shell_patch(self.program, tool, tool_input)
-                            .map(|_| digest),
-                    },
-                )?;
+                let call = RunningCall {
+                    execution_id,
+                    token: input.token,
+                };
+                self.files.save_call(id, &call)?;
                 let allowed = output.inputs.unwrap_or_default();
                 if value_digest(&allowed) == digest {
+                    if tools::shell_patch(self.program, tool, tool_input).is_some() {
+                        self.files.save_handover(digest, &call)?;
+                    }
                     return Ok(None);
                 }
                 let message = "a hook cannot run a call with corrected inputs";

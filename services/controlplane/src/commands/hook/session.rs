@@ -15,6 +15,7 @@ use contracts::{
     operations::call::ReportInput,
     task::LIFETIME_MS_MAX,
 };
+use domain::execution::intake::CLAIM_MS;
 use host::clock::{Ambient as _, System};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
@@ -53,8 +54,6 @@ pub struct SessionTask {
 pub struct RunningCall {
     pub execution_id: ExecutionId,
     pub token: String,
-    /// The digest of the inputs, if the agent will announce this call a second time under another tool name.
-    pub expected_again: Option<Digest>,
 }
 
 pub struct SessionFiles(PathBuf);
@@ -94,6 +93,22 @@ impl SessionFiles {
         read(&self.call_file(id))
     }
 
+    /// Saves an allowed call that the agent is about to announce again, with the same inputs and a new ID.
+    pub fn save_handover(&self, inputs: Digest, call: &RunningCall) -> anyhow::Result<()> {
+        self.write(&self.handover_file(inputs), call)
+    }
+
+    /// Moves a recent call from [`Self::save_handover`] to its new ID. Returns whether there was one.
+    pub fn take_handover(&self, inputs: Digest, id: &str) -> bool {
+        let file = self.handover_file(inputs);
+        let is_recent = age(&file).is_some_and(|it| it < Duration::from_millis(CLAIM_MS));
+        is_recent && fs::rename(file, self.call_file(id)).is_ok()
+    }
+
+    fn handover_file(&self, inputs: Digest) -> PathBuf {
+        self.0.join(format!("handover-{inputs}.json"))
+    }
+
     pub fn forget_call(&self, id: &str) -> io::Result<()> {
         fs::remove_file(self.call_file(id))
     }
@@ -131,16 +146,15 @@ impl SessionFiles {
     fn remove_old_sessions(&self) {
         let sessions = self.0.parent().and_then(|root| fs::read_dir(root).ok());
         for session in sessions.into_iter().flatten().flatten() {
-            let age = session
-                .metadata()
-                .and_then(|it| it.modified())
-                .ok()
-                .and_then(|it| it.elapsed().ok());
-            if age > Some(Duration::from_millis(LIFETIME_MS_MAX)) {
+            if age(&session.path()) > Some(Duration::from_millis(LIFETIME_MS_MAX)) {
                 let _ = fs::remove_dir_all(session.path());
             }
         }
     }
+}
+
+fn age(path: &Path) -> Option<Duration> {
+    path.metadata().ok()?.modified().ok()?.elapsed().ok()
 }
 
 fn read<T: DeserializeOwned>(file: &Path) -> anyhow::Result<Option<T>> {
