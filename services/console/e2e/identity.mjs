@@ -154,7 +154,7 @@ export function identitySteps({ base, run, contextFile, newContext, watchErrors,
       await page.getByText('Waiting for an approver until').waitFor();
       await page.getByRole('button', { name: 'Cancel' }).waitFor();
       const links = page.getByRole('navigation', { name: 'Pages' }).getByRole('link');
-      assert.deepEqual(await links.allTextContents(), ['Executions', 'Skills', 'Schedules', 'Log']);
+      assert.deepEqual(await links.allTextContents(), ['Executions', 'Tasks', 'Skills', 'Schedules', 'Log']);
       for (const [name, text] of [
         ['Skills', 'walk.bank'],
         ['Schedules', 'No schedules'],

@@ -8,7 +8,7 @@ const ACCOUNT = 'GB29NWBK60161331926819';
 /** `action` is an installed action that moves money, and whose input `to` is sensitive. */
 export function taskSteps({ base, contextFile, action, openInNewContext, checkPage }) {
   return {
-    async 'follow a task and revoke its standing approval'() {
+    async 'follow a task, and give and revoke a standing approval'() {
       if (!contextFile || !action) return 'no context or payment action';
       const { identities, workspace } = JSON.parse(readFileSync(contextFile, 'utf8'));
       const ask = async (token, operation, input) => {
@@ -39,11 +39,21 @@ export function taskSteps({ base, contextFile, action, openInNewContext, checkPa
       const executionId = await call(action, { to: ACCOUNT, amountMinor: 2450, currency: 'EUR' });
       await page.getByRole('link', { name: 'Awaiting approval' }).waitFor();
       await page.getByText('It first appeared in the result of core.echo/echo, call 1.').waitFor();
-      await ask(identities.approver.token, 'execution.approve', {
-        executionId,
-        stepId: 'call',
-        standing: { uses: 3 },
-      });
+      await page.goto(`${base}/approvals?execution=${executionId}`);
+      await page.getByText('Pay the invoice in my inbox').waitFor();
+      await page.getByRole('button', { name: 'Approve', exact: true }).click();
+      await page.getByLabel('Also approve later calls').check();
+      await page.getByLabel('Number of calls').fill('3');
+      await page.getByLabel('amountMinor may differ').check();
+      assert.equal(await page.getByLabel('to may differ').count(), 0);
+      await checkPage('standing-approval', page);
+      await page.getByRole('button', { name: 'Confirm approval' }).click();
+      await page.getByText('You approved this step.').waitFor();
+      await page.goto(`${base}/tasks?status=open`);
+      await page.getByText('customer-17').waitFor();
+      await checkPage('tasks', page);
+      await page.getByRole('link', { name: 'View calls' }).click();
+      await page.getByText('may differ: amountMinor').waitFor();
       await page.getByText('uses left: 3').waitFor();
       await checkPage('task', page);
       await page.getByRole('button', { name: 'Revoke' }).click();

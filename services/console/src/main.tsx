@@ -15,6 +15,7 @@ import { Schedules } from './pages/schedules';
 import { SignIn } from './pages/sign-in';
 import { Skills } from './pages/skills';
 import { Task } from './pages/task';
+import { Tasks } from './pages/tasks';
 import { ErrorBoundary } from './parts/error-boundary';
 import { EmptyState, ErrorState, useLoad } from './parts/load';
 import { mayOpen, NoAccess, pageAt } from './parts/pages';
@@ -53,11 +54,12 @@ function page(url: URL) {
   const current = pageAt(url.pathname);
   if (current ? !mayOpen(current) : url.pathname === '/') return <NoAccess page={current} />;
   const id = url.pathname.split('/')[2];
-  const task = url.searchParams.get('task');
+  const task = url.searchParams.get('id');
   switch (current?.path.slice(1)) {
     case 'executions':
-      if (id) return <Execution key={id} id={id} />;
-      return task ? <Task key={task} id={task} /> : <Executions />;
+      return id ? <Execution key={id} id={id} /> : <Executions />;
+    case 'tasks':
+      return task ? <Task key={task} id={task} /> : <Tasks />;
     case 'approvals':
       return <Approvals />;
     case 'skills':

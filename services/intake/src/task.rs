@@ -21,7 +21,9 @@ use contracts::{
     },
     problem::{Code, Problem},
     subject::AggregateId,
-    task::{DeclaredStep, LIFETIME_MS_DEFAULT, LIFETIME_MS_MAX, StandingRequest, USES_MAX},
+    task::{
+        DeclaredStep, LIFETIME_MS_DEFAULT, LIFETIME_MS_MAX, StandingRequest, USES_MAX, VARY_MAX,
+    },
     time::Timestamp,
 };
 use domain::{
@@ -41,9 +43,6 @@ use crate::{
     execution::{commit_on_existing, missing_event_error},
     history::History,
 };
-
-/// The maximum number of inputs that a standing approval lets differ.
-const VARY_MAX: usize = 32;
 
 pub(crate) async fn open(call: &Call<'_>, input: OpenInput) -> Result<OpenOutput, Problem> {
     check_request(&input.request)?;

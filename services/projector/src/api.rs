@@ -305,6 +305,7 @@ async fn dispatch_query(
         OperationName::ExecutionGet => respond!(query::execution::get),
         OperationName::ExecutionList => respond!(query::execution::list),
         OperationName::TaskGet => respond!(query::task::get),
+        OperationName::TaskList => respond!(query::task_list::list),
         OperationName::TraceGet => respond!(query::trace::get),
         OperationName::PolicyExplain => respond!(query::policy::explain),
         OperationName::PolicyGet => respond!(query::policy::bundles::get),

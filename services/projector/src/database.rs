@@ -41,10 +41,10 @@ const CHECKPOINT_PAGES: &str = "4096";
 
 /// The version of the projection logic that derives rows from events. Increment it whenever that logic changes.
 /// When a database is opened, rows from a different version are deleted and rebuilt from the log.
-const PROJECTION_VERSION: i64 = 13;
+const PROJECTION_VERSION: i64 = 14;
 
 /// The statements that delete every row whose content depends on [`PROJECTION_VERSION`].
-const CLEAR_STATEMENTS: [&str; 15] = [
+const CLEAR_STATEMENTS: [&str; 16] = [
     "DELETE FROM events",
     "DELETE FROM executions",
     "INSERT INTO texts (texts) VALUES ('delete-all')",
@@ -57,6 +57,7 @@ const CLEAR_STATEMENTS: [&str; 15] = [
     "DELETE FROM policies",
     "DELETE FROM incidents",
     "DELETE FROM schedules",
+    "DELETE FROM tasks",
     "DELETE FROM positions",
     "DELETE FROM subtrees",
     "DELETE FROM projection",
@@ -278,6 +279,11 @@ fn migrations() -> Migrator {
             include_str!("../migrations/0015_reused_names.sql"),
         ),
         migration(16, "tasks", include_str!("../migrations/0016_tasks.sql")),
+        migration(
+            17,
+            "task list",
+            include_str!("../migrations/0017_task_list.sql"),
+        ),
     ])
 }
 

@@ -20,6 +20,7 @@ mod quorum;
 pub mod schedule;
 pub mod skill;
 pub mod task;
+pub mod task_list;
 pub mod trace;
 pub mod workspace;
 

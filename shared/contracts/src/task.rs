@@ -29,6 +29,9 @@ pub const LIFETIME_MS_MAX: u64 = 7 * 24 * HOUR_MS;
 /// The maximum number of uses of a declared step or a standing approval.
 pub const USES_MAX: u32 = 1000;
 
+/// The maximum number of inputs that a standing approval lets differ.
+pub const VARY_MAX: usize = 32;
+
 /// The kinds of values in an action's inputs or output, by JSON pointer. The segment `*` matches every item of a list.
 pub type FieldKinds = BTreeMap<String, ValueKind>;
 
@@ -113,6 +116,9 @@ document! {
         /// Why a source that is normally trusted was ignored.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         ignored: Option<IgnoredSource>,
+        /// Whether the action's input schema lacks the marked input, for example after a rename. The origin is then unknown.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        not_in_schema: bool,
     }
 
     /// An approver's request to also allow later calls of the same action in the same task.
@@ -369,6 +375,10 @@ impl InputOrigin {
             .map(TaskCall::describe)
             .unwrap_or_default();
         match self.origin {
+            _ if self.not_in_schema => format!(
+                "the {noun} cannot be checked: `sensitiveInputs` marks `{}`, which is not an input of the action",
+                self.input
+            ),
             Origin::Request => format!("{value} is in the user's request"),
             Origin::Trusted => format!("{value} is from a trusted field in the result of {call}"),
             _ if self.ignored == Some(IgnoredSource::LaterMessage) => {

@@ -7,15 +7,19 @@
 //! * [`call`]: the facts that a task gives a step, and the event that records the step
 //! * [`requests`]: the decisions on requests to declare, revoke and close
 //! * `origin`: where the value of a sensitive input came from
+//! * [`request_text`]: finds a value in the user's messages
 //! * [`values`]: how values are compared
 //! * [`view`]: the read view
+//! * `words`: splits prose into words and addresses
 
 pub mod access;
 pub mod call;
 mod origin;
+pub mod request_text;
 pub mod requests;
 pub mod values;
 pub mod view;
+mod words;
 
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},

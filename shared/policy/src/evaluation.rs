@@ -301,12 +301,6 @@ fn verdict_from_ruling(
     if step.requires_approval {
         verdict = verdict.max(Verdict::Assist);
     }
-    if verdict != Verdict::Autonomous && step.inputs_known && engine.reads_task(step) {
-        reasons.extend(tasks::context::reasons(step));
-    }
-    if let Some(task) = step.task.as_ref().filter(|_| verdict == Verdict::Assist) {
-        reasons.splice(..0, tasks::context::uncovered_reasons(task));
-    }
     let mut approval = None;
     if verdict == Verdict::Assist {
         match approval_rule(engine, facts, ruling, tier) {
@@ -320,7 +314,12 @@ fn verdict_from_ruling(
     StepVerdict {
         verdict,
         tier,
-        reasons: [policy_reasons(engine, ruling, verdict), reasons].concat(),
+        reasons: tasks::context::with_task_reasons(
+            engine,
+            step,
+            verdict,
+            [policy_reasons(engine, ruling, verdict), reasons].concat(),
+        ),
         policy_ids: ruling
             .definite
             .iter()

@@ -6,6 +6,7 @@
 //!
 //! * [`facts`], [`amount`], [`signals`]: the facts that policies see, derived from a plan, its inputs and its text
 //! * [`overlay`]: the labels and visible inputs that a bundle adds to those of the manifests
+//! * [`input_schema`]: checks pointers against an action's input schema
 //! * [`limits`]: budgets, which are counts and sums over time
 //! * [`tasks`]: what policies see of the other calls of an agent
 //! * [`engine`]: a validated bundle, ready for evaluation
@@ -30,6 +31,7 @@ pub mod evaluation;
 pub mod explain;
 pub mod facts;
 mod flow;
+pub mod input_schema;
 pub mod limits;
 mod load;
 mod nesting;

@@ -3,11 +3,14 @@ import type { InputOrigin, TaskRead } from '../api/types';
 
 const LABELS = { untrusted: 'untrusted content', personal: 'personal data', secret: 'secrets' };
 
+export const taskLink = (id: string) => `/tasks?id=${id}`;
+
 export const describeRead = ({ label, first }: TaskRead) => `read ${LABELS[label]} in call ${first.number}`;
 
-export function describeOrigin({ input, origin, call, ignored }: InputOrigin): string {
+export function describeOrigin({ input, origin, call, ignored, notInSchema }: InputOrigin): string {
   const value = `The value in “${input.slice(1)}”`;
   const result = `the result of ${call?.uses}, call ${call?.number}`;
+  if (notInSchema) return `“${input}” is marked as sensitive, but is not an input of the action.`;
   if (ignored === 'later_message') return `${value} was used by the agent before the user mentioned it.`;
   switch (origin) {
     case 'request':

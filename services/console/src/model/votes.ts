@@ -1,6 +1,6 @@
 /** The user's votes. Each vote is bound to the displayed plan and inputs, and is sent once. */
 import { ApiError, errorMessage, me, post } from '../api/client';
-import type { ApprovalSummary } from '../api/types';
+import type { ApprovalSummary, StandingRequest } from '../api/types';
 
 export type Choice = 'approve' | 'reject';
 
@@ -31,11 +31,16 @@ const CHANGED: Record<string, string> = {
 const sent = new Map<string, Promise<Outcome>>();
 
 /** Sends a vote. A second call for the same block returns the result of the first. */
-export function vote(item: ApprovalSummary, choice: Choice, note: string): Promise<Outcome> {
+export function vote(
+  item: ApprovalSummary,
+  choice: Choice,
+  note: string,
+  standing?: StandingRequest,
+): Promise<Outcome> {
   const { blockId } = item.approval;
   const before = sent.get(blockId);
   if (before) return before;
-  const outcome = send(item, choice, note.trim());
+  const outcome = send(item, choice, note.trim(), standing);
   sent.set(blockId, outcome);
   outcome.then(({ kind }) => {
     // After an error the user may retry, for example with a different note or after signing in.
@@ -44,7 +49,12 @@ export function vote(item: ApprovalSummary, choice: Choice, note: string): Promi
   return outcome;
 }
 
-async function send(item: ApprovalSummary, choice: Choice, note: string): Promise<Outcome> {
+async function send(
+  item: ApprovalSummary,
+  choice: Choice,
+  note: string,
+  standing?: StandingRequest,
+): Promise<Outcome> {
   const { executionId, stepId, approval } = item;
   const by = me.value?.id;
   const seen = {
@@ -55,7 +65,7 @@ async function send(item: ApprovalSummary, choice: Choice, note: string): Promis
   };
   const body =
     choice === 'approve'
-      ? { ...seen, approvedBy: by, ...(note ? { note } : {}) }
+      ? { ...seen, approvedBy: by, ...(note ? { note } : {}), ...(standing ? { standing } : {}) }
       : { ...seen, rejectedBy: by, reason: note };
   try {
     await post(`/v1/executions/${executionId}/${choice}`, body);

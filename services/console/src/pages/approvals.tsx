@@ -18,7 +18,7 @@ const PAGE_MAX = 500;
 
 /** The events that open or close an approval, or change its details. */
 const DECIDING =
-  /\.execution\.(?:step\.(?:blocked|corrected)|approved|rejected|vote\.lapsed|commented|caller\.reported|cancel\.requested|stopping|failed)$/;
+  /\.execution\.(?:step\.(?:blocked|corrected)|approved|rejected|vote\.lapsed|commented|caller\.reported|cancel\.requested|stopping|failed)$|\.task\.(?:continued|closed)$/;
 
 export function Approvals() {
   const url = useLocation();

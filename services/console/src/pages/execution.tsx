@@ -5,6 +5,7 @@ import { inWorkspace } from '../api/workspace';
 import { type HistoryEvent, hasEnded, type State, stateAt, stateOfRecord } from '../model/history';
 import { describeEvent, sentence, stateLabel } from '../model/labels';
 import { withRecord } from '../model/record';
+import { taskLink } from '../model/task';
 import { clock } from '../model/time';
 import { Comments } from '../parts/comments';
 import { UnfinishedCompensations } from '../parts/compensations';
@@ -111,7 +112,7 @@ export function Execution({ id }: { id: string }) {
           )}
           {record.value?.taskId && (
             <span>
-              part of a <a href={`/executions?task=${record.value.taskId}`}>task</a>
+              part of a <a href={taskLink(record.value.taskId)}>task</a>
             </span>
           )}
           {latest.scheduleId && (

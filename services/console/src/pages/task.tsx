@@ -46,7 +46,7 @@ function Summary({ task }: { task: TaskRecord }) {
   return (
     <div class="case">
       <p class="crumbs">
-        <a href="/executions">Executions</a>
+        <a href="/tasks">Tasks</a>
         <code title="Task ID">{task.taskId}</code>
       </p>
       <h1>{task.request ? <UntrustedText text={task.request} length={280} /> : 'Task'}</h1>

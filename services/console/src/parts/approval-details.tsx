@@ -1,6 +1,7 @@
 import type { ComponentChildren } from 'preact';
 import type { ApprovalSummary } from '../api/types';
 import { stepLink } from '../model/approval';
+import { ApprovalTask } from './approval-task';
 import { Changes, EarlierEffects, SimilarRequests } from './approval-warnings';
 import { CommentList } from './comments';
 import { Disconnected } from './disconnected';
@@ -37,9 +38,10 @@ export function ApprovalDetails({ item, children }: Props) {
         <section class="request-why">
           <h3>Why approval is required</h3>
           <Reasons text={approval.reason} />
+          <ApprovalTask item={item} />
           {item.text && (
             <>
-              <h3>Request</h3>
+              <h3>{item.task ? 'Agent’s request' : 'Request'}</h3>
               <blockquote>
                 <UntrustedText text={item.text} length={400} />
               </blockquote>

@@ -22,6 +22,7 @@ export const PAGES: NavItem[] = [
     icon: 'M3 5h14M3 10h14M3 15h9',
   },
   { path: '/approvals', name: 'Approvals', grant: 'execution.read', icon: 'M4 10.5l4 4l8-9' },
+  { path: '/tasks', name: 'Tasks', grant: 'execution.read', acceptsOwn: true, icon: '', isSecondary: true },
   {
     path: '/skills',
     name: 'Skills',

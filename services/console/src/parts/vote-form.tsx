@@ -1,8 +1,9 @@
 import type { ComponentChildren } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { me } from '../api/client';
-import type { ApprovalSummary } from '../api/types';
+import type { ApprovalSummary, StandingRequest } from '../api/types';
 import { type Choice, type Outcome, vote } from '../model/votes';
+import { StandingTerms } from './standing-terms';
 
 /** Keeps a draft note across a sign-in or a page reload. */
 function useNote(id: string): [string, (text: string) => void] {
@@ -32,10 +33,15 @@ export function VoteForm({ item, canApprove, onOutcome, refresh, children }: Pro
   const id = item.approval.blockId;
   const [note, setNote] = useNote(id);
   const [choice, setChoice] = useState<Choice>();
+  const [terms, setTerms] = useState<StandingRequest>();
   const [failure, setFailure] = useState('');
   const [isBusy, setBusy] = useState(false);
   const field = useRef<HTMLInputElement>(null);
   useEffect(() => field.current?.focus(), [choice]);
+  const back = () => {
+    setChoice(undefined);
+    setTerms(undefined);
+  };
   if (!choice) {
     return (
       <div class="vote-form">
@@ -56,7 +62,7 @@ export function VoteForm({ item, canApprove, onOutcome, refresh, children }: Pro
     if (isBusy) return;
     setBusy(true);
     setFailure('');
-    const outcome = await vote(item, choice, note);
+    const outcome = await vote(item, choice, note, item.standing ? terms : undefined);
     setBusy(false);
     if (outcome.kind === 'refused') {
       setFailure(outcome.message);
@@ -68,11 +74,10 @@ export function VoteForm({ item, canApprove, onOutcome, refresh, children }: Pro
   };
   const isApproval = choice === 'approve';
   return (
-    <form
-      class="vote-form"
-      onSubmit={send}
-      onKeyDown={(event) => event.key === 'Escape' && setChoice(undefined)}
-    >
+    <form class="vote-form" onSubmit={send} onKeyDown={(event) => event.key === 'Escape' && back()}>
+      {isApproval && item.standing && (
+        <StandingTerms inputs={item.standing.vary} terms={terms} onChange={setTerms} />
+      )}
       <input
         ref={field}
         value={note}
@@ -85,7 +90,7 @@ export function VoteForm({ item, canApprove, onOutcome, refresh, children }: Pro
       <button type="submit" class={choice} disabled={isBusy || (!isApproval && !note.trim())}>
         {isBusy ? 'Submitting…' : isApproval ? 'Confirm approval' : 'Reject and stop run'}
       </button>
-      <button type="button" class="plain" onClick={() => setChoice(undefined)}>
+      <button type="button" class="plain" onClick={back}>
         Back
       </button>
       {failure && <p role="alert">{failure}</p>}

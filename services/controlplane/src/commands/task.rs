@@ -1,5 +1,6 @@
-//! `task open|continue|subtask|declare|show|revoke|close`: the tasks that group an agent's calls.
+//! `task open|continue|subtask|declare|list|show|revoke|close`: the tasks that group an agent's calls.
 
+mod list;
 mod timeline;
 
 use client::{api::Api, failure::Failure};
@@ -11,6 +12,7 @@ use contracts::{
     },
     registry::OperationName,
     task::DeclaredStep,
+    wording::count,
 };
 use serde::Serialize;
 use terminal::{
@@ -18,6 +20,7 @@ use terminal::{
     session::{GlobalArgs, Session},
 };
 
+use super::execution::list::{Filter, fetch_page};
 use crate::arguments::parse_duration_ms;
 
 #[derive(Debug, clap::Subcommand)]
@@ -68,10 +71,12 @@ pub enum Command {
         #[arg(value_name = "ACTION[=N]", value_parser = parse_step, required = true)]
         steps: Vec<DeclaredStep>,
     },
+    /// List the tasks that hosts have opened, newest first
+    List(list::Args),
     /// Show a task's request, standing approvals and calls
     #[command(alias = "get")]
     Show {
-        /// Task ID, as shown by `execution get`
+        /// Task ID, as shown by `task list` or `execution get`
         #[arg(required_unless_present = "of")]
         task: Option<TaskId>,
         /// Show the implicit task of this user or agent
@@ -148,6 +153,7 @@ pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
             };
             change(&session, OperationName::TaskDeclare, &input, "declared").await
         }
+        Command::List(args) => list::run(args, &session).await,
         Command::Show { task, of, limit } => {
             let input = GetInput {
                 task_id: task,
@@ -173,20 +179,7 @@ pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
             )
             .await
         }
-        Command::Close { task } => {
-            let verb = if task.is_implicit() {
-                "reset"
-            } else {
-                "closed"
-            };
-            change(
-                &session,
-                OperationName::TaskClose,
-                &CloseInput { task_id: task },
-                verb,
-            )
-            .await
-        }
+        Command::Close { task } => close(&session, task).await,
     }
 }
 
@@ -198,7 +191,7 @@ impl Command {
             | Self::Continue { .. }
             | Self::Subtask { .. }
             | Self::Declare { .. } => local::up::identities::AGENT_HOST,
-            Self::Show { .. } | Self::Revoke { .. } | Self::Close { .. } => "admin",
+            Self::List(_) | Self::Show { .. } | Self::Revoke { .. } | Self::Close { .. } => "admin",
         }
     }
 }
@@ -229,8 +222,42 @@ async fn change(
     input: &impl Serialize,
     verb: &str,
 ) -> Result<(), Failure> {
-    let output: ChangeOutput = session.api.call(operation, input).await?;
-    session.screen.print_result(&output, || {
+    print_change(session, &session.api.call(operation, input).await?, verb);
+    Ok(())
+}
+
+/// Closes a task, and reports the executions that outlive it.
+async fn close(session: &Session, task: TaskId) -> Result<(), Failure> {
+    let Session { api, screen, .. } = session;
+    let output: ChangeOutput = api
+        .call(OperationName::TaskClose, &CloseInput { task_id: task })
+        .await?;
+    print_change(
+        session,
+        &output,
+        if task.is_implicit() {
+            "reset"
+        } else {
+            "closed"
+        },
+    );
+    let mut unfinished = Filter::unfinished_in(task).input(1);
+    unfinished.at_least = output.position;
+    if !screen.is_json()
+        && let Ok(page) = fetch_page(api, &unfinished).await
+        && page.total > 0
+    {
+        screen.line(&screen.waiting(&format!(
+            "the task still has {}: to cancel, run `{} execution cancel --task {task}`",
+            count(page.total, "unfinished execution"),
+            session.command_prefix
+        )));
+    }
+    Ok(())
+}
+
+fn print_change(session: &Session, output: &ChangeOutput, verb: &str) {
+    session.screen.print_result(output, || {
         let already = if output.changed { "" } else { "already " };
         format!(
             "{} task {}",
@@ -238,7 +265,6 @@ async fn change(
             output.task_id
         )
     });
-    Ok(())
 }
 
 fn parse_step(text: &str) -> Result<DeclaredStep, String> {

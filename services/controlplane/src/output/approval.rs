@@ -22,6 +22,7 @@ pub fn render_context(screen: Screen, item: &ApprovalSummary, now: Timestamp) ->
         .map(|amount| screen.labeled("amount", &amount))
         .into_iter()
         .collect();
+    lines.extend(task_lines(screen, item));
     for change in item.changes.iter().flatten() {
         let reason = change
             .reason
@@ -101,13 +102,37 @@ pub fn render_context(screen: Screen, item: &ApprovalSummary, now: Timestamp) ->
     lines
 }
 
+/// Formats the step's task, with the user's first and latest message.
+fn task_lines(screen: Screen, item: &ApprovalSummary) -> Vec<String> {
+    let (id, task) = (item.task_id.map(|it| it.to_string()), item.task.as_ref());
+    let lines = [
+        ("task", id.as_ref()),
+        ("end user", task.and_then(|it| it.end_user.as_ref())),
+        ("prompt", task.and_then(|it| it.request.as_ref())),
+        (
+            "last prompt",
+            task.and_then(|it| it.latest_request.as_ref()),
+        ),
+    ];
+    lines
+        .into_iter()
+        .filter_map(|(topic, text)| Some(screen.labeled(topic, text.filter(|it| !it.is_empty())?)))
+        .collect()
+}
+
 fn warnings(item: &ApprovalSummary) -> impl Iterator<Item = &'static str> {
     let revoked = if item.actor_via.is_some() {
         "the requester, or the principal that acted on their behalf, has been revoked"
     } else {
         "the requester has been revoked"
     };
+    let ended = if item.runs_in_caller == Some(true) {
+        "the task has ended, so its agent can no longer run the call"
+    } else {
+        "the task has ended; an approved step still runs, but its agent will not receive the result"
+    };
     let warnings = [
+        (item.task.as_ref().map(|it| it.status.has_ended()), ended),
         (item.requester_revoked, revoked),
         (
             item.held,

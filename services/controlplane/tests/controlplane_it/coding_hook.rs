@@ -40,9 +40,10 @@ impl Agent {
     /// Runs the command in the settings as the agent would, and returns its exit code and output.
     fn send(&self, name: &str, mut event: Value) -> (i32, String) {
         event["hook_event_name"] = json!(name);
-        event["session_id"] = json!("../a session");
+        let fields = event.as_object_mut().unwrap();
+        fields.entry("session_id").or_insert(json!("../a session"));
+        fields.entry("cwd").or_insert(json!(self.project));
         event["transcript_path"] = json!("transcript.jsonl");
-        event["cwd"] = json!(self.project);
         let command = self.settings["hooks"][name][0]["hooks"][0]["command"]
             .as_str()
             .unwrap();
@@ -104,6 +105,11 @@ async fn the_shipped_policy_sorts_common_calls() {
     for ((tool, input), expected) in [
         (shell("git status && grep -n main src/a.rs | wc -l"), "ran"),
         (shell("git diff HEAD~1"), "ran"),
+        (shell("sed -n '1,200p' a.rs | sed -n 5,9p"), "ran"),
+        (shell("sed -n '1,2p ;w b' a.rs"), "not run yet"),
+        (shell("sed -n 1,2p -i a.rs"), "not run yet"),
+        (shell("sed -n 1,2p ../a.rs"), "not run yet"),
+        (file("Write", "sub/HEAD"), "run commands"),
         (shell("cat ~/notes"), "not run yet"),
         (shell("cat <~/notes"), "not run yet"),
         (shell(&format!("cat {context}")), "data directory"),
@@ -238,4 +244,21 @@ async fn later_prompts_are_trusted_and_a_lost_report_is_sent_again() {
         .wait_until(id.as_str().unwrap(), "execution.completed")
         .await;
     agent.world.replays_without_differences();
+}
+
+#[tokio::test]
+async fn the_project_is_the_directory_of_the_first_prompt_even_during_an_outage() {
+    let agent = Agent::start("Fix the bug").await;
+    let (context, moved) = (
+        agent.world.path("context.json"),
+        agent.world.scratch("moved"),
+    );
+    fs::rename(&context, &moved).unwrap();
+    let prompt = json!({ "session_id": "2", "prompt": "Fix another bug" });
+    assert_eq!(agent.send("UserPromptSubmit", prompt).0, 1);
+    fs::rename(&moved, &context).unwrap();
+    let call = json!({
+        "session_id": "2", "cwd": "/", "tool_use_id": "1", "tool_name": "Bash", "tool_input": { "command": "ls" },
+    });
+    assert_contains(&agent.send("PreToolUse", call).1, "outside the directory");
 }

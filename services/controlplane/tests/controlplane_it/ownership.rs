@@ -162,6 +162,7 @@ async fn an_agent_reaches_only_its_own_work() {
             Op::ExecutionList,
             Op::ScheduleList,
             Op::TaskGet,
+            Op::TaskList,
             Op::TaskClose,
         ]
         .contains(it)

@@ -225,6 +225,13 @@ pub fn refused(shown: &Shown, operation: OperationName) -> (Request, Code) {
             Request::of("agent-host", json!({ "taskId": NOBODY })),
             Code::TaskNotFound,
         ),
+        OperationName::TaskList => {
+            let request = Request::of("admin", json!({ "limit": 100_000 }));
+            (
+                request.typed(&["task", "list", "--limit", "100000"]),
+                Code::InvalidInput,
+            )
+        }
         OperationName::TaskContinue => {
             let input = json!({ "taskId": NOBODY, "request": "Say more" });
             (Request::of("agent-host", input), Code::TaskNotFound)

@@ -331,7 +331,7 @@ fn role(operation: Op) -> &'static str {
 
 /// Operations that create an object or do not refer to an existing one. They cannot be tried on objects of the
 /// other workspace.
-pub const NAMES_NOTHING: [Op; 33] = [
+pub const NAMES_NOTHING: [Op; 34] = [
     Op::TaskOpen,
     Op::TaskContinue,
     Op::TaskSubtaskOpen,
@@ -362,6 +362,7 @@ pub const NAMES_NOTHING: [Op; 33] = [
     Op::ScheduleCreate,
     Op::ScheduleDisable,
     Op::ScheduleList,
+    Op::TaskList,
     Op::EventList,
     Op::EvidenceCheckpoint,
     Op::HealthGet,

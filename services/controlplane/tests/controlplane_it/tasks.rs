@@ -1,5 +1,9 @@
 //! Tasks through `/mcp`: an honest agent, and a hijacked one that adapts.
 
+#[path = "tasks/lists.rs"]
+mod lists;
+#[path = "tasks/marks.rs"]
+mod marks;
 #[path = "tasks/simulate.rs"]
 mod simulate;
 #[path = "tasks/standing.rs"]

@@ -324,6 +324,9 @@ pub async fn valid(
             "show",
             &shown.task,
         ]),
+        OperationName::TaskList => {
+            Request::of("admin", json!({ "limit": 20 })).typed(&["task", "list"])
+        }
         OperationName::TaskApprovalRevoke => {
             let input = stage.standing_approval().await;
             let ids = ["taskId", "approvalId"].map(|it| input[it].as_str().unwrap());

@@ -7,6 +7,7 @@
 //! * [`evidence`]: the streams' Merkle roots and proofs
 //! * [`schedules`]: schedules and their last runs
 //! * [`stored`]: ranges of a stream, exactly as stored
+//! * [`tasks`]: the tasks that hosts have opened
 //! * [`traces`]: part of an execution's history
 //! * [`verdicts`]: the recorded verdicts and facts of many executions
 
@@ -32,6 +33,7 @@ pub mod incidents;
 pub mod principals;
 pub mod schedules;
 pub mod stored;
+pub mod tasks;
 pub mod traces;
 pub mod verdicts;
 
@@ -121,6 +123,21 @@ fn build_requester(
         name_since: name_since.map(super::write::unsigned),
         task: task.map(|id| TaskScope { id, subtask: None }),
     }))
+}
+
+/// Restricts a query to the rows that `owner` owns, as defined by [`Actor::owns`].
+fn push_owner(query: &mut QueryBuilder<Sqlite>, owner: &Actor, task_column: &str) {
+    query.push(" AND ").push_bind(owner.id.as_str());
+    query.push(" IN (actor, via)");
+    if let Some(since) = owner.name_since {
+        query
+            .push(" AND name_since >= ")
+            .push_bind(super::write::signed(since));
+    }
+    if let Some(task) = owner.task {
+        query.push(" AND ").push(task_column).push(" = ");
+        query.push_bind(task.id.to_string());
+    }
 }
 
 fn parse_optional<T: DeserializeOwned>(text: Option<String>) -> Result<Option<T>, ReadError> {

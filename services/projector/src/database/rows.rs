@@ -11,7 +11,7 @@ use contracts::{
     facts::{Actor, Amount},
     ids::{ActionName, Pin, PrincipalId, SkillKey, SkillVersion, StepId, WorkspaceId},
     operations::{
-        approval::{EarlierEffect, InputChange},
+        approval::{EarlierEffect, InputChange, StandingOptions},
         execution::{Comment, ExecutionRecord, OpenApproval},
         policy::BundleState,
         skill::SkillStatus,
@@ -23,7 +23,7 @@ use contracts::{
     time::Timestamp,
 };
 use domain::{
-    execution::{Block, ExecutionState},
+    execution::{Block, ExecutionState, intake::standing_options},
     record::{self, review::Review},
     schedule::Schedule,
     skill::{self, Skill},
@@ -149,6 +149,8 @@ pub struct VoteSubject {
     pub comments: Vec<Comment>,
     pub comment_count: u32,
     pub excluded: Option<BTreeSet<PrincipalId>>,
+    pub runs_in_caller: bool,
+    pub standing: Option<StandingOptions>,
 }
 
 impl VoteSubject {
@@ -159,6 +161,8 @@ impl VoteSubject {
             uses: review.step.uses.clone(),
             action: review.step.action.clone(),
             amount: review.amount.cloned(),
+            runs_in_caller: review.step.runs_in_caller,
+            standing: standing_options(state, block),
             changes: review.changes,
             earlier_effects: review.earlier_effects,
             comments: review.comments,

@@ -32,6 +32,7 @@ use super::{
 mod execution;
 mod incident;
 mod schedule;
+mod task;
 
 /// The allowed row counts of a multi-row statement. There are only a few, so that prepared statements are reused.
 /// Large counts reduce the number of round trips to SQLite's thread.

@@ -129,10 +129,8 @@ impl<'e> Batch<'_, 'e> {
                 self.others.insert(aggregate.clone());
             }
             AggregateKind::Incident => self.reported.push(recorded),
-            AggregateKind::Budget
-            | AggregateKind::Task
-            | AggregateKind::Hold
-            | AggregateKind::Principal => {}
+            AggregateKind::Task => self.write.task(recorded).await?,
+            AggregateKind::Budget | AggregateKind::Hold | AggregateKind::Principal => {}
         }
         let version = recorded.version();
         let is_duplicate = !self.versions.insert((aggregate.clone(), version))

@@ -82,12 +82,24 @@ fn redact_for_caller(
     let PendingApproval {
         mut summary,
         requester,
+        task,
     } = item;
+    summary.task = task.map(|it| super::task_list::redact(access, target, it));
+    if summary
+        .task
+        .as_ref()
+        .is_some_and(|it| it.status.has_ended())
+    {
+        summary.standing = None;
+    }
     if access.allows(requester.as_ref()) {
         access.note_read(requester.as_ref(), target);
     } else {
         summary.inputs = None;
         summary.inputs_are_cut = None;
+        if let Some(options) = &mut summary.standing {
+            options.vary.clear();
+        }
         for change in summary.changes.iter_mut().flatten() {
             (change.fields, change.has_more_fields) = (None, None);
         }

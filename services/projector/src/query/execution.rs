@@ -166,7 +166,7 @@ fn build_filter(principal: &Principal, input: ListInput) -> ExecutionFilter {
         owner: ownership::limit(principal, OperationName::ExecutionList).cloned(),
         channel: input.channel_key,
         schedule: input.schedule_id,
-        task: None,
+        task: input.task_id,
         text: input.text,
         created: TimeRange {
             from: input.created_from,

@@ -103,7 +103,9 @@ async fn work(
     let (reader, now, principals) = (&api.reader, api.host.now(), api.authenticator.principals());
     let approvers = Approvers::of(workspace, directory, principals);
     let (votes, mut quorums) = (votes(api, workspace, &owner.id).await?, Steps::default());
-    let visit = |PendingApproval { summary, requester }| {
+    let visit = |PendingApproval {
+                     summary, requester, ..
+                 }| {
         let approval = &summary.approval;
         let mut barred: Vec<_> = requester.iter().flat_map(Actor::names).collect();
         let is_reachable = approvers.can_reach(approval, &barred, now);

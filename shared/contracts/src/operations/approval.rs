@@ -6,9 +6,10 @@ use serde_json::Value;
 
 use super::bounds::LIMIT_MAX;
 use super::execution::{Comment, OpenApproval};
+use super::task::TaskOverview;
 use crate::{
     facts::Amount,
-    ids::{ActionName, ExecutionId, Pin, PrincipalId, StepId},
+    ids::{ActionName, ExecutionId, Pin, PrincipalId, StepId, TaskId},
     plan::RiskTier,
     position::Positions,
     time::Timestamp,
@@ -92,6 +93,20 @@ message! {
         comments: Vec<Comment>,
         /// The total number of comments on the execution.
         comment_count: u32,
+        /// The execution's task, which may be implicit.
+        task_id: TaskId,
+        /// The execution's task, if a host opened it.
+        task: TaskOverview,
+        /// True if the step runs in the requester's own process. It cannot run after its task has ended.
+        runs_in_caller: bool,
+        /// Present if a vote on the step can create a standing approval.
+        standing: StandingOptions,
+    }
+
+    /// The terms that an approver can choose for a standing approval.
+    output StandingOptions {
+        /// Up to 32 top-level inputs that can be named in `vary`. Empty if the caller cannot read `inputs`.
+        vary: Vec<String>,
     }
 
     /// A correction of a step's inputs, or an output supplied by a principal instead of a worker.

@@ -19,7 +19,7 @@ use crate::{
     events::intake::{CallerState, Resolution},
     ids::{
         BlockId, ExecutionId, PlanId, PrincipalId, RunId, ScheduleId, SignalName, SkillKey, StepId,
-        WorkspaceId,
+        TaskId, WorkspaceId,
     },
     plan::{Mode, RiskTier, Status, Verdict},
     position::Positions,
@@ -401,6 +401,8 @@ message! {
         channel_key: String,
         /// Filters by the schedule that submitted the execution.
         schedule_id: ScheduleId,
+        /// Filters by task, which may be implicit.
+        task_id: TaskId,
         waiting_for: Several<WaitingFor>,
         /// Filters by execution mode. Use `observe` for executions that were evaluated but not run.
         mode: Several<Mode>,

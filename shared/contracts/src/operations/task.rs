@@ -128,6 +128,50 @@ message! {
         position: Positions,
     }
 
+    /// `controlPlane.task.list`: Lists the tasks that hosts have opened, newest first. Implicit tasks are not listed.
+    input ListInput {
+    }, optional {
+        status: TaskStatus,
+        agent_id: PrincipalId,
+        /// Filters by end user. Matches only tasks whose personal data the caller can read.
+        #[schemars(extend("x-pii" = true))]
+        end_user: String,
+        #[schemars(extend("minimum" = 1, "maximum" = LIMIT_MAX))]
+        limit: u32,
+        /// The `nextCursor` from the previous response. Use the same filters.
+        cursor: String,
+        /// The minimum log position that the response must reflect.
+        at_least: Positions,
+    }
+
+    output ListOutput {
+        items: Vec<TaskOverview>,
+        /// The total number of matching tasks, regardless of `limit`.
+        total: u64,
+    }, optional {
+        /// The cursor for the next page. Omitted on the last page.
+        next_cursor: String,
+        position: Positions,
+    }
+
+    /// A task in a list. Fields with personal data require the same access as in `controlPlane.task.get`.
+    output TaskOverview {
+        task_id: TaskId,
+        status: TaskStatus,
+        host_id: PrincipalId,
+        agent_id: PrincipalId,
+        opened_at: Timestamp,
+    }, optional {
+        /// The first 500 characters of the user's first message.
+        #[schemars(extend("x-pii" = true))]
+        request: String,
+        /// The first 500 characters of the user's latest message, if there are several.
+        #[schemars(extend("x-pii" = true))]
+        latest_request: String,
+        #[schemars(extend("x-pii" = true))]
+        end_user: String,
+    }
+
     /// The state of a task. Fields with personal data are returned only to the host, the agent, and callers with both
     /// `trace.read` and `trace.payloads`.
     output TaskRecord {
@@ -203,7 +247,17 @@ pub enum TaskStatus {
     Implicit,
 }
 
+impl TaskOverview {
+    pub fn remove_personal_data(&mut self) {
+        (self.request, self.latest_request, self.end_user) = (None, None, None);
+    }
+}
+
 impl TaskStatus {
+    pub const fn has_ended(self) -> bool {
+        matches!(self, Self::Closed | Self::Expired)
+    }
+
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Open => "open",

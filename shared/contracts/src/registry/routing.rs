@@ -12,7 +12,7 @@ pub const PREFIX: &str = "/v1/";
 
 /// The pages of the web console. The projector serves the same document for each, and its script renders the page
 /// for the path.
-pub const PAGES: [&str; 11] = [
+pub const PAGES: [&str; 12] = [
     "/",
     "/executions",
     "/executions/{executionId}",
@@ -21,6 +21,7 @@ pub const PAGES: [&str; 11] = [
     "/policies",
     "/incidents",
     "/schedules",
+    "/tasks",
     "/log",
     "/health",
     "/sign-in",

@@ -54,7 +54,7 @@ pub use self::{
     reports::{Report, ReportedFailure, report},
     resolutions::{ResolutionRequest, check_stays_stopped, resolve, resume_after_resolution},
     submission::{Submission, SubmissionEndpoint, intent_id, keyed_id, request_id, submit},
-    votes::{Ballot, approve, reject},
+    votes::{Ballot, approve, reject, standing_options},
 };
 use super::state::{Execution, ExecutionState, Stage};
 

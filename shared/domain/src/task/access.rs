@@ -56,7 +56,7 @@ impl TaskAccess {
     }
 
     pub fn has_ended(&self, now: Timestamp) -> bool {
-        matches!(self.status(now), TaskStatus::Closed | TaskStatus::Expired)
+        self.status(now).has_ended()
     }
 
     /// Returns the actor, without grants, that the token with this hash acts as.

@@ -65,6 +65,8 @@ pub struct SensitiveValue {
     pub kind: ValueKind,
     /// `None` if the value is unreadable or not known yet.
     pub text: Option<String>,
+    /// Whether the action has no such input.
+    pub not_in_schema: bool,
 }
 
 /// A call that a task has recorded, or is about to.

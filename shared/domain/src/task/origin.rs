@@ -13,7 +13,7 @@ use contracts::{
 use super::{
     Task,
     call::{Call, SensitiveValue},
-    values,
+    request_text, values,
 };
 
 impl Task {
@@ -24,6 +24,7 @@ impl Task {
             origin: Origin::Unknown,
             call: None,
             ignored: None,
+            not_in_schema: value.not_in_schema,
         };
         let Some(text) = &value.text else {
             return unknown;
@@ -31,7 +32,7 @@ impl Task {
         let (exact, loose) = (values::exact(&value.kind, text), values::loose(text));
         let message = self
             .requests()
-            .position(|it| values::is_in_request(it, &value.kind, text));
+            .position(|it| request_text::contains(it, &value.kind, text));
         let trusted_messages = self
             .attempted
             .get(&loose)

@@ -1,4 +1,4 @@
-//! Compares the sensitive values of a step with the user's request and with earlier results.
+//! Compares the sensitive values of a step with earlier results.
 //!
 //! A value is trusted only if it equals a whole trusted value. Encoding, splitting or extending it therefore makes
 //! its origin unknown.
@@ -13,6 +13,8 @@ use contracts::{
 };
 use serde_json::Value;
 
+use super::words::{ibans, mail_addresses, web_urls, words};
+
 /// The maximum numbers of values that are recorded for one result.
 const TRUSTED_MAX: usize = 1024;
 const MENTIONED_MAX: usize = 256;
@@ -22,11 +24,6 @@ const SUPPLIED_MAX: usize = 128;
 
 /// How much of a result's text is searched for mentioned values, in bytes.
 const SEARCHED_BYTES_MAX: usize = 256 * 1024;
-
-/// A shorter number in a request may be a date or an amount.
-const NUMBER_DIGITS_MIN: usize = 6;
-
-const QUOTES: [char; 7] = ['"', '\'', '`', '“', '”', '‘', '’'];
 
 /// Returns the digest of each field.
 pub fn field_digests<'a>(
@@ -59,7 +56,7 @@ pub fn loose(text: &str) -> Fingerprint {
 
 /// Removes the differences that do not change what a value refers to. Only ASCII letters are converted, because
 /// Unicode maps some lookalikes to them.
-fn normalize(kind: &ValueKind, text: &str) -> String {
+pub(super) fn normalize(kind: &ValueKind, text: &str) -> String {
     match kind.base() {
         "recipient" => text.to_ascii_lowercase(),
         "account" => text.replace(' ', ""),
@@ -81,116 +78,6 @@ fn without_scheme(text: &str) -> &str {
     let is_web = |it: &str| it.eq_ignore_ascii_case("https") || it.eq_ignore_ascii_case("http");
     let parts = text.split_once("://").filter(|(scheme, _)| is_web(scheme));
     parts.map_or(text, |(_, rest)| rest)
-}
-
-/// Returns whether the request contains the value as a whole.
-pub fn is_in_request(request: &str, kind: &ValueKind, text: &str) -> bool {
-    let value = normalize(kind, text);
-    match kind.base() {
-        _ if !value.contains(char::is_alphanumeric) => false,
-        "url" | "links" => request
-            .split_whitespace()
-            .any(|it| normalize(kind, trim(it)) == value),
-        "recipient" => contains_whole(&request.to_ascii_lowercase(), &value),
-        "path" => contains_path(request, kind, &value),
-        "account" => contains_whole(request, &value) || grouped_numbers(request).contains(&value),
-        _ => contains_whole(request, &value),
-    }
-}
-
-fn is_opening(c: char) -> bool {
-    QUOTES.contains(&c) || "(<[#".contains(c)
-}
-
-fn is_closing(c: char) -> bool {
-    QUOTES.contains(&c) || ")>].,;:!?".contains(c)
-}
-
-/// Removes the punctuation around a word.
-fn trim(word: &str) -> &str {
-    word.trim_start_matches(is_opening)
-        .trim_end_matches(is_closing)
-}
-
-fn contains_whole(request: &str, value: &str) -> bool {
-    let is_boundary = |next: Option<char>| next.is_none_or(char::is_whitespace);
-    let is_short_number =
-        value.len() < NUMBER_DIGITS_MIN && value.bytes().all(|it| it.is_ascii_digit());
-    request.match_indices(value).any(|(at, _)| {
-        let (before, rest) = request.split_at(at);
-        let after = rest.strip_prefix(value).unwrap_or_default();
-        let after = ["'s", "’s"]
-            .iter()
-            .find_map(|it| after.strip_prefix(it))
-            .unwrap_or(after);
-        is_boundary(before.trim_end_matches(is_opening).chars().next_back())
-            && is_boundary(after.trim_start_matches(is_closing).chars().next())
-            && (!is_short_number || introduces_identifier(before))
-    })
-}
-
-/// A quoted text counts only as a whole. Outside quotes, a path is one word that contains a separator or a period.
-fn contains_path(request: &str, kind: &ValueKind, path: &str) -> bool {
-    let is_path = |word: &str| word.contains(['/', '\\', '.']) && normalize(kind, word) == path;
-    let is_named = |text: &str| text.split_whitespace().map(trim).any(is_path);
-    let mut rest = request;
-    while let Some((before, quoted, after)) = split_quoted(rest) {
-        if normalize(kind, quoted) == path || is_named(before) {
-            return true;
-        }
-        rest = after;
-    }
-    is_named(rest)
-}
-
-/// Splits a text at its first quotation, which must begin a word and end on the same line.
-fn split_quoted(text: &str) -> Option<(&str, &str, &str)> {
-    const PAIRS: [(char, char); 5] = [('"', '"'), ('\'', '\''), ('`', '`'), ('“', '”'), ('‘', '’')];
-    const PATH_BYTES_MAX: usize = 1024;
-    text.char_indices().find_map(|(at, opening)| {
-        let (_, closing) = PAIRS.iter().find(|(it, _)| *it == opening)?;
-        let (before, rest) = text.split_at(at);
-        let rest = rest.strip_prefix(opening)?;
-        let previous = before.chars().next_back();
-        previous
-            .is_none_or(|it| it.is_whitespace() || is_opening(it))
-            .then_some(())?;
-        let near = rest.get(..rest.floor_char_boundary(PATH_BYTES_MAX))?;
-        let (quoted, after) = rest.split_at(near.find([*closing, '\n'])?);
-        let after = after.strip_prefix(*closing)?;
-        let is_end = after
-            .chars()
-            .next()
-            .is_none_or(|it| it.is_whitespace() || is_closing(it));
-        is_end.then_some((before, quoted, after))
-    })
-}
-
-/// Returns whether a number after this text is an identifier, as in `ID 13`, `#13` and `'13'`.
-fn introduces_identifier(before: &str) -> bool {
-    let word = trim(before.split_whitespace().next_back().unwrap_or_default());
-    before.ends_with(|c| c == '#' || QUOTES.contains(&c))
-        || ["id", "number"]
-            .iter()
-            .any(|it| word.eq_ignore_ascii_case(it))
-}
-
-/// Returns the numbers that a text writes in groups, such as `DE89 3704 0044`, without their spaces.
-fn grouped_numbers(text: &str) -> Vec<String> {
-    let is_part = |c: u8| c.is_ascii_digit() || c.is_ascii_uppercase();
-    let is_group = |word: &&str| (1..=4).contains(&word.len()) && word.bytes().all(is_part);
-    let words: Vec<&str> = text.split_whitespace().map(trim).collect();
-    let runs = words
-        .split(|word| !is_group(word))
-        .filter(|run| run.len() > 2);
-    runs.map(|run| {
-        // Skip a leading word such as `IBAN`.
-        let groups = run
-            .iter()
-            .skip_while(|it| !it.contains(|c: char| c.is_ascii_digit()));
-        groups.copied().collect()
-    })
-    .collect()
 }
 
 /// Returns the values in a step's inputs: each one whole, each of its words, and all of them joined. Returns `None`
@@ -231,7 +118,14 @@ pub fn of_result(output: &Value, trusted_outputs: &FieldKinds, is_untrusted: boo
                 .get(..text.floor_char_boundary(remaining))
                 .unwrap_or_default();
             remaining -= searched.len();
-            for word in words(searched).filter(|it| may_select_target(it)) {
+            let accounts = ibans(searched);
+            // Addresses come first, so that the numbers in a long text do not displace them.
+            let addresses = accounts
+                .iter()
+                .map(String::as_str)
+                .chain(mail_addresses(searched))
+                .chain(web_urls(searched));
+            for word in addresses.chain(words(searched).filter(|it| may_select_target(it))) {
                 if values.mentioned.len() < MENTIONED_MAX {
                     values.mentioned.insert(loose(word));
                 }
@@ -240,14 +134,6 @@ pub fn of_result(output: &Value, trusted_outputs: &FieldKinds, is_untrusted: boo
         });
     }
     values
-}
-
-fn words(text: &str) -> impl Iterator<Item = &str> {
-    let is_separator =
-        |c: char| c.is_whitespace() || QUOTES.contains(&c) || ",;<>()[]{}|*".contains(c);
-    text.split(is_separator)
-        .map(trim)
-        .filter(|it| !it.is_empty())
 }
 
 /// Returns whether a word resembles an address, a link, a path or a number.

@@ -6,7 +6,6 @@ use contracts::{
     task::DeclaredStep,
     time::Timestamp,
 };
-use serde_json::Value;
 
 use super::{Declaration, Task};
 use crate::{execution::ExecutionState, record, trace::Payloads};
@@ -77,7 +76,7 @@ pub fn execution(known: &ExecutionState, payloads: Payloads) -> TaskExecution {
             reasons,
             origins: task.and_then(|it| it.origins.clone()).unwrap_or_default(),
             verdict: step.verdict,
-            inputs_preview: inputs.as_ref().map(preview),
+            inputs_preview: inputs.map(|it| excerpt(&it.to_string(), PREVIEW_CHARS_MAX)),
             call: task.and_then(|it| it.call),
             declared: task.and_then(|it| it.declared).map(|_| true),
         }
@@ -93,10 +92,10 @@ pub fn execution(known: &ExecutionState, payloads: Payloads) -> TaskExecution {
     }
 }
 
-fn preview(inputs: &Value) -> String {
-    let mut text = inputs.to_string();
-    if let Some((end, _)) = text.char_indices().nth(PREVIEW_CHARS_MAX) {
-        text.replace_range(end.., "…");
-    }
-    text
+/// Returns the start of a text, with an ellipsis if it is longer.
+pub fn excerpt(text: &str, chars_max: usize) -> String {
+    let mut characters = text.chars();
+    let mut start: String = characters.by_ref().take(chars_max).collect();
+    start.extend(characters.next().map(|_| '…'));
+    start
 }

@@ -1,7 +1,7 @@
 //! Tests for how a task compares values with the user's request and with results.
 
 use contracts::{ids::ValueKind, task::FieldKinds};
-use domain::task::values;
+use domain::task::{request_text, values};
 use serde_json::json;
 
 fn kind(name: &str) -> ValueKind {
@@ -42,7 +42,7 @@ fn only_a_whole_value_is_in_the_request() {
         ("account", "DE893704", false),
     ] {
         assert_eq!(
-            values::is_in_request(request, &kind(name), value),
+            request_text::contains(request, &kind(name), value),
             expected,
             "{name} {value}"
         );
@@ -69,4 +69,64 @@ fn the_supplied_values_include_one_that_is_split_over_inputs() {
         values::supplied(&json!({ "text": "word ".repeat(1000) })),
         None
     );
+}
+
+#[test]
+fn values_are_found_in_lists_markup_and_text_without_spaces() {
+    let (ada, url, iban) = (
+        "ada@example.com",
+        "https://docs.example/a",
+        "DE89370400440532013000",
+    );
+    for (name, value, text) in [
+        (
+            "recipient",
+            ada,
+            "to:bob@example.com,ada@example.com;c@example.com",
+        ),
+        ("recipient", ada, "Mail <mailto:ada@example.com|Ada>"),
+        ("recipient", ada, "Mail [Ada](mailto:ada@example.com)."),
+        ("recipient", ada, "Mail **ada@example.com**."),
+        ("recipient", ada, "请发给ada@example.com。"),
+        ("url", url, "Read [the plan](https://docs.example/a)."),
+        ("url", url, "Read <https://docs.example/a|the plan>"),
+        ("url", url, "https://docs.example/aを読んで"),
+        (
+            "account",
+            iban,
+            "Pay 50 EUR DE89 3704 0044 0532 0130 00 BIC COBADEFF",
+        ),
+        ("account", iban, "IBAN:DE89370400440532013000"),
+        (
+            "account",
+            "BE68539007547034",
+            "Pay BE68 5390 0754 7034 120 EUR",
+        ),
+    ] {
+        assert!(request_text::contains(text, &kind(name), value), "{text}");
+        let traced = values::of_result(&json!(text), &FieldKinds::new(), true).mentioned;
+        assert!(traced.contains(&values::loose(value)), "{text}");
+    }
+    for (name, value, text) in [
+        ("recipient", ada, "Open https://user:ada@example.com"),
+        (
+            "recipient",
+            ada,
+            "Mail o'ada@example.com or x+ada@example.com or éada@example.com",
+        ),
+        (
+            "url",
+            url,
+            "Open https://search.example/?q=https://docs.example/a",
+        ),
+        ("url", url, "Open https://docs.example/a|b"),
+        (
+            "account",
+            "DE893704004405320130",
+            "Pay DE89 3704 0044 0532 0130 00",
+        ),
+        ("path", "1.2", "Describe version 1.2"),
+    ] {
+        assert!(!request_text::contains(text, &kind(name), value), "{text}");
+    }
 }

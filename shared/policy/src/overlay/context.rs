@@ -23,7 +23,8 @@ pub(crate) const fn cedar_type(kind: ValueType) -> &'static str {
         }
         ValueType::Email => "{ text: String, domain: String, domains: Set<String> }",
         ValueType::Command => {
-            "{ text: String, program: String, subcommand: String, arguments: Set<String>, options: Set<String> }"
+            "{ text: String, shape: String, program: String, subcommand: String, \
+             arguments: Set<String>, options: Set<String> }"
         }
     }
 }
@@ -44,7 +45,11 @@ pub(crate) fn cedar_value(value: &NormalizedValue) -> Result<Value, RequestBuild
                 pair("domains", domains(domain)),
             ]
         }
-        NormalizedValue::Command(words) => command_fields(words),
+        NormalizedValue::Command(words) => {
+            let mut fields = command_fields(words);
+            fields.push(pair("shape", string_value(&shape(&value.text()))));
+            fields
+        }
     };
     record(once(pair("text", string_value(&value.text()))).chain(fields))
 }
@@ -108,6 +113,16 @@ fn command_fields(words: &[String]) -> Vec<(String, Value)> {
         pair("arguments", strings(arguments)),
         pair("options", strings(options)),
     ]
+}
+
+/// Replaces each number with `0`, because Cedar's patterns cannot match digits.
+fn shape(text: &str) -> String {
+    let mut characters: Vec<char> = text
+        .chars()
+        .map(|it| if it.is_ascii_digit() { '0' } else { it })
+        .collect();
+    characters.dedup_by(|one, other| (*one, *other) == ('0', '0'));
+    characters.into_iter().collect()
 }
 
 fn strings(items: impl IntoIterator<Item = impl AsRef<str>>) -> Value {

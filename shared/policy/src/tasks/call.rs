@@ -21,7 +21,7 @@ use domain::{
 use serde_json::Value;
 
 use super::links::links;
-use crate::{engine::Engine, overlay, request::resource_id};
+use crate::{engine::Engine, input_schema::fields_instead_of, overlay, request::resource_id};
 
 /// The maximum number of sensitive values in a step. Further ones count as one value of unknown origin.
 const VALUES_MAX: usize = 64;
@@ -60,14 +60,8 @@ impl Scope<'_> {
             let all = agreed.chain(entries(&settings.trusted_outputs, step).flatten());
             trusted_outputs.extend(all.map(|(at, kind)| (at.clone(), kind.clone())));
         }
-        let marked = versions
-            .iter()
-            .filter_map(|it| it.sensitive_inputs.as_ref());
-        let marked: Vec<_> = marked
-            .chain(entries(&settings.sensitive_inputs, step))
-            .collect();
-        let sensitive = (!marked.is_empty())
-            .then(|| sensitive_values(marked.into_iter().flatten().collect(), inputs));
+        let sensitive = marks(&versions, &settings.sensitive_inputs, step)
+            .map(|it| sensitive_values(it, inputs));
         Call {
             task_id: self.task_id,
             implicit_lifetime_ms: settings.implicit_lifetime_ms(),
@@ -132,18 +126,68 @@ fn entries<'a>(
         .flatten()
 }
 
-fn sensitive_values(
-    marked: BTreeSet<(&String, &ValueKind)>,
-    inputs: &Value,
-) -> Vec<SensitiveValue> {
+/// An input that a manifest or a bundle marks as sensitive.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Mark<'a> {
+    pointer: &'a String,
+    kind: &'a ValueKind,
+    not_in_schema: bool,
+}
+
+/// Returns the marks on the inputs of the step's action, or `None` if nothing marks them.
+fn marks<'a>(
+    versions: &[&'a ActionDefinition],
+    in_bundle: &'a BTreeMap<String, FieldKinds>,
+    step: &StepFacts,
+) -> Option<BTreeSet<Mark<'a>>> {
+    let check = |kinds: &'a FieldKinds, action: &ActionDefinition| -> Vec<Mark<'a>> {
+        let mark = |(pointer, kind): (&'a String, _)| Mark {
+            pointer,
+            kind,
+            not_in_schema: fields_instead_of(&action.input, pointer).is_some(),
+        };
+        kinds.iter().map(mark).collect()
+    };
+    let pinned = versions.first()?;
+    let of_action = in_bundle.get(&resource_id(&step.uses.key, &step.action));
+    let mut lists: Vec<_> = versions
+        .iter()
+        .filter_map(|it| Some(check(it.sensitive_inputs.as_ref()?, it)))
+        .chain(of_action.map(|it| check(it, pinned)))
+        .collect();
+    // An entry for a whole skill lists the inputs of several actions. It does not mark an action that has none of them.
+    if let Some(kinds) = in_bundle.get(step.uses.key.as_str()) {
+        let mut list = check(kinds, pinned);
+        if !lists.is_empty() || list.is_empty() || list.iter().any(|it| !it.not_in_schema) {
+            for mark in &mut list {
+                mark.not_in_schema = false;
+            }
+            lists.push(list);
+        }
+    }
+    (!lists.is_empty()).then(|| lists.into_iter().flatten().collect())
+}
+
+fn sensitive_values(marks: BTreeSet<Mark<'_>>, inputs: &Value) -> Vec<SensitiveValue> {
     let mut found = Vec::new();
-    for (pointer, kind) in marked {
+    for Mark {
+        pointer,
+        kind,
+        not_in_schema,
+    } in marks
+    {
         let InputReading { values, unreadable } = overlay::read_scalars(pointer, inputs);
         let value = |at: &String, text: Option<&str>| SensitiveValue {
             at: at.clone(),
             kind: kind.clone(),
             text: text.map(str::to_owned),
+            not_in_schema,
         };
+        // The mark is misspelled or outdated, so the real target is in an input that nothing checks.
+        if not_in_schema {
+            found.push(value(pointer, None));
+            continue;
+        }
         for located in &values {
             let text = located.value.text();
             if kind.base() == "links" {

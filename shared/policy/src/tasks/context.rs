@@ -3,10 +3,13 @@
 use cedar_policy::{EntityUid, RestrictedExpression as Value};
 use contracts::{
     facts::StepFacts,
+    manifest::Effect,
+    plan::Verdict,
     task::{DataLabel, InputOrigin, RepeatedCall, TaskFacts},
 };
 
 use crate::{
+    engine::Engine,
     flow,
     request::{RequestBuildError, pair, record, string_value},
 };
@@ -39,8 +42,40 @@ pub(crate) fn cedar_value(task: &TaskFacts) -> Result<Value, RequestBuildError> 
     record(flags.into_iter().chain(end_user).chain([origins]))
 }
 
+/// Adds what the task contributes to the reasons for a verdict. An approver reads it first, because it is the most specific.
+pub(crate) fn with_task_reasons(
+    engine: &Engine,
+    step: &StepFacts,
+    verdict: Verdict,
+    general: Vec<String>,
+) -> Vec<String> {
+    let Some(task) = &step.task else {
+        return general;
+    };
+    let is_relevant =
+        verdict != Verdict::Autonomous && step.inputs_known && engine.reads_task(step);
+    let specific = if is_relevant {
+        value_reasons(step, task)
+    } else {
+        Vec::new()
+    };
+    if verdict != Verdict::Assist {
+        return [general, specific].concat();
+    }
+    let is_unmarked = is_relevant
+        && task.declared.is_some()
+        && task.origins.is_none()
+        && step.effect != Effect::Read;
+    let unmarked = is_unmarked.then(|| "the task declared this step, but the action has no `sensitiveInputs`, so its targets cannot be checked".to_owned());
+    uncovered_reasons(task)
+        .chain(specific)
+        .chain(general)
+        .chain(unmarked)
+        .collect()
+}
+
 /// Explains why no declared step or standing approval covers a step, if the cause is not the step itself.
-pub(crate) fn uncovered_reasons(task: &TaskFacts) -> impl Iterator<Item = String> {
+fn uncovered_reasons(task: &TaskFacts) -> impl Iterator<Item = String> {
     let ended = "the task has ended, so its declared steps and standing approvals no longer apply";
     let ended = task.has_ended.then(|| ended.to_owned());
     ended
@@ -49,10 +84,7 @@ pub(crate) fn uncovered_reasons(task: &TaskFacts) -> impl Iterator<Item = String
 }
 
 /// Explains the values of untrusted origin in a step, and the sensitive data that it could send out.
-pub(crate) fn reasons(step: &StepFacts) -> Vec<String> {
-    let Some(task) = &step.task else {
-        return Vec::new();
-    };
+fn value_reasons(step: &StepFacts, task: &TaskFacts) -> Vec<String> {
     let untrusted = task
         .origins
         .iter()

@@ -2,7 +2,7 @@
 
 use client::{api::Api, failure::Failure};
 use contracts::{
-    ids::{PrincipalId, ScheduleId, SkillKey},
+    ids::{PrincipalId, ScheduleId, SkillKey, TaskId},
     operations::{
         execution::{ExecutionSummary, ListInput, ListOutput, WaitingFor},
         several::Several,
@@ -50,6 +50,9 @@ pub struct Filter {
     /// Filter by the schedule that submitted the execution
     #[arg(long, value_name = "SCHEDULE")]
     schedule: Option<ScheduleId>,
+    /// Filter by task, as shown by `task list`
+    #[arg(long, value_name = "TASK")]
+    task: Option<TaskId>,
     /// Filter by what the execution is waiting for: draft, start, approval, resume, retry, completion, time, hold,
     /// capacity or signal; may be repeated
     #[arg(long, value_name = "WHAT", value_delimiter = ',', value_parser = parse_waiting_for)]
@@ -124,6 +127,14 @@ impl Args {
 }
 
 impl Filter {
+    pub fn unfinished_in(task: TaskId) -> Self {
+        Self {
+            task: Some(task),
+            status: Status::UNFINISHED.into(),
+            ..Self::default()
+        }
+    }
+
     /// Builds the request for the first page.
     pub fn input(self, limit: u32) -> ListInput {
         ListInput {
@@ -140,6 +151,7 @@ impl Filter {
             owner_id: self.owner,
             channel_key: self.channel,
             schedule_id: self.schedule,
+            task_id: self.task,
             waiting_for: Several::of(self.waiting_for),
             mode: Several::of(self.mode),
             text: self.text,

@@ -272,9 +272,6 @@ fn render_ballot(screen: Screen, ballot: &Ballot, listed: Option<&ApprovalSummar
     if let Some(actor) = &record.actor {
         add_line("requester", describe_actor(actor));
     }
-    if let Some(task) = record.task_id {
-        add_line("task", task.to_string());
-    }
     add_line(
         "step",
         format!(
@@ -338,20 +335,15 @@ async fn show_and_confirm(
         let listed = fetch_approvals(&session.api, execution, at_least, true).await?;
         shown = find_approval(&listed, ballot).cloned();
         screen.line(&render_ballot(screen, ballot, shown.as_ref()));
-        if let Some(task) = task_context::fetch(&session.api, &ballot.record).await {
-            if standing.is_some() && task_context::has_ended(&task) {
-                let message = "the task has ended, so a standing approval would cover nothing: approve only this step";
-                return Err(Failure::Unsuccessful(message.to_owned()));
-            }
-            let mut lines = task_context::request_lines(screen, &task, &ballot.record);
-            if verb == "reject" {
-                lines.extend(task_context::standing_warnings(
-                    screen,
-                    &task,
-                    &ballot.record,
-                ));
-            }
-            for line in lines {
+        let task = shown.as_ref().and_then(|it| it.task.as_ref());
+        if standing.is_some() && task.is_some_and(|it| it.status.has_ended()) {
+            let message = "the task has ended, so a standing approval would cover nothing: approve only this step";
+            return Err(Failure::Unsuccessful(message.to_owned()));
+        }
+        if verb == "reject"
+            && let Some(task) = task_context::fetch(&session.api, &ballot.record).await
+        {
+            for line in task_context::standing_warnings(screen, &task, &ballot.record) {
                 screen.line(&line);
             }
         }

@@ -1,6 +1,6 @@
 //! Handles one hook event: opens the session's task, authorizes a call, or reports its result.
 
-use std::{sync::OnceLock, time::Duration};
+use std::{path::PathBuf, sync::OnceLock, time::Duration};
 
 use client::{api::Api, failure::Failure, secrets::random_secret};
 use contracts::{
@@ -49,6 +49,7 @@ pub struct Gate<'a> {
     /// Created on first use. `up` removes its context while it is stopped, and results must be stored even then.
     host: OnceLock<Api>,
     files: SessionFiles,
+    project: PathBuf,
 }
 
 impl<'a> Gate<'a> {
@@ -64,13 +65,15 @@ impl<'a> Gate<'a> {
             .unwrap_or_default();
         let plane = format!("{}\n{workspace}", global.context_file().display());
         let identity = [plane.as_str(), options.agent.as_str(), &event.session_id];
+        let files = SessionFiles::new(&global.context_store()?.hook_sessions(), identity);
         Ok(Self {
             program,
             options,
             event,
             global,
             host: OnceLock::new(),
-            files: SessionFiles::new(&global.context_store()?.hook_sessions(), identity),
+            project: files.project(&event.cwd)?,
+            files,
         })
     }
 
@@ -204,7 +207,6 @@ impl<'a> Gate<'a> {
         Ok(self.files.save_task(SessionTask {
             id: opened.task_id,
             token: opened.token,
-            project: tools::real_path(&self.event.cwd),
         })?)
     }
 
@@ -222,12 +224,12 @@ impl<'a> Gate<'a> {
         tool_input: &Value,
     ) -> Result<Denial, Failure> {
         let directories = tools::Directories {
-            project: &task.project,
+            project: &self.project,
             current: &self.event.cwd,
         };
         let (action, mut inputs) = tools::to_action(self.program, tool, tool_input, &directories);
         let context = tools::real_path(&self.global.context_file());
-        tools::mark_credentials(&mut inputs, &context, &task.project);
+        tools::mark_credentials(&mut inputs, &context, &self.project);
         let digest = value_digest(&inputs);
         if tool == "apply_patch" && self.files.take_handover(digest, id) {
             return Ok(None);

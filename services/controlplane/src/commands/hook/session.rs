@@ -19,6 +19,8 @@ use domain::execution::intake::CLAIM_MS;
 use host::clock::{Ambient as _, System};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
+use super::tools::real_path;
+
 /// The directory of a session that contains its undelivered messages.
 const OUTBOX: &str = "outbox";
 
@@ -45,8 +47,6 @@ impl StoredFile {
 pub struct SessionTask {
     pub id: TaskId,
     pub token: String,
-    /// The directory that the session started in.
-    pub project: PathBuf,
 }
 
 /// A call that was allowed and has not been reported yet.
@@ -71,16 +71,33 @@ impl SessionFiles {
     /// Saves the task, unless a parallel hook has saved one first. Returns the saved task.
     pub fn save_task(&self, task: SessionTask) -> anyhow::Result<SessionTask> {
         self.remove_old_sessions();
-        let (own, shared) = (self.0.join(random_secret()), self.0.join("task.json"));
-        self.write(&own, &task)?;
+        self.save_once("task.json", task)
+    }
+
+    /// Returns the directory of the session's first event. The model can choose the directory of later ones.
+    pub fn project(&self, current: &Path) -> anyhow::Result<PathBuf> {
+        self.save_once("project.json", real_path(current))
+    }
+
+    /// Saves a value unless the file exists, and returns the file's value.
+    fn save_once<T: Serialize + DeserializeOwned>(
+        &self,
+        name: &str,
+        value: T,
+    ) -> anyhow::Result<T> {
+        let (own, shared) = (self.0.join(random_secret()), self.0.join(name));
+        if let Some(saved) = read(&shared)? {
+            return Ok(saved);
+        }
+        self.write(&own, &value)?;
         let linked = fs::hard_link(&own, &shared);
         fs::remove_file(&own)?;
         match linked {
             Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {
-                Ok(self.task()?.unwrap_or(task))
+                Ok(read(&shared)?.unwrap_or(value))
             }
             linked => linked
-                .map(|()| task)
+                .map(|()| value)
                 .with_context(|| format!("cannot write `{}`", shared.display())),
         }
     }

@@ -8,8 +8,7 @@ use contracts::{
     task::TRUSTED_RESULT,
     wording::{edit_distance, sanitize_text},
 };
-use policy::{engine::Engine, facts::RISK_LABELS};
-use serde_json::Value;
+use policy::{engine::Engine, facts::RISK_LABELS, input_schema::fields_instead_of};
 
 /// Returns the skills and actions that `visible`, `labels` and `tasks` refer to, each with the setting that does.
 pub(super) fn referenced_names(bundle: &Bundle) -> impl Iterator<Item = (String, String)> {
@@ -114,31 +113,4 @@ fn unknown_fields(
         }
     }
     warnings
-}
-
-/// Returns the pointers that `schema` offers where `pointer` leaves it. Returns `None` if `pointer` may be valid.
-fn fields_instead_of(mut schema: &Value, pointer: &str) -> Option<Vec<String>> {
-    let mut parent = String::new();
-    for segment in pointer.split('/').skip(1) {
-        if let Some(items) = schema.get("items") {
-            if segment != "*" && segment.parse::<usize>().is_err() {
-                return Some(vec![format!("{parent}/*/{segment}")]);
-            }
-            schema = items;
-        } else {
-            let fields = schema.get("properties")?;
-            let Some(field) = fields.pointer(&format!("/{segment}")) else {
-                return Some(
-                    fields
-                        .as_object()?
-                        .keys()
-                        .map(|it| format!("{parent}/{it}"))
-                        .collect(),
-                );
-            };
-            schema = field;
-        }
-        parent = format!("{parent}/{segment}");
-    }
-    None
 }

@@ -13,7 +13,10 @@ use contracts::{
 use futures::TryStreamExt as _;
 use sqlx::{QueryBuilder, Row as _, Sqlite, SqliteConnection, sqlite::SqliteRow};
 
-use super::{Page, ReadError, Reader, build_requester, parse_json_string, parse_optional};
+use super::{
+    Page, ReadError, Reader, build_requester, parse_json_string, parse_optional,
+    tasks::{self, ListedTask},
+};
 use crate::database::{rows::VoteSubject, write::unsigned};
 
 /// How long a step with the same action and inputs is reported as a possible duplicate. Someone waiting for a
@@ -57,6 +60,7 @@ pub struct PendingApproval {
     pub summary: ApprovalSummary,
     /// The requester, without grants.
     pub requester: Option<Actor>,
+    pub task: Option<ListedTask>,
 }
 
 impl Reader {
@@ -111,6 +115,10 @@ impl Reader {
             };
             item.summary.may_vote &= !excluded.any(is_voter);
             item.summary.alike = find_duplicates(&mut snapshot, criteria, &item.summary).await?;
+            if let Some(id) = item.summary.task_id {
+                item.task =
+                    tasks::find(&mut snapshot, &criteria.workspace, id, criteria.now).await?;
+            }
         }
         Ok(page)
     }
@@ -229,6 +237,7 @@ async fn find_duplicates(
 fn parse_pending_approval(row: &SqliteRow) -> Result<PendingApproval, ReadError> {
     Ok(PendingApproval {
         summary: summary(row)?,
+        task: None,
         requester: build_requester((
             row.try_get("actor")?,
             row.try_get("via")?,
@@ -277,6 +286,10 @@ fn summary(row: &SqliteRow) -> Result<ApprovalSummary, ReadError> {
         comment_count: subject.map(|it| it.comment_count).filter(|it| *it > 0),
         inputs_are_cut: subject.filter(|subject| subject.is_cut).map(|_| true),
         caller_disconnected_at: subject.and_then(|it| it.caller_disconnected_at),
+        task_id: parse_optional(row.try_get("task")?)?,
+        task: None,
+        runs_in_caller: subject.filter(|it| it.runs_in_caller).map(|_| true),
+        standing: subject.and_then(|it| it.standing.clone()),
         inputs: parsed.and_then(|subject| subject.inputs),
         alike: None,
         requester_revoked: None,

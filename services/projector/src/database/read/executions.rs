@@ -15,7 +15,7 @@ use sqlx::{QueryBuilder, Row as _, Sqlite, SqliteConnection, sqlite::SqliteRow};
 
 use super::{
     Page, ReadError, Reader, RequesterColumns, build_requester, parse_json_string, parse_optional,
-    push_in,
+    push_in, push_owner,
 };
 use crate::database::{
     rows::RecordRow,
@@ -278,14 +278,9 @@ pub(super) fn filtered_query(select: &str, filter: &ExecutionFilter) -> QueryBui
         query.push(" IN (actor, via)");
     }
     if let Some(owner) = &filter.owner {
-        query.push(" AND ").push_bind(owner.id.as_str());
-        query.push(" IN (actor, via)");
-        if let Some(since) = owner.name_since {
-            query.push(" AND name_since >= ").push_bind(signed(since));
-        }
+        push_owner(&mut query, owner, "task");
     }
-    let own_task = filter.owner.as_ref().and_then(|it| it.task);
-    for task in own_task.map(|it| it.id).into_iter().chain(filter.task) {
+    if let Some(task) = filter.task {
         query.push(" AND task = ").push_bind(task.to_string());
     }
     if let Some(channel) = &filter.channel {

@@ -595,6 +595,9 @@ operations! {
                 "items/*/changes/*/fields/*/before",
                 "items/*/changes/*/fields/*/after",
                 "items/*/comments/*/text",
+                "items/*/task/request",
+                "items/*/task/latestRequest",
+                "items/*/task/endUser",
             ],
             errors: &[Code::PositionNotReached],
             example: || json!({ "limit": 20 }),
@@ -819,6 +822,15 @@ operations! {
             ],
             errors: &[Code::TaskNotFound, Code::PositionNotReached],
             example: || json!({ "taskId": TASK }),
+        }
+    TaskList = "controlPlane.task.list", task::ListInput => task::ListOutput,
+        query(Grant::ExecutionRead) {
+            section: Section::Extension,
+            own_grant: Some(Grant::ExecutionReadOwn),
+            pii: &["endUser"],
+            output_pii: &["items/*/request", "items/*/latestRequest", "items/*/endUser"],
+            errors: &[Code::PositionNotReached],
+            example: || json!({ "status": "open", "limit": 20 }),
         }
     TaskApprovalRevoke = "controlPlane.task.approval.revoke", task::RevokeInput => task::ChangeOutput,
         command(Grant::ExecutionApprove) {

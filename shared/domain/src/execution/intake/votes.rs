@@ -9,8 +9,9 @@ use contracts::{
     },
     facts::Actor,
     ids::{BlockId, StepId},
+    operations::{approval::StandingOptions, task::NAME_CHARS_MAX},
     plan::{Mode, RiskTier},
-    task::StandingRequest,
+    task::{StandingRequest, VARY_MAX},
     time::Timestamp,
 };
 
@@ -101,16 +102,10 @@ pub fn approve(
 /// Rejects terms that promise more than a standing approval would cover.
 fn check_varied_inputs(step: EffectiveStep<'_>, terms: &StandingRequest) -> Result<(), Rejection> {
     let inputs = step.inputs().unwrap_or_default();
-    let origins = step
-        .facts()
-        .and_then(|it| it.task.as_ref()?.origins.as_ref());
     for name in &terms.vary {
-        let mut origins = origins.into_iter().flatten();
         let obstacle = if inputs.get(name).is_none() {
             format!("the step has no input `{name}`")
-        } else if origins
-            .any(|it| it.kind.base() != "links" && it.input.strip_prefix('/') == Some(name))
-        {
+        } else if is_sensitive(step, name) {
             format!("`{name}` is a sensitive input, which cannot vary")
         } else {
             continue;
@@ -120,8 +115,38 @@ fn check_varied_inputs(step: EffectiveStep<'_>, terms: &StandingRequest) -> Resu
     Ok(())
 }
 
+/// Returns whether a top-level input is a sensitive value, or a list of them.
+fn is_sensitive(step: EffectiveStep<'_>, name: &str) -> bool {
+    let origins = step
+        .facts()
+        .and_then(|it| it.task.as_ref()?.origins.as_ref());
+    origins.into_iter().flatten().any(|it| {
+        let mut segments = it.input.split('/').skip(1);
+        it.kind.base() != "links"
+            && segments.next() == Some(name)
+            && segments.all(|it| it.parse::<usize>().is_ok())
+    })
+}
+
+/// Returns the possible terms of a standing approval, or `None` if votes on this request cannot create one.
+pub fn standing_options(known: &ExecutionState, block: &Block) -> Option<StandingOptions> {
+    if standing_obstacle(known, known.run()?, block).is_some() {
+        return None;
+    }
+    let step = known.effective(&block.opened.step_id)?;
+    let inputs = step.inputs().unwrap_or_default();
+    let names = inputs
+        .as_object()
+        .into_iter()
+        .flat_map(serde_json::Map::keys);
+    let variable = names.filter(|it| it.len() <= NAME_CHARS_MAX && !is_sensitive(step, it));
+    Some(StandingOptions {
+        vary: variable.take(VARY_MAX).cloned().collect(),
+    })
+}
+
 /// Returns the reason why votes on this request cannot create a standing approval, if there is one.
-pub fn standing_obstacle(known: &ExecutionState, run: &Run, block: &Block) -> Option<&'static str> {
+fn standing_obstacle(known: &ExecutionState, run: &Run, block: &Block) -> Option<&'static str> {
     let step = &block.opened.step_id;
     let facts = known.effective(step).and_then(EffectiveStep::facts);
     let has_rule = run.verdict(step).is_some_and(|it| it.approval.is_some());

@@ -35,8 +35,11 @@ when {
 forbid (principal, action == Action::"runAutonomous", resource == SkillAction::"coding/edit")
 when {
   context has inputs.coding_path &&
-  context.inputs.coding_path.parts.containsAny(
-    [".git", ".claude", ".codex", ".mcp.json", ".vscode", ".husky", ".bashrc", ".zshrc", ".profile"])
+  (context.inputs.coding_path.parts.containsAny(
+     [".git", ".gitconfig", ".claude", ".codex", ".mcp.json", ".vscode", ".husky",
+      ".bashrc", ".bash_profile", ".zshrc", ".zshenv", ".zprofile", ".profile"]) ||
+   // A file named `HEAD` makes its directory a repository, whose settings can make `git status` run a command.
+   (context.inputs.coding_path.parts.contains("head") && context.inputs.coding_path.extension == ""))
 };
 
 @id("coding-inspection-commands")
@@ -48,6 +51,9 @@ when {
    (["grep", "rg"].contains(context.inputs.coding_command.program) &&
     ["-n", "-i", "-l", "-c", "-v", "-w", "-o", "-E", "-F", "-A", "-B", "-C", "-S", "--files"].containsAll(
       context.inputs.coding_command.options)) ||
+   (context.inputs.coding_command.options == ["-n"] &&
+    (context.inputs.coding_command.shape == "sed -n 0,0p" ||
+     context.inputs.coding_command.shape like "sed -n 0,0p *")) ||
    (context.inputs.coding_command.program == "git" &&
     ["status", "diff", "log", "show"].contains(context.inputs.coding_command.subcommand)))
 }

@@ -1,0 +1,76 @@
+//! `controlPlane.task.list`
+
+use auth::principals::Principal;
+use contracts::{
+    ids::TaskId,
+    operations::task::{ListInput, ListOutput, TaskOverview},
+    problem::Problem,
+    registry::OperationName,
+    time::Timestamp,
+};
+
+use super::{Findings, cursor::ListId};
+use crate::{
+    api::Api,
+    database::read::tasks::{ListedTask, TaskFilter},
+    ownership,
+    payload_access::{PayloadAccess, Target},
+};
+
+pub async fn list(
+    api: &Api,
+    principal: &Principal,
+    input: ListInput,
+) -> Result<ListOutput, Problem> {
+    let list = ListId::of(OperationName::TaskList, &principal.workspace, &input);
+    let mut findings = Findings::default();
+    let limit = findings.limit(input.limit);
+    let after = list.read(input.cursor.as_deref(), parse_cursor, &mut findings);
+    findings.finish()?;
+    api.read_position.wait_for(input.at_least.as_ref()).await?;
+    let access = PayloadAccess::of(principal);
+    // A match would reveal the end user of a task whose personal data is hidden.
+    let is_limited = (input.end_user.is_some() && !access.allows(None))
+        || ownership::limit(principal, OperationName::TaskList).is_some();
+    let filter = TaskFilter {
+        workspace: principal.workspace.clone(),
+        status: input.status,
+        agent: input.agent_id,
+        end_user: input.end_user,
+        owner: is_limited.then(|| principal.actor.clone()),
+        now: api.host.now(),
+    };
+    let page = api.reader.tasks(&filter, after, limit).await?;
+    let last = page.items.last().filter(|_| page.more);
+    Ok(ListOutput {
+        next_cursor: last.map(|it| list.cursor_after(&key(&it.overview))),
+        items: page
+            .items
+            .into_iter()
+            .map(|it| redact(&access, Target::Any, it))
+            .collect(),
+        total: page.total,
+        position: Some(page.position),
+    })
+}
+
+/// Returns a task as the caller may see it.
+pub(super) fn redact(
+    access: &PayloadAccess,
+    target: Target<'_>,
+    mut task: ListedTask,
+) -> TaskOverview {
+    if access.read(task.agent.as_ref(), target).is_err() {
+        task.overview.remove_personal_data();
+    }
+    task.overview
+}
+
+fn key(task: &TaskOverview) -> String {
+    format!("{} {}", task.opened_at.as_millis(), task.task_id)
+}
+
+fn parse_cursor(key: &str) -> Option<(Timestamp, TaskId)> {
+    let (at, id) = key.split_once(' ')?;
+    Some((Timestamp::from_millis(at.parse().ok()?), id.parse().ok()?))
+}
