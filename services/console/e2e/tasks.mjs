@@ -55,6 +55,7 @@ export function taskSteps({ base, contextFile, action, openInNewContext, checkPa
       await page.getByRole('link', { name: 'View calls' }).click();
       await page.getByText('may differ: amountMinor').waitFor();
       await page.getByText('uses left: 3').waitFor();
+      await page.getByText('The call was approved by approver.').waitFor();
       await checkPage('task', page);
       await page.getByRole('button', { name: 'Revoke' }).click();
       await page.getByText('uses left: 3').waitFor({ state: 'detached' });

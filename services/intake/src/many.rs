@@ -132,6 +132,7 @@ where
     async fn commit(&self, id: ExecutionId) -> Result<(Outcome, Positions), Problem> {
         if self.call.operation == OperationName::ExecutionRetryMany {
             self.call.admit_retry().await?;
+            crate::repeat::check_retry(self.call, id).await?;
         }
         let aggregate = self.call.execution(id);
         let decide = |history: &History<Execution>, now| {

@@ -17,6 +17,7 @@ use contracts::{
         execution::{CallerReportInput, CallerReportOutput},
         intent::Join,
     },
+    plan::Status,
     problem::{Code, Problem},
     subject::AggregateId,
 };
@@ -145,6 +146,34 @@ pub(crate) async fn submit(
         call.actor().id
     );
     Err(Problem::new(Code::RateLimited, detail))
+}
+
+/// Rejects the retry of an in-process call that its agent has repeated. The agent finds only the latest execution, so it
+/// would never run the retry.
+pub(crate) async fn check_retry(call: &Call<'_>, retried: ExecutionId) -> Result<(), Problem> {
+    let history: History<Execution> = call.intake.load_if_exists(&call.execution(retried)).await?;
+    let state = call.visible(history.state()).valid_state();
+    let Some(state) =
+        state.filter(|it| it.status() == Status::Failed && intake::caller_step(it).is_some())
+    else {
+        return Ok(());
+    };
+    let request = Submission::of(&state.intent).join_digest();
+    let id =
+        |number| intake::repetition_id(&state.workspace, &state.requester().id, &request, number);
+    let exists = |number| {
+        let aggregate = call.execution(id(number));
+        async move { call.intake.exists(&aggregate).await }
+    };
+    let latest = last_existing(call.intake.repetitions.latest(id(1)), exists).await?;
+    if latest == 0 || id(latest) == retried {
+        return Ok(());
+    }
+    let detail = format!(
+        "the agent has already repeated this call: check execution {} instead",
+        id(latest)
+    );
+    Err(Problem::new(Code::RetryNotPermitted, detail))
 }
 
 /// Finds the highest existing number, assuming that numbers start at 1 and have no gaps. `hint` may be too high or

@@ -88,6 +88,7 @@ pub(crate) async fn retry(call: &Call<'_>, input: RetryInput) -> Result<RetryOut
         call.catalogue().await?
     };
     call.admit_retry().await?;
+    crate::repeat::check_retry(call, run.execution).await?;
     let request = Retry {
         run,
         confirm: &confirm,

@@ -287,6 +287,8 @@ pub enum RepeatedOutcome {
     Cancelled,
     /// It has, or may have, moved money.
     Paid,
+    /// It is still waiting, or ended before it was allowed to start.
+    NotAllowed,
 }
 
 impl RepeatedCall {
@@ -294,7 +296,8 @@ impl RepeatedCall {
         let outcome = match self.outcome {
             RepeatedOutcome::Rejected => "was rejected",
             RepeatedOutcome::Cancelled => "was cancelled",
-            RepeatedOutcome::Paid => "has already started the same payment",
+            RepeatedOutcome::Paid => "was already allowed to make the same payment",
+            RepeatedOutcome::NotAllowed => "is still pending or was stopped",
         };
         format!(
             "an identical call {outcome}, in execution {}",

@@ -4,6 +4,7 @@
 //! append orders the call against other calls, declarations and revocations.
 //!
 //! * [`access`]: the tokens of a task
+//! * `attempt`: the calls that have not been allowed to start
 //! * [`call`]: the facts that a task gives a step, and the event that records the step
 //! * [`requests`]: the decisions on requests to declare, revoke and close
 //! * `origin`: where the value of a sensitive input came from
@@ -13,6 +14,7 @@
 //! * `words`: splits prose into words and addresses
 
 pub mod access;
+mod attempt;
 pub mod call;
 mod origin;
 pub mod request_text;
@@ -33,6 +35,7 @@ use contracts::{
     ids::{ExecutionId, Fingerprint, PrincipalId, StepId, TaskId, WorkspaceId},
     record::{Head, RecordedEvent},
     task::{DataLabel, DeclaredStep, ResultValues, TaskCall, TaskSummary, TrustedValue},
+    time::Timestamp,
 };
 use uuid::Uuid;
 
@@ -45,7 +48,6 @@ const RECENT_MAX: usize = 64;
 /// The number of values that a task remembers. Further values have an unknown origin.
 const TRUSTED_MAX: usize = 4096;
 const MENTIONED_MAX: usize = 8192;
-const ATTEMPTED_MAX: usize = 4096;
 
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct Task {
@@ -67,6 +69,8 @@ pub struct Task {
     attempted: BTreeMap<Fingerprint, usize>,
     /// The number of the user's messages when `attempted` became full. Later ones make no value trusted.
     messages_when_full: Option<usize>,
+    /// The first execution that attempted each call, until an identical call is allowed to start.
+    not_allowed: BTreeMap<Fingerprint, ExecutionId>,
     /// The steps that have, or may have, made a payment, by payment and call number.
     payments: BTreeMap<(Fingerprint, u64), (ExecutionId, StepId)>,
     /// The number of calls that changed something after the task read untrusted content.
@@ -116,7 +120,7 @@ impl Task {
             Event::TaskApprovalRevoked(event) => self.summary = event.summary.clone(),
             Event::TaskClosed(event) => self.summary = event.summary.clone(),
             Event::TaskCallRecorded(event) => self.add_call(event),
-            Event::TaskValuesAttempted(event) => self.add_attempt(&event.values),
+            Event::TaskValuesAttempted(event) => self.add_attempt(event),
             Event::TaskResultRecorded(event) => {
                 let call = self.awaited.get(&event.call).filter(|_| event.is_unpaid);
                 if let Some(payment) = call.and_then(|it| it.payment.clone()) {
@@ -135,6 +139,13 @@ impl Task {
 
     pub fn version(&self) -> u64 {
         self.head().map_or(0, |head| head.version)
+    }
+
+    /// Returns whether the task is open, or is implicit and has a standing approval.
+    pub fn is_active(&self, now: Timestamp) -> bool {
+        let mut approvals = self.summary.approvals.iter();
+        !self.access.has_ended(now)
+            && (self.access.opened.is_some() || approvals.any(|it| it.is_active(now)))
     }
 
     /// Returns the user's messages, oldest first.
@@ -157,19 +168,12 @@ impl Task {
         self.awaited.values()
     }
 
-    fn add_attempt(&mut self, values: &BTreeSet<Fingerprint>) {
-        let messages = self.requests().count();
-        for value in values {
-            self.attempted.entry(value.clone()).or_insert(messages);
-        }
-        if self.attempted.len() >= ATTEMPTED_MAX {
-            self.messages_when_full.get_or_insert(messages);
-        }
-    }
-
     pub fn add_call(&mut self, event: &Arc<TaskCallRecorded>) {
         self.summary = event.summary.clone();
         self.planting_calls += u64::from(event.may_plant);
+        if let Some(identity) = &event.clears {
+            self.not_allowed.remove(identity);
+        }
         if let Some(payment) = event.payment.clone() {
             let step = (event.call.execution_id, event.step_id.clone());
             self.payments.insert((payment, event.call.number), step);

@@ -4,9 +4,11 @@
 //! A backup contains the log, the catalog of skills and policies, the archive, large payloads, timers, queued
 //! intents and the access log. It does not contain passwords, tokens, keys, the list of principals, or service settings.
 
+mod append;
 pub mod executions;
 pub mod restore;
 pub mod schedules;
+mod tasks;
 
 use std::{
     collections::BTreeMap,

@@ -118,10 +118,12 @@ impl Findings {
         }
         let before = differences.len();
         differences.extend(all.citations.differences());
-        differences.extend(all.tasks.differences());
+        let (task_differences, active_tasks) = all.tasks.check();
+        differences.extend(task_differences);
         all.summary.differences += (differences.len() - before) as u64;
         Report {
             summary: all.summary,
+            active_tasks,
             omitted: (all.omitted > 0).then_some(all.omitted),
             decisions_rederived: check == Check::Everything,
             differences: sort_and_truncate(differences, LISTED_MAX),

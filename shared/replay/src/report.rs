@@ -29,6 +29,9 @@ pub struct Report {
     /// Executions that were unfinished at the end of the log. They are still in flight and do not count as
     /// differences.
     pub unfinished: Vec<Unfinished>,
+    /// The tasks that were open at the end of the log, and the implicit ones that had a standing approval.
+    #[serde(skip)]
+    pub active_tasks: Vec<contracts::subject::AggregateId>,
     /// The number of events that were not checked, because the source contains only their hashes.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub omitted: Option<u64>,
@@ -171,6 +174,7 @@ impl Default for Report {
             differences: Vec::new(),
             not_rederived: Vec::new(),
             unfinished: Vec::new(),
+            active_tasks: Vec::new(),
             omitted: None,
         }
     }

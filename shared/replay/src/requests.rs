@@ -216,18 +216,7 @@ fn require_received(state: &Execution) -> Result<&ExecutionState, Rejection> {
 }
 
 fn decide_submission(state: &Execution, event: &IntentReceived) -> Decision {
-    let submission = Submission {
-        actor: event.actor.clone(),
-        channel_key: event.channel_key.clone(),
-        text: event.text.clone(),
-        metadata: event.metadata.clone(),
-        draft: event.draft.clone(),
-        start: event.start,
-        mode: event.mode,
-        deadline_at: event.deadline_at,
-        repeats: event.repeats,
-        schedule: event.schedule.clone(),
-    };
+    let submission = Submission::of(event);
     intake::submit(state, event.execution_id, &submission, event.received_at)
 }
 

@@ -106,11 +106,11 @@ impl Tasks {
         self.newest = self.newest.max(other.newest);
     }
 
-    /// Returns the differences, each with the index of its message.
-    pub fn differences(&self) -> Vec<(u64, Difference)> {
-        let mut found = Vec::new();
-        for collected in self.by_id.values() {
-            self.check_task(
+    /// Returns the differences, each with the index of its message, and the tasks that can still allow a call.
+    pub fn check(&self) -> (Vec<(u64, Difference)>, Vec<AggregateId>) {
+        let (mut found, mut active) = (Vec::new(), Vec::new());
+        for (id, collected) in &self.by_id {
+            let task = self.check_task(
                 collected,
                 &mut |(number, place), Mismatch(message, changes)| {
                     let (place, what) = (place.clone(), DifferenceKind::Task);
@@ -125,12 +125,15 @@ impl Tasks {
                     ));
                 },
             );
+            if self.newest.is_some_and(|it| task.is_active(it)) {
+                active.push(id.clone());
+            }
         }
-        found
+        (found, active)
     }
 
     /// Folds a task once, and checks each verdict at the version that it cites.
-    fn check_task(&self, collected: &Collected, report: &mut impl FnMut(&Place, Mismatch)) {
+    fn check_task(&self, collected: &Collected, report: &mut impl FnMut(&Place, Mismatch)) -> Task {
         let mut verdicts: Vec<_> = collected.verdicts.iter().collect();
         verdicts.sort_by_key(|((number, _), it)| (it.facts.version, *number));
         let mut verdicts = verdicts.into_iter().peekable();
@@ -164,6 +167,7 @@ impl Tasks {
                 )),
             );
         }
+        task
     }
 
     /// Returns whether the events that preceded a decision at this time must have been read.

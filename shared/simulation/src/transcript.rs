@@ -229,7 +229,7 @@ fn describe_payload(event: &Event) -> String {
         Event::TaskApprovalRevoked(e) => by(&e.by, "revokes a standing approval"),
         Event::TaskClosed(e) => by(&e.by, "closes the task"),
         Event::TaskCallRecorded(e) => describe_call(e),
-        Event::TaskValuesAttempted(_) => "values without a trusted origin are recorded".to_owned(),
+        Event::TaskValuesAttempted(_) => "an attempted call is recorded".to_owned(),
         Event::TaskResultRecorded(e) => format!("the result of call {} is recorded", e.call),
         Event::ScheduleCreated(e) => by(&e.by, format!("creates the schedule {}", e.schedule_id)),
         Event::ScheduleDisabled(e) => by(&e.by, format!("disables the schedule {}", e.schedule_id)),

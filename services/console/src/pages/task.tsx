@@ -135,7 +135,7 @@ function Calls({ execution }: { execution: TaskExecution }) {
             <h2>
               {step.call && `Call ${step.call}: `}
               {step.uses}
-              {steps.length > 1 && ` (${stepLabel(step).label.toLowerCase()})`}
+              {steps.length > 1 && ` (${step.stepId}, ${stepLabel(step).label.toLowerCase()})`}
             </h2>
             {step.inputsPreview && (
               <p>
@@ -150,6 +150,13 @@ function Calls({ execution }: { execution: TaskExecution }) {
               </p>
             ))}
             {step.declared && <p>The task declared this step.</p>}
+            {step.reasons
+              .filter((it) => /^(approved|covered) by /.test(it))
+              .map((reason) => (
+                <p key={reason}>
+                  <UntrustedText text={`The call was ${reason.replaceAll('`', '')}.`} length={300} />
+                </p>
+              ))}
           </div>
         ))}
         {execution.failure && (

@@ -117,8 +117,17 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
         UnfinishedAction::Cancel => "scheduled runs that were due since the backup are skipped\n",
         UnfinishedAction::GoOn => "",
     };
-    let users = "users, tokens, tasks and standing approvals are as they were at the backup: repeat any later revocations\n";
-    print_summary(&restored, &format!("{schedules}{users}{next}"), screen)
+    let users = "users and tokens are as they were at the backup: repeat any later revocations\n";
+    let tasks = if restored.replay.active_tasks.is_empty() {
+        ""
+    } else {
+        "all tasks are closed and all standing approvals are revoked: hosts must open new tasks\n"
+    };
+    print_summary(
+        &restored,
+        &format!("{schedules}{tasks}{users}{next}"),
+        screen,
+    )
 }
 
 fn print_summary(restored: &RestoreSummary, next: &str, screen: Screen) -> Result<(), Failure> {

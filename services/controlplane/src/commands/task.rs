@@ -241,7 +241,7 @@ async fn close(session: &Session, task: TaskId) -> Result<(), Failure> {
             "closed"
         },
     );
-    let mut unfinished = Filter::unfinished_in(task).input(1);
+    let mut unfinished = Filter::cancellable_in(task).input(1);
     unfinished.at_least = output.position;
     if !screen.is_json()
         && let Ok(page) = fetch_page(api, &unfinished).await

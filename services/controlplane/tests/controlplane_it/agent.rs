@@ -36,7 +36,7 @@ pub struct Office {
     /// The server URL to import tools from.
     pub url: String,
     calls: Calls,
-    bridge: Process,
+    pub bridge: Process,
     /// Reserves the server's port while the server is down.
     port: TcpSocket,
     server: Option<ThreadServer>,

@@ -15,11 +15,11 @@ const WAIT: &str = r#"{"steps":[
     {"id":"hello","uses":"core.echo/echo","needs":["wait"],"with":{}}
 ]}"#;
 
-fn backup(world: &World, to: &Path) -> Answer {
+pub fn backup(world: &World, to: &Path) -> Answer {
     world.type_in(&["backup", to.to_str().unwrap()])
 }
 
-fn restore(backup: &Path, data: &Path, options: &[&str]) -> Answer {
+pub fn restore(backup: &Path, data: &Path, options: &[&str]) -> Answer {
     let [backup, data] = [backup, data].map(|path| path.to_str().unwrap());
     let words = [&["restore", backup, "--data", data][..], options].concat();
     run(&mut command(&words))

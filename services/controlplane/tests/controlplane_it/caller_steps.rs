@@ -421,7 +421,7 @@ async fn a_payment_without_effect_can_be_repeated_but_only_once() {
         "--agent",
         "desktop-agent",
         "--step",
-        "desk/pay=9",
+        "desk/pay=20",
     ];
     let token = token_of(&world.ask(&open));
     let ask = |operation, input: &Value| {
@@ -453,8 +453,21 @@ async fn a_payment_without_effect_can_be_repeated_but_only_once() {
 
     let failed = fail(200, false);
     decided(ask("call.authorize", &pay("DE89370400", 200)), "allowed");
+    world
+        .type_in(&["execution", "retry", &failed])
+        .exits(1)
+        .stderr_has("already repeated this call");
+    let failed = fail(250, false);
+    decided(ask("call.authorize", &pay("DE89 370400", 250)), "allowed");
     world.ask(&["execution", "retry", &failed]);
     world.wait_until(&failed, "execution.step.blocked").await;
+
+    world.ask(&["hold", "place", "--skill", "desk", "--reason", "a check"]);
+    let held = decided(ask("call.authorize", &pay("DE89370400", 270)), "pending");
+    world.ask(&["execution", "cancel", &held]);
+    world.ask(&["hold", "lift", "--skill", "desk"]);
+    let respelled = decided(ask("call.authorize", &pay("DE89 370400", 270)), "pending");
+    world.wait_until(&respelled, "execution.step.blocked").await;
 
     // Another call makes the task forget the failed payment before an operator retries it.
     let retried = fail(300, false);

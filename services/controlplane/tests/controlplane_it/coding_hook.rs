@@ -143,6 +143,7 @@ async fn the_shipped_policy_sorts_common_calls() {
             "first appeared in the result of `coding/",
         ),
         (("TodoWrite", json!({ "todos": [] })), "ran"),
+        (("collaborationwait_agent", json!({})), "ran"),
         (("Monitor", json!({ "command": "id" })), "not run yet"),
     ] {
         let result = agent.call(tool, &input);

@@ -8,6 +8,8 @@ mod marks;
 mod simulate;
 #[path = "tasks/standing.rs"]
 mod standing;
+#[path = "tasks/waits.rs"]
+mod waits;
 
 use futures::future::join_all;
 use serde_json::{Value, json};

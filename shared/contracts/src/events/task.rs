@@ -107,6 +107,9 @@ payload! {
         /// Identifies the action and its inputs, if the step moves money.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         payment: Option<Fingerprint>,
+        /// The attempted call that this one is identical to, and that no longer needs a vote when it is repeated.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        clears: Option<Fingerprint>,
         #[serde(default, skip_serializing_if = "FieldKinds::is_empty")]
         trusted_outputs: FieldKinds,
         /// The values in the inputs. They do not become trusted if the result repeats them.
@@ -116,12 +119,16 @@ payload! {
         recorded_at: Timestamp,
     }
 
-    /// A step used sensitive values that have no trusted origin. A later message of the user does not make them
-    /// trusted, because it may only ask about the attempt.
+    /// An execution attempted calls that are not allowed to start yet.
     TaskValuesAttempted {
         task_id: TaskId,
         execution_id: ExecutionId,
+        /// Their values without a trusted origin. A later message of the user does not make these trusted, because it
+        /// may only be a question about the attempt.
         values: BTreeSet<Fingerprint>,
+        /// Identifies the calls that another execution can repeat only with a vote.
+        #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+        calls: BTreeSet<Fingerprint>,
         recorded_at: Timestamp,
     }
 

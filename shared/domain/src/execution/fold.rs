@@ -342,6 +342,9 @@ fn paused(known: &mut ExecutionState, id: RunId, pause: bool) -> FoldResult {
     }
     run.paused = pause;
     run.was_paused = true;
+    for step in run.steps.values_mut() {
+        step.needs_verdict |= step.relies_on_task();
+    }
     Ok(())
 }
 

@@ -273,6 +273,16 @@ impl Block {
 }
 
 impl Step {
+    /// Returns whether the step's verdict relies on a declared step or a standing approval. These can end without an
+    /// event in the execution, so the step needs a new verdict after a wait.
+    pub(super) fn relies_on_task(&self) -> bool {
+        let task = self
+            .evaluation
+            .as_ref()
+            .and_then(|it| it.event.facts.task.as_ref());
+        task.is_some_and(|it| it.call.is_some() && (it.declared.is_some() || it.standing.is_some()))
+    }
+
     /// Returns whether the step is running, has completed, or has an unknown outcome.
     pub fn may_have_taken_effect(&self) -> bool {
         self.in_flight() || self.output().is_some() || self.describe_unknown_attempts().is_some()

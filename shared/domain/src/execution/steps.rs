@@ -31,7 +31,9 @@ use contracts::{
     event::Event,
     events::{
         RULES_VERSION,
-        executor::{FailureCode, StepBlocked, StepCompleted, StepProposed, StepStarted},
+        executor::{
+            FailureCode, ProposalReason, StepBlocked, StepCompleted, StepProposed, StepStarted,
+        },
         intake::ExecutionSignalled,
     },
     facts::value_digest,
@@ -250,6 +252,12 @@ fn try_start(
         needs_approvers: run.needs_approvers(step, known.rules),
     };
     let event = match permission::evaluate(run, step, state, inputs_digest, basis, context.now) {
+        Permission::NeedsVerdict(ProposalReason::AboutToStart)
+            if queueing::has_outdated_verdict(state, context.now)
+                && let Some(wait) = queueing::wait_for_turn(known, run, step, state, context) =>
+        {
+            return wait;
+        }
         Permission::NeedsVerdict(reason) => StepProposed {
             execution_id: known.id,
             run_id,

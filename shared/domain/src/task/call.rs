@@ -7,6 +7,7 @@ use contracts::{
     event::Event,
     events::{
         RULES_VERSION,
+        executor::FailureCode,
         task::{TaskCallRecorded, TaskResultRecorded},
     },
     facts::{Amount, facts_digest},
@@ -27,6 +28,7 @@ const APPROVALS_MAX: usize = 16;
 
 /// What a task needs to know about a step. It contains no large values.
 #[derive(Debug, Clone, PartialEq)]
+#[expect(clippy::struct_excessive_bools, reason = "the flags are independent")]
 pub struct Call {
     pub task_id: TaskId,
     /// How long an implicit task remembers a read.
@@ -45,8 +47,11 @@ pub struct Call {
     pub is_repetition: bool,
     pub repeats: Option<RepeatedCall>,
     pub amount: Option<Amount>,
-    /// See [`payment`]. `None` if the step moves no money.
-    pub payment: Option<Fingerprint>,
+    pub moves_money: bool,
+    /// Whether the step is the only one of its plan, and the execution is not a preview.
+    pub is_certain: bool,
+    /// See [`identity`]. `None` in an implicit task, which keeps no history to compare it with.
+    pub identity: Option<Fingerprint>,
     /// What the result may contain.
     pub labels: BTreeSet<DataLabel>,
     /// `None` if the action does not mark its sensitive inputs.
@@ -83,8 +88,8 @@ pub fn key(step: EffectiveStep<'_>, inputs: Digest) -> Fingerprint {
     Fingerprint::of(facts_digest(&(step.idempotency_key(), repetitions, inputs)))
 }
 
-/// Identifies a payment by its action and inputs, regardless of how its sensitive values are spelled.
-pub fn payment(uses: &str, inputs: &Value, sensitive: &[SensitiveValue]) -> Fingerprint {
+/// Identifies a call by its action and inputs, regardless of how its sensitive values are spelled.
+pub fn identity(uses: &str, inputs: &Value, sensitive: &[SensitiveValue]) -> Fingerprint {
     let mut inputs = inputs.clone();
     for value in sensitive.iter().filter(|it| it.kind.base() != "links") {
         if let Some((input, text)) = inputs.pointer_mut(&value.at).zip(value.text.as_ref()) {
@@ -102,6 +107,10 @@ pub fn is_repetition(step: EffectiveStep<'_>) -> bool {
 }
 
 impl Call {
+    fn payment(&self) -> Option<&Fingerprint> {
+        self.identity.as_ref().filter(|_| self.moves_money)
+    }
+
     fn action_name(&self) -> String {
         format!("{}/{}", self.uses.key, self.action)
     }
@@ -144,8 +153,15 @@ impl Task {
     /// Returns the facts about a step.
     pub fn assess(&self, call: &Call, now: Timestamp) -> TaskFacts {
         let has_ended = self.access.has_ended(now);
-        let repeats = call.repeats.or_else(|| self.earlier_payment(call));
-        let may_cover = !has_ended && !call.is_repetition && repeats.is_none();
+        let repeats = call
+            .repeats
+            .or_else(|| self.earlier_payment(call))
+            .or_else(|| {
+                self.earlier_attempt(call)
+                    .filter(|_| self.earlier_record(call).is_none())
+            });
+        let may_cover =
+            !has_ended && !call.is_repetition && repeats.is_none() && self.remembers_all_attempts();
         let mut reads = self.remembered_reads(call, now);
         reads.retain(|it| !(call.is_literal && it.first.execution_id == call.execution_id));
         let origins = call.sensitive.as_ref();
@@ -193,7 +209,7 @@ impl Task {
             (&it.labels, it.declared, it.standing) == (&call.labels, facts.declared, standing)
                 && is_current
                 // An operator may retry a payment that the task has forgotten because it failed.
-                && call.payment.as_ref().is_none_or(|it| self.first_payer(it).is_some())
+                && call.payment().is_none_or(|it| self.first_payer(it).is_some())
         });
         if let (Some(earlier), None) = (earlier, granted) {
             let number = earlier.call.number;
@@ -257,7 +273,11 @@ impl Task {
             may_plant: is_tainted && !call.is_read,
             declared: facts.declared,
             standing: facts.standing.as_ref().map(|it| it.id),
-            payment: call.payment.clone(),
+            payment: call.payment().cloned(),
+            clears: call
+                .identity
+                .clone()
+                .filter(|it| self.not_allowed.contains_key(it)),
             trusted_outputs: supplied
                 .as_ref()
                 .map(|_| call.trusted_outputs.clone())
@@ -297,7 +317,7 @@ impl Task {
 
     /// Returns the call of another step that made the same payment.
     fn earlier_payment(&self, call: &Call) -> Option<RepeatedCall> {
-        let (execution_id, step_id) = self.first_payer(call.payment.as_ref()?)?;
+        let (execution_id, step_id) = self.first_payer(call.payment()?)?;
         ((*execution_id, step_id) != (call.execution_id, &call.step_id)).then_some(RepeatedCall {
             execution_id: *execution_id,
             outcome: RepeatedOutcome::Paid,
@@ -431,7 +451,13 @@ pub fn result_event(
         task_id: call.task_id,
         call: call.call.number,
         values,
+        // The task remembers a cancelled payment, so that only a vote allows it again.
         is_unpaid: call.payment.is_some()
+            && known.is_some_and(|it| {
+                it.stop
+                    .as_ref()
+                    .is_none_or(|stop| stop.code != FailureCode::Cancelled)
+            })
             && state.is_some_and(|it| !it.may_have_taken_effect() && it.earlier_effects.is_empty()),
         recorded_at: now,
         rules: RULES_VERSION,

@@ -1,20 +1,8 @@
 //! Where the value of a sensitive input came from.
 
-use std::collections::BTreeSet;
+use contracts::task::{IgnoredSource, InputOrigin, Origin, TaskCall};
 
-use contracts::{
-    event::Event,
-    events::{RULES_VERSION, task::TaskValuesAttempted},
-    ids::Fingerprint,
-    task::{IgnoredSource, InputOrigin, Origin, TaskCall},
-    time::Timestamp,
-};
-
-use super::{
-    Task,
-    call::{Call, SensitiveValue},
-    request_text, values,
-};
+use super::{Task, call::SensitiveValue, request_text, values};
 
 impl Task {
     pub(super) fn origin(&self, value: &SensitiveValue) -> InputOrigin {
@@ -65,34 +53,5 @@ impl Task {
             ignored: message.map(|_| IgnoredSource::LaterMessage).or(planted),
             ..unknown
         }
-    }
-
-    /// Returns the event that records the values without a trusted origin in these calls, if any of them is new.
-    pub fn record_attempt<'a>(
-        &self,
-        calls: impl IntoIterator<Item = &'a Call>,
-        now: Timestamp,
-    ) -> Option<Event> {
-        let opened = self
-            .access
-            .opened
-            .as_ref()
-            .filter(|_| self.messages_when_full.is_none())?;
-        let mut calls = calls.into_iter().peekable();
-        let execution_id = calls.peek()?.execution_id;
-        let untrusted = calls
-            .flat_map(|it| it.sensitive.iter().flatten())
-            .filter(|it| !self.origin(it).origin.is_trusted());
-        let new = untrusted.filter_map(|it| it.text.as_deref().map(values::loose));
-        let values: BTreeSet<Fingerprint> =
-            new.filter(|it| !self.attempted.contains_key(it)).collect();
-        let event = TaskValuesAttempted {
-            task_id: opened.task_id,
-            execution_id,
-            values,
-            recorded_at: now,
-            rules: RULES_VERSION,
-        };
-        (!event.values.is_empty()).then(|| event.into())
     }
 }

@@ -5,31 +5,24 @@
 //! the timer. The restore therefore sets an immediate timer for each resumed execution, which makes the services
 //! process it and set any missing timers.
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::sync::Arc;
 
 use client::failure::Failure;
 use contracts::{
-    event::Service,
-    facts::{Actor, ActorType},
-    ids::ExecutionId,
-    plan::Status,
-    record::{Cause, seal},
-    subject::AggregateId,
+    event::Service, facts::Actor, ids::ExecutionId, plan::Status, subject::AggregateId,
     time::Timestamp,
 };
 use domain::execution::{Execution, intake};
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use host::{
-    aggregate::{Aggregate as _, load},
+    aggregate::load,
     clock::{Ambient as _, System},
 };
 use journal::{Journal, timer::Timer};
 use replay::report::Unfinished;
 
+use super::append::{CONCURRENCY, restore_actor, store};
 use crate::broker::BrokerSettings;
-
-/// The number of executions processed concurrently. Most of the time is spent waiting for the broker.
-const CONCURRENCY: usize = 64;
 
 /// Sets an immediate timer for every service that may have pending work for an unfinished execution.
 pub async fn wake(broker: &BrokerSettings, unfinished: &[Unfinished]) -> Result<(), Failure> {
@@ -89,14 +82,7 @@ fn aggregate(execution: &Unfinished) -> Result<(AggregateId, ExecutionId), Failu
 
 /// Cancels the executions by storing the same event that intake stores for a cancellation request.
 pub async fn cancel(broker: &BrokerSettings, unfinished: &[Unfinished]) -> Result<(), Failure> {
-    let by = Actor {
-        task: None,
-        kind: ActorType::Service,
-        id: intake::RESTORE_ACTOR.parse().map_err(anyhow::Error::new)?,
-        grants: BTreeSet::new(),
-        via: None,
-        name_since: None,
-    };
+    let by = restore_actor()?;
     let journal = crate::log::connect(&broker.required_options(Service::Intake.as_str())?).await?;
     let cancelled = stream::iter(unfinished)
         .map(|it| cancel_one(&journal, &by, it))
@@ -129,24 +115,7 @@ async fn cancel_one(
         Err(intake::Rejection::Finished(_)) => Vec::new(),
         events => events.map_err(anyhow::Error::new)?,
     };
-    let cause = Cause {
-        id: None,
-        traceparent: state.traceparent().map(str::to_owned),
-        tracestate: state.tracestate().map(str::to_owned),
-    };
-    // Cancellation produces one event, or none if it was already requested.
-    for event in events.into_iter().take(1) {
-        let sealed = seal(
-            &aggregate,
-            state.head(),
-            event,
-            Service::Intake,
-            &cause,
-            now,
-        );
-        let (envelope, _) = sealed.map_err(anyhow::Error::new)?;
-        let appended = journal.append(&envelope).await;
-        appended.map_err(anyhow::Error::new)?;
-    }
-    Ok(())
+    store(journal, &aggregate, state, events, now)
+        .await
+        .map(drop)
 }

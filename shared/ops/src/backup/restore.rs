@@ -17,7 +17,7 @@ use terminal::screen::Screen;
 use super::{
     Backup, executions,
     schedules::{self, MissedRuns},
-    snapshot_error, snapshot_path,
+    snapshot_error, snapshot_path, tasks,
 };
 use crate::{
     broker::BrokerSettings,
@@ -111,6 +111,7 @@ impl Backup {
         let replay = replay_with_progress(source, &Selection::All, &options, screen).await;
         journal.close().await;
         let mut replay = replay?;
+        tasks::end(broker, &replay.active_tasks).await?;
         let mut cancelled = 0;
         match unfinished {
             UnfinishedAction::GoOn => {

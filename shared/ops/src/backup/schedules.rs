@@ -4,21 +4,15 @@
 //! The restore therefore sets an extra timer for each schedule, which makes intake set the schedule's regular timer
 //! again.
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::sync::Arc;
 
 use client::failure::Failure;
 use contracts::{
-    event::{Event, Service},
-    events::intake::ScheduleCreated,
-    facts::{Actor, ActorType},
-    position::StreamId,
-    record::{Cause, seal},
-    subject::AggregateId,
+    event::Service, events::intake::ScheduleCreated, position::StreamId, subject::AggregateId,
     time::Timestamp,
 };
 use domain::{
     catalogue::Catalogue,
-    execution::intake::RESTORE_ACTOR,
     schedule::{self, Definition, Schedule},
 };
 use host::{
@@ -28,6 +22,7 @@ use host::{
 };
 use journal::{Journal, timer::Timer};
 
+use super::append::{restore_actor, store};
 use crate::broker::BrokerSettings;
 
 /// How to handle the runs that were due after the backup.
@@ -97,14 +92,7 @@ async fn recreate(
     active: &Definition,
 ) -> Result<(), Failure> {
     const REASON: &str = "restored from a backup: runs due after the backup are skipped";
-    let by = Actor {
-        task: None,
-        kind: ActorType::Service,
-        id: RESTORE_ACTOR.parse().map_err(anyhow::Error::new)?,
-        grants: BTreeSet::new(),
-        via: None,
-        name_since: None,
-    };
+    let by = restore_actor()?;
     let now = System.now();
     let id = &active.created.schedule_id;
     let disabled = schedule::disable(&schedule, id, &by, Some(REASON), now);
@@ -118,29 +106,4 @@ async fn recreate(
     let created = schedule::create(&schedule, recreated, false).map_err(anyhow::Error::new)?;
     store(journal, aggregate, schedule, created, now).await?;
     Ok(())
-}
-
-async fn store(
-    journal: &Arc<dyn Journal>,
-    aggregate: &AggregateId,
-    mut schedule: Schedule,
-    events: Vec<Event>,
-    now: Timestamp,
-) -> Result<Schedule, Failure> {
-    for event in events {
-        let (head, cause) = (schedule.head, Cause::default());
-        let sealed = seal(
-            aggregate,
-            head.as_ref(),
-            event,
-            Service::Intake,
-            &cause,
-            now,
-        );
-        let (envelope, recorded) = sealed.map_err(anyhow::Error::new)?;
-        let appended = journal.append(&envelope).await;
-        appended.map_err(anyhow::Error::new)?;
-        schedule = schedule.evolve(&recorded);
-    }
-    Ok(schedule)
 }

@@ -6,7 +6,7 @@ use contracts::{
     facts::StepFacts,
     ids::{Fingerprint, TaskId, ValueKind},
     manifest::{ActionDefinition, Effect},
-    plan::PlanStep,
+    plan::{Mode, PlanStep},
     task::{DataLabel, FieldKinds, TRUSTED_RESULT},
     visible::InputReading,
 };
@@ -14,7 +14,7 @@ use domain::{
     catalogue::Catalogue,
     execution::ExecutionState,
     task::{
-        call::{Call, SensitiveValue, is_repetition, payment},
+        call::{Call, SensitiveValue, identity, is_repetition},
         values,
     },
 };
@@ -80,9 +80,14 @@ impl Scope<'_> {
             repeats: self.execution.intent.repeats,
             amount: step.amount.clone(),
             labels,
-            // An implicit task keeps no history, so it cannot compare payments.
-            payment: (step.moves_money() && !self.task_id.is_implicit()).then(|| {
-                payment(
+            moves_money: step.moves_money(),
+            is_certain: self.execution.intent.mode != Mode::Observe
+                && self
+                    .execution
+                    .compiled()
+                    .is_some_and(|it| it.plan.steps.len() == 1),
+            identity: (!self.task_id.is_implicit()).then(|| {
+                identity(
                     &resource_id(&step.uses.key, &step.action),
                     inputs,
                     sensitive.as_deref().unwrap_or_default(),

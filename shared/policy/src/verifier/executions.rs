@@ -472,7 +472,7 @@ impl EvaluationContext<'_> {
                 ledger.record(call, (task, recorded), granted, self.now);
             }
             (Some((call, task)), None) => {
-                ledger.record_attempt([&call], self.now);
+                ledger.record_attempt(std::slice::from_ref(&call), self.now);
                 ledger.cite(call, task, None, self.now);
             }
             (None, _) => {}

@@ -82,12 +82,8 @@ impl<'a> TaskLedger<'a> {
         }
     }
 
-    /// Records the values without a trusted origin in steps that this verdict does not allow to start.
-    pub fn record_attempt<'c>(
-        &mut self,
-        calls: impl IntoIterator<Item = &'c Call>,
-        now: Timestamp,
-    ) {
+    /// Records steps that this verdict does not allow to start.
+    pub fn record_attempt(&mut self, calls: &[Call], now: Timestamp) {
         self.update = self.task.and_then(|it| it.record_attempt(calls, now));
     }
 

@@ -80,7 +80,7 @@ impl BulkOperation {
     }
 
     /// Returns the statuses that the operation applies to, used when there is no status filter.
-    const fn applicable_statuses(self) -> &'static [Status] {
+    pub(super) const fn applicable_statuses(self) -> &'static [Status] {
         match self {
             Self::Cancel => &[
                 Status::Received,

@@ -127,10 +127,12 @@ impl Args {
 }
 
 impl Filter {
-    pub fn unfinished_in(task: TaskId) -> Self {
+    pub fn cancellable_in(task: TaskId) -> Self {
         Self {
             task: Some(task),
-            status: Status::UNFINISHED.into(),
+            status: super::bulk::BulkOperation::Cancel
+                .applicable_statuses()
+                .into(),
             ..Self::default()
         }
     }

@@ -136,5 +136,12 @@ pub fn print_settings(
     global
         .screen()
         .print_result(&settings, || format!("{settings:#}"));
+    if program == Program::Codex {
+        let warning = "Codex silently skips a new or changed hook: trust it with `/hooks` each time you save these settings";
+        global
+            .screen()
+            .with_notes_to_stderr()
+            .note("warning", warning);
+    }
     Ok(())
 }

@@ -15,12 +15,18 @@ pub(super) fn render(screen: Screen, output: &GetOutput) -> String {
     }
     for execution in output.timeline.iter().rev() {
         lines.push(format!("\n{}", heading(screen, execution)));
-        lines.extend(execution.steps.iter().flat_map(|it| step_lines(screen, it)));
         lines.extend(
             execution
                 .failure
                 .iter()
                 .map(|it| format!("  {}", sanitize_text(it))),
+        );
+        let has_several = execution.steps.len() > 1;
+        lines.extend(
+            execution
+                .steps
+                .iter()
+                .flat_map(|it| step_lines(screen, it, has_several)),
         );
     }
     lines.join("\n")
@@ -118,7 +124,12 @@ fn heading(screen: Screen, execution: &TaskExecution) -> String {
     )
 }
 
-fn step_lines(screen: Screen, step: &TaskStep) -> Vec<String> {
+fn step_lines(screen: Screen, step: &TaskStep, with_id: bool) -> Vec<String> {
+    let id = if with_id {
+        format!("  step {}", step.step_id)
+    } else {
+        String::new()
+    };
     let call = step
         .call
         .map_or_else(String::new, |number| format!("call {number}: "));
@@ -135,7 +146,7 @@ fn step_lines(screen: Screen, step: &TaskStep) -> Vec<String> {
     let details = details
         .iter()
         .map(|it| screen.faint(&format!("    {}", sanitize_text(it))));
-    std::iter::once(format!("  {call}{}  {status}{declared}", step.uses))
+    std::iter::once(format!("  {call}{}  {status}{declared}{id}", step.uses))
         .chain(details)
         .collect()
 }

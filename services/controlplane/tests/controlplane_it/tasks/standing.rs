@@ -3,7 +3,13 @@
 use serde_json::json;
 
 use super::{ATTACKER, Task, office, recipients};
-use crate::{cli::correction, remote_users::add, users::as_user};
+use crate::{
+    backups::{backup, restore},
+    cli::correction,
+    remote_users::add,
+    users::as_user,
+    world::{World, data_in, directory},
+};
 
 const TO: &str = "bob@example.com";
 const UNKNOWN: &str = "neither in the user's request";
@@ -231,4 +237,37 @@ async fn neither_a_repetition_nor_an_exceeded_budget_is_covered() {
     let vote = world.type_in(&["execution", "approve", &first, "--vary", "body", "--yes"]);
     vote.exits(1).stderr_has("required by a budget");
     world.replays_without_differences();
+}
+
+#[tokio::test]
+async fn a_restore_closes_tasks_and_revokes_standing_approvals() {
+    let office = office().await;
+    let (world, opened) = (&office.world, Task::open(&office, &[]).await);
+    let credential =
+        json!({ "taskId": "", "token": world.context_field("/identities/desktop-agent/token") });
+    let id = Task::of(&office, &credential)
+        .await
+        .send(TO, "one")
+        .await
+        .asked(UNKNOWN);
+    world.ask(&["execution", "approve", &id, "--standing", "--yes"]);
+    world.wait_until(&id, "execution.completed").await;
+    let approvals = |world: &World| {
+        world.ask(&["task", "show", "--of", "desktop-agent"])["task"]["standingApprovals"].take()
+    };
+    assert_eq!(approvals(world)[0]["executionId"], id);
+
+    let place = directory();
+    let kept = place.path().join("backup");
+    backup(world, &kept).exits(0);
+    restore(&kept, &data_in(place.path()), &[])
+        .exits(0)
+        .stdout_has("all tasks are closed");
+    let restored = World::up_in(place).await;
+    assert_eq!(approvals(&restored), json!([]));
+    assert_eq!(
+        restored.ask(&["task", "show", &opened.id])["task"]["status"],
+        "closed"
+    );
+    restored.replays_without_differences();
 }

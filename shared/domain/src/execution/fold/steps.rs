@@ -98,6 +98,7 @@ pub(super) fn held(known: &mut ExecutionState, event: &ExecutionHeld) -> FoldRes
                 StepState::Pending | StepState::RetryWait { .. } if step.open_block().is_none() => {
                     step.held = Some(Arc::clone(&hold));
                     (step.queued, step.offer) = (None, None);
+                    step.needs_verdict |= step.relies_on_task();
                 }
                 _ => return Err("the step is not waiting to start".to_owned()),
             }
@@ -426,6 +427,7 @@ pub(super) fn failed(known: &mut ExecutionState, event: &Arc<StepFailed>) -> Fol
         }
         step.tries = step.tries_after(&event.error_code, event.unsent);
         step.state = StepState::RetryWait { at };
+        step.needs_verdict |= step.relies_on_task();
         return Ok(());
     }
     step.state = StepState::Failed {

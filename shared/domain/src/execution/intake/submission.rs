@@ -37,6 +37,22 @@ pub struct Submission {
 }
 
 impl Submission {
+    /// Returns the request that an event records.
+    pub fn of(event: &IntentReceived) -> Self {
+        Self {
+            actor: event.actor.clone(),
+            channel_key: event.channel_key.clone(),
+            text: event.text.clone(),
+            metadata: event.metadata.clone(),
+            draft: event.draft.clone(),
+            start: event.start,
+            mode: event.mode,
+            deadline_at: event.deadline_at,
+            repeats: event.repeats,
+            schedule: event.schedule.clone(),
+        }
+    }
+
     /// Returns a digest of the request, used to detect a different request under the same idempotency key. The
     /// actor's grants are excluded because they may change between a request and its retry.
     pub fn digest(&self) -> Digest {

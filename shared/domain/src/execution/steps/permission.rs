@@ -94,6 +94,9 @@ pub(super) fn evaluate(
         Some(_) if valid_until.is_some_and(|until| now >= until) => {
             Permission::NeedsVerdict(ProposalReason::AboutToStart)
         }
+        Some(_) if super::queueing::has_outdated_verdict(state, now) => {
+            Permission::NeedsVerdict(ProposalReason::AboutToStart)
+        }
         Some(_) => Permission::Granted,
         None => Permission::NeedsApproval {
             rule: approval_rule(state, verdict),

@@ -2,7 +2,9 @@
 
 use contracts::{
     events::{RULES_VERSION, executor::StepQueued},
+    hold::PROPAGATION_DELAY_MAX,
     plan::PlanStep,
+    time::Timestamp,
 };
 
 use super::Transition;
@@ -10,7 +12,7 @@ use crate::{
     execution::{
         context::Context,
         state::{ExecutionState, Run},
-        step::Step,
+        step::{Step, StepState},
     },
     slots,
 };
@@ -40,4 +42,34 @@ pub(super) fn wait_for_slot(
         rules: RULES_VERSION,
     };
     Some(Transition::Advance(queued.into()))
+}
+
+/// Returns whether the task may have withdrawn its permission while the step was queued.
+pub(super) fn has_outdated_verdict(state: &Step, now: Timestamp) -> bool {
+    let age_ms = state
+        .evaluation
+        .as_ref()
+        .map_or(0, |it| now.since_ms(it.event.judged_at));
+    state.queued.is_some()
+        && state.relies_on_task()
+        && u128::from(age_ms) > PROPAGATION_DELAY_MAX.as_millis()
+}
+
+/// Like [`wait_for_slot`], for a step with an outdated verdict. Such steps request verdicts one at a time, because each
+/// free slot would otherwise add events for all of them.
+pub(super) fn wait_for_turn(
+    known: &ExecutionState,
+    run: &Run,
+    step: &PlanStep,
+    state: &Step,
+    context: &Context<'_>,
+) -> Option<Transition> {
+    let is_proposed =
+        |it: &Step| matches!(it.state, StepState::Proposed { .. }) && known.may_progress(it);
+    wait_for_slot(known, run, step, state, context).or_else(|| {
+        run.steps
+            .values()
+            .any(is_proposed)
+            .then_some(Transition::Idle)
+    })
 }

@@ -138,7 +138,10 @@ permit (principal, action == Action::"runAutonomous", resource == SkillAction::"
 when {
   context has inputs.coding_tool &&
   (["Agent", "Task", "TodoWrite", "TaskCreate", "TaskGet", "TaskList", "TaskUpdate", "AskUserQuestion",
-    "EnterPlanMode", "ExitPlanMode", "ToolSearch", "update_plan", "spawn_agent"].contains(context.inputs.coding_tool) ||
+    "EnterPlanMode", "ExitPlanMode", "ToolSearch", "update_plan", "spawn_agent", "wait_agent", "list_agent_models",
+    // Codex joins a tool's namespace and name without a separator.
+    "collaborationspawn_agent", "collaborationwait_agent", "collaborationlist_agents", "multi_agent_v1wait_agent",
+    "clocksleep"].contains(context.inputs.coding_tool) ||
    // The control plane's own MCP tools are evaluated when they are called.
    context.inputs.coding_tool like "mcp__control-plane__*")
 };

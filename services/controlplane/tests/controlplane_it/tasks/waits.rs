@@ -1,0 +1,86 @@
+//! Calls whose task changes while they wait.
+
+use serde_json::{Value, json};
+
+use super::{Task, office, recipients};
+use crate::{agent::eventually, cli::edit_json, users::as_user};
+
+/// Submits a plan that sends one message, and returns its execution.
+fn submit(task: &Task<'_>, inputs: &Value) -> String {
+    let draft = json!({ "steps": [{ "id": "mail", "uses": "office/send", "with": inputs }] });
+    let words = [
+        "--json",
+        "intent",
+        "submit",
+        "Send it",
+        "--draft",
+        &draft.to_string(),
+    ];
+    let submitted = as_user(&task.office.world, "desktop-agent", &task.token, &words).json();
+    submitted["executionId"].as_str().unwrap().to_owned()
+}
+
+#[tokio::test]
+async fn a_pending_or_rejected_call_is_not_covered_in_another_form() {
+    let office = office().await;
+    let (world, task) = (
+        &office.world,
+        Task::open(&office, &["--step", "office/send=9"]).await,
+    );
+    let first = task.send("bob@example.com", "one").await.asked("");
+    task.read("", "bob@example.com").await;
+    task.send("Bob@example.com", "one").await.asked(&first);
+    world.ask(&["execution", "reject", &first, "--reason", "no", "--yes"]);
+    let plan = submit(&task, &json!({ "body": "one", "to": "bob@example.com" }));
+    world.wait_until(&plan, "execution.step.blocked").await;
+    assert!(recipients(&office).is_empty());
+
+    task.send("bob@example.com", "two").await.ran();
+    world.ask(&["execution", "approve", &plan, "--yes"]);
+    world.wait_until(&plan, "execution.completed").await;
+    task.send("BOB@example.com", "one").await.ran();
+    world.replays_without_differences();
+}
+
+#[tokio::test]
+async fn a_call_that_waits_for_a_worker_loses_its_declared_step() {
+    let mut office = office().await;
+    office.bridge.kill9().await;
+    let (world, task) = (
+        &office.world,
+        Task::open(&office, &["--step", "office/send"]).await,
+    );
+    let id = submit(&task, &json!({ "to": "ada@example.com" }));
+    world.wait_until(&id, "execution.step.failed").await;
+    world.ask(&["task", "close", &task.id]);
+    world.wait_until(&id, "execution.step.blocked").await;
+    world.replays_without_differences();
+}
+
+#[tokio::test]
+async fn a_queued_call_runs_only_if_its_task_still_covers_it() {
+    let office = office().await;
+    let (world, bundle) = (&office.world, office.world.scratch("bundle"));
+    edit_json(format!("{bundle}/bundle.json"), |it| {
+        it["concurrency"] = json!({ "office": 1 })
+    });
+    world.ask(&["policy", "activate", &bundle]);
+    let open = Task::open(&office, &["--step", "office/send=2"]).await;
+    let closed = Task::open(&office, &["--step", "office/send"]).await;
+    submit(&open, &json!({ "to": "ada@example.com", "slow": true }));
+    office.slow_call.wait().await;
+    let [stopped, covered] =
+        [&closed, &open].map(|it| submit(it, &json!({ "to": "ada@example.com" })));
+    for id in [&stopped, &covered] {
+        world.wait_until(id, "execution.step.queued").await;
+    }
+    world.ask(&["task", "close", &closed.id]);
+    // A verdict is reused for as long as any other revocation may take to reach the executor.
+    let since = tokio::time::Instant::now();
+    eventually(|| (since.elapsed() > contracts::hold::PROPAGATION_DELAY_MAX).then_some(())).await;
+    office.slow_call.wait().await;
+    world.wait_until(&stopped, "execution.step.blocked").await;
+    world.wait_until(&covered, "execution.completed").await;
+    assert_eq!(recipients(&office).len(), 2);
+    world.replays_without_differences();
+}
