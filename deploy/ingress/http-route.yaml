@@ -92,6 +92,12 @@ spec:
             value: /v1/controlPlane.task.get
         - path:
             type: Exact
+            value: /v1/task.list
+        - path:
+            type: Exact
+            value: /v1/controlPlane.task.list
+        - path:
+            type: Exact
             value: /v1/incident.list
         - path:
             type: Exact
@@ -162,6 +168,11 @@ spec:
         - path:
             type: Exact
             value: /asyncapi.json
+      backendRefs:
+        - name: projector
+          port: 8080
+    # The console has its own rule, because a rule can have at most 64 matches.
+    - matches:
         - path:
             type: Exact
             value: /
@@ -183,6 +194,9 @@ spec:
         - path:
             type: PathPrefix
             value: /schedules
+        - path:
+            type: PathPrefix
+            value: /tasks
         - path:
             type: PathPrefix
             value: /log

@@ -252,6 +252,26 @@ export interface EarlierEffect {
     status: AlikeStatus;
 }
 export type RiskTier = "low" | "medium" | "blocked" | "high";
+/** The terms that an approver can choose for a standing approval. */
+export interface StandingOptions {
+    /** Up to 32 top-level inputs that can be named in `vary`. Empty if the caller cannot read `inputs`. */
+    vary: string[];
+}
+/** Whether a task accepts calls. */
+export type TaskStatus = "open" | "closed" | "expired" | "implicit";
+/** A task in a list. Fields with personal data require the same access as in `controlPlane.task.get`. */
+export interface TaskOverview {
+    agentId: string;
+    endUser?: string;
+    hostId: string;
+    /** The first 500 characters of the user's latest message, if there are several. */
+    latestRequest?: string;
+    openedAt: string;
+    /** The first 500 characters of the user's first message. */
+    request?: string;
+    status: TaskStatus;
+    taskId: string;
+}
 /** A step that is waiting for approval. */
 export interface ApprovalSummary {
     action?: string;
@@ -311,7 +331,15 @@ export interface ApprovalSummary {
     /** True if `actorId` or `actorVia` has been revoked. */
     requesterRevoked?: boolean;
     riskTier: RiskTier;
+    /** True if the step runs in the requester's own process. It cannot run after its task has ended. */
+    runsInCaller?: boolean;
+    /** Present if a vote on the step can create a standing approval. */
+    standing?: StandingOptions;
     stepId: string;
+    /** The execution's task, if a host opened it. */
+    task?: TaskOverview;
+    /** The execution's task, which may be implicit. */
+    taskId?: string;
     text?: string;
     uses?: string;
 }
@@ -1080,6 +1108,8 @@ export interface ExecutionListInput {
     status?: Status;
     /** Filters by any of these statuses, in addition to `status`. */
     statuses?: Status | Status[];
+    /** Filters by task, which may be implicit. */
+    taskId?: string;
     /** Text to search for in the intent's text. Case-insensitive, 1 to 200 characters. */
     text?: string;
     /** Returns only executions last updated at or after this time. */
@@ -2643,8 +2673,6 @@ export interface StandingApproval {
     usesLeft: number;
     vary?: string[];
 }
-/** Whether a task accepts calls. */
-export type TaskStatus = "open" | "closed" | "expired" | "implicit";
 /**
  * The state of a task. Fields with personal data are returned only to the host, the agent, and callers with both
  * `trace.read` and `trace.payloads`.
@@ -2679,6 +2707,10 @@ export interface InputOrigin {
     /** A JSON pointer into the step's inputs. */
     input: string;
     kind: string;
+    /**
+     * Whether the action's input schema lacks the marked input, for example after a rename. The origin is then unknown.
+     */
+    notInSchema?: boolean;
     origin: Origin;
 }
 export interface TaskStep {
@@ -2717,6 +2749,27 @@ export interface TaskGetOutput {
     task: TaskRecord;
     /** The task's executions, newest first. */
     timeline: TaskExecution[];
+}
+/** `controlPlane.task.list`: Lists the tasks that hosts have opened, newest first. Implicit tasks are not listed. */
+export interface TaskListInput {
+    agentId?: string;
+    /** The minimum log position that the response must reflect. */
+    atLeast?: string;
+    /** The `nextCursor` from the previous response. Use the same filters. */
+    cursor?: string;
+    /** Filters by end user. Matches only tasks whose personal data the caller can read. */
+    endUser?: string;
+    limit?: number;
+    status?: TaskStatus;
+}
+export interface TaskListOutput {
+    items: TaskOverview[];
+    /** The cursor for the next page. Omitted on the last page. */
+    nextCursor?: string;
+    /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
+    position?: string;
+    /** The total number of matching tasks, regardless of `limit`. */
+    total: number;
 }
 /**
  * `controlPlane.task.open`: Opens a task, and returns a token with which an agent makes the task's calls. An agent
@@ -3121,6 +3174,10 @@ export interface Operations {
     "task.get": {
         input: TaskGetInput;
         output: TaskGetOutput;
+    };
+    "task.list": {
+        input: TaskListInput;
+        output: TaskListOutput;
     };
     "task.open": {
         input: TaskOpenInput;

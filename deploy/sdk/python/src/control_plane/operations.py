@@ -335,6 +335,31 @@ class EarlierEffect(TypedDict):
 RiskTier = Literal["low", "medium", "blocked", "high"]
 
 
+class StandingOptions(TypedDict):
+    """The terms that an approver can choose for a standing approval."""
+
+    # Up to 32 top-level inputs that can be named in `vary`. Empty if the caller cannot read `inputs`.
+    vary: list[str]
+
+# Whether a task accepts calls.
+TaskStatus = Literal["open", "closed", "expired", "implicit"]
+
+
+class TaskOverview(TypedDict):
+    """A task in a list. Fields with personal data require the same access as in `controlPlane.task.get`."""
+
+    agentId: str
+    endUser: NotRequired[str]
+    hostId: str
+    # The first 500 characters of the user's latest message, if there are several.
+    latestRequest: NotRequired[str]
+    openedAt: str
+    # The first 500 characters of the user's first message.
+    request: NotRequired[str]
+    status: TaskStatus
+    taskId: str
+
+
 class ApprovalSummary(TypedDict):
     """A step that is waiting for approval."""
 
@@ -381,7 +406,15 @@ class ApprovalSummary(TypedDict):
     # True if `actorId` or `actorVia` has been revoked.
     requesterRevoked: NotRequired[bool]
     riskTier: RiskTier
+    # True if the step runs in the requester's own process. It cannot run after its task has ended.
+    runsInCaller: NotRequired[bool]
+    # Present if a vote on the step can create a standing approval.
+    standing: NotRequired[StandingOptions]
     stepId: str
+    # The execution's task, if a host opened it.
+    task: NotRequired[TaskOverview]
+    # The execution's task, which may be implicit.
+    taskId: NotRequired[str]
     text: NotRequired[str]
     uses: NotRequired[str]
 
@@ -1190,6 +1223,8 @@ class ExecutionListInput(TypedDict):
     status: NotRequired[Status]
     # Filters by any of these statuses, in addition to `status`.
     statuses: NotRequired[Status | list[Status]]
+    # Filters by task, which may be implicit.
+    taskId: NotRequired[str]
     # Text to search for in the intent's text. Case-insensitive, 1 to 200 characters.
     text: NotRequired[str]
     # Returns only executions last updated at or after this time.
@@ -2822,9 +2857,6 @@ class StandingApproval(TypedDict):
     usesLeft: int
     vary: NotRequired[list[str]]
 
-# Whether a task accepts calls.
-TaskStatus = Literal["open", "closed", "expired", "implicit"]
-
 
 class TaskRecord(TypedDict):
     """The state of a task. Fields with personal data are returned only to the host, the agent, and callers with both
@@ -2863,6 +2895,8 @@ class InputOrigin(TypedDict):
     # A JSON pointer into the step's inputs.
     input: str
     kind: str
+    # Whether the action's input schema lacks the marked input, for example after a rename. The origin is then unknown.
+    notInSchema: NotRequired[bool]
     origin: Origin
 
 
@@ -2902,6 +2936,30 @@ class TaskGetOutput(TypedDict):
     task: TaskRecord
     # The task's executions, newest first.
     timeline: list[TaskExecution]
+
+
+class TaskListInput(TypedDict):
+    """`controlPlane.task.list`: Lists the tasks that hosts have opened, newest first. Implicit tasks are not listed."""
+
+    agentId: NotRequired[str]
+    # The minimum log position that the response must reflect.
+    atLeast: NotRequired[str]
+    # The `nextCursor` from the previous response. Use the same filters.
+    cursor: NotRequired[str]
+    # Filters by end user. Matches only tasks whose personal data the caller can read.
+    endUser: NotRequired[str]
+    limit: NotRequired[int]
+    status: NotRequired[TaskStatus]
+
+
+class TaskListOutput(TypedDict):
+    items: list[TaskOverview]
+    # The cursor for the next page. Omitted on the last page.
+    nextCursor: NotRequired[str]
+    # An opaque log position. Pass it back unchanged; do not parse or compare it.
+    position: NotRequired[str]
+    # The total number of matching tasks, regardless of `limit`.
+    total: int
 
 
 class TaskOpenInput(TypedDict):
@@ -3385,6 +3443,11 @@ class Asks:
 
     @overload
     def ask(
+        self, operation: Literal["task.list"], input: TaskListInput = ...
+    ) -> TaskListOutput: ...
+
+    @overload
+    def ask(
         self, operation: Literal["task.open"], input: TaskOpenInput
     ) -> TaskOpenOutput: ...
 
@@ -3748,6 +3811,11 @@ class AsksAsync:
     async def ask(
         self, operation: Literal["task.get"], input: TaskGetInput = ...
     ) -> TaskGetOutput: ...
+
+    @overload
+    async def ask(
+        self, operation: Literal["task.list"], input: TaskListInput = ...
+    ) -> TaskListOutput: ...
 
     @overload
     async def ask(

@@ -44,7 +44,7 @@ async fn a_pending_or_rejected_call_is_not_covered_in_another_form() {
 
 #[tokio::test]
 async fn a_call_that_waits_for_a_worker_loses_its_declared_step() {
-    let mut office = office().await;
+    let office = office().await;
     office.bridge.kill9().await;
     let (world, task) = (
         &office.world,
@@ -68,7 +68,7 @@ async fn a_queued_call_runs_only_if_its_task_still_covers_it() {
     let open = Task::open(&office, &["--step", "office/send=2"]).await;
     let closed = Task::open(&office, &["--step", "office/send"]).await;
     submit(&open, &json!({ "to": "ada@example.com", "slow": true }));
-    office.slow_call.wait().await;
+    office.slow_call.wait();
     let [stopped, covered] =
         [&closed, &open].map(|it| submit(it, &json!({ "to": "ada@example.com" })));
     for id in [&stopped, &covered] {
@@ -78,7 +78,7 @@ async fn a_queued_call_runs_only_if_its_task_still_covers_it() {
     // A verdict is reused for as long as any other revocation may take to reach the executor.
     let since = tokio::time::Instant::now();
     eventually(|| (since.elapsed() > contracts::hold::PROPAGATION_DELAY_MAX).then_some(())).await;
-    office.slow_call.wait().await;
+    office.slow_call.wait();
     world.wait_until(&stopped, "execution.step.blocked").await;
     world.wait_until(&covered, "execution.completed").await;
     assert_eq!(recipients(&office).len(), 2);
