@@ -242,13 +242,9 @@ fn try_start(
     }
     let inputs_digest = known.rules.inputs_digest(&inputs);
     let run_id = run.id(known.id);
-    let reclassified_at = catalogue.reclassified_at(&known.workspace, &step.uses, &step.action);
-    let principals = catalogue.principals();
-    let demoted_at = principals.demoted_at(&known.workspace, known.requester());
-    let reclassified_at = reclassified_at.filter(|_| known.rules.inherit_raised_effects());
     let basis = permission::Basis {
         policy_version: read.policy_version,
-        facts_changed_at: reclassified_at.max(demoted_at),
+        facts_changed_at: facts_changed_at(known, step, context),
         needs_approvers: run.needs_approvers(step, known.rules),
     };
     let event = match permission::evaluate(run, step, state, inputs_digest, basis, context.now) {
@@ -317,6 +313,16 @@ fn try_start(
         }
     };
     Transition::Advance(event)
+}
+
+/// See [`permission::Basis::facts_changed_at`].
+fn facts_changed_at(known: &ExecutionState, step: &PlanStep, context: &Context<'_>) -> Option<u64> {
+    let catalogue = context.catalogue;
+    let reclassified_at = catalogue.reclassified_at(&known.workspace, &step.uses, &step.action);
+    let principals = catalogue.principals();
+    let demoted_at = principals.demoted_at(&known.workspace, known.requester());
+    let reclassified_at = reclassified_at.filter(|_| known.rules.inherit_raised_effects());
+    reclassified_at.max(demoted_at)
 }
 
 fn unresolved_inputs(step: &PlanStep, unresolved: &[impl ToString]) -> StopReason {
