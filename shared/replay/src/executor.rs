@@ -85,6 +85,7 @@ fn candidate_events(
             overdue: &|_, _| false,
             has_capacity: &|step, _| {
                 matches!(&recorded.event, Event::StepStarted(it) if it.step_id == *step)
+                    || matches!(&recorded.event, Event::StepProposed(it) if it.step_id == *step)
                     || matches!(&recorded.event, Event::StepOffered(_))
             },
             catalogue,

@@ -22,10 +22,10 @@ pub async fn list(
     principal: &Principal,
     input: ListInput,
 ) -> Result<ListOutput, Problem> {
-    let list = ListId::of(OperationName::TaskList, &principal.workspace, &input);
+    let list_id = ListId::of(OperationName::TaskList, &principal.workspace, &input);
     let mut findings = Findings::default();
     let limit = findings.limit(input.limit);
-    let after = list.read(input.cursor.as_deref(), parse_cursor, &mut findings);
+    let after = list_id.read(input.cursor.as_deref(), parse_cursor, &mut findings);
     findings.finish()?;
     api.read_position.wait_for(input.at_least.as_ref()).await?;
     let access = PayloadAccess::of(principal);
@@ -43,7 +43,7 @@ pub async fn list(
     let page = api.reader.tasks(&filter, after, limit).await?;
     let last = page.items.last().filter(|_| page.more);
     Ok(ListOutput {
-        next_cursor: last.map(|it| list.cursor_after(&key(&it.overview))),
+        next_cursor: last.map(|it| list_id.cursor_after(&key(&it.overview))),
         items: page
             .items
             .into_iter()

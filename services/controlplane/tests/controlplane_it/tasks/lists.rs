@@ -14,15 +14,8 @@ fn ids(page: &Value) -> Vec<&str> {
 async fn the_list_filters_tasks_and_hides_what_the_caller_cannot_read() {
     let office = office().await;
     let world = &office.world;
-    let expired = world.ask(&[
-        "task",
-        "open",
-        "Hi",
-        "--agent",
-        "desktop-agent",
-        "--lifetime",
-        "1ms",
-    ]);
+    let input = json!({ "agentId": "desktop-agent", "request": "Hi", "lifetimeMs": 1 });
+    let expired = world.ask(&["--as", "agent-host", "ask", "task.open", &input.to_string()]);
     let expired = expired["taskId"].as_str().unwrap();
     let open = Task::open(&office, &["--end-user", "customer-17"]).await;
     let closed = Task::open(&office, &[]).await;

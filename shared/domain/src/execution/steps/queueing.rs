@@ -66,10 +66,8 @@ pub(super) fn wait_for_turn(
 ) -> Option<Transition> {
     let is_proposed =
         |it: &Step| matches!(it.state, StepState::Proposed { .. }) && known.may_progress(it);
-    wait_for_slot(known, run, step, state, context).or_else(|| {
-        run.steps
-            .values()
-            .any(is_proposed)
-            .then_some(Transition::Idle)
-    })
+    if run.steps.values().any(is_proposed) {
+        return Some(Transition::Idle);
+    }
+    wait_for_slot(known, run, step, state, context)
 }
