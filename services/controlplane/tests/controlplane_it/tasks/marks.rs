@@ -24,7 +24,7 @@ async fn a_mark_that_misses_its_input_allows_nothing() {
         ),
     ] {
         edit_json(format!("{bundle}/bundle.json"), |it| {
-            it["tasks"] = json!({ "sensitiveInputs": marks })
+            it["tasks"] = json!({ "sensitiveInputs": marks });
         });
         world.ask(&["policy", "activate", &bundle]);
         let task = Task::open(&office, &["--step", "office/send"]).await;

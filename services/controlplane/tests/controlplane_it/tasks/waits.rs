@@ -62,7 +62,7 @@ async fn a_queued_call_runs_only_if_its_task_still_covers_it() {
     let office = office().await;
     let (world, bundle) = (&office.world, office.world.scratch("bundle"));
     edit_json(format!("{bundle}/bundle.json"), |it| {
-        it["concurrency"] = json!({ "office": 1 })
+        it["concurrency"] = json!({ "office": 1 });
     });
     world.ask(&["policy", "activate", &bundle]);
     let open = Task::open(&office, &["--step", "office/send=2"]).await;
