@@ -246,6 +246,18 @@ pub enum Status {
 }
 
 impl Status {
+    /// The statuses of executions that have neither finished nor begun to stop.
+    pub const CANCELLABLE: [Self; 8] = [
+        Self::Received,
+        Self::AwaitingDraft,
+        Self::Drafted,
+        Self::Compiled,
+        Self::Verified,
+        Self::Running,
+        Self::Blocked,
+        Self::Paused,
+    ];
+
     /// The statuses that are not terminal.
     pub const UNFINISHED: [Self; 9] = [
         Self::Received,

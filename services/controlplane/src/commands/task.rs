@@ -6,21 +6,23 @@ mod timeline;
 use client::{api::Api, failure::Failure};
 use contracts::{
     ids::{BlockId, PrincipalId, TaskId},
+    operations::execution,
     operations::task::{
         ChangeOutput, CloseInput, ContinueInput, DeclareInput, GetInput, GetOutput, OpenInput,
         OpenOutput, RevokeInput, SubtaskInput,
     },
+    plan::Status,
     registry::OperationName,
     task::DeclaredStep,
     wording::count,
 };
 use serde::Serialize;
+use serde_json::json;
 use terminal::{
     screen::Screen,
     session::{GlobalArgs, Session},
 };
 
-use super::execution::list::{Filter, fetch_page};
 use crate::arguments::parse_duration_ms;
 
 #[derive(Debug, clap::Subcommand)]
@@ -241,10 +243,11 @@ async fn close(session: &Session, task: TaskId) -> Result<(), Failure> {
             "closed"
         },
     );
-    let mut unfinished = Filter::cancellable_in(task).input(1);
-    unfinished.at_least = output.position;
+    let unfinished = json!({ "taskId": task, "statuses": Status::CANCELLABLE, "limit": 1, "atLeast": output.position });
     if !screen.is_json()
-        && let Ok(page) = fetch_page(api, &unfinished).await
+        && let Ok(page) = api
+            .call::<execution::ListOutput>(OperationName::ExecutionList, &unfinished)
+            .await
         && page.total > 0
     {
         screen.line(&screen.waiting(&format!(

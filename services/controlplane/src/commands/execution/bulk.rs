@@ -80,18 +80,9 @@ impl BulkOperation {
     }
 
     /// Returns the statuses that the operation applies to, used when there is no status filter.
-    pub(super) const fn applicable_statuses(self) -> &'static [Status] {
+    const fn applicable_statuses(self) -> &'static [Status] {
         match self {
-            Self::Cancel => &[
-                Status::Received,
-                Status::AwaitingDraft,
-                Status::Drafted,
-                Status::Compiled,
-                Status::Verified,
-                Status::Running,
-                Status::Blocked,
-                Status::Paused,
-            ],
+            Self::Cancel => &Status::CANCELLABLE,
             Self::Pause => &[Status::Running, Status::Blocked],
             Self::Resume => &[Status::Paused],
             Self::Retry => &[Status::Failed],

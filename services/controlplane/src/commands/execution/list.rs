@@ -127,16 +127,6 @@ impl Args {
 }
 
 impl Filter {
-    pub fn cancellable_in(task: TaskId) -> Self {
-        Self {
-            task: Some(task),
-            status: super::bulk::BulkOperation::Cancel
-                .applicable_statuses()
-                .into(),
-            ..Self::default()
-        }
-    }
-
     /// Builds the request for the first page.
     pub fn input(self, limit: u32) -> ListInput {
         ListInput {
