@@ -254,12 +254,14 @@ impl Authorization<'_> {
             return Ok(self.response(CallDecision::Unknown, &reason));
         }
         let output = if state.status() == Status::Completed {
+            let corrected = intake::caller_step(state).filter(|(_, it)| it.corrected.is_some());
+            let reason = corrected.and_then(|(it, _)| state.effective_for(it).inputs().ok()).map_or_else(
+                || "an operator confirmed that an identical call took effect".to_owned(),
+                |it| format!("an operator confirmed that the call took effect, but with corrected arguments: {it}"),
+            );
             AuthorizeOutput {
                 output: step.and_then(|it| it.output().cloned()),
-                ..self.response(
-                    CallDecision::Completed,
-                    "an operator confirmed that an identical call took effect",
-                )
+                ..self.response(CallDecision::Completed, &reason)
             }
         } else {
             self.response(CallDecision::Denied, &denial_reason(state))

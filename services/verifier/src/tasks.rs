@@ -146,7 +146,7 @@ async fn finished_results(
     let own = request.state.valid_state().map(|it| it.id);
     let results = task.awaited().map(async |call| {
         if own == Some(call.call.execution_id) {
-            return Ok(result_event(call, request.state, request.now));
+            return Ok(result_event(task, call, request.state, request.now));
         }
         let id = AggregateId::execution(request.task.workspace().clone(), call.call.execution_id);
         let execution = match aggregate::load_confirmed(request.host.journal.as_ref(), &id).await {
@@ -159,7 +159,7 @@ async fn finished_results(
                 return Err(error);
             }
         };
-        Ok(result_event(call, &execution, request.now))
+        Ok(result_event(task, call, &execution, request.now))
     });
     Ok(try_join_all(results).await?.into_iter().flatten().collect())
 }

@@ -155,6 +155,9 @@ document! {
         amount_max: Option<Amount>,
         /// The policies that required the approval. A call that other policies stop is not covered.
         policy_ids: Vec<String>,
+        /// Whether a declared step covered the approved call. The calls that the approval covers then count as declared.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        was_declared: bool,
         /// The digest of the approval rule that the votes satisfied.
         rule_digest: Digest,
         /// The log position of the catalog when the approval began.
@@ -289,6 +292,8 @@ pub enum RepeatedOutcome {
     Paid,
     /// It is still waiting, or ended before it was allowed to start.
     NotAllowed,
+    /// It is a payment with an unknown outcome, which any other payment may be an attempt to repeat.
+    Unresolved,
 }
 
 impl RepeatedCall {
@@ -298,6 +303,12 @@ impl RepeatedCall {
             RepeatedOutcome::Cancelled => "was cancelled",
             RepeatedOutcome::Paid => "was already allowed to make the same payment",
             RepeatedOutcome::NotAllowed => "is still pending or was stopped",
+            RepeatedOutcome::Unresolved => {
+                return format!(
+                    "an earlier payment had an unknown outcome, in execution {}",
+                    self.execution_id
+                );
+            }
         };
         format!(
             "an identical call {outcome}, in execution {}",

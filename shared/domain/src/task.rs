@@ -73,6 +73,8 @@ pub struct Task {
     not_allowed: BTreeMap<Fingerprint, ExecutionId>,
     /// The steps that have, or may have, made a payment, by payment and call number.
     payments: BTreeMap<(Fingerprint, u64), (ExecutionId, StepId)>,
+    /// The executions of the payments with an unknown outcome, by call number.
+    unresolved: BTreeMap<u64, ExecutionId>,
     /// The number of calls that changed something after the task read untrusted content.
     planting_calls: u64,
 }
@@ -121,7 +123,13 @@ impl Task {
             Event::TaskClosed(event) => self.summary = event.summary.clone(),
             Event::TaskCallRecorded(event) => self.add_call(event),
             Event::TaskValuesAttempted(event) => self.add_attempt(event),
+            Event::TaskResultRecorded(event) if event.is_unresolved => {
+                let call = self.awaited.get(&event.call);
+                self.unresolved
+                    .extend(call.map(|it| (event.call, it.call.execution_id)));
+            }
             Event::TaskResultRecorded(event) => {
+                self.unresolved.remove(&event.call);
                 let call = self.awaited.get(&event.call).filter(|_| event.is_unpaid);
                 if let Some(payment) = call.and_then(|it| it.payment.clone()) {
                     self.payments.remove(&(payment, event.call));

@@ -2672,6 +2672,8 @@ export interface StandingApproval {
     uses: string;
     usesLeft: number;
     vary?: string[];
+    /** Whether a declared step covered the approved call. The calls that the approval covers then count as declared. */
+    wasDeclared?: boolean;
 }
 /**
  * The state of a task. Fields with personal data are returned only to the host, the agent, and callers with both

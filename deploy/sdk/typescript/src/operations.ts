@@ -2962,6 +2962,8 @@ export interface StandingApproval {
   uses: string;
   usesLeft: number;
   vary?: string[];
+  /** Whether a declared step covered the approved call. The calls that the approval covers then count as declared. */
+  wasDeclared?: boolean;
 }
 
 /**

@@ -448,7 +448,14 @@ async fn a_payment_without_effect_can_be_repeated_but_only_once() {
         );
         id
     };
-    fail(100, true);
+    let unknown = fail(100, true);
+    let reworded = ask("call.authorize", &pay("DE89370400", 101));
+    assert_contains(
+        reworded["reason"].as_str().unwrap(),
+        &format!("unknown outcome, in execution {unknown}"),
+    );
+    world.ask(&resolution(&unknown, "call", &["--done"], "it is there"));
+    world.wait_until(&unknown, "execution.completed").await;
     decided(ask("call.authorize", &pay("DE89 370400", 100)), "pending");
 
     let failed = fail(200, false);
@@ -480,4 +487,42 @@ async fn a_payment_without_effect_can_be_repeated_but_only_once() {
     .await;
     decided(ask("call.authorize", &pay("DE89 370400", 300)), "pending");
     world.replays_without_differences();
+}
+
+#[tokio::test]
+async fn a_resolved_call_reports_its_correction() {
+    let world = desk().await;
+    let inputs = |cents: u32| json!({ "cents": cents, "currency": "EUR" });
+    let call = || request("pay", &inputs(900));
+    let id = decided(authorize(&world, &call()), "pending");
+    world.ask(&correction(
+        &id,
+        "call",
+        &inputs(300).to_string(),
+        "too much",
+    ));
+    let second = add(&world, "second", &["--role", "approver"]);
+    let approve = || {
+        as_user(
+            &world,
+            "second",
+            &second,
+            &["execution", "approve", &id, "--yes"],
+        )
+    };
+    crate::agent::eventually(|| (approve().code == 0).then_some(())).await;
+    let own = waiting(call());
+    decided(authorize(&world, &own), "allowed");
+    let failure = json!({ "executionId": id, "token": own["token"], "outcome": "failed" });
+    world.ask(&[
+        "--as",
+        "desktop-agent",
+        "ask",
+        "call.report",
+        &failure.to_string(),
+    ]);
+    world.ask(&resolution(&id, "call", &["--done"], "it is there"));
+    let completed = authorize(&world, &waiting(call()));
+    assert_contains(completed["reason"].as_str().unwrap(), r#""cents":300"#);
+    decided(completed, "completed");
 }

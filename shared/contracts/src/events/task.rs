@@ -141,6 +141,9 @@ payload! {
         /// Whether the call was a payment that certainly had no effect, so that an identical one is not a repetition.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         is_unpaid: bool,
+        /// Whether the call was a payment with an unknown outcome. Another result is recorded once that is resolved.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        is_unresolved: bool,
         recorded_at: Timestamp,
     }
 }

@@ -21,6 +21,7 @@ pub fn fields(event: EventName) -> Value {
         "approvals": [{
             "id": BLOCK, "executionId": EXECUTION, "stepId": "refund", "approvers": [grace()], "uses": pin(),
             "action": "refund", "vary": ["note"], "covers": "0a1b", "amountMax": { "minor": 500, "currency": "EUR" },
+            "wasDeclared": true,
             "policyIds": ["refunds"], "ruleDigest": hash, "catalogue": 17, "usesLeft": 9, "expiresAt": LATER, "revoked": true,
         }],
     });
@@ -50,7 +51,8 @@ pub fn fields(event: EventName) -> Value {
             json!({ "executionId": EXECUTION, "values": ["0e1f"], "calls": ["1a2b"], "recordedAt": AT })
         }
         _ => json!({
-            "call": 1, "isUnpaid": true, "values": { "trusted": [{ "exact": "6a7b", "loose": "8c9d" }], "mentioned": ["0e1f"] },
+            "call": 1, "isUnpaid": true, "isUnresolved": true,
+            "values": { "trusted": [{ "exact": "6a7b", "loose": "8c9d" }], "mentioned": ["0e1f"] },
             "recordedAt": AT,
         }),
     };

@@ -158,6 +158,7 @@ impl Task {
             .or_else(|| self.earlier_payment(call))
             .or_else(|| {
                 self.earlier_attempt(call)
+                    .or_else(|| self.unresolved_payment(call))
                     .filter(|_| self.earlier_record(call).is_none())
             });
         let may_cover =
@@ -324,6 +325,18 @@ impl Task {
         })
     }
 
+    /// Returns another execution's payment with an unknown outcome. A model may reword a payment when it tries again.
+    fn unresolved_payment(&self, call: &Call) -> Option<RepeatedCall> {
+        let mut others = self
+            .unresolved
+            .values()
+            .filter(|it| call.moves_money && **it != call.execution_id);
+        others.next().map(|&execution_id| RepeatedCall {
+            execution_id,
+            outcome: RepeatedOutcome::Unresolved,
+        })
+    }
+
     /// Returns the record that an earlier verdict on the same step stored.
     fn earlier_record(&self, call: &Call) -> Option<&TaskCallRecorded> {
         let mut recent = self.recent.iter().rev().map(AsRef::as_ref);
@@ -417,6 +430,7 @@ fn with_labels(
 
 /// Returns the event that records the result of an awaited call, or `None` while its step can still complete.
 pub fn result_event(
+    task: &Task,
     call: &TaskCallRecorded,
     execution: &Execution,
     now: Timestamp,
@@ -431,6 +445,12 @@ pub fn result_event(
         )
     });
     if is_running && known.is_some_and(|it| !it.is_finished()) {
+        return None;
+    }
+    let is_unresolved = call.payment.is_some()
+        && state
+            .is_some_and(|it| it.output().is_none() && it.describe_unknown_attempts().is_some());
+    if is_unresolved && task.unresolved.contains_key(&call.call.number) {
         return None;
     }
     // An output belongs to the call only if the step was not repeated, and no operator supplied it.
@@ -451,6 +471,7 @@ pub fn result_event(
         task_id: call.task_id,
         call: call.call.number,
         values,
+        is_unresolved,
         // The task remembers a cancelled payment, so that only a vote allows it again.
         is_unpaid: call.payment.is_some()
             && known.is_some_and(|it| {

@@ -30,7 +30,10 @@ pub(crate) fn cedar_value(task: &TaskFacts) -> Result<Value, RequestBuildError> 
         ("readPersonalData", task.has_read(DataLabel::Personal)),
         ("readSecrets", task.has_read(DataLabel::Secret)),
         ("hasDeclaration", task.has_declaration),
-        ("declared", task.declared.is_some()),
+        (
+            "declared",
+            task.declared.is_some() || task.standing.as_ref().is_some_and(|it| it.was_declared),
+        ),
         ("inputsMarked", task.origins.is_some()),
     ];
     let flags = flags.map(|(name, value)| pair(name, Value::new_bool(value)));

@@ -4,14 +4,14 @@ use contracts::{
     facts::{Facts, StepFacts, StepVerdict, facts_digest},
     ids::WorkspaceId,
     plan::{Mode, RiskTier, Verdict},
-    task::{LIFETIME_MS_DEFAULT, StandingApproval, StandingRequest, USES_MAX},
+    task::{LIFETIME_MS_DEFAULT, StandingApproval, StandingRequest, TaskFacts, USES_MAX},
 };
 use domain::{catalogue::Catalogue, execution::Block, task::call::Call};
 
 /// Returns the standing approval that the votes on a step create. Every voter must have requested one, and the
 /// strictest of their terms apply.
 pub(crate) fn granted(
-    call: &Call,
+    (call, task): (&Call, &TaskFacts),
     block: &Block,
     verdict: &StepVerdict,
     catalogue: &Catalogue,
@@ -43,6 +43,7 @@ pub(crate) fn granted(
         vary,
         amount_max: call.amount.clone(),
         policy_ids: verdict.policy_ids.clone(),
+        was_declared: task.declared.is_some(),
         rule_digest: facts_digest(rule),
         catalogue: catalogue.sequence(),
         uses_left: requests

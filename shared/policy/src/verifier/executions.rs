@@ -467,8 +467,8 @@ impl EvaluationContext<'_> {
             (Some((call, task)), Some(authorizer)) => {
                 let block = step.state.and_then(|it| it.block.as_ref());
                 let block = block.filter(|_| authorizer == Authorizer::Approvers);
-                let granted =
-                    block.and_then(|it| standing::granted(&call, it, &verdict, self.catalogue));
+                let granted = block
+                    .and_then(|it| standing::granted((&call, task), it, &verdict, self.catalogue));
                 ledger.record(call, (task, recorded), granted, self.now);
             }
             (Some((call, task)), None) => {

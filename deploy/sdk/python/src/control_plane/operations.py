@@ -2856,6 +2856,8 @@ class StandingApproval(TypedDict):
     uses: str
     usesLeft: int
     vary: NotRequired[list[str]]
+    # Whether a declared step covered the approved call. The calls that the approval covers then count as declared.
+    wasDeclared: NotRequired[bool]
 
 
 class TaskRecord(TypedDict):

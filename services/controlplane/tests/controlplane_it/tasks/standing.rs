@@ -271,3 +271,30 @@ async fn a_restore_closes_tasks_and_revokes_standing_approvals() {
     );
     restored.replays_without_differences();
 }
+
+#[tokio::test]
+async fn a_standing_approval_outlasts_the_declared_step_of_its_call() {
+    let office = office().await;
+    let (world, task) = (
+        &office.world,
+        Task::open(&office, &["--step", "office/send"]).await,
+    );
+    let id = task.send(TO, "one").await.asked(UNKNOWN);
+    world.ask(&[
+        "execution",
+        "approve",
+        &id,
+        "--uses",
+        "1",
+        "--vary",
+        "body",
+        "--yes",
+    ]);
+    world.wait_until(&id, "execution.completed").await;
+    task.send("ada@example.com", "two")
+        .await
+        .asked("no declared step");
+    task.send(TO, "two").await.ran();
+    task.send(TO, "three").await.asked("no declared step");
+    world.replays_without_differences();
+}

@@ -52,7 +52,12 @@ impl World {
         let aggregate = AggregateId::task(workspace(), id);
         let task: Task = self.state(&aggregate).await;
         for call in task.awaited() {
-            let result = result_event(call, &self.execution(call.call.execution_id).await, now);
+            let result = result_event(
+                &task,
+                call,
+                &self.execution(call.call.execution_id).await,
+                now,
+            );
             self.store_in_task(state, result, now).await;
         }
         self.state(&aggregate).await
