@@ -21,6 +21,9 @@ HERE = Path(__file__).resolve().parent
 # Reserved for network benchmarks (RFC 2544), so no real host has these addresses.
 NETWORK = "198.18"
 SPACES = Path("/run/netns")
+# These are below the ephemeral range, in which a connection could take a port before its server starts. The process ID
+# keeps parallel runs apart.
+CANDIDATE_PORTS = iter(range(10_000 + os.getpid() % 40 * 200, 20_000))
 
 # Host and port.
 Address = tuple[str, int]
@@ -31,10 +34,15 @@ class Impossible(Exception):
 
 
 def free_port() -> int:
-    with socket.socket() as listener:
-        listener.bind(("127.0.0.1", 0))
-        port: int = listener.getsockname()[1]
+    """Returns a port that nothing listens on, and never the same one twice."""
+    for port in CANDIDATE_PORTS:
+        with socket.socket() as listener:
+            try:
+                listener.bind(("127.0.0.1", port))
+            except OSError:
+                continue
         return port
+    raise Impossible("no free port is left")
 
 
 class Place:
