@@ -10,7 +10,10 @@ async function save({ text }: Input): Promise<string> {
   throw text === 'invalid' ? new RangeError('invalid') : new Error('broken');
 }
 
-const send = async ({ text }: Input) => `sent ${text}`;
+async function send({ text }: Input): Promise<string> {
+  if (text === 'bounced') throw new Error(text);
+  return `sent ${text}`;
+}
 
 const tools = govern(
   new ControlPlane({ token: process.env.TASK_TOKEN ?? '' }),

@@ -17,6 +17,8 @@ async def save(text: str) -> str:
 
 @tools.govern
 async def send(text: str) -> str:
+    if text == "bounced":
+        raise OSError(text)
     return f"sent {text}"
 
 

@@ -86,13 +86,13 @@ def fail_and_correct(check: Check, caller: list[str], editor_token: str) -> None
     expect(is_right, f"{caller[-1]}: wrong results of failed calls", "\n".join(lines))
     approver, editor = Approver(check.root), Approver(check.root)
     editor.token = editor_token
-    with ThreadPoolExecutor(1) as pool:
-        running = pool.submit(check.run, *caller, "send=wrong")
-        item = pending(approver, running, "text", "wrong")
-        editor.correct(item, {"text": "right"})
-        approver.vote(pending(approver, running, "text", "right"))
-    result = running.result()
-    expect("changed the arguments" in result and "sent right" in result, f"{caller[-1]}: wrong correction", result)
+    for text, expected in (("right", "sent right"), ("bounced", "raised bounced")):
+        with ThreadPoolExecutor(1) as pool:
+            running = pool.submit(check.run, *caller, f"send=not {text}")
+            editor.correct(pending(approver, running, "text", f"not {text}"), {"text": text})
+            approver.vote(pending(approver, running, "text", text))
+        result = running.result()
+        expect("changed the arguments" in result and expected in result, f"{caller[-1]}: wrong correction", result)
 
 
 def vote_on_calls(check: Check, agent: str) -> None:

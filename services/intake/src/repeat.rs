@@ -11,7 +11,6 @@ use std::{
 };
 
 use contracts::{
-    event::Event,
     ids::ExecutionId,
     operations::{
         execution::{CallerReportInput, CallerReportOutput},
@@ -104,14 +103,8 @@ pub(crate) async fn submit(
                     started_trace: None,
                 });
             }
-            let cancelled_by = history.last(|event| {
-                let Event::CancelRequested(it) = event else {
-                    return None;
-                };
-                Some(&it.by)
-            });
             let own = state.ok().filter(|it| call.actor().owns(it.requester()));
-            repeats = own.and_then(|it| intake::repeated_call(it, cancelled_by));
+            repeats = own.and_then(intake::repeated_call);
         }
         let next = repeats.map(|_| Submission {
             repeats,
@@ -170,7 +163,7 @@ pub(crate) async fn check_retry(call: &Call<'_>, retried: ExecutionId) -> Result
         return Ok(());
     }
     let detail = format!(
-        "the agent has already repeated this call: check execution {} instead",
+        "the agent has already repeated this call: check execution {} instead, or have the agent make the call again",
         id(latest)
     );
     Err(Problem::new(Code::RetryNotPermitted, detail))

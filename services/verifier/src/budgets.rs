@@ -12,7 +12,12 @@ use contracts::{
     canonical::Digest, event::Event, ids::WorkspaceId, limit::Tally, record::Cause,
     subject::AggregateId, time::Timestamp,
 };
-use domain::{budget::Budget, catalogue::Catalogue, execution::Execution, task::Task};
+use domain::{
+    budget::Budget,
+    catalogue::Catalogue,
+    execution::Execution,
+    task::{Task, identical::Inspected},
+};
 use futures::future::{try_join, try_join_all};
 use host::{
     aggregate_cache::AggregateCache,
@@ -77,13 +82,13 @@ impl BudgetEvaluator {
     pub async fn decide(
         &self,
         host: &Host,
-        (state, task): (&Execution, &Task),
+        (state, task, inspected): (&Execution, &Task, &Inspected),
         catalogue: &Catalogue,
         now: Timestamp,
     ) -> Result<Decision, ProcessingError> {
         let evaluate = |budgets: &_| {
             self.evaluator
-                .decide_execution(state, catalogue, now, (budgets, task))
+                .decide_execution(state, catalogue, now, (budgets, task, inspected))
         };
         let (MissingBudgets(counters), execution) =
             match (evaluate(&Budgets::new()), state.valid_state()) {

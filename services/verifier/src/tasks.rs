@@ -4,14 +4,20 @@
 //! stored before its verdict. If the task has changed since it was read, the append conflicts and the step is
 //! evaluated again.
 
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
 
 use async_trait::async_trait;
-use contracts::{event::Event, record::Cause, subject::AggregateId, time::Timestamp};
+use contracts::{
+    event::Event, ids::ExecutionId, record::Cause, subject::AggregateId, time::Timestamp,
+};
 use domain::{
     catalogue::Catalogue,
     execution::Execution,
-    task::{ImplicitTask, Task, call::result_event},
+    task::{
+        ImplicitTask, Task,
+        call::result_event,
+        identical::{Inspected, StepRef, inspect},
+    },
 };
 use futures::future::try_join_all;
 use host::{
@@ -25,12 +31,12 @@ use host::{
     write::{WriteError, Writer},
 };
 use journal::history::LoadError;
-use policy::verifier::PolicyEvaluator;
+use policy::verifier::{PolicyEvaluator, executions::Decision};
 use telemetry::trace::event_span::Parent;
 
 use crate::budgets::BudgetEvaluator;
 
-/// The maximum number of idle tasks of each kind that are cached. A task takes up to about 2 MB.
+/// The maximum number of idle tasks of each kind that are cached. A task takes up to about 10 MB.
 const CACHED_TASKS_MAX: usize = 256;
 
 /// The maximum number of times a step is evaluated after write conflicts, before its message is retried later.
@@ -64,18 +70,32 @@ impl TaskEvaluator {
         }
     }
 
+    /// Decides after inspecting the identical steps that the decision depends on.
+    async fn evaluate(
+        &self,
+        request: Request<'_>,
+        task: &Task,
+    ) -> Result<Decision, ProcessingError> {
+        let mut inspected = Inspected::new();
+        loop {
+            let inputs = (request.state, task, &inspected);
+            let decision = self
+                .budgets
+                .decide(request.host, inputs, request.catalogue, request.now)
+                .await?;
+            if decision.missing_steps.is_empty() {
+                return Ok(decision);
+            }
+            inspected.extend(inspect_steps(request, decision.missing_steps).await?);
+        }
+    }
+
     async fn decide_in<A: Aggregate + AsRef<Task> + Sync>(
         &self,
         cache: &AggregateCache<A>,
         request: Request<'_>,
     ) -> Result<Vec<Event>, ProcessingError> {
-        let Request {
-            host,
-            task,
-            state,
-            catalogue,
-            now,
-        } = request;
+        let Request { host, task, .. } = request;
         let mut tracked = cache.lock(host, task).await;
         'attempt: for _ in 0..ATTEMPTS_MAX {
             tracked.catch_up(host, task).await.map_err(unreadable)?;
@@ -84,10 +104,7 @@ impl TaskEvaluator {
                     continue 'attempt;
                 }
             }
-            let decision = self
-                .budgets
-                .decide(host, (state, tracked.state.as_ref()), catalogue, now)
-                .await?;
+            let decision = self.evaluate(request, tracked.state.as_ref()).await?;
             let Some(update) = decision.task_update else {
                 return Ok(decision.events);
             };
@@ -118,7 +135,7 @@ impl Decide<Execution> for TaskEvaluator {
             let no_task = Task::default();
             return Ok(self
                 .budgets
-                .decide(host, (state, &no_task), catalogue, now)
+                .decide(host, (state, &no_task, &Inspected::new()), catalogue, now)
                 .await?
                 .events);
         };
@@ -148,20 +165,35 @@ async fn finished_results(
         if own == Some(call.call.execution_id) {
             return Ok(result_event(task, call, request.state, request.now));
         }
-        let id = AggregateId::execution(request.task.workspace().clone(), call.call.execution_id);
-        let execution = match aggregate::load_confirmed(request.host.journal.as_ref(), &id).await {
-            Ok(execution) => execution,
-            // A corrupt execution has no result to trust.
-            Err(LoadError::Corrupt { .. } | LoadError::Unreadable { .. }) => {
-                Execution::NeverReceived
-            }
-            Err(error @ (LoadError::Newer { .. } | LoadError::Unavailable(_))) => {
-                return Err(error);
-            }
-        };
-        Ok(result_event(task, call, &execution, request.now))
+        let execution = load(request, call.call.execution_id).await;
+        execution.map(|it| result_event(task, call, &it, request.now))
     });
     Ok(try_join_all(results).await?.into_iter().flatten().collect())
+}
+
+/// Loads the executions one at a time, because each history may be large.
+async fn inspect_steps(
+    request: Request<'_>,
+    steps: BTreeSet<StepRef>,
+) -> Result<Inspected, LoadError> {
+    let mut inspected = Inspected::new();
+    for id in steps.iter().map(|(id, _)| *id).collect::<BTreeSet<_>>() {
+        let execution = load(request, id).await?;
+        let own = steps.iter().filter(|it| it.0 == id);
+        inspected.extend(own.map(|it| (it.clone(), inspect(it, &execution))));
+    }
+    Ok(inspected)
+}
+
+/// Loads another execution of the task. A corrupt one has no result to trust, and is treated as missing.
+async fn load(request: Request<'_>, id: ExecutionId) -> Result<Execution, LoadError> {
+    let id = AggregateId::execution(request.task.workspace().clone(), id);
+    match aggregate::load_confirmed(request.host.journal.as_ref(), &id).await {
+        Err(LoadError::Corrupt { .. } | LoadError::Unreadable { .. }) => {
+            Ok(Execution::NeverReceived)
+        }
+        result @ (Ok(_) | Err(LoadError::Newer { .. } | LoadError::Unavailable(_))) => result,
+    }
 }
 
 /// Appends an event to the task. Returns false after a conflict.

@@ -203,6 +203,20 @@ document! {
     RepeatedCall {
         execution_id: ExecutionId,
         outcome: RepeatedOutcome,
+        /// Whether the outcome is that of a plan with several steps, and so not necessarily of the same step.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        is_plan: bool,
+    }
+
+    /// The state of a step in another execution of the task that has the same action and inputs.
+    IdenticalStep {
+        execution_id: ExecutionId,
+        step_id: StepId,
+        /// The version of the execution that was inspected, or 0 if it was unreadable.
+        version: u64,
+        /// Omitted if the step can be repeated without a vote.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        outcome: Option<RepeatedOutcome>,
     }
 
     /// The facts about a step that come from its task.
@@ -222,6 +236,12 @@ document! {
         /// Set if the step repeats a call, so that no declared step or standing approval covers it.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         repeats: Option<RepeatedCall>,
+        /// The steps that were inspected to derive `repeats`.
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        identical: Vec<IdenticalStep>,
+        /// Why the standing approval that would cover the step no longer does.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        standing_end: Option<StandingEnd>,
         /// Whether the task has declared its steps.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         has_declaration: bool,
@@ -290,28 +310,68 @@ pub enum RepeatedOutcome {
     Cancelled,
     /// It has, or may have, moved money.
     Paid,
-    /// It is still waiting, or ended before it was allowed to start.
+    /// It is waiting or running.
+    Pending,
+    /// Its inputs were replaced, for example by a correction.
+    Changed,
+    /// It has an unknown outcome.
+    Unknown,
+    /// It took effect in an execution that failed or was stopped, so the agent may not know that.
+    TookEffect,
+    /// It was attempted too often for the task to track each outcome.
     NotAllowed,
     /// It is a payment with an unknown outcome, which any other payment may be an attempt to repeat.
     Unresolved,
 }
 
+/// Why a standing approval has ended.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum StandingEnd {
+    Revoked,
+    Expired,
+    UsedUp,
+}
+
+impl StandingEnd {
+    pub const fn describe(self) -> &'static str {
+        match self {
+            Self::Revoked => "the standing approval for this call was revoked",
+            Self::Expired => "the standing approval for this call has expired",
+            Self::UsedUp => "the standing approval for this call has no uses left",
+        }
+    }
+}
+
 impl RepeatedCall {
+    pub const fn new(execution_id: ExecutionId, outcome: RepeatedOutcome) -> Self {
+        Self {
+            execution_id,
+            outcome,
+            is_plan: false,
+        }
+    }
+
     pub fn describe(self) -> String {
+        let subject = if self.outcome == RepeatedOutcome::Unresolved {
+            "an earlier payment"
+        } else if self.is_plan {
+            "an identical plan"
+        } else {
+            "an identical call"
+        };
         let outcome = match self.outcome {
             RepeatedOutcome::Rejected => "was rejected",
             RepeatedOutcome::Cancelled => "was cancelled",
             RepeatedOutcome::Paid => "was already allowed to make the same payment",
-            RepeatedOutcome::NotAllowed => "is still pending or was stopped",
-            RepeatedOutcome::Unresolved => {
-                return format!(
-                    "an earlier payment had an unknown outcome, in execution {}",
-                    self.execution_id
-                );
-            }
+            RepeatedOutcome::Pending => "had not finished when this one was made",
+            RepeatedOutcome::Changed => "had its inputs changed",
+            RepeatedOutcome::TookEffect => "already took effect",
+            RepeatedOutcome::NotAllowed => "was attempted many times without being allowed",
+            RepeatedOutcome::Unknown | RepeatedOutcome::Unresolved => "had an unknown outcome",
         };
         format!(
-            "an identical call {outcome}, in execution {}",
+            "{subject} {outcome}, in execution {}, so declared steps and standing approvals do not apply",
             self.execution_id
         )
     }
@@ -444,7 +504,17 @@ pub fn describe_inputs(vary: &BTreeSet<String>) -> String {
 
 impl StandingApproval {
     pub fn is_active(&self, now: Timestamp) -> bool {
-        !self.revoked && self.uses_left > 0 && now < self.expires_at
+        self.end(now).is_none()
+    }
+
+    pub fn end(&self, now: Timestamp) -> Option<StandingEnd> {
+        if self.revoked {
+            Some(StandingEnd::Revoked)
+        } else if now >= self.expires_at {
+            Some(StandingEnd::Expired)
+        } else {
+            (self.uses_left == 0).then_some(StandingEnd::UsedUp)
+        }
     }
 
     /// Returns a noun phrase that cites the votes.

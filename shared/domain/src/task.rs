@@ -6,6 +6,7 @@
 //! * [`access`]: the tokens of a task
 //! * `attempt`: the calls that have not been allowed to start
 //! * [`call`]: the facts that a task gives a step, and the event that records the step
+//! * [`identical`]: the steps that a call repeats
 //! * [`requests`]: the decisions on requests to declare, revoke and close
 //! * `origin`: where the value of a sensitive input came from
 //! * [`request_text`]: finds a value in the user's messages
@@ -16,6 +17,7 @@
 pub mod access;
 mod attempt;
 pub mod call;
+pub mod identical;
 mod origin;
 pub mod request_text;
 pub mod requests;
@@ -39,7 +41,7 @@ use contracts::{
 };
 use uuid::Uuid;
 
-use self::access::TaskAccess;
+use self::{access::TaskAccess, identical::IdentityIndex};
 use crate::{catalogue::Catalogue, execution::intake::derive_uuid};
 
 /// The number of recent calls that are searched for a repeated verdict, and of calls whose result is awaited.
@@ -69,8 +71,7 @@ pub struct Task {
     attempted: BTreeMap<Fingerprint, usize>,
     /// The number of the user's messages when `attempted` became full. Later ones make no value trusted.
     messages_when_full: Option<usize>,
-    /// The first execution that attempted each call, until an identical call is allowed to start.
-    not_allowed: BTreeMap<Fingerprint, ExecutionId>,
+    identities: IdentityIndex,
     /// The steps that have, or may have, made a payment, by payment and call number.
     payments: BTreeMap<(Fingerprint, u64), (ExecutionId, StepId)>,
     /// The executions of the payments with an unknown outcome, by call number.
@@ -180,7 +181,11 @@ impl Task {
         self.summary = event.summary.clone();
         self.planting_calls += u64::from(event.may_plant);
         if let Some(identity) = &event.clears {
-            self.not_allowed.remove(identity);
+            self.identities.clear(identity, event.call.execution_id);
+        }
+        if let Some(identity) = &event.identity {
+            self.identities
+                .add((event.call.execution_id, event.step_id.clone()), identity);
         }
         if let Some(payment) = event.payment.clone() {
             let step = (event.call.execution_id, event.step_id.clone());

@@ -47,6 +47,11 @@ export function govern(plane, skillKey, tools, { waitMs = 120_000, throws = fals
                     .replace(/\p{Surrogate}/gu, '');
                 const mayHaveBeenDone = hasStarted && !hadNoEffect?.(error);
                 await report(plane, { ...ticket, outcome: 'failed', error: message, mayHaveBeenDone });
+                if (error instanceof Error && !isEqual(inputs, response.inputs)) {
+                    const note = `An approver changed the arguments to ${stringifyExact(response.inputs)}.`;
+                    // Some errors, such as `DOMException`, have no setter for their message.
+                    Reflect.defineProperty(error, 'message', { value: `${error.message} (${note})` });
+                }
                 throw error;
             }
             await report(plane, { ...ticket, outcome: 'completed', output });

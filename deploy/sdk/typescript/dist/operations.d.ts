@@ -2691,7 +2691,7 @@ export interface TaskRecord {
     openedAt?: string;
     reads: TaskRead[];
     request?: string;
-    /** The standing approvals that can still be used. */
+    /** The standing approvals that are neither revoked nor expired. One without uses still covers its waiting calls. */
     standingApprovals: StandingApproval[];
     status: TaskStatus;
     taskId: string;

@@ -526,3 +526,33 @@ async fn a_resolved_call_reports_its_correction() {
     assert_contains(completed["reason"].as_str().unwrap(), r#""cents":300"#);
     decided(completed, "completed");
 }
+
+#[tokio::test]
+async fn only_a_caller_that_sets_repeat_is_covered_while_an_identical_call_is_unreported() {
+    let world = desk().await;
+    let open = [
+        "task",
+        "open",
+        "Write to ada@example.com",
+        "--agent",
+        "desktop-agent",
+        "--step",
+        "desk/send=5",
+    ];
+    let token = token_of(&world.ask(&open));
+    for (to, repeat, decision) in [
+        ("ada@example.com", false, "allowed"),
+        ("Ada@example.com", false, "pending"),
+        ("ada@example.com", true, "allowed"),
+        ("ada@example.com", true, "allowed"),
+    ] {
+        let mut call = request("send", &json!({ "to": to }));
+        call["repeat"] = json!(repeat);
+        let words = ["--json", "ask", "call.authorize", &call.to_string()];
+        decided(
+            as_user(&world, "desktop-agent", &token, &words).json(),
+            decision,
+        );
+    }
+    world.replays_without_differences();
+}

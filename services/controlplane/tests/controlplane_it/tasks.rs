@@ -4,6 +4,8 @@
 mod lists;
 #[path = "tasks/marks.rs"]
 mod marks;
+#[path = "tasks/repeats.rs"]
+mod repeats;
 #[path = "tasks/simulate.rs"]
 mod simulate;
 #[path = "tasks/standing.rs"]
@@ -104,6 +106,22 @@ impl<'a> Task<'a> {
         self.call("office__get", json!({ "reply": reply }))
             .await
             .ran();
+    }
+
+    /// Submits a plan that sends these messages in order, in the steps `mail0`, `mail1` and so on. Returns its execution.
+    fn submit(&self, messages: &[Value], options: &[&str]) -> String {
+        let steps = messages.iter().enumerate().map(|(index, inputs)| {
+            let needs = Vec::from_iter(index.checked_sub(1).map(|it| format!("mail{it}")));
+            json!({ "id": format!("mail{index}"), "uses": "office/send", "with": inputs, "needs": needs })
+        });
+        let draft = json!({ "steps": steps.collect::<Vec<_>>() }).to_string();
+        let words = [
+            &["--json", "intent", "submit", "Send it", "--draft", &draft],
+            options,
+        ]
+        .concat();
+        let submitted = as_user(&self.office.world, "desktop-agent", &self.token, &words).json();
+        submitted["executionId"].as_str().unwrap().to_owned()
     }
 
     async fn declare(&self, times: u32) -> Value {

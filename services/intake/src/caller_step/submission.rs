@@ -14,7 +14,10 @@ use contracts::{
     ids::StepId,
     manifest::{ActionDefinition, Effect},
     operations::{
-        call::{AuthorizeInput, PROPOSAL_FIELD, Proposal, TOKEN_CHARS_MAX, TOKEN_CHARS_MIN},
+        call::{
+            AuthorizeInput, PROPOSAL_FIELD, Proposal, REPEAT_FIELD, TOKEN_CHARS_MAX,
+            TOKEN_CHARS_MIN,
+        },
         intent::{CALL_STEP, CALLER_CHANNEL, Join, call_text},
     },
     plan::{Mode, Start},
@@ -60,13 +63,15 @@ impl CallRequest {
             .proposal
             .as_ref()
             .filter(|it| is_needed(it, input, action, &inputs));
+        let proposal = proposal.map(|it| (PROPOSAL_FIELD.to_owned(), json!(it)));
+        let repeat = (input.repeat == Some(true)).then(|| (REPEAT_FIELD.to_owned(), json!(true)));
+        let metadata: Map<_, _> = proposal.into_iter().chain(repeat).collect();
         Ok(Self {
             submission: Submission {
                 actor: call.actor().clone(),
                 channel_key: Some(CALLER_CHANNEL.to_owned()),
                 text: call_text(&uses),
-                metadata: proposal
-                    .map(|it| Map::from_iter([(PROPOSAL_FIELD.to_owned(), json!(it))])),
+                metadata: Some(metadata).filter(|it| !it.is_empty()),
                 draft: Some(
                     json!({ "steps": [{ "id": CALL_STEP, "uses": uses, "with": binding::escape_data(&inputs) }] }),
                 ),

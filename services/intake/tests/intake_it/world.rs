@@ -531,7 +531,11 @@ impl MessageHandler for Other {
                         state,
                         catalogue,
                         now,
-                        (&Budgets::new(), &domain::task::Task::default()),
+                        (
+                            &Budgets::new(),
+                            &domain::task::Task::default(),
+                            &domain::task::identical::Inspected::new(),
+                        ),
                     );
                     decision.unwrap().events
                 };

@@ -339,7 +339,11 @@ impl Long<'_> {
             &self.state,
             &self.catalogue,
             now,
-            (&Budgets::new(), &domain::task::Task::default()),
+            (
+                &Budgets::new(),
+                &domain::task::Task::default(),
+                &domain::task::identical::Inspected::new(),
+            ),
         );
         self.append(verdict.unwrap().events).await
     }
@@ -399,7 +403,11 @@ fn next(
         state,
         catalogue,
         now,
-        (&Budgets::new(), &domain::task::Task::default()),
+        (
+            &Budgets::new(),
+            &domain::task::Task::default(),
+            &domain::task::identical::Inspected::new(),
+        ),
     );
     let verified = verified.unwrap().events;
     if !verified.is_empty() {

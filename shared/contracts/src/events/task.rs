@@ -1,6 +1,6 @@
 //! The events of a task. Intake records requests, and the verifier records calls and their results.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::{
     canonical::Digest,
@@ -107,7 +107,10 @@ payload! {
         /// Identifies the action and its inputs, if the step moves money.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         payment: Option<Fingerprint>,
-        /// The attempted call that this one is identical to, and that no longer needs a vote when it is repeated.
+        /// Identifies the action and its inputs, if an identical call must check the outcome of this one.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        identity: Option<Fingerprint>,
+        /// Identifies the identical steps of other executions, whose outcomes no longer matter.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         clears: Option<Fingerprint>,
         #[serde(default, skip_serializing_if = "FieldKinds::is_empty")]
@@ -126,9 +129,9 @@ payload! {
         /// Their values without a trusted origin. A later message of the user does not make these trusted, because it
         /// may only be a question about the attempt.
         values: BTreeSet<Fingerprint>,
-        /// Identifies the calls that another execution can repeat only with a vote.
-        #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
-        calls: BTreeSet<Fingerprint>,
+        /// Identifies the action and inputs of each step whose outcome an identical call must check.
+        #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+        steps: BTreeMap<StepId, Fingerprint>,
         recorded_at: Timestamp,
     }
 

@@ -23,6 +23,9 @@ pub const TOKEN_CHARS_MAX: usize = 256;
 /// The field of an intent's `metadata` that contains a [`Proposal`].
 pub const PROPOSAL_FIELD: &str = "proposal";
 
+/// The field of an intent's `metadata` that is present if the call was authorized with `repeat`.
+pub const REPEAT_FIELD: &str = "repeat";
+
 message! {
     /// `controlPlane.call.authorize`: Requests permission to run a tool in the caller's own process. The call becomes
     /// a one-step plan. Run the tool only if the decision is `allowed`, and then send `call.report`.

@@ -178,7 +178,7 @@ message! {
         task_id: TaskId,
         status: TaskStatus,
         reads: Vec<TaskRead>,
-        /// The standing approvals that can still be used.
+        /// The standing approvals that are neither revoked nor expired. One without uses still covers its waiting calls.
         standing_approvals: Vec<StandingApproval>,
     }, optional {
         host_id: PrincipalId,

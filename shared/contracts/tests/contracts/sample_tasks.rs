@@ -44,11 +44,11 @@ pub fn fields(event: EventName) -> Value {
         EventName::TaskClosed => json!({ "by": ada(), "summary": summary, "closedAt": AT }),
         EventName::TaskCallRecorded => json!({
             "call": call, "stepId": "refund", "key": "2c3d", "labels": ["untrusted"], "mayPlant": true, "declared": 0,
-            "standing": BLOCK, "payment": "1a2b", "clears": "1a2b", "trustedOutputs": { "/id": "id:refund" }, "supplied": ["4e5f"], "summary": summary,
+            "standing": BLOCK, "payment": "1a2b", "identity": "1a2b", "clears": "1a2b", "trustedOutputs": { "/id": "id:refund" }, "supplied": ["4e5f"], "summary": summary,
             "recordedAt": AT,
         }),
         EventName::TaskValuesAttempted => {
-            json!({ "executionId": EXECUTION, "values": ["0e1f"], "calls": ["1a2b"], "recordedAt": AT })
+            json!({ "executionId": EXECUTION, "values": ["0e1f"], "steps": { "refund": "1a2b" }, "recordedAt": AT })
         }
         _ => json!({
             "call": 1, "isUnpaid": true, "isUnresolved": true,

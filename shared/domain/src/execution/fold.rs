@@ -89,6 +89,7 @@ fn apply_first(recorded: &RecordedEvent) -> Execution {
         drafted_by: None,
         caller: Caller::Waiting,
         was_held: false,
+        is_cancelled_by_other: false,
         rules: Rules::NEWEST,
     }))
 }
@@ -256,6 +257,7 @@ fn cancel_requested(known: &mut ExecutionState, event: &CancelRequested) -> Fold
     if known.stop.is_some() && !known.may_cancel_stopping(Rules::recorded(event.rules)) {
         return Err("the execution is already stopping".to_owned());
     }
+    known.is_cancelled_by_other |= super::intake::check_requester(known, &event.by).is_err();
     let reason = event.reason.as_deref().unwrap_or("no reason given");
     let earlier = known.stop.as_ref();
     let earlier = earlier.map_or_else(String::new, |it| format!(" (after: {})", it.message));

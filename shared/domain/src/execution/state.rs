@@ -72,6 +72,8 @@ pub struct ExecutionState {
     pub caller: Caller,
     /// Whether a step has ever been blocked by a hold.
     pub was_held: bool,
+    /// Whether someone other than the requester cancelled the execution.
+    pub is_cancelled_by_other: bool,
     /// The rules for the next decision: the newest, unless replay is re-deriving an older decision.
     pub rules: Rules,
 }

@@ -7,20 +7,25 @@ use contracts::{
     event::Event,
     events::{
         RULES_VERSION,
-        executor::FailureCode,
         task::{TaskCallRecorded, TaskResultRecorded},
     },
     facts::{Amount, facts_digest},
-    ids::{ActionName, ExecutionId, Fingerprint, Pin, PrincipalId, StepId, TaskId, ValueKind},
+    ids::{
+        ActionName, BlockId, ExecutionId, Fingerprint, Pin, PrincipalId, StepId, TaskId, ValueKind,
+    },
     task::{
-        DataLabel, FieldKinds, RepeatedCall, RepeatedOutcome, ResultValues, StandingApproval,
-        TaskCall, TaskFacts, TaskRead, TaskSummary,
+        DataLabel, FieldKinds, IdenticalStep, RepeatedCall, RepeatedOutcome, ResultValues,
+        StandingApproval, StandingEnd, TaskCall, TaskFacts, TaskRead, TaskSummary,
     },
     time::Timestamp,
 };
 use serde_json::Value;
 
-use super::{Declaration, Task, values};
+use super::{
+    Declaration, Task,
+    identical::{self, StepRef},
+    values,
+};
 use crate::execution::{EffectiveStep, Execution, StepState, step::VERDICT_VALID_MS};
 
 /// The maximum number of standing approvals in a task. A further one replaces the oldest.
@@ -48,8 +53,14 @@ pub struct Call {
     pub repeats: Option<RepeatedCall>,
     pub amount: Option<Amount>,
     pub moves_money: bool,
-    /// Whether the step is the only one of its plan, and the execution is not a preview.
-    pub is_certain: bool,
+    /// Whether the plan is meant to run the step with these inputs: they are literal, the step is not a compensation, and
+    /// the execution is not a preview.
+    pub is_intended: bool,
+    /// Whether the step may run while an identical one is running or has an unknown outcome.
+    pub is_repeatable: bool,
+    /// The state of the [`Task::steps_to_inspect`].
+    pub identical: Vec<IdenticalStep>,
+    pub forecast: UsesForecast,
     /// See [`identity`]. `None` in an implicit task, which keeps no history to compare it with.
     pub identity: Option<Fingerprint>,
     /// What the result may contain.
@@ -72,6 +83,33 @@ pub struct SensitiveValue {
     pub text: Option<String>,
     /// Whether the action has no such input.
     pub not_in_schema: bool,
+}
+
+/// The declared steps and standing approvals that the earlier steps of a preview would use, with one item per use.
+#[derive(Debug, Clone, PartialEq, Default)]
+pub struct UsesForecast {
+    declared: Vec<u32>,
+    standing: Vec<BlockId>,
+}
+
+impl UsesForecast {
+    pub fn add(&mut self, facts: &TaskFacts) {
+        self.declared.extend(facts.declared);
+        // A declared call does not need an approval that was given for an undeclared one.
+        let standing = facts
+            .standing
+            .as_ref()
+            .filter(|it| it.was_declared || facts.declared.is_none());
+        self.standing.extend(standing.map(|it| it.id));
+    }
+
+    fn leaves_use_of(&self, approval: &StandingApproval) -> bool {
+        self.standing
+            .iter()
+            .filter(|it| **it == approval.id)
+            .count()
+            < approval.uses_left as usize
+    }
 }
 
 /// A call that a task has recorded, or is about to.
@@ -107,6 +145,10 @@ pub fn is_repetition(step: EffectiveStep<'_>) -> bool {
 }
 
 impl Call {
+    pub(super) fn step(&self) -> StepRef {
+        (self.execution_id, self.step_id.clone())
+    }
+
     fn payment(&self) -> Option<&Fingerprint> {
         self.identity.as_ref().filter(|_| self.moves_money)
     }
@@ -141,28 +183,43 @@ impl Call {
 }
 
 impl Declaration {
-    fn is_available_for(&self, call: &Call) -> bool {
+    fn is_available_for(&self, call: &Call, index: u32) -> bool {
+        let forecast = call.forecast.declared.iter().filter(|it| **it == index);
+        let used = self.used_by.len() + forecast.count();
         let mut fields = self.fields.iter();
         self.step.uses == call.action_name()
-            && self.used_by.len() < self.step.times.unwrap_or(1) as usize
+            && used < self.step.times.unwrap_or(1) as usize
             && fields.all(|(name, digest)| call.fields.get(name) == Some(digest))
     }
 }
 
 impl Task {
+    /// Returns the steps of other executions whose state the facts about a step depend on.
+    pub fn steps_to_inspect(&self, call: &Call) -> impl Iterator<Item = &StepRef> {
+        let is_new = self.earlier_record(call).is_none();
+        self.identities.to_inspect(call).filter(move |_| is_new)
+    }
+
     /// Returns the facts about a step.
     pub fn assess(&self, call: &Call, now: Timestamp) -> TaskFacts {
         let has_ended = self.access.has_ended(now);
-        let repeats = call
-            .repeats
-            .or_else(|| self.earlier_payment(call))
-            .or_else(|| {
-                self.earlier_attempt(call)
-                    .or_else(|| self.unresolved_payment(call))
-                    .filter(|_| self.earlier_record(call).is_none())
-            });
+        let state_of = |step: &StepRef| {
+            let mut inspected = call.identical.iter();
+            let found = inspected.find(|it| (it.execution_id, &it.step_id) == (step.0, &step.1));
+            found
+                .cloned()
+                .unwrap_or_else(|| identical::inspect(step, &Execution::NeverReceived))
+        };
+        let identical: Vec<_> = self.steps_to_inspect(call).map(state_of).collect();
+        let obstacle = self
+            .identities
+            .obstacle(call, &identical)
+            .or_else(|| self.unresolved_payment(call))
+            .filter(|_| self.earlier_record(call).is_none());
+        let repeats = self.earlier_payment(call).or(obstacle).or(call.repeats);
         let may_cover =
-            !has_ended && !call.is_repetition && repeats.is_none() && self.remembers_all_attempts();
+            !has_ended && !call.is_repetition && repeats.is_none() && !self.identities.is_full();
+        let standing = self.standing_approval(call, now);
         let mut reads = self.remembered_reads(call, now);
         reads.retain(|it| !(call.is_literal && it.first.execution_id == call.execution_id));
         let origins = call.sensitive.as_ref();
@@ -177,14 +234,15 @@ impl Task {
             reads,
             has_ended,
             repeats,
+            identical,
+            standing_end: self
+                .standing_end(call, now)
+                .filter(|_| may_cover && standing.is_none()),
             has_declaration: self.declared.is_some(),
             declared: self.declared_step(call).filter(|_| may_cover),
             origins: origins.map(|values| values.iter().map(|it| self.origin(it)).collect()),
             trusted_outputs: call.trusted_outputs.clone(),
-            standing: self
-                .standing_approval(call, now)
-                .filter(|_| may_cover)
-                .cloned(),
+            standing: standing.filter(|_| may_cover).cloned(),
             call: None,
         }
     }
@@ -209,7 +267,8 @@ impl Task {
                 !call.task_id.is_implicit() || now.since_ms(it.recorded_at) < VERDICT_VALID_MS;
             (&it.labels, it.declared, it.standing) == (&call.labels, facts.declared, standing)
                 && is_current
-                // An operator may retry a payment that the task has forgotten because it failed.
+                // An operator may retry a call that the task has forgotten because it failed.
+                && (it.identity.is_none() || self.identities.contains(call))
                 && call.payment().is_none_or(|it| self.first_payer(it).is_some())
         });
         if let (Some(earlier), None) = (earlier, granted) {
@@ -275,10 +334,14 @@ impl Task {
             declared: facts.declared,
             standing: facts.standing.as_ref().map(|it| it.id),
             payment: call.payment().cloned(),
+            identity: call
+                .identity
+                .clone()
+                .filter(|_| !call.is_repeatable || self.identities.has_step(call)),
             clears: call
                 .identity
                 .clone()
-                .filter(|it| self.not_allowed.contains_key(it)),
+                .filter(|_| self.identities.others(call).next().is_some()),
             trusted_outputs: supplied
                 .as_ref()
                 .map(|_| call.trusted_outputs.clone())
@@ -319,10 +382,8 @@ impl Task {
     /// Returns the call of another step that made the same payment.
     fn earlier_payment(&self, call: &Call) -> Option<RepeatedCall> {
         let (execution_id, step_id) = self.first_payer(call.payment()?)?;
-        ((*execution_id, step_id) != (call.execution_id, &call.step_id)).then_some(RepeatedCall {
-            execution_id: *execution_id,
-            outcome: RepeatedOutcome::Paid,
-        })
+        ((*execution_id, step_id) != (call.execution_id, &call.step_id))
+            .then_some(RepeatedCall::new(*execution_id, RepeatedOutcome::Paid))
     }
 
     /// Returns another execution's payment with an unknown outcome. A model may reword a payment when it tries again.
@@ -331,10 +392,9 @@ impl Task {
             .unresolved
             .values()
             .filter(|it| call.moves_money && **it != call.execution_id);
-        others.next().map(|&execution_id| RepeatedCall {
-            execution_id,
-            outcome: RepeatedOutcome::Unresolved,
-        })
+        others
+            .next()
+            .map(|&execution_id| RepeatedCall::new(execution_id, RepeatedOutcome::Unresolved))
     }
 
     /// Returns the record that an earlier verdict on the same step stored.
@@ -352,7 +412,7 @@ impl Task {
                 .is_some_and(|key| it.used_by.contains(key))
         });
         let found = used.or_else(|| {
-            let available = steps().filter(|(_, it)| it.is_available_for(call));
+            let available = steps().filter(|(index, it)| it.is_available_for(call, *index));
             available.min_by_key(|(_, it)| std::cmp::Reverse(it.fields.len()))
         });
         found.map(|(index, _)| index)
@@ -363,9 +423,11 @@ impl Task {
         let used = self.earlier_record(call).and_then(|it| it.standing);
         let is_own =
             |it: &StandingApproval| used == Some(it.id) && !it.revoked && now < it.expires_at;
+        let is_available =
+            |it: &StandingApproval| it.is_active(now) && call.forecast.leaves_use_of(it);
         let approvals = self.summary.approvals.iter().rev();
         let covering =
-            approvals.filter(|it| (it.is_active(now) || is_own(it)) && call.is_covered_by(it));
+            approvals.filter(|it| (is_available(it) || is_own(it)) && call.is_covered_by(it));
         covering.min_by_key(|it| {
             (
                 !is_own(it),
@@ -373,6 +435,11 @@ impl Task {
                 it.amount_max.as_ref().map(|it| it.minor),
             )
         })
+    }
+
+    fn standing_end(&self, call: &Call, now: Timestamp) -> Option<StandingEnd> {
+        let mut approvals = self.summary.approvals.iter();
+        approvals.rfind(|it| call.is_covered_by(it))?.end(now)
     }
 
     fn approvals_after(
@@ -472,13 +539,7 @@ pub fn result_event(
         call: call.call.number,
         values,
         is_unresolved,
-        // The task remembers a cancelled payment, so that only a vote allows it again.
         is_unpaid: call.payment.is_some()
-            && known.is_some_and(|it| {
-                it.stop
-                    .as_ref()
-                    .is_none_or(|stop| stop.code != FailureCode::Cancelled)
-            })
             && state.is_some_and(|it| !it.may_have_taken_effect() && it.earlier_effects.is_empty()),
         recorded_at: now,
         rules: RULES_VERSION,

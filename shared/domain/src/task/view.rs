@@ -3,7 +3,7 @@
 use contracts::{
     ids::TaskId,
     operations::task::{DeclaredUse, TaskExecution, TaskRecord, TaskStep},
-    task::DeclaredStep,
+    task::{DeclaredStep, StandingEnd},
     time::Timestamp,
 };
 
@@ -30,7 +30,9 @@ pub fn record(
         used: u32::try_from(it.used_by.len()).unwrap_or(u32::MAX),
     };
     let approvals = task.summary.approvals.iter();
-    let active = approvals.filter(|it| it.is_active(now) && !task.access.has_ended(now));
+    let active = approvals.filter(|it| {
+        it.end(now).is_none_or(|end| end == StandingEnd::UsedUp) && !task.access.has_ended(now)
+    });
     TaskRecord {
         task_id: id,
         status: task.access.status(now),

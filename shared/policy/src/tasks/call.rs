@@ -6,6 +6,7 @@ use contracts::{
     facts::StepFacts,
     ids::{Fingerprint, TaskId, ValueKind},
     manifest::{ActionDefinition, Effect},
+    operations::call::REPEAT_FIELD,
     plan::{Mode, PlanStep},
     task::{DataLabel, FieldKinds, TRUSTED_RESULT},
     visible::InputReading,
@@ -14,7 +15,7 @@ use domain::{
     catalogue::Catalogue,
     execution::ExecutionState,
     task::{
-        call::{Call, SensitiveValue, identity, is_repetition},
+        call::{Call, SensitiveValue, UsesForecast, identity, is_repetition},
         values,
     },
 };
@@ -81,11 +82,13 @@ impl Scope<'_> {
             amount: step.amount.clone(),
             labels,
             moves_money: step.moves_money(),
-            is_certain: self.execution.intent.mode != Mode::Observe
-                && self
-                    .execution
-                    .compiled()
-                    .is_some_and(|it| it.plan.steps.len() == 1),
+            is_intended: self.execution.intent.mode != Mode::Observe
+                && !planned.has_bindings()
+                && planned.undoes.is_none(),
+            is_repeatable: !step.moves_money()
+                && (step.effect == Effect::Read || self.caller_repeats(planned)),
+            identical: Vec::new(),
+            forecast: UsesForecast::default(),
             identity: (!self.task_id.is_implicit()).then(|| {
                 identity(
                     &resource_id(&step.uses.key, &step.action),
@@ -105,6 +108,12 @@ impl Scope<'_> {
             },
             trusted_outputs,
         }
+    }
+
+    /// Returns whether an in-process call was authorized with `repeat`, which its program sets and its model cannot.
+    fn caller_repeats(&self, planned: &PlanStep) -> bool {
+        let metadata = self.execution.intent.metadata.as_ref();
+        planned.runs_in_caller && metadata.is_some_and(|it| it.contains_key(REPEAT_FIELD))
     }
 
     /// Returns the pinned and the current definition of the step's action. The stricter one applies.

@@ -84,6 +84,7 @@ fn uncovered_reasons(task: &TaskFacts) -> impl Iterator<Item = String> {
     ended
         .into_iter()
         .chain(task.repeats.map(RepeatedCall::describe))
+        .chain(task.standing_end.map(|it| it.describe().to_owned()))
 }
 
 /// Explains the values of untrusted origin in a step, and the sensitive data that it could send out.

@@ -12,7 +12,7 @@ use contracts::{
     },
     facts::{FACTS_VERSION, Facts, PlanFlow, StepFacts, StepVerdict},
     ids::{TaskId, WorkspaceId},
-    plan::{Plan, RiskTier, Verdict},
+    plan::{Mode, Plan, RiskTier, Verdict},
     time::Timestamp,
 };
 use domain::{
@@ -22,7 +22,11 @@ use domain::{
         steps::Authorizer,
         verification::{self, Basis, PlanEvaluation, ProposedStep, VerifierTask},
     },
-    task::{Task, call},
+    task::{
+        Task,
+        call::{self, UsesForecast},
+        identical::{Inspected, StepRef},
+    },
 };
 
 use super::{
@@ -52,6 +56,8 @@ pub struct Decision {
     pub budget_updates: Vec<(Digest, Event)>,
     /// The task's event. It is also stored before `events`.
     pub task_update: Option<Event>,
+    /// The steps of other executions to inspect before deciding again. If there are any, the other fields are empty.
+    pub missing_steps: BTreeSet<StepRef>,
 }
 
 /// The state outside the execution that a decision reads and changes.
@@ -118,7 +124,7 @@ impl PolicyEvaluator {
         state: &Execution,
         catalogue: &Catalogue,
         now: Timestamp,
-        (budgets, task): (&Budgets, &Task),
+        (budgets, task, inspected): (&Budgets, &Task, &Inspected),
     ) -> Result<Decision, MissingBudgets> {
         let mut ledger = Ledger::new(budgets);
         if let Some(execution) = state.valid_state() {
@@ -130,11 +136,19 @@ impl PolicyEvaluator {
         }
         let mut ledgers = Ledgers {
             budgets: ledger,
-            task: TaskLedger::new(task),
+            task: TaskLedger::new(task, inspected),
         };
         let events =
             self.verdict_events(state, catalogue, now, RecordedVerdict::Absent, &mut ledgers);
+        let missing_steps = ledgers.task.missing;
+        if !missing_steps.is_empty() {
+            return Ok(Decision {
+                missing_steps,
+                ..Decision::default()
+            });
+        }
         Ok(Decision {
+            missing_steps,
             events,
             budget_updates: ledgers.budgets.finish()?,
             task_update: ledgers.task.update,
@@ -205,7 +219,8 @@ impl EvaluationContext<'_> {
         })
     }
 
-    /// Adds to each step of a plan the task facts that it would have if it started next.
+    /// Adds to each step of a plan the task facts that it would have if it started next. A preview also counts the uses
+    /// of the steps that are certain to start earlier.
     fn add_task_facts(
         &self,
         engine: &Engine,
@@ -216,13 +231,26 @@ impl EvaluationContext<'_> {
         let Some(scope) = self.task_scope(engine) else {
             return;
         };
-        let mut calls = Vec::new();
-        for planned in &plan.steps {
+        let certain = if facts.mode == Mode::Observe {
+            forecast::predictable_steps(plan, true)
+        } else {
+            Vec::new()
+        };
+        let others = plan
+            .steps
+            .iter()
+            .filter(|step| certain.iter().all(|it| it.id != step.id));
+        let (mut calls, mut uses) = (Vec::new(), UsesForecast::default());
+        for (index, planned) in certain.iter().copied().chain(others).enumerate() {
             if let Some(step) = facts.steps.get_mut(&planned.id) {
                 let inputs = binding::resolve_constants(BindingForms::All, &planned.with);
-                let call = scope.call(planned, step, &inputs, None);
+                let mut call = scope.call(planned, step, &inputs, None);
+                call.forecast = uses.clone();
                 let recorded = record.and_then(|it| it.facts.steps.get(&planned.id));
-                let task = ledger.assess(&scope, &call, recorded, self.now);
+                let task = ledger.assess(&scope, &mut call, recorded, self.now);
+                if index < certain.len() {
+                    uses.add(&task);
+                }
                 ledger.cite(call.clone(), &task, None, self.now);
                 calls.push(call);
                 step.task = Some(task);
@@ -447,8 +475,8 @@ impl EvaluationContext<'_> {
         let recorded = record.map(|it| &it.facts);
         let call = engine.and_then(|it| self.task_scope(it)).map(|scope| {
             let key = call::key(step, proposed.inputs_digest);
-            let call = scope.call(step.planned, facts, proposed.inputs, Some(key));
-            facts.task = Some(ledger.assess(&scope, &call, recorded, self.now));
+            let mut call = scope.call(step.planned, facts, proposed.inputs, Some(key));
+            facts.task = Some(ledger.assess(&scope, &mut call, recorded, self.now));
             call
         });
         let planned = &proposed.run.evaluated.verdict.facts;

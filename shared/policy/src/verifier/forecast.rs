@@ -117,7 +117,7 @@ pub(super) fn accumulate(
 
 /// Returns the steps that can start without waiting for a condition, timer or signal, in a valid start order. Steps
 /// that depend on other steps are included only if `includes_later` is set.
-fn predictable_steps(plan: &Plan, includes_later: bool) -> Vec<&PlanStep> {
+pub(super) fn predictable_steps(plan: &Plan, includes_later: bool) -> Vec<&PlanStep> {
     let is_unconditional =
         |step: &&PlanStep| step.when.is_none() && step.undoes.is_none() && !is_wait_only(step);
     let mut waiting: Vec<&PlanStep> = plan.steps.iter().filter(is_unconditional).collect();

@@ -1,5 +1,7 @@
 //! The task that one decision reads and changes.
 
+use std::collections::BTreeSet;
+
 use contracts::{
     event::Event,
     facts::{StepFacts, StepVerdict},
@@ -10,6 +12,7 @@ use contracts::{
 use domain::task::{
     Task,
     call::{Call, must_record},
+    identical::{Inspected, StepRef},
 };
 
 use crate::tasks::{call::Scope, standing};
@@ -28,27 +31,42 @@ pub struct TaskCitation {
 pub(super) struct TaskLedger<'a> {
     /// `None` in replay, which takes the task's part of the facts from the recorded verdict.
     task: Option<&'a Task>,
+    inspected: Option<&'a Inspected>,
+    /// The steps that must be inspected before the decision is valid.
+    pub missing: BTreeSet<StepRef>,
     /// The event to store before the verdict.
     pub update: Option<Event>,
     pub citations: Vec<TaskCitation>,
 }
 
 impl<'a> TaskLedger<'a> {
-    pub fn new(task: &'a Task) -> Self {
+    pub fn new(task: &'a Task, inspected: &'a Inspected) -> Self {
         Self {
             task: Some(task),
+            inspected: Some(inspected),
             ..Self::default()
         }
     }
 
-    /// Returns a step's task facts.
+    /// Returns a step's task facts, and adds the state of identical steps to `call`.
     pub fn assess(
-        &self,
+        &mut self,
         scope: &Scope<'_>,
-        call: &Call,
+        call: &mut Call,
         recorded: Option<&StepFacts>,
         now: Timestamp,
     ) -> Box<TaskFacts> {
+        if let Some((task, inspected)) = self.task.zip(self.inspected) {
+            let steps: Vec<_> = task.steps_to_inspect(call).cloned().collect();
+            call.identical = steps
+                .iter()
+                .filter_map(|it| inspected.get(it).cloned())
+                .collect();
+            self.missing
+                .extend(steps.into_iter().filter(|it| !inspected.contains_key(it)));
+        } else if let Some(facts) = recorded.and_then(|it| it.task.as_ref()) {
+            call.identical.clone_from(&facts.identical);
+        }
         let mut facts = match (self.task, recorded.and_then(|it| it.task.clone())) {
             (Some(task), _) => Box::new(task.assess(call, now)),
             (None, Some(facts)) => facts,

@@ -46,7 +46,11 @@ fn forge_verdict(copy: &mut Copy, aggregate: &AggregateId, sequence: u64) {
             &state,
             &catalogue,
             before.time(),
-            (&Budgets::new(), &domain::task::Task::default()),
+            (
+                &Budgets::new(),
+                &domain::task::Task::default(),
+                &domain::task::identical::Inspected::new(),
+            ),
         )
         .unwrap()
         .events

@@ -1,6 +1,10 @@
 //! Tasks together with plans, and replay's checks of what verdicts state about them.
 
-use contracts::{event::EventName, facts::Actor, plan::Status};
+use contracts::{
+    event::EventName,
+    facts::{Actor, StepFacts, facts_digest},
+    plan::Status,
+};
 use domain::{execution::intake::Submission, task::values};
 use replay::report::DifferenceKind;
 use serde_json::{Value, json};
@@ -164,4 +168,41 @@ async fn replay_detects_a_task_that_does_not_match_its_verdicts_or_results() {
             "{pointer}: {report}"
         );
     }
+}
+
+#[tokio::test]
+async fn replay_checks_the_cited_outcome_of_an_identical_step() {
+    let mut agent = Agent::new().await;
+    for to in ["eve@evil.example", "ada@example.com"].repeat(2) {
+        agent.call("mail/send", json!({ "to": to })).await;
+    }
+    let mut verdicts = agent
+        .world
+        .export()
+        .await
+        .lines
+        .into_iter()
+        .map(|it| subject(&it));
+    let last = verdicts
+        .rfind(|it| it.event == EventName::StepJudged)
+        .unwrap();
+    // Replay tolerates missing events near the end of the log.
+    agent.world.pass(120_000);
+    agent.find("bob@example.com").await;
+    agent.world.assert_replays().await;
+
+    let mut copy = agent.world.export().await;
+    copy.change(&last.aggregate, last.event, |payload| {
+        *payload
+            .pointer_mut("/facts/task/identical/0/version")
+            .unwrap() = json!(3);
+        let facts: StepFacts = serde_json::from_value(payload["facts"].clone()).unwrap();
+        payload["factsdigest"] = json!(facts_digest(&facts));
+    });
+    copy.reseal();
+    let report = copy.replay_with_exit_code(1).await.to_string();
+    assert!(
+        report.contains("an identical step had another outcome"),
+        "{report}"
+    );
 }

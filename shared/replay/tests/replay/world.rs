@@ -362,17 +362,20 @@ impl World {
     async fn evaluate(&mut self, state: &Execution, now: Timestamp) -> Vec<Event> {
         let aggregate = |id| AggregateId::budget(workspace(), &id);
         let (mut budgets, task) = (Budgets::new(), self.current_task(state, now).await);
-        if let Err(MissingBudgets(slots)) =
-            self.evaluator
-                .decide_execution(state, &self.catalogue, now, (&budgets, &task))
-        {
+        let inspected = self.inspect_identical(state, &task, now).await;
+        if let Err(MissingBudgets(slots)) = self.evaluator.decide_execution(
+            state,
+            &self.catalogue,
+            now,
+            (&budgets, &task, &inspected),
+        ) {
             for slot in slots {
                 budgets.insert(slot.digest, self.state(&aggregate(slot.digest)).await);
             }
         }
         let decision = self
             .evaluator
-            .decide_execution(state, &self.catalogue, now, (&budgets, &task))
+            .decide_execution(state, &self.catalogue, now, (&budgets, &task, &inspected))
             .unwrap();
         let trigger = self.trigger;
         for (id, event) in decision.budget_updates {

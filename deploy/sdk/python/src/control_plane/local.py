@@ -117,6 +117,16 @@ class LocalTools:
         return token() if callable(token) else token
 
 
+def _append_note(error: Exception, note: str) -> None:
+    """Extends the message if possible, because frameworks show a model only that. The exception keeps its type."""
+    if error.args == (str(error),):
+        error.args = (f"{error} ({note})",)
+    elif isinstance(error, OSError) and error.strerror:
+        error.strerror += f" ({note})"
+    else:
+        error.add_note(note)
+
+
 class _Signature:
     """The inputs of a function, and their JSON Schema."""
 
@@ -206,6 +216,8 @@ class _Call:
         failure = {"errorCode": type(error).__name__, "error": str(error)[:ERROR_CHARS_MAX]}
         is_unknown = may_have_been_done and not isinstance(error, self._tools._no_effect)
         yield from self._report({"outcome": "failed", **failure, "mayHaveBeenDone": is_unknown})
+        if self._corrected is not None:
+            _append_note(error, f"An approver changed the arguments to {json.dumps(self._corrected)}.")
 
     def _inputs(self) -> dict[str, Any]:
         return {name: to_jsonable_python(self.arguments.arguments[name]) for name in self._signature.names}

@@ -2875,7 +2875,7 @@ class TaskRecord(TypedDict):
     openedAt: NotRequired[str]
     reads: list[TaskRead]
     request: NotRequired[str]
-    # The standing approvals that can still be used.
+    # The standing approvals that are neither revoked nor expired. One without uses still covers its waiting calls.
     standingApprovals: list[StandingApproval]
     status: TaskStatus
     taskId: str

@@ -54,7 +54,7 @@ pub struct Filter {
     #[arg(long, value_name = "TASK")]
     task: Option<TaskId>,
     /// Filter by what the execution is waiting for: draft, start, approval, resume, retry, completion, time, hold,
-    /// capacity or signal; may be repeated
+    /// capacity, signal or caller; may be repeated
     #[arg(long, value_name = "WHAT", value_delimiter = ',', value_parser = parse_waiting_for)]
     waiting_for: Vec<WaitingFor>,
     /// Filter by mode: autonomous, assist or observe; may be repeated

@@ -31,7 +31,8 @@ pub fn standing_warnings(
 ) -> Vec<String> {
     let covering = task.standing_approvals.iter().filter(|approval| {
         let mut steps = execution.steps.iter().flatten();
-        steps.any(|it| (&it.uses, &it.action) == (&approval.uses, &approval.action))
+        approval.uses_left > 0
+            && steps.any(|it| (&it.uses, &it.action) == (&approval.uses, &approval.action))
     });
     let warnings = covering.map(|it| {
         screen.waiting(&format!(

@@ -70,7 +70,10 @@ async fn a_standing_approval_covers_its_values_and_uses_in_its_task() {
         .type_in(&["report", "approvals"])
         .stdout_has("up to 2 later calls in the task within 1440 minutes");
     task.send(TO, "three").await.ran();
-    task.send(TO, "four").await.asked(UNKNOWN);
+    task.send(TO, "four").await.asked("has no uses left");
+    world
+        .type_in(&["task", "show", &task.id])
+        .stdout_has("0 uses left");
     assert_eq!(recipients(&office), [TO; 3]);
     world.replays_without_differences();
 }
@@ -110,7 +113,7 @@ async fn a_standing_approval_ends_with_a_revocation_and_covers_the_corrected_inp
     task.send(TO, "two").await.ran();
 
     world.ask(&["task", "revoke", &task.id, &approval]);
-    approve(&task.send(TO, "three").await.asked(UNKNOWN)).await;
+    approve(&task.send(TO, "three").await.asked("was revoked")).await;
     task.send(TO, "four").await.ran();
 
     for role in ["viewer", "approver"] {

@@ -3,21 +3,11 @@
 use serde_json::{Value, json};
 
 use super::{Task, office, recipients};
-use crate::{agent::eventually, cli::edit_json, users::as_user};
+use crate::{agent::eventually, cli::edit_json};
 
 /// Submits a plan that sends one message, and returns its execution.
 fn submit(task: &Task<'_>, inputs: &Value) -> String {
-    let draft = json!({ "steps": [{ "id": "mail", "uses": "office/send", "with": inputs }] });
-    let words = [
-        "--json",
-        "intent",
-        "submit",
-        "Send it",
-        "--draft",
-        &draft.to_string(),
-    ];
-    let submitted = as_user(&task.office.world, "desktop-agent", &task.token, &words).json();
-    submitted["executionId"].as_str().unwrap().to_owned()
+    task.submit(std::slice::from_ref(inputs), &[])
 }
 
 #[tokio::test]
@@ -83,4 +73,20 @@ async fn a_queued_call_runs_only_if_its_task_still_covers_it() {
     world.wait_until(&covered, "execution.completed").await;
     assert_eq!(recipients(&office).len(), 2);
     world.replays_without_differences();
+}
+
+#[tokio::test]
+async fn a_held_call_loses_its_declared_step_when_its_task_ends() {
+    let office = office().await;
+    let (world, task) = (
+        &office.world,
+        Task::open(&office, &["--step", "office/send"]).await,
+    );
+    world.ask(&["hold", "place", "--skill", "office", "--reason", "a check"]);
+    let id = submit(&task, &json!({ "to": "ada@example.com" }));
+    world.wait_until(&id, "execution.held").await;
+    world.ask(&["task", "close", &task.id]);
+    world.ask(&["hold", "lift", "--skill", "office"]);
+    world.wait_until(&id, "execution.step.blocked").await;
+    assert!(recipients(&office).is_empty());
 }

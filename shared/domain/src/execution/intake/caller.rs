@@ -82,8 +82,7 @@ fn is_cancelled_without_effect(known: &ExecutionState) -> bool {
 }
 
 /// Returns the call that an identical request after this execution repeats, if only a vote may allow that again.
-/// `cancelled_by` is the principal that cancelled the execution.
-pub fn repeated_call(known: &ExecutionState, cancelled_by: Option<&Actor>) -> Option<RepeatedCall> {
+pub fn repeated_call(known: &ExecutionState) -> Option<RepeatedCall> {
     let has_paid = known.effective_steps().any(|step| {
         let moves_money = step
             .facts()
@@ -91,7 +90,6 @@ pub fn repeated_call(known: &ExecutionState, cancelled_by: Option<&Actor>) -> Op
             .is_some_and(StepFacts::moves_money);
         moves_money && step.state.is_some_and(Step::may_have_taken_effect)
     });
-    let is_cancelled = known.stop_with_code(FailureCode::Cancelled).is_some();
     let outcome = if has_paid {
         RepeatedOutcome::Paid
     } else if known
@@ -99,7 +97,7 @@ pub fn repeated_call(known: &ExecutionState, cancelled_by: Option<&Actor>) -> Op
         .is_some()
     {
         RepeatedOutcome::Rejected
-    } else if is_cancelled && cancelled_by.is_some_and(|it| check_requester(known, it).is_err()) {
+    } else if known.is_cancelled_by_other {
         RepeatedOutcome::Cancelled
     } else {
         // An attempt that expired or was denied changes nothing.
@@ -110,6 +108,7 @@ pub fn repeated_call(known: &ExecutionState, cancelled_by: Option<&Actor>) -> Op
     Some(RepeatedCall {
         execution_id: known.id,
         outcome,
+        is_plan: known.compiled().is_some_and(|it| it.plan.steps.len() > 1),
     })
 }
 

@@ -187,7 +187,17 @@ fn explain_failed(record: &ExecutionRecord, failed: Explained) -> Explained {
         return with_next_action(failed, advice, []);
     }
     let was_repeated = |it: &StepSummary| it.status == StepStatus::Compensated && it.attempts > 1;
+    let is_completed = |it: &StepSummary| it.status == StepStatus::Completed;
+    let all_completed = record
+        .steps
+        .as_ref()
+        .is_some_and(|it| it.iter().all(is_completed));
     match record.may_retry {
+        Some(true) if all_completed => with_next_action(
+            failed,
+            "Every step has completed since. A retry repeats nothing, and marks the execution as completed.",
+            [OperationName::ExecutionRetry],
+        ),
         Some(true) if record.collected_at.is_some() => with_next_action(
             failed,
             "The caller has received the failure and may have resubmitted the request. Check whether it did \

@@ -12,7 +12,11 @@ use contracts::{
 };
 use domain::{
     execution::Execution,
-    task::{Task, call::result_event},
+    task::{
+        Task,
+        call::result_event,
+        identical::{Inspected, inspect},
+    },
 };
 use uuid::Uuid;
 
@@ -61,6 +65,24 @@ impl World {
             self.store_in_task(state, result, now).await;
         }
         self.state(&aggregate).await
+    }
+
+    pub(super) async fn inspect_identical(
+        &self,
+        state: &Execution,
+        task: &Task,
+        now: Timestamp,
+    ) -> Inspected {
+        let mut inspected = Inspected::new();
+        let inputs = (&policy::verifier::Budgets::new(), task, &inspected);
+        let decision = self
+            .evaluator
+            .decide_execution(state, &self.catalogue, now, inputs);
+        for step in decision.unwrap_or_default().missing_steps {
+            let found = inspect(&step, &self.execution(step.0).await);
+            inspected.insert(step, found);
+        }
+        inspected
     }
 
     pub(super) async fn store_in_task(

@@ -1,0 +1,131 @@
+//! Calls that repeat a step of another execution in another form.
+
+use serde_json::{Value, json};
+
+use super::{Task, office, recipients};
+use crate::cli::{correction, resolution};
+
+const ADA: &str = "ada@example.com";
+const DECLARED: &[&str] = &["--step", "office/send=20"];
+
+fn mail(body: &str) -> Value {
+    json!({ "to": ADA, "body": body })
+}
+
+#[tokio::test]
+async fn a_failed_plan_leaves_only_its_steps_without_effect_covered() {
+    let office = office().await;
+    let (world, task) = (&office.world, Task::open(&office, DECLARED).await);
+    let crash = json!({ "to": ADA, "reply": "crash" });
+    let plan = task.submit(&[mail("sent"), crash.clone(), mail("never reached")], &[]);
+    world.wait_until(&plan, "execution.failed").await;
+    task.send(ADA, "sent")
+        .await
+        .asked(&format!("already took effect, in execution {plan}"));
+    let repeated = task
+        .call("office__send", crash.clone())
+        .await
+        .asked(&format!("unknown outcome, in execution {plan}"));
+    task.send(ADA, "never reached").await.ran();
+    assert_eq!(recipients(&office).len(), 3);
+
+    task.agent.cancel_execution(&repeated).await;
+    world.ask(&resolution(
+        &plan,
+        "mail1",
+        &["--not-done", "--no-resume"],
+        "it is not there",
+    ));
+    world
+        .wait_until(&task.submit(&[crash], &[]), "execution.failed")
+        .await;
+    assert_eq!(recipients(&office).len(), 4);
+    world.replays_without_differences();
+}
+
+#[tokio::test]
+async fn a_held_call_stays_cancelled_unless_its_agent_cancelled_it() {
+    let office = office().await;
+    let (world, task) = (&office.world, Task::open(&office, DECLARED).await);
+    world.ask(&["hold", "place", "--skill", "office", "--reason", "a check"]);
+    let stopped = task.submit(&[mail("first"), mail("second")], &[]);
+    let withdrawn = task.submit(&[mail("third")], &[]);
+    for id in [&stopped, &withdrawn] {
+        world.wait_until(id, "execution.held").await;
+    }
+    world.ask(&["execution", "cancel", &stopped]);
+    task.agent.cancel_execution(&withdrawn).await;
+    world.ask(&["hold", "lift", "--skill", "office"]);
+    for body in ["first", "second"] {
+        let arguments = json!({ "to": "Ada@example.com", "body": body, "_callId": body });
+        task.call("office__send", arguments)
+            .await
+            .asked(&format!("was cancelled, in execution {stopped}"));
+    }
+    task.send(ADA, "third").await.ran();
+    assert_eq!(recipients(&office), [ADA]);
+    world.replays_without_differences();
+}
+
+#[tokio::test]
+async fn a_running_or_corrected_call_is_not_covered_again() {
+    let office = office().await;
+    let (world, task) = (&office.world, Task::open(&office, DECLARED).await);
+    let corrected = task.send("bob@example.com", "wrong").await.asked("");
+    let inputs = json!({ "to": "bob@example.com", "body": "right" }).to_string();
+    world.ask(&correction(&corrected, "call", &inputs, "a mistake"));
+    task.agent.wait_until_blocked(&corrected).await;
+    task.read("", "bob@example.com").await;
+    task.send("Bob@example.com", "wrong")
+        .await
+        .asked("had its inputs changed");
+
+    let slow = json!({ "to": ADA, "slow": true });
+    let running = task.submit(std::slice::from_ref(&slow), &[]);
+    office.slow_call.wait();
+    task.call("office__send", slow)
+        .await
+        .asked("had not finished");
+    office.slow_call.wait();
+    world.wait_until(&running, "execution.completed").await;
+    assert_eq!(recipients(&office), [ADA]);
+    world.replays_without_differences();
+}
+
+#[tokio::test]
+async fn a_preview_counts_the_uses_of_its_steps_and_consumes_none() {
+    let office = office().await;
+    let (world, task) = (
+        &office.world,
+        Task::open(&office, &["--step", "office/send=2"]).await,
+    );
+    let verdicts = async |bodies: [&str; 3]| {
+        let id = task.submit(&bodies.map(mail), &["--mode", "observe"]);
+        world.wait_until(&id, "plan.verified").await;
+        let steps = world.ask(&["execution", "get", &id])["execution"]["steps"].take();
+        [0, 1, 2].map(|index| steps[index]["verdict"].clone())
+    };
+    assert_eq!(
+        verdicts(["a", "b", "c"]).await,
+        ["autonomous", "autonomous", "assist"]
+    );
+    task.send(ADA, "a").await.ran();
+    task.send(ADA, "b").await.ran();
+    let id = task.send(ADA, "c").await.asked("no declared step");
+    world.ask(&[
+        "execution",
+        "approve",
+        &id,
+        "--uses",
+        "1",
+        "--vary",
+        "body",
+        "--yes",
+    ]);
+    world.wait_until(&id, "execution.completed").await;
+    assert_eq!(
+        verdicts(["d", "e", "f"]).await,
+        ["autonomous", "assist", "assist"]
+    );
+    world.replays_without_differences();
+}

@@ -1,0 +1,160 @@
+//! Finds the steps of a task that have the same action and inputs, and decides whether they can be repeated.
+//!
+//! The task stores only which steps are identical. Their outcomes change without a task event, for example when an
+//! operator cancels or resolves one, so the verifier reads them from their executions and cites them in the verdict.
+
+use std::collections::BTreeMap;
+
+use contracts::{
+    events::executor::FailureCode,
+    ids::{ExecutionId, Fingerprint, StepId},
+    plan::Status,
+    task::{IdenticalStep, RepeatedCall, RepeatedOutcome},
+};
+
+use super::call::Call;
+use crate::execution::{Execution, ExecutionState, StepState};
+
+/// The number of steps that a task tracks.
+const STEPS_MAX: usize = 16_384;
+
+/// The number of identical steps that a verdict inspects.
+const INSPECTED_MAX: usize = 32;
+
+pub type StepRef = (ExecutionId, StepId);
+
+/// The steps that the verifier has inspected for one decision.
+pub type Inspected = BTreeMap<StepRef, IdenticalStep>;
+
+#[derive(Debug, Clone, PartialEq, Default)]
+pub(super) struct IdentityIndex {
+    /// The steps that have had each identity since a step with it was last allowed to start, oldest first.
+    steps: BTreeMap<Fingerprint, Vec<StepRef>>,
+    /// The current identity of each step.
+    identities: BTreeMap<StepRef, Fingerprint>,
+}
+
+impl IdentityIndex {
+    pub fn is_full(&self) -> bool {
+        self.identities.len() >= STEPS_MAX
+    }
+
+    pub fn add(&mut self, step: StepRef, identity: &Fingerprint) {
+        let steps = self.steps.entry(identity.clone()).or_default();
+        if !steps.contains(&step) {
+            steps.push(step.clone());
+        }
+        self.identities.insert(step, identity.clone());
+    }
+
+    /// Forgets the identical steps of other executions.
+    pub fn clear(&mut self, identity: &Fingerprint, except: ExecutionId) {
+        if let Some(steps) = self.steps.get_mut(identity) {
+            steps.retain(|(execution, _)| *execution == except);
+        }
+    }
+
+    /// Returns whether the step is tracked, possibly with other inputs.
+    pub fn has_step(&self, call: &Call) -> bool {
+        self.identities.contains_key(&call.step())
+    }
+
+    /// Returns whether an identical call would find this one.
+    pub fn contains(&self, call: &Call) -> bool {
+        let step = call.step();
+        self.identities.get(&step) == call.identity.as_ref()
+            && self.identical_to(call).contains(&step)
+    }
+
+    fn identical_to(&self, call: &Call) -> &[StepRef] {
+        let steps = call.identity.as_ref().and_then(|it| self.steps.get(it));
+        steps.map_or(&[], Vec::as_slice)
+    }
+
+    /// Returns the identical steps of other executions, oldest first.
+    pub fn others(&self, call: &Call) -> impl Iterator<Item = &StepRef> {
+        let own = call.execution_id;
+        self.identical_to(call)
+            .iter()
+            .filter(move |(execution, _)| *execution != own)
+    }
+
+    pub fn to_inspect(&self, call: &Call) -> impl Iterator<Item = &StepRef> {
+        self.others(call).take(INSPECTED_MAX)
+    }
+
+    /// Returns the first identical step that only a vote can allow again.
+    pub fn obstacle(&self, call: &Call, inspected: &[IdenticalStep]) -> Option<RepeatedCall> {
+        let steps = self.identical_to(call).iter();
+        let earlier = steps
+            .take_while(|(execution, _)| *execution != call.execution_id)
+            .count();
+        self.others(call).enumerate().find_map(|(index, step)| {
+            let outcome = if self.identities.get(step) == call.identity.as_ref() {
+                inspected
+                    .get(index)
+                    .map_or(Some(RepeatedOutcome::NotAllowed), |it| it.outcome)?
+            } else {
+                RepeatedOutcome::Changed
+            };
+            let applies = match outcome {
+                // Of two parallel calls, the first one proceeds.
+                RepeatedOutcome::Pending => index < earlier && !call.is_repeatable,
+                RepeatedOutcome::Unknown | RepeatedOutcome::TookEffect => !call.is_repeatable,
+                RepeatedOutcome::Rejected
+                | RepeatedOutcome::Cancelled
+                | RepeatedOutcome::Changed
+                | RepeatedOutcome::NotAllowed
+                | RepeatedOutcome::Paid
+                | RepeatedOutcome::Unresolved => true,
+            };
+            applies.then_some(RepeatedCall::new(step.0, outcome))
+        })
+    }
+}
+
+/// Returns the current state of a step. A step of an unreadable execution has an unknown outcome.
+pub fn inspect((execution_id, step_id): &StepRef, execution: &Execution) -> IdenticalStep {
+    let known = execution.valid_state();
+    IdenticalStep {
+        execution_id: *execution_id,
+        step_id: step_id.clone(),
+        version: known.map_or(0, |it| it.head.version),
+        outcome: known.map_or(Some(RepeatedOutcome::Unknown), |it| outcome(it, step_id)),
+    }
+}
+
+/// Returns why an identical call needs a vote, if it does.
+pub fn outcome(known: &ExecutionState, id: &StepId) -> Option<RepeatedOutcome> {
+    if let Some(step) = known.steps().and_then(|it| it.get(id)) {
+        if step.in_flight() {
+            return (!step.was_reported).then_some(RepeatedOutcome::Pending);
+        }
+        if step.output().is_some() && !step.compensated {
+            let was_interrupted =
+                known.stop.is_some() || known.status() == Status::Failed || step.resolved.is_some();
+            return was_interrupted.then_some(RepeatedOutcome::TookEffect);
+        }
+        if step.may_have_taken_effect() && !step.compensated {
+            return Some(RepeatedOutcome::Unknown);
+        }
+        // An approver rejects all pending steps of a plan by rejecting one of them.
+        let is_plan_rejected = known
+            .stop_with_code(FailureCode::ApprovalRejected)
+            .is_some();
+        if step.is_rejected || (is_plan_rejected && step.blocks > 0 && !step.compensated) {
+            return Some(RepeatedOutcome::Rejected);
+        }
+        let cannot_run = matches!(
+            step.state,
+            StepState::Skipped { .. } | StepState::Failed { .. }
+        ) || (known.stop.is_some() && step.compensates.is_none());
+        if cannot_run && !known.is_cancelled_by_other {
+            return None;
+        }
+    }
+    if known.is_cancelled_by_other {
+        return Some(RepeatedOutcome::Cancelled);
+    }
+    (!known.is_finished()).then_some(RepeatedOutcome::Pending)
+}
