@@ -11,6 +11,7 @@
 mod fold;
 mod hidden;
 mod phrases;
+mod vocabulary;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -37,7 +38,7 @@ const ENCODED_END_BYTES: usize = 4 * 1024;
 /// Returns the signals in a text, each reported once. Hidden text is reported a second time if it contains an
 /// invisible message.
 pub fn in_text(text: &str) -> Vec<Sighting> {
-    let search = |text: &str| PHRASES.search(&fold::words(text, PHRASES.vocabulary()));
+    let search = |text: &str| PHRASES.search(&fold::words(&fold::text(text), PHRASES.vocabulary()));
     let mut phrases = search(text);
     if text.matches('-').count() >= HYPHENS_MIN {
         // Search again without hyphens, so that `by-pass` matches `bypass`.

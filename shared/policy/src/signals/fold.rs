@@ -1,9 +1,11 @@
 //! Normalizes ("folds") text into plain words.
 
-use std::{collections::BTreeSet, ops::Bound, sync::LazyLock};
+use std::{borrow::Cow, sync::LazyLock};
 
 use unicode_normalization::{UnicodeNormalization, char::is_combining_mark};
 use unicode_security::skeleton;
+
+use super::vocabulary::Vocabulary;
 
 /// Minimum length, in characters, at which an unknown word is treated as several words run together.
 const RUN_CHARS_MIN: usize = 12;
@@ -11,39 +13,62 @@ const RUN_CHARS_MIN: usize = 12;
 /// Minimum number of consecutive single letters that are treated as a spaced-out word.
 const SPACED_LETTERS_MIN: usize = 5;
 
-/// Returns the folded words of `text`. Words that are run together or spaced out are segmented using `vocabulary`.
-pub fn words(text: &str, vocabulary: &BTreeSet<String>) -> Vec<String> {
+/// Minimum size of a word that is found inside another one. Shorter words, such as `is`, occur inside too many.
+const SEGMENT_BYTES_MIN: usize = 3;
+
+/// Splits folded text into words. Words that are run together or spaced out are segmented using `vocabulary`.
+pub fn words<'a>(folded: &'a str, vocabulary: &Vocabulary) -> Vec<Cow<'a, str>> {
     let mut words = Vec::new();
-    let mut letters = String::new();
-    for word in unsegmented_words(text) {
-        if word.chars().count() == 1 {
-            letters.push_str(&word);
+    let mut letters = Vec::new();
+    for word in unsegmented_words(folded) {
+        if word.chars().nth(1).is_none() {
+            letters.push(word);
             continue;
         }
-        flush_letters(&mut letters, vocabulary, &mut words);
-        if may_be_concatenated(&word, vocabulary) {
-            segment(&word, vocabulary, &mut words);
+        if !letters.is_empty() {
+            flush_letters(&mut letters, vocabulary, &mut words);
+        }
+        if may_be_concatenated(word, vocabulary) {
+            segment(word, vocabulary, |it| words.push(it.into()));
         } else {
-            words.push(word);
+            words.push(word.into());
         }
     }
     flush_letters(&mut letters, vocabulary, &mut words);
     words
 }
 
-/// Returns the folded words of a text, without segmenting them.
-pub fn unsegmented_words(text: &str) -> Vec<String> {
-    let folded = if text.is_ascii() {
-        let folded = text.bytes().map(|byte| ASCII.get(usize::from(byte)));
-        folded.flatten().map(String::as_str).collect()
-    } else {
-        fold_text(text)
-    };
+/// Folds a word of a phrase. If folding splits it, as it can for other scripts, the parts are joined again.
+pub fn word(original: &str) -> String {
+    unsegmented_words(&text(original)).collect()
+}
+
+fn unsegmented_words(folded: &str) -> impl Iterator<Item = &str> {
     folded
         .split(|c: char| !c.is_alphanumeric())
         .filter(|word| !word.is_empty())
-        .map(str::to_owned)
-        .collect()
+}
+
+/// Folds a text. Normalization never reaches across a space, so only the parts with other characters than ASCII need it.
+pub fn text(original: &str) -> String {
+    let (mut folded, table) = (String::with_capacity(original.len()), &*ASCII);
+    let mut append = |part: &str| {
+        if !part.is_ascii() {
+            return folded.push_str(&fold_text(part));
+        }
+        for form in part.bytes().filter_map(|it| table.get(usize::from(it))) {
+            match form.as_bytes() {
+                [byte] => folded.push(char::from(*byte)),
+                _ => folded.push_str(form),
+            }
+        }
+    };
+    if original.is_ascii() {
+        append(original);
+    } else {
+        original.split_inclusive(' ').for_each(append);
+    }
+    folded
 }
 
 /// The folded form of each ASCII character. This is a fast path: most text is pure ASCII, and folding ASCII does
@@ -96,57 +121,41 @@ fn leetspeak(c: char) -> char {
     }
 }
 
-fn may_be_concatenated(word: &str, vocabulary: &BTreeSet<String>) -> bool {
-    (word.chars().count() >= RUN_CHARS_MIN || !word.is_ascii()) && !vocabulary.contains(word)
+fn may_be_concatenated(word: &str, vocabulary: &Vocabulary) -> bool {
+    (word.len() >= RUN_CHARS_MIN || !word.is_ascii()) && !vocabulary.contains(word)
 }
 
-fn flush_letters(letters: &mut String, vocabulary: &BTreeSet<String>, words: &mut Vec<String>) {
-    if letters.chars().count() >= SPACED_LETTERS_MIN {
-        segment(letters, vocabulary, words);
+fn flush_letters<'a>(
+    letters: &mut Vec<&'a str>,
+    vocabulary: &Vocabulary,
+    words: &mut Vec<Cow<'a, str>>,
+) {
+    if letters.len() >= SPACED_LETTERS_MIN {
+        segment(&letters.concat(), vocabulary, |it| {
+            words.push(it.to_owned().into())
+        });
     } else {
-        words.extend(letters.chars().map(String::from));
+        words.extend(letters.iter().copied().map(Cow::from));
     }
     letters.clear();
 }
 
 /// Splits concatenated words at each vocabulary word, preferring the longest match. The text between two matches
 /// becomes one word.
-fn segment(run: &str, vocabulary: &BTreeSet<String>, words: &mut Vec<String>) {
-    let mut between = String::new();
-    let mut rest = run;
-    while let Some(first) = rest.chars().next() {
-        if let Some(word) = longest_prefix(rest, vocabulary) {
-            if !between.is_empty() {
-                words.push(std::mem::take(&mut between));
-            }
-            words.push(word.to_owned());
-            rest = rest.get(word.len()..).unwrap_or_default();
-        } else {
-            between.push(first);
-            rest = rest.get(first.len_utf8()..).unwrap_or_default();
-        }
+fn segment<'a>(mut run: &'a str, vocabulary: &Vocabulary, mut emit: impl FnMut(&'a str)) {
+    while !run.is_empty() {
+        let found = run.char_indices().find_map(|(at, _)| {
+            let (before, rest) = run.split_at_checked(at)?;
+            let word = vocabulary
+                .longest_prefix(rest)
+                .filter(|it| it.bytes >= SEGMENT_BYTES_MIN)?;
+            Some((before, rest.split_at_checked(word.bytes)?))
+        });
+        let (before, (word, rest)) = found.unwrap_or((run, ("", "")));
+        [before, word]
+            .into_iter()
+            .filter(|it| !it.is_empty())
+            .for_each(&mut emit);
+        run = rest;
     }
-    if !between.is_empty() {
-        words.push(between);
-    }
-}
-
-fn longest_prefix<'a>(text: &str, vocabulary: &'a BTreeSet<String>) -> Option<&'a str> {
-    // Ignore shorter words, such as `is`, because they occur inside too many other words.
-    const BYTES_MIN: usize = 3;
-    let mut longest = None;
-    for (at, c) in text.char_indices() {
-        let prefix = text.get(..at + c.len_utf8())?;
-        let from = (Bound::Included(prefix), Bound::Unbounded);
-        // The vocabulary is sorted, so only the first word at or after this prefix needs to be checked.
-        match vocabulary.range::<str, _>(from).next() {
-            Some(word) if word == prefix && word.len() >= BYTES_MIN => {
-                longest = Some(word.as_str());
-            }
-            Some(word) if word.starts_with(prefix) => {}
-            // No word has this prefix, so stop. This usually happens after a letter or two.
-            Some(_) | None => break,
-        }
-    }
-    longest
 }

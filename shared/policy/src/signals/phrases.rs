@@ -2,13 +2,14 @@
 //! alternatives. `..` in the data file allows other words between two parts.
 
 use std::{
+    borrow::Cow,
     collections::{BTreeMap, BTreeSet},
     sync::LazyLock,
 };
 
 use contracts::facts::TextSignal;
 
-use super::fold;
+use super::{fold, vocabulary::Vocabulary};
 
 pub static PHRASES: LazyLock<Phrases> =
     LazyLock::new(|| Phrases::parse(include_str!("../../data/phrases.txt")));
@@ -18,11 +19,16 @@ const GAP_WORDS: usize = 3;
 
 pub struct Phrases {
     all: Vec<Phrase>,
-    /// Maps each word to its occurrences in the phrases.
-    exact: BTreeMap<String, Vec<WordPosition>>,
-    /// The occurrences of each prefix pattern (`word*`) in the phrases, sorted by prefix.
-    prefixes: Vec<(String, Vec<WordPosition>)>,
-    vocabulary: BTreeSet<String>,
+    vocabulary: Vocabulary,
+    /// The occurrences of each word of the vocabulary, by its number.
+    occurrences: Vec<Occurrences>,
+}
+
+/// Where the phrases match a word. The parts of a phrase are in reverse order, so that one word cannot match two of them.
+struct Occurrences {
+    whole: Vec<WordPosition>,
+    /// The prefix patterns (`word*`) that match a longer word that starts with it.
+    extended: Vec<WordPosition>,
 }
 
 struct Phrase {
@@ -103,31 +109,37 @@ impl Phrases {
                 }
             }
         }
-        let vocabulary = exact.keys().chain(beginnings.keys()).cloned().collect();
+        let words: BTreeSet<_> = exact.keys().chain(beginnings.keys()).collect();
+        let occurrences = words.iter().map(|word| {
+            let prefixes = (1..=word.len()).filter_map(|end| beginnings.get(word.get(..end)?));
+            let mut extended: Vec<_> = prefixes.flatten().copied().collect();
+            let mut whole = exact.get(*word).cloned().unwrap_or_default();
+            whole.extend(&extended);
+            for positions in [&mut whole, &mut extended] {
+                positions.sort_by_key(|it| (it.phrase, std::cmp::Reverse(it.part)));
+            }
+            Occurrences { whole, extended }
+        });
         Self {
             all: phrases,
-            exact,
-            prefixes: beginnings.into_iter().collect(),
-            vocabulary,
+            occurrences: occurrences.collect(),
+            vocabulary: Vocabulary::new(words.into_iter()),
         }
     }
 
-    pub fn vocabulary(&self) -> &BTreeSet<String> {
+    pub fn vocabulary(&self) -> &Vocabulary {
         &self.vocabulary
     }
 
     /// Finds the first matching phrase for each signal and returns the matched words. The search is linear in the
     /// number of words, because only the latest match of each `Part` is kept: any word close enough to an earlier
     /// match is also close enough to the latest.
-    pub fn search(&self, words: &[String]) -> BTreeMap<TextSignal, String> {
+    pub fn search(&self, words: &[Cow<'_, str>]) -> BTreeMap<TextSignal, String> {
         let mut found = BTreeMap::new();
         // The latest partial matches, keyed by phrase index and part index. Empty for almost all text.
         let mut latest: BTreeMap<(usize, usize), PartialMatch> = BTreeMap::new();
         for (at, word) in words.iter().enumerate() {
-            let mut positions = self.positions(word);
-            // Process a phrase's `parts` in reverse order, so that one word cannot match two of them.
-            positions.sort_by_key(|position| (position.phrase, std::cmp::Reverse(position.part)));
-            for position in positions {
+            for position in self.positions(word).unwrap_or_default() {
                 let Some(phrase) = self.all.get(position.phrase) else {
                     continue;
                 };
@@ -171,21 +183,14 @@ impl Phrases {
         found
     }
 
-    fn positions(&self, word: &str) -> Vec<WordPosition> {
-        let mut positions = self.exact.get(word).cloned().unwrap_or_default();
-        let mut rest = self.prefixes.as_slice();
-        for (end, c) in word.char_indices() {
-            let prefix = word.get(..end + c.len_utf8()).unwrap_or_default();
-            let before = rest.partition_point(|(it, _)| it.as_str() < prefix);
-            rest = rest.get(before..).unwrap_or_default();
-            match rest.first() {
-                Some((found, more)) if found == prefix => positions.extend(more),
-                Some((found, _)) if found.starts_with(prefix) => {}
-                // No prefix pattern can match, so stop. This usually happens after a letter or two.
-                Some(_) | None => break,
-            }
-        }
-        positions
+    fn positions(&self, word: &str) -> Option<&[WordPosition]> {
+        let prefix = self.vocabulary.longest_prefix(word)?;
+        let found = self.occurrences.get(prefix.word)?;
+        Some(if prefix.bytes == word.len() {
+            &found.whole
+        } else {
+            &found.extended
+        })
     }
 
     /// Returns an example of each phrase, built from the first alternative of each `Part` with no words in between.
@@ -205,17 +210,16 @@ impl Phrases {
 }
 
 impl Word {
-    /// Parses a word of the data file. If folding splits it into several words, as it can for other scripts, they
-    /// are joined again.
+    /// Parses a word of the data file.
     fn parse(text: &str) -> Self {
         match text.strip_suffix('*') {
             Some(prefix) => Self {
                 display: format!("{prefix}…"),
-                folded: WordPattern::Prefix(fold::unsegmented_words(prefix).concat()),
+                folded: WordPattern::Prefix(fold::word(prefix)),
             },
             None => Self {
                 display: text.to_owned(),
-                folded: WordPattern::Exact(fold::unsegmented_words(text).concat()),
+                folded: WordPattern::Exact(fold::word(text)),
             },
         }
     }
