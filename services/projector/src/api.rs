@@ -44,7 +44,10 @@ use telemetry::logging;
 use tracing::Instrument as _;
 
 use crate::{
-    database::read::{ReadError, Reader},
+    database::{
+        messages::MessageError,
+        read::{ReadError, Reader},
+    },
     feed::{self, Feeds},
     limiter::{Limits, QueryLimiter},
     ownership,
@@ -354,7 +357,13 @@ impl From<ReadError> for Problem {
             let detail = "the read model is overloaded: try again later";
             return Self::new(Code::RateLimited, detail);
         }
+        if let ReadError::Log(MessageError::Unavailable(cause)) = error {
+            return crate::log::load_error(cause.into());
+        }
         tracing::error!(reason = format_error_chain(&error), "query failed");
+        if let ReadError::Log(changed) = error {
+            return Self::new(Code::Internal, changed.to_string());
+        }
         Self::of(Code::Internal)
     }
 }

@@ -22,6 +22,7 @@ use sqlx::{
     sqlite::{SqliteConnectOptions, SqliteJournalMode, SqlitePoolOptions, SqliteSynchronous},
 };
 
+pub mod messages;
 pub mod read;
 pub mod rows;
 mod trees;
@@ -31,8 +32,7 @@ pub mod write;
 /// The writer's page cache size: 16 MiB. SQLite interprets a negative number as KiB. Doubling it gives no speedup.
 const WRITER_CACHE: &str = "-16384";
 
-/// The page size for a new file. A page holds about seven events, whereas a 4 KiB page would hold two and waste the
-/// remaining space.
+/// The page size for a new file.
 const PAGE_BYTES: u32 = 8192;
 
 /// The write-ahead log size that triggers a checkpoint, in pages (32 MiB). A large value reduces I/O, because a
@@ -41,7 +41,7 @@ const CHECKPOINT_PAGES: &str = "4096";
 
 /// The version of the projection logic that derives rows from events. Increment it whenever that logic changes.
 /// When a database is opened, rows from a different version are deleted and rebuilt from the log.
-const PROJECTION_VERSION: i64 = 14;
+const PROJECTION_VERSION: i64 = 15;
 
 /// The statements that delete every row whose content depends on [`PROJECTION_VERSION`].
 const CLEAR_STATEMENTS: [&str; 16] = [
@@ -284,6 +284,11 @@ fn migrations() -> Migrator {
             "task list",
             include_str!("../migrations/0017_task_list.sql"),
         ),
+        migration(
+            18,
+            "event index",
+            include_str!("../migrations/0018_event_index.sql"),
+        ),
     ])
 }
 
@@ -308,5 +313,10 @@ async fn clear_if_other_version(writer: &mut SqliteConnection) -> Result<(), sql
         .bind(PROJECTION_VERSION)
         .execute(&mut *transaction)
         .await?;
-    transaction.commit().await
+    transaction.commit().await?;
+    if found.is_some() {
+        // The tables are empty, so shrinking the file is quick.
+        sqlx::query("VACUUM").execute(writer).await?;
+    }
+    Ok(())
 }

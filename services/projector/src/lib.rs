@@ -109,7 +109,7 @@ pub async fn start(host: Arc<Host>, config: Config) -> anyhow::Result<Work> {
     let api = Api {
         authenticator: Arc::clone(&authenticator),
         host: Arc::clone(&host),
-        reader: Reader::new(readers, streams.clone()),
+        reader: Reader::new(readers, Arc::clone(&host.journal)),
         read_position: ReadPosition::new(positions, streams, waiters),
         feeds,
         engines: Engines::default(),

@@ -326,19 +326,23 @@ impl Model {
                 Err(error) => error,
             };
             self.folds.clear();
-            match error {
-                WriteError::Sql(_) => {}
+            let cause = match error {
+                WriteError::Sql(_) => {
+                    "database writes are failing: if the disk is full, free up space, and the projector resumes \
+                     automatically; see the process logs"
+                }
+                WriteError::Log(_) => {
+                    "cannot load earlier events from the log: see the process logs"
+                }
                 WriteError::Json(_) | WriteError::OtherWriter { .. } | WriteError::OtherLog(_) => {
                     return Err(error).context("the projection cannot continue");
                 }
-            }
+            };
             let reason = format_error_chain(&error);
             tracing::warn!(reason, "failed to store a batch, will retry");
-            let unready_reason = UnreadyReason::new(
-                "database writes are failing: if the disk is full, free up space, and the projector resumes \
-                 automatically; see the process logs",
-            );
-            self.host.health.unready("projection", unready_reason);
+            self.host
+                .health
+                .unready("projection", UnreadyReason::new(cause));
             tokio::select! {
                 () = tokio::time::sleep(RETRY_AFTER) => {}
                 () = self.host.shutdown.cancelled() => return Ok(StoreOutcome::Stopped),
@@ -348,6 +352,8 @@ impl Model {
                     reason = format_error_chain(&error),
                     "failed to reopen the database, will retry"
                 );
+            } else if let StoreOutcome::Stopped = self.confirm().await? {
+                return Ok(StoreOutcome::Stopped);
             }
         };
         self.host.health.ready("projection");
@@ -453,7 +459,7 @@ async fn check_same_log(
     let Some(entry) = read.into_iter().find(|entry| entry.position == position) else {
         return Ok(());
     };
-    if entry.raw.subject == stored && entry.raw.hash() == hash {
+    if entry.raw.hash() == hash {
         Ok(())
     } else {
         Err(StartError::OtherLog {

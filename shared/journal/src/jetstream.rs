@@ -28,6 +28,7 @@ mod connect;
 mod consume;
 mod direct;
 mod external;
+mod fetch;
 mod follow;
 mod group;
 mod group_client;
@@ -61,7 +62,7 @@ mod versions;
 mod worker_connections;
 mod write_errors;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use async_trait::async_trait;
 use bytes::Bytes;
@@ -104,7 +105,7 @@ use crate::{
     object::ObjectError,
     presence::Presence,
     request::{Reply, Request, RequestError, Requests},
-    stored::Entry,
+    stored::{Entry, Raw},
     tail::{Scope, Tail, TailError},
     timer::Timer,
     turn::{Turn, Turns},
@@ -236,6 +237,14 @@ impl Streams for JetStreamJournal {
         max_events: usize,
     ) -> Result<Vec<Entry>, Unavailable> {
         self.read_after(stream, after, max_events).await
+    }
+
+    async fn fetch(
+        &self,
+        stream: StreamId,
+        sequences: BTreeSet<u64>,
+    ) -> Result<BTreeMap<u64, Raw>, Unavailable> {
+        self.fetch_messages(stream, sequences).await
     }
 
     async fn tail(&self, after: &Positions, scope: Scope) -> Result<Box<dyn Tail>, TailError> {

@@ -40,7 +40,10 @@ pub mod tail;
 pub mod timer;
 pub mod turn;
 
-use std::{collections::BTreeMap, error::Error};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    error::Error,
+};
 
 use async_trait::async_trait;
 use bytes::Bytes;
@@ -219,6 +222,27 @@ pub trait Streams: Send + Sync {
         after: u64,
         max_events: usize,
     ) -> Result<Vec<Entry>, Unavailable>;
+
+    /// Reads the messages with these sequences, live or archived, without decoding them. Missing ones are omitted. The
+    /// caller must bound their total size.
+    async fn fetch(
+        &self,
+        stream: StreamId,
+        sequences: BTreeSet<u64>,
+    ) -> Result<BTreeMap<u64, stored::Raw>, Unavailable> {
+        let mut found = BTreeMap::new();
+        for sequence in sequences {
+            let next = self
+                .read(stream, sequence.saturating_sub(1), 1)
+                .await?
+                .pop();
+            found.extend(
+                next.filter(|it| it.position.sequence == sequence)
+                    .map(|it| (sequence, it.raw)),
+            );
+        }
+        Ok(found)
+    }
 
     /// Tails the log, starting after the given positions. A position past the end of its stream is rejected.
     async fn tail(&self, after: &Positions, scope: Scope) -> Result<Box<dyn Tail>, TailError>;

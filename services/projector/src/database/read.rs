@@ -11,7 +11,7 @@
 //! * [`traces`]: part of an execution's history
 //! * [`verdicts`]: the recorded verdicts and facts of many executions
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, sync::Arc};
 
 use contracts::{
     facts::{Actor, ActorType},
@@ -19,10 +19,14 @@ use contracts::{
     position::{Positions, StreamId},
     task::TaskScope,
 };
+use journal::{Journal, stored::Raw};
 use serde::de::{DeserializeOwned, Error as _};
 use sqlx::{QueryBuilder, Sqlite, SqlitePool, Transaction};
 
-use super::write::{WriteError, positions, unsigned};
+use super::{
+    messages::{self, MessageError, MessageRef},
+    write::{WriteError, positions, unsigned},
+};
 
 pub mod approvals;
 pub mod catalogue;
@@ -45,6 +49,8 @@ pub enum ReadError {
     Row(#[from] serde_json::Error),
     #[error(transparent)]
     Positions(#[from] WriteError),
+    #[error(transparent)]
+    Log(#[from] MessageError),
     #[error(
         "the read model is missing events from `{0}`: delete the read model to rebuild it from the log"
     )]
@@ -62,6 +68,7 @@ impl ReadError {
 #[derive(Clone)]
 pub struct Reader {
     pool: SqlitePool,
+    log: Arc<dyn Journal>,
     streams: Vec<StreamId>,
 }
 
@@ -77,8 +84,22 @@ pub struct Page<T> {
 }
 
 impl Reader {
-    pub fn new(pool: SqlitePool, streams: Vec<StreamId>) -> Self {
-        Self { pool, streams }
+    pub fn new(pool: SqlitePool, log: Arc<dyn Journal>) -> Self {
+        Self {
+            pool,
+            streams: log.streams(),
+            log,
+        }
+    }
+
+    /// Loads the message of each row. The broker may be slow, so release the database connection first if possible.
+    async fn with_messages<T>(
+        &self,
+        rows: Vec<(MessageRef, T)>,
+    ) -> Result<Vec<(Raw, T)>, ReadError> {
+        let (references, rest): (_, Vec<T>) = rows.into_iter().unzip();
+        let loaded = messages::load(self.log.as_ref(), references).await?;
+        Ok(loaded.into_iter().zip(rest).collect())
     }
 
     /// Starts a transaction in which all reads see the same state.

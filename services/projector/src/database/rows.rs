@@ -17,7 +17,7 @@ use contracts::{
         skill::SkillStatus,
     },
     plan::{RiskTier, Status},
-    position::Position,
+    position::{Position, StreamId},
     record::{Head, RecordedEvent},
     subject::Subject,
     time::Timestamp,
@@ -54,6 +54,8 @@ pub struct EventRow<'e> {
     pub requester: Option<Arc<str>>,
     /// The step that the event refers to.
     pub step: Option<&'e StepId>,
+    /// The names of the approver, if the event is an approval.
+    pub approver: Option<String>,
 }
 
 /// The state of an execution after one of its events.
@@ -111,7 +113,25 @@ impl<'e> EventRow<'e> {
             execution_state: None,
             requester: None,
             step: recorded.and_then(|recorded| trace::step_of(&recorded.event)),
+            approver: recorded.and_then(|it| {
+                let Event::ExecutionApproved(vote) = &it.event else {
+                    return None;
+                };
+                Some(
+                    vote.by
+                        .names()
+                        .map(PrincipalId::as_str)
+                        .collect::<Vec<_>>()
+                        .join(" "),
+                )
+            }),
         }
+    }
+
+    /// Returns the message if the row keeps a copy. The catalog is small, and all evidence includes much of it. An undecodable
+    /// message may have no other columns to be found by.
+    pub fn copy(&self) -> Option<&'e Raw> {
+        (self.position.stream == StreamId::Catalogue || self.error.is_some()).then_some(self.raw)
     }
 }
 

@@ -16,15 +16,14 @@ use contracts::{
     plan::{Mode, RiskTier, Verdict},
     position::{Position, Positions, StreamId},
     schedule::Occurrence,
-    subject::{AggregateId, AggregateKind},
+    subject::AggregateId,
     time::Timestamp,
 };
-use futures::{StreamExt as _, TryStreamExt as _, stream::BoxStream};
-use journal::stored::Raw;
-use sqlx::{Connection as _, Row as _, Sqlite, SqliteConnection, Transaction, sqlite::SqliteRow};
+use sqlx::{Connection as _, Sqlite, SqliteConnection, Transaction};
 use unicode_normalization::UnicodeNormalization as _;
 
 use super::{
+    messages::{self, MessageError, MessageRef},
     rows::{EventRow, ExecutionRow, PolicyRow, SkillRow},
     trees,
 };
@@ -46,8 +45,8 @@ struct ChunkedStatement([String; CHUNKS.len()]);
 static INSERT_EVENTS: LazyLock<ChunkedStatement> = LazyLock::new(|| {
     ChunkedStatement::new(
         "INSERT OR FAIL INTO events (ordinal, stream, sequence, subject, workspace, kind, aggregate, \
-         version, event, time, stored_at, hash, headers, payload, fault, status, requester, step)",
-        18,
+         version, event, time, stored_at, hash, headers, payload, fault, status, requester, step, bytes, approver)",
+        20,
         "",
     )
 });
@@ -68,16 +67,12 @@ static UPSERT_EXECUTIONS: LazyLock<ChunkedStatement> = LazyLock::new(|| {
     )
 });
 
-/// Selects the events of an execution. The inner query sorts without the large columns, which are then read one
-/// event at a time. Its `LIMIT` stops SQLite from optimizing the sort away.
-const EVENTS_OF_EXECUTION: &str = "SELECT subject, headers, payload FROM \
-    (SELECT ordinal AS place FROM events INDEXED BY events_of_aggregate \
-     WHERE workspace = ? AND kind = ? AND aggregate = ? ORDER BY version, ordinal LIMIT -1) \
-    CROSS JOIN events ON ordinal = place";
-
-const EVENTS_OF_OTHER: &str = "SELECT subject, headers, payload FROM events \
-    INDEXED BY events_by_version WHERE kind <> 'execution' \
-    AND workspace = ? AND kind = ? AND aggregate = ? ORDER BY version, ordinal";
+const EVENTS_OF_AGGREGATE: &str = concat!(
+    "SELECT ",
+    messages::columns!(),
+    " FROM events INDEXED BY events_of_aggregate \
+     WHERE workspace = ? AND kind = ? AND aggregate = ? ORDER BY version, ordinal"
+);
 
 /// Finds which of several executions already have events. A new execution has none, unless its first event was
 /// written twice.
@@ -113,6 +108,8 @@ impl ChunkedStatement {
 pub enum WriteError {
     #[error("cannot write to the read model")]
     Sql(#[from] sqlx::Error),
+    #[error("cannot load earlier events from the log")]
+    Log(#[from] MessageError),
     #[error("cannot serialize a row as JSON")]
     Json(#[from] serde_json::Error),
     /// Another process is writing to the same database. Continuing would leave the read model incomplete, because
@@ -179,18 +176,19 @@ pub async fn close(mut connection: SqliteConnection) -> Result<(), WriteError> {
     Ok(connection.close().await?)
 }
 
-/// Returns the subject and the hash of the event at a position.
+/// Returns the type and the hash of the event at a position.
 pub async fn event_at(
     connection: &mut SqliteConnection,
     position: Position,
 ) -> Result<Option<(String, Digest)>, WriteError> {
-    let found: Option<(String, Vec<u8>)> =
-        sqlx::query_as("SELECT subject, hash FROM events WHERE stream = ? AND sequence = ?")
-            .bind(position.stream.name())
-            .bind(signed(position.sequence))
-            .fetch_optional(connection)
-            .await?;
-    Ok(found.and_then(|(subject, hash)| Some((subject, digest(hash)?))))
+    let found: Option<(String, Vec<u8>)> = sqlx::query_as(
+        "SELECT coalesce(event, subject), hash FROM events WHERE stream = ? AND sequence = ?",
+    )
+    .bind(position.stream.name())
+    .bind(signed(position.sequence))
+    .fetch_optional(connection)
+    .await?;
+    Ok(found.and_then(|(name, hash)| Some((name, digest(hash)?))))
 }
 
 /// Converts a digest from its stored form.
@@ -198,42 +196,17 @@ pub(super) fn digest(bytes: Vec<u8>) -> Option<Digest> {
     bytes.try_into().ok().map(Digest::from_bytes)
 }
 
-pub(super) fn raw(row: &SqliteRow) -> Result<Raw, WriteError> {
-    let headers: String = row.try_get("headers")?;
-    let payload: Vec<u8> = row.try_get("payload")?;
-    Ok(Raw {
-        subject: row.try_get("subject")?,
-        headers: serde_json::from_str(&headers)?,
-        payload: payload.into(),
-    })
-}
-
 impl Write<'_> {
-    /// Streams an aggregate's events in version order. If a version was written twice, its events are returned in
-    /// storage order.
-    pub fn events_of(&mut self, aggregate: &AggregateId) -> BoxStream<'_, Result<Raw, WriteError>> {
-        let select = match aggregate.kind() {
-            AggregateKind::Execution => EVENTS_OF_EXECUTION,
-            AggregateKind::Incident
-            | AggregateKind::Budget
-            | AggregateKind::Task
-            | AggregateKind::Skill
-            | AggregateKind::Policy
-            | AggregateKind::Hold
-            | AggregateKind::Schedule
-            | AggregateKind::Principal => EVENTS_OF_OTHER,
-        };
-        let rows = sqlx::query(select)
-            .bind(aggregate.workspace().as_str().to_owned())
+    /// Lists an aggregate's events in version order. If a version was written twice, its events are in storage order.
+    pub async fn events_of(
+        &mut self,
+        aggregate: &AggregateId,
+    ) -> Result<Vec<MessageRef>, WriteError> {
+        let query = sqlx::query_as(EVENTS_OF_AGGREGATE)
+            .bind(aggregate.workspace().as_str())
             .bind(aggregate.kind().as_str())
-            .bind(aggregate.id().to_owned())
-            .fetch(&mut *self.transaction);
-        rows.map(|row| raw(&row?)).boxed()
-    }
-
-    /// Returns all events of an aggregate.
-    pub async fn history(&mut self, aggregate: &AggregateId) -> Result<Vec<Raw>, WriteError> {
-        self.events_of(aggregate).try_collect().await
+            .bind(aggregate.id());
+        Ok(query.fetch_all(&mut *self.transaction).await?)
     }
 
     /// Returns the aggregates that have no stored events yet.
@@ -287,12 +260,13 @@ impl Write<'_> {
             let mut query = sqlx::query(INSERT_EVENTS.for_rows(chunk.len()));
             for row in chunk {
                 let subject = row.subject.as_deref();
+                let copy = row.copy();
                 let aggregate = subject.map(|subject| &subject.aggregate);
                 query = query
                     .bind(row.ordinal)
                     .bind(strings.stream(row.position.stream))
                     .bind(signed(row.position.sequence))
-                    .bind(&row.raw.subject)
+                    .bind(copy.map(|it| &it.subject))
                     .bind(aggregate.map(|it| strings.intern(it.workspace().as_str())))
                     .bind(aggregate.map(|it| strings.intern(it.kind().as_str())))
                     .bind(aggregate.map(|it| strings.intern(it.id())))
@@ -301,8 +275,11 @@ impl Write<'_> {
                     .bind(row.time.map(Timestamp::as_millis))
                     .bind(row.stored_at.map(Timestamp::as_millis))
                     .bind(row.hash.bytes().to_vec())
-                    .bind(encode_headers(&row.raw.headers)?)
-                    .bind(row.raw.payload.as_ref())
+                    .bind(
+                        copy.map(|it| serde_json::to_string(&it.headers))
+                            .transpose()?,
+                    )
+                    .bind(copy.map(|it| it.payload.as_ref()))
                     .bind(&row.error)
                     .bind(
                         row.execution_state
@@ -310,7 +287,9 @@ impl Write<'_> {
                             .map(|it| strings.intern(it.status.as_str())),
                     )
                     .bind(row.requester.clone())
-                    .bind(row.step.map(StepId::as_str));
+                    .bind(row.step.map(StepId::as_str))
+                    .bind(signed(row.raw.bytes() as u64))
+                    .bind(&row.approver);
             }
             query.execute(&mut *self.transaction).await?;
         }
@@ -499,35 +478,6 @@ impl<'e> StringInterner<'e> {
     fn intern(&mut self, word: &'e str) -> Arc<str> {
         Arc::clone(self.strings.entry(word).or_insert_with(|| word.into()))
     }
-}
-
-/// Encodes headers as a JSON list of pairs. Almost no headers need escaping, so most bypass the general encoder.
-fn encode_headers(headers: &[(String, String)]) -> Result<String, WriteError> {
-    let push = |text: &str, json: &mut String| {
-        // Checking every byte is faster than stopping at the first match.
-        let escaped =
-            |byte: u8| u8::from(byte < b' ') | u8::from(byte == b'"') | u8::from(byte == b'\\');
-        if text.bytes().fold(0, |any, byte| any | escaped(byte)) == 0 {
-            json.push('"');
-            json.push_str(text);
-            json.push('"');
-        } else {
-            json.push_str(&serde_json::to_string(text)?);
-        }
-        Ok::<_, WriteError>(())
-    };
-    let sizes = headers.iter().map(|(name, value)| name.len() + value.len());
-    let mut json = String::with_capacity(sizes.map(|size| size + 8).sum::<usize>() + 2);
-    json.push('[');
-    for (index, (name, value)) in headers.iter().enumerate() {
-        json.push_str(if index == 0 { "[" } else { ",[" });
-        push(name, &mut json)?;
-        json.push(',');
-        push(value, &mut json)?;
-        json.push(']');
-    }
-    json.push(']');
-    Ok(json)
 }
 
 fn chunks<T>(mut rows: &[T]) -> impl Iterator<Item = &[T]> {

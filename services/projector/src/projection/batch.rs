@@ -8,23 +8,26 @@ use std::{
 
 use contracts::{
     ids::WorkspaceId,
+    manifest::Effect,
+    operations::intent::MCP_CHANNEL,
     position::Positions,
     record::RecordedEvent,
     subject::{AggregateId, AggregateKind},
 };
 use domain::{
-    execution::Execution,
+    execution::{EffectiveStep, Execution, ExecutionState},
     record::{self, progress::Progress},
     schedule::Schedule,
     skill::Skill,
 };
 use futures::{StreamExt as _, TryStreamExt as _};
 use host::incident::Incident;
-use journal::{history::HistoryError, stored::Entry};
+use journal::{Journal, history::HistoryError, stored::Entry};
 
 use super::{Model, StoreOutcome, incidents};
 use crate::{
     database::{
+        messages::{self, MessageRef},
         rows::{
             EventRow, ExecutionRow, PolicyRow, Requester, ScheduleRow, SkillRow, StateAfterEvent,
         },
@@ -57,6 +60,7 @@ impl Model {
             .await?;
         let mut batch = Batch {
             write,
+            log: self.host.journal.as_ref(),
             folds: &mut self.folds,
             new_executions: begun,
             events: Vec::with_capacity(entries.len()),
@@ -86,6 +90,7 @@ impl Model {
 /// The changes derived from a batch of events, within its transaction.
 struct Batch<'w, 'e> {
     write: Write<'w>,
+    log: &'w dyn Journal,
     folds: &'w mut Folds,
     /// Executions that have no stored events before this batch.
     new_executions: BTreeSet<&'e AggregateId>,
@@ -220,8 +225,7 @@ impl<'e> Batch<'_, 'e> {
         let (mut fold_state, mut bytes, mut kept) =
             (FoldState::Intact(Execution::NeverReceived), 0, 0);
         let (mut effects, mut progress) = (Effects::default(), Progress::default());
-        // Read events one at a time, because an execution's history may not fit in memory.
-        let mut stored = self.write.events_of(aggregate);
+        let mut stored = messages::load_gradually(self.log, self.write.events_of(aggregate).await?);
         while let Some(raw) = stored.try_next().await? {
             bytes += raw.payload.len();
             fold_state = match (fold_state, raw.decode()) {
@@ -237,7 +241,6 @@ impl<'e> Batch<'_, 'e> {
                 (FoldState::Intact(_), Err(_)) | (FoldState::Corrupt, _) => FoldState::Corrupt,
             };
         }
-        drop(stored);
         // Discard the changes from replaying stored events, because their rows are already written.
         let _ = effects.take_changes();
         let row = row(&fold_state);
@@ -261,6 +264,7 @@ impl<'e> Batch<'_, 'e> {
     ) -> Result<Vec<Option<StateAfterEvent>>, WriteError> {
         let Self {
             mut write,
+            log,
             folds,
             events,
             mut executions,
@@ -272,22 +276,32 @@ impl<'e> Batch<'_, 'e> {
         write.trees(before, reached).await?;
         // Sort the rows, so that adjacent database rows are written consecutively.
         executions.sort_unstable_by(|(one, _), (other, _)| one.cmp(other));
-        execution_rows(&mut write, &mut executions).await?;
+        execution_rows(&mut write, log, &mut executions).await?;
         for aggregate in &others {
-            other_rows(&mut write, aggregate).await?;
+            other_rows(&mut write, log, aggregate).await?;
         }
         for recorded in reported {
             write.incident(recorded).await?;
         }
         write.commit().await?;
         for (aggregate, fold) in executions {
-            // Keep the fold only if more events are expected. Once an execution has finished, only a retry can follow.
-            if fold.state.valid_state().is_some_and(|it| !it.is_finished()) {
+            if fold.state.valid_state().is_some_and(expects_events) {
                 folds.insert(aggregate, fold);
             }
         }
         Ok(events.into_iter().map(|row| row.execution_state).collect())
     }
+}
+
+/// Returns whether more events are likely, so that the fold is worth keeping. An MCP client collects the result of a write
+/// after it has finished.
+fn expects_events(state: &ExecutionState) -> bool {
+    let is_uncollected =
+        state.intent.channel_key.as_deref() == Some(MCP_CHANNEL) && state.collected_at().is_none();
+    let mut facts = state
+        .effective_steps()
+        .filter_map(EffectiveStep::planned_facts);
+    !state.is_finished() || (is_uncollected && facts.any(|it| it.effect != Effect::Read))
 }
 
 /// Applies an event to the fold. If the event makes the history corrupt, also returns the reason.
@@ -349,6 +363,7 @@ fn first_events<'e>(entries: &'e [Entry], folds: &Folds) -> BTreeSet<&'e Aggrega
 /// Writes the rows of all executions with events in the batch.
 async fn execution_rows(
     write: &mut Write<'_>,
+    log: &dyn Journal,
     touched: &mut [(AggregateId, Fold)],
 ) -> Result<(), WriteError> {
     let mut rows = Vec::with_capacity(touched.len());
@@ -358,7 +373,10 @@ async fn execution_rows(
     for (aggregate, fold) in touched {
         let (row, is_intact) = match &fold.state {
             FoldState::Intact(_) => (row(&fold.state), true),
-            FoldState::Corrupt => (corrupt_execution_row(write, aggregate).await?, false),
+            FoldState::Corrupt => (
+                corrupt_execution_row(log, write.events_of(aggregate).await?).await?,
+                false,
+            ),
         };
         let Some(mut row) = row else {
             continue;
@@ -410,12 +428,12 @@ async fn execution_rows(
 /// Builds the row of an execution from the intact prefix of its corrupt history. Returns `None` if the first event
 /// is already invalid. The history may not fit in memory, so events are streamed, which requires two passes.
 async fn corrupt_execution_row(
-    write: &mut Write<'_>,
-    aggregate: &AggregateId,
+    log: &dyn Journal,
+    events: Vec<MessageRef>,
 ) -> Result<Option<ExecutionRow>, WriteError> {
-    let (count, broken) = count_intact_events(write, aggregate).await?;
+    let (count, broken) = count_intact_events(log, events.clone()).await?;
     let mut intact = Execution::NeverReceived;
-    let mut stored = write.events_of(aggregate).take(count);
+    let mut stored = messages::load_gradually(log, events).take(count);
     while let Some(raw) = stored.try_next().await? {
         if let Ok(recorded) = raw.decode() {
             intact = intact.evolve(&recorded);
@@ -442,11 +460,11 @@ async fn corrupt_execution_row(
 /// Returns the number of intact events at the start of a history, and the integrity error that follows them, if
 /// any.
 async fn count_intact_events(
-    write: &mut Write<'_>,
-    aggregate: &AggregateId,
+    log: &dyn Journal,
+    events: Vec<MessageRef>,
 ) -> Result<(usize, Option<HistoryBreak>), WriteError> {
     let (mut count, mut intact) = (0, Execution::NeverReceived);
-    let mut stored = write.events_of(aggregate);
+    let mut stored = messages::load_gradually(log, events);
     while let Some(raw) = stored.try_next().await? {
         let expected_version = intact.head().map_or(1, |head| head.version + 1);
         let applied = match raw.decode() {
@@ -467,8 +485,12 @@ async fn count_intact_events(
 
 /// Writes the rows of a skill, a schedule, or a workspace's policies. There are few of these, and they rarely
 /// change.
-async fn other_rows(write: &mut Write<'_>, aggregate: &AggregateId) -> Result<(), WriteError> {
-    let stored = write.history(aggregate).await?;
+async fn other_rows(
+    write: &mut Write<'_>,
+    log: &dyn Journal,
+    aggregate: &AggregateId,
+) -> Result<(), WriteError> {
+    let stored = messages::load(log, write.events_of(aggregate).await?).await?;
     let (events, _) = history::intact_prefix(&stored);
     let workspace: &WorkspaceId = aggregate.workspace();
     match aggregate.kind() {

@@ -171,7 +171,7 @@ async fn large_event_after_a_small_one_does_not_drop_an_active_reader() {
 async fn open_reader(world: &World) -> Reader {
     let url = format!("sqlite://{}", world.database().display());
     let readers = Database::open(&url).await.unwrap().readers;
-    Reader::new(readers, world.story.journal.streams())
+    Reader::new(readers, Arc::new(world.journal.clone()))
 }
 
 /// Runs a projector until it has stored the whole log.
@@ -189,9 +189,9 @@ async fn padded(world: &World, stream: StreamId, rows: u32) {
     let insert = format!(
         "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < {rows}) \
          INSERT INTO events (ordinal, stream, sequence, subject, workspace, kind, aggregate, \
-         version, event, headers, payload, status) \
+         version, event, headers, payload, status, hash, bytes) \
          SELECT (SELECT MAX(ordinal) FROM events) + i, '{}', 1000000 + i, '', 'acme', \
-         'execution', 'none', i, 'execution.step.started', '[]', x'00', 'running' FROM n",
+         'execution', 'none', i, 'execution.step.started', '[]', x'00', 'running', zeroblob(32), 1 FROM n",
         stream.name()
     );
     sqlx::query(AssertSqlSafe(insert))

@@ -83,7 +83,11 @@ async fn getting_a_record_does_not_read_its_history() {
     let part = caller.ok(&format!("{path}/trace?after=250&limit=3")).await;
     assert_eq!(part["entries"][0]["version"], 251);
     assert_eq!(part["nextAfter"], 253);
-    assert_eq!(read.load(Ordering::Relaxed), 0, "the history was read");
+    assert_eq!(
+        read.swap(0, Ordering::Relaxed),
+        3,
+        "more than the page was read"
+    );
 
     // When a reader resumes from the position in a response, only the end of the history is read.
     let list: Value = caller.ok(&format!("/v1/executions?atLeast={end}")).await;
@@ -170,7 +174,9 @@ impl Streams for Counted {
         after: u64,
         max_events: usize,
     ) -> Result<Vec<Entry>, Unavailable> {
-        self.journal.read(stream, after, max_events).await
+        let events = self.journal.read(stream, after, max_events).await?;
+        self.read.fetch_add(events.len(), Ordering::Relaxed);
+        Ok(events)
     }
 
     async fn consume(&self, spec: ConsumerSpec) -> Result<Box<dyn Deliveries>, Unavailable> {

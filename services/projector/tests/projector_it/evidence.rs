@@ -168,9 +168,8 @@ async fn with_events(database: &Path, count: u64) -> Reader {
     let (stream, mut reached) = (StreamId::Log(0), Positions::start());
     for size in [1, 255, 256, 300, 65_536, 65_537, count] {
         let insert = "WITH RECURSIVE numbers (n) AS (SELECT ? UNION ALL SELECT n + 1 FROM numbers \
-                      WHERE n < ?) INSERT INTO events (ordinal, stream, sequence, subject, hash, \
-                      headers, payload) SELECT n, ?, n, '', CAST(printf('%032d', n) AS BLOB), '[]', \
-                      x'' FROM numbers";
+                      WHERE n < ?) INSERT INTO events (ordinal, stream, sequence, hash, bytes) \
+                      SELECT n, ?, n, CAST(printf('%032d', n) AS BLOB), 0 FROM numbers";
         sqlx::query(insert)
             .bind(i64::try_from(reached.get(stream) + 1).unwrap())
             .bind(i64::try_from(size).unwrap())
@@ -188,7 +187,7 @@ async fn with_events(database: &Path, count: u64) -> Reader {
         write.commit().await.unwrap();
         reached = to;
     }
-    Reader::new(readers, vec![stream])
+    Reader::new(readers, std::sync::Arc::new(World::new().journal.clone()))
 }
 
 /// The log is long enough to have nested subtrees. Writing this many real events would take too long.

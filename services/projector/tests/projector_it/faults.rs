@@ -379,3 +379,64 @@ async fn projector_is_ready_once_it_has_caught_up() {
     assert_eq!(status, 200, "{ready}");
     projector.stop().await;
 }
+
+#[tokio::test]
+async fn an_event_that_differs_from_its_index_is_neither_served_nor_folded() {
+    let world = World::with_policy().await;
+    let mut long = world.story.long(20).await;
+    let (projector, caller) = world.projector_for(READER).await;
+    caller.list(&world.story).await;
+    projector.stop().await;
+    assert_eq!(
+        count(
+            &world,
+            "SELECT COUNT(payload) FROM events WHERE kind = 'execution'"
+        )
+        .await,
+        0
+    );
+
+    let mut database = connect(&world.database()).await;
+    let change = "UPDATE events SET hash = ? WHERE kind = 'execution' AND version = 2";
+    sqlx::query(change)
+        .bind(vec![0_u8; 32])
+        .execute(&mut database)
+        .await
+        .unwrap();
+    let (projector, caller) = world.projector_for(READER).await;
+    let (status, problem) = caller
+        .get(&format!("/v1/executions/{}/trace?limit=3", long.id))
+        .await;
+    assert!(
+        status == 500
+            && problem
+                .to_string()
+                .contains("has changed since it was indexed"),
+        "{problem}"
+    );
+    long.goes_on().await;
+    let reported = async {
+        while !caller
+            .get("/readyz")
+            .await
+            .1
+            .to_string()
+            .contains("cannot load earlier events")
+        {}
+    };
+    tokio::time::timeout(std::time::Duration::from_mins(1), reported)
+        .await
+        .unwrap();
+
+    let (_, raw) = stored(&world, &world.story.aggregate(long.id), 2).await;
+    sqlx::query(change)
+        .bind(raw.hash().bytes().to_vec())
+        .execute(&mut database)
+        .await
+        .unwrap();
+    assert_eq!(
+        row(&caller.list(&world.story).await, long.id)["status"],
+        "verified"
+    );
+    projector.stop().await;
+}

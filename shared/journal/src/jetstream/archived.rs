@@ -309,7 +309,11 @@ impl JetStreamJournal {
     }
 
     /// Reads the window's [`Seal`] from any replica, falling back to the leader if the replica does not have it.
-    async fn read_seal(&self, stream: StreamId, window: Window) -> Result<Option<Seal>, CallError> {
+    pub(super) async fn read_seal(
+        &self,
+        stream: StreamId,
+        window: Window,
+    ) -> Result<Option<Seal>, CallError> {
         let subject = Seal::subject(stream, window);
         let replica_result = self.newest(ARCHIVE, std::slice::from_ref(&subject)).await?;
         let replica_result = match replica_result {

@@ -1,5 +1,7 @@
 //! Reading from both tiers, with the boundary between them at different positions.
 
+use std::collections::BTreeMap;
+
 use contracts::{
     event::EventName,
     position::{Position, Positions, StreamId},
@@ -9,11 +11,12 @@ use contracts::{
 use journal::{
     Journal,
     history::{HistoryError, ReadConsistency},
+    stored::Raw,
     tail::Scope,
 };
 
 use crate::{
-    samples::{append_each, execution, history, sealed},
+    samples::{append_each, execution, history, sealed, sized_history},
     stored::{corruption, load, load_pages, load_positions, next_positions, positions_of},
     world::{World, soon},
 };
@@ -105,6 +108,43 @@ pub async fn paging_crosses_the_tier_boundary(world: &World) {
             ..head
         };
         corruption(journal.page(&aggregate, Some(&other)).await);
+    }
+}
+
+pub async fn fetching_finds_any_sequences_in_both_tiers(world: &World) {
+    let journal = world.journal().await;
+    let stream = journal.stream_count().stream_of(&execution());
+    let sizes = [1, 200_000, 200_000, 1, 2_000_000, 1];
+    let mut stored = BTreeMap::new();
+    for is_archived in [true, false] {
+        let histories = [(); 3].map(|()| sized_history(&execution_in(&*journal, stream), &sizes));
+        // Interleave the executions, so that their parts overlap.
+        for version in 0..sizes.len() {
+            for envelope in histories.iter().map(|it| &it[version]) {
+                let position = journal.append(envelope).await.unwrap();
+                let raw = Raw::from(envelope);
+                stored.insert(position.sequence, (raw.subject, raw.payload));
+            }
+        }
+        if is_archived {
+            append_filler(&*journal, stream, usize::try_from(World::window()).unwrap()).await;
+            assert!(world.archive(stream).await >= *stored.keys().last().unwrap());
+        }
+    }
+    for step in [1, 2, 3, 7, 40] {
+        let wanted = stored.keys().copied().skip(4).step_by(step);
+        let with_missing = wanted.clone().chain([u64::from(u32::MAX)]);
+        let found = journal.fetch(stream, with_missing.collect()).await.unwrap();
+        assert!(
+            found.keys().copied().eq(wanted),
+            "{step}: {:?}",
+            found.keys()
+        );
+        assert!(
+            found
+                .into_iter()
+                .all(|(sequence, it)| stored[&sequence] == (it.subject, it.payload))
+        );
     }
 }
 

@@ -129,6 +129,7 @@ conform! {
     archiving:
         an_aggregate_loads_completely_wherever_the_tier_boundary_is
         an_unknown_aggregate_is_found_in_neither_tier
+        fetching_finds_any_sequences_in_both_tiers
         paging_crosses_the_tier_boundary
         reading_covers_both_tiers_without_gaps
         a_tail_starts_in_the_archive_and_continues_live

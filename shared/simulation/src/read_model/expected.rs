@@ -215,8 +215,11 @@ fn event_row(
     let error = entry.recorded.as_ref().err();
     let nulls = [Cell::Null, Cell::Null].map(ExpectedCell::Is);
     let status_cells = status_cells.unwrap_or(&nulls).clone();
+    let is_copied =
+        entry.position.stream == contracts::position::StreamId::Catalogue || error.is_some();
+    let copy = |cell| if is_copied { cell } else { Cell::Null };
     let row = [
-        text(&entry.raw.subject),
+        copy(text(&entry.raw.subject)),
         optional(subject, |it| text(it.aggregate.workspace())),
         optional(subject, |it| text(it.aggregate.kind().as_str())),
         optional(subject, |it| text(it.aggregate.id())),
@@ -225,8 +228,9 @@ fn event_row(
         optional(recorded, |it| integer(it.time().as_millis())),
         optional(entry.stored_at, |at| integer(at.as_millis())),
         Cell::Blob(entry.raw.hash().bytes().to_vec()),
-        text(&serde_json::to_string(&entry.raw.headers)?),
-        Cell::Blob(entry.raw.payload.to_vec()),
+        copy(text(&serde_json::to_string(&entry.raw.headers)?)),
+        copy(Cell::Blob(entry.raw.payload.to_vec())),
+        integer(entry.raw.bytes() as u64),
         optional(error, |it| text(&journal::format_error_chain(it))),
     ];
     Ok(row

@@ -36,7 +36,7 @@ macro_rules! table {
 pub const EVENTS: Table = table!(
     "events", "stream", "sequence";
     "subject", "workspace", "kind", "aggregate", "version", "event", "time", "stored_at", "hash", "headers",
-    "payload", "fault", "status", "requester"
+    "payload", "bytes", "fault", "status", "requester"
 );
 pub const EXECUTIONS: Table = table!(
     "executions", "workspace", "id";

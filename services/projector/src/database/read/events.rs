@@ -13,17 +13,17 @@ use contracts::{
     time::Timestamp,
 };
 use futures::TryStreamExt as _;
-use journal::stored::Entry;
-use sqlx::{QueryBuilder, Row as _, Sqlite, sqlite::SqliteRow};
+use sqlx::{FromRow as _, QueryBuilder, Row as _, Sqlite, sqlite::SqliteRow};
 
 use super::{ReadError, Reader, build_requester, parse_json_string, push_in};
 use crate::database::{
+    messages::{self, MessageRef},
     rows::StateAfterEvent,
-    write::{digest, last_ordinal, raw, signed, unsigned},
+    write::{digest, last_ordinal, signed, unsigned},
 };
 
-/// The maximum number of events and of payload bytes in a page. A stalled client retains this much memory.
-const PAGE: usize = 64;
+/// The maximum number of events and of bytes in a page. A stalled client retains this much memory.
+const PAGE: usize = 256;
 const PAGE_BYTES: usize = 512 * 1024;
 
 /// The maximum number of events, matching or not, that one page scans in a workspace or aggregate. Scanning this
@@ -124,34 +124,28 @@ impl Reader {
                 .await?
                 .unwrap_or(end),
         };
-        let mut query = filtered_query(filter, cursor, until);
-        let mut rows = query.build().fetch(&mut *snapshot);
+        let (rows, is_full) =
+            page_rows(&mut snapshot, filtered_query(filter, cursor, until)).await?;
         let mut page = EventPage {
             events: Vec::new(),
-            cursor,
+            cursor: EventCursor::at(until),
             scanned_to: None,
             end: None,
         };
-        let (mut bytes, mut count) = (0, 0);
-        while bytes < PAGE_BYTES && count < PAGE {
-            let Some(row) = rows.try_next().await? else {
-                drop(rows);
-                page.cursor = EventCursor::at(until);
-                if until < end {
-                    page.scanned_to = self.position_at(&mut snapshot, until).await?;
-                } else {
-                    page.end = Some(positions);
-                }
-                break;
-            };
+        if let Some((_, (_, last))) = rows.last().filter(|_| is_full) {
             page.cursor = EventCursor {
-                ordinal: row.try_get("ordinal")?,
+                ordinal: last.try_get("ordinal")?,
                 until: Some(until),
             };
-            count += 1;
-            if let Some((stored, size)) = self.parse_event(&row)? {
-                bytes += size;
-                page.events.push(stored);
+        } else if until < end {
+            page.scanned_to = self.position_at(&mut snapshot, until).await?;
+        } else {
+            page.end = Some(positions);
+        }
+        drop(snapshot);
+        for (raw, (position, row)) in self.with_messages(rows).await? {
+            if let Ok(recorded) = raw.decode() {
+                page.events.push(parse_event(position, recorded, &row)?);
             }
         }
         Ok(page)
@@ -209,47 +203,55 @@ impl Reader {
             Some(Position { stream, sequence })
         }))
     }
+}
 
-    fn parse_event(&self, row: &SqliteRow) -> Result<Option<(StoredEventRow, usize)>, ReadError> {
-        let name: String = row.try_get("stream")?;
-        let Some(&stream) = self.streams.iter().find(|stream| stream.name() == name) else {
-            return Ok(None);
-        };
-        let position = Position {
-            stream,
-            sequence: unsigned(row.try_get("sequence")?),
-        };
-        let raw = raw(row)?;
-        let size = raw.payload.len();
-        let Ok(recorded) = Entry::new(position, raw).recorded else {
-            return Ok(None);
-        };
-        let status: Option<String> = row.try_get("status")?;
-        let requester: Option<String> = row.try_get("requester")?;
-        let state = status
-            .map(|status| {
-                Ok::<_, ReadError>(StateAfterEvent {
-                    status: parse_json_string(status)?,
-                    requester: requester
-                        .map(|requester| serde_json::from_str(&requester))
-                        .transpose()?
-                        .map(Arc::new),
-                })
-            })
-            .transpose()?;
-        let stored = StoredEventRow {
-            position,
-            recorded,
-            execution_state: state,
-            requester: build_requester((
-                row.try_get("asker")?,
-                row.try_get("asker_via")?,
-                row.try_get("asker_since")?,
-                row.try_get("asker_task")?,
-            ))?,
-        };
-        Ok(Some((stored, size)))
+/// Returns the rows of a page, and whether they fill it.
+async fn page_rows(
+    snapshot: &mut sqlx::SqliteConnection,
+    mut query: QueryBuilder<Sqlite>,
+) -> Result<(Vec<(MessageRef, (Position, SqliteRow))>, bool), ReadError> {
+    let (mut rows, mut page, mut bytes) = (query.build().fetch(snapshot), Vec::new(), 0);
+    while let Some(row) = rows.try_next().await? {
+        let message = MessageRef::from_row(&row)?;
+        let position = message.position;
+        bytes += message.bytes;
+        page.push((message, (position, row)));
+        if bytes >= PAGE_BYTES || page.len() == PAGE {
+            return Ok((page, true));
+        }
     }
+    Ok((page, false))
+}
+
+fn parse_event(
+    position: Position,
+    recorded: RecordedEvent,
+    row: &SqliteRow,
+) -> Result<StoredEventRow, ReadError> {
+    let status: Option<String> = row.try_get("status")?;
+    let requester: Option<String> = row.try_get("requester")?;
+    let state = status
+        .map(|status| {
+            Ok::<_, ReadError>(StateAfterEvent {
+                status: parse_json_string(status)?,
+                requester: requester
+                    .map(|requester| serde_json::from_str(&requester))
+                    .transpose()?
+                    .map(Arc::new),
+            })
+        })
+        .transpose()?;
+    Ok(StoredEventRow {
+        position,
+        recorded,
+        execution_state: state,
+        requester: build_requester((
+            row.try_get("asker")?,
+            row.try_get("asker_via")?,
+            row.try_get("asker_since")?,
+            row.try_get("asker_task")?,
+        ))?,
+    })
 }
 
 /// Returns the ordinal that is [`SCAN_LIMIT`] events after the cursor, or `None` if fewer events remain.
@@ -265,7 +267,7 @@ async fn find_scan_end(
     Ok(query.build_query_scalar().fetch_optional(snapshot).await?)
 }
 
-/// Adds the range of events to scan. The index covers all filter columns. It is specified explicitly, because
+/// Adds the range of events to scan. The index is specified explicitly, because
 /// SQLite's planner does not know how small the range is and would prefer an index by event name.
 fn push_scan_range(query: &mut QueryBuilder<Sqlite>, filter: &EventFilter, cursor: EventCursor) {
     query.push(" FROM events INDEXED BY ");
@@ -282,8 +284,10 @@ fn push_scan_range(query: &mut QueryBuilder<Sqlite>, filter: &EventFilter, curso
 }
 
 fn filtered_query(filter: &EventFilter, cursor: EventCursor, until: i64) -> QueryBuilder<Sqlite> {
-    let mut query = QueryBuilder::new(
-        "SELECT ordinal, stream, sequence, subject, headers, payload, status, requester, \
+    let mut query = QueryBuilder::new(concat!(
+        "SELECT ",
+        messages::columns!(),
+        ", ordinal, status, requester, \
          (SELECT actor FROM executions WHERE executions.workspace = events.workspace \
          AND executions.id = events.aggregate) AS asker, \
          (SELECT via FROM executions WHERE executions.workspace = events.workspace \
@@ -292,7 +296,7 @@ fn filtered_query(filter: &EventFilter, cursor: EventCursor, until: i64) -> Quer
          AND executions.id = events.aggregate) AS asker_since, \
          (SELECT task FROM executions WHERE executions.workspace = events.workspace \
          AND executions.id = events.aggregate) AS asker_task",
-    );
+    ));
     push_scan_range(&mut query, filter, cursor);
     query.push(" AND ordinal <= ").push_bind(until);
     query.push(" AND fault IS NULL");
@@ -305,6 +309,8 @@ fn filtered_query(filter: &EventFilter, cursor: EventCursor, until: i64) -> Quer
     if let Some(statuses) = &filter.statuses {
         push_in(&mut query, "status", statuses.iter().map(|it| it.as_str()));
     }
-    query.push(" ORDER BY ordinal");
+    query
+        .push(" ORDER BY ordinal LIMIT ")
+        .push_bind(signed(PAGE as u64));
     query
 }

@@ -20,19 +20,20 @@ use domain::evidence::{
 };
 use futures::TryStreamExt as _;
 use journal::stored::Raw;
-use sqlx::{Row as _, Sqlite, Transaction, query::Query, sqlite::SqliteArguments};
+use sqlx::{FromRow as _, Row as _, Sqlite, Transaction, query::Query, sqlite::SqliteArguments};
 
 use super::{ReadError, Reader};
 use crate::database::{
+    messages::{self, MessageRef},
     trees,
-    write::{digest, raw, signed, unsigned},
+    write::signed,
 };
 
 /// A consistent snapshot of the log, for running several lookups.
 pub struct LogSnapshot {
     transaction: Transaction<'static, Sqlite>,
     position: Positions,
-    streams: Vec<StreamId>,
+    reader: Reader,
     /// A cache of computed hashes. Proofs of neighboring events share most of them.
     hash_cache: HashMap<(StreamId, Range<u64>), Digest>,
 }
@@ -47,20 +48,27 @@ pub struct EvidenceEvent {
 }
 
 /// Selects the events and incidents of an execution.
-const SELECT_EXECUTION_EVENTS: &str = "SELECT stream, sequence, subject, headers, payload, stored_at, hash \
-    FROM events INDEXED BY events_of_aggregate WHERE workspace = ? AND aggregate = ? \
-    AND kind IN ('execution', 'incident') ORDER BY ordinal";
+const SELECT_EXECUTION_EVENTS: &str = concat!(
+    "SELECT stored_at, ",
+    messages::columns!(),
+    " FROM events INDEXED BY events_of_aggregate WHERE workspace = ? AND aggregate = ? \
+    AND kind IN ('execution', 'incident') ORDER BY ordinal"
+);
 
 /// Selects the skill, policy, hold and principal events that decisions are based on, up to a sequence number or
 /// timestamp. The inner query sorts without the large columns, which are then read one event at a time.
-const SELECT_CATALOGUE_EVENTS: &str = "SELECT stream, sequence, subject, headers, payload, stored_at, hash FROM \
+const SELECT_CATALOGUE_EVENTS: &str = concat!(
+    "SELECT stored_at, ",
+    messages::columns!(),
+    " FROM \
     (SELECT ordinal AS place FROM events INDEXED BY events_by_version WHERE kind <> 'execution' \
      AND workspace IN (?1, ?2) AND kind IN ('skill', 'policy', 'hold', 'principal') \
      AND NOT (kind = 'policy' AND aggregate = 'notices') \
      AND (kind <> 'principal' OR (workspace = ?1 AND aggregate IN (SELECT value FROM json_each(?5)))) \
      AND (sequence <= ?3 OR time <= ?4) \
      ORDER BY sequence LIMIT -1) \
-    CROSS JOIN events ON ordinal = place";
+    CROSS JOIN events ON ordinal = place"
+);
 
 impl Reader {
     pub async fn log_snapshot(&self) -> Result<LogSnapshot, ReadError> {
@@ -68,7 +76,7 @@ impl Reader {
         Ok(LogSnapshot {
             transaction: snapshot,
             position,
-            streams: self.streams.clone(),
+            reader: self.clone(),
             hash_cache: HashMap::new(),
         })
     }
@@ -81,7 +89,7 @@ impl LogSnapshot {
 
     pub async fn checkpoint(&mut self, at: Timestamp) -> Result<Checkpoint, ReadError> {
         let mut trees = BTreeMap::new();
-        for stream in self.streams.clone() {
+        for stream in self.reader.streams.clone() {
             let size = self.position.get(stream);
             let root = self.range_hash(stream, 0..size).await?;
             trees.insert(stream, Tree { size, root });
@@ -181,26 +189,26 @@ impl LogSnapshot {
         let mut rows = query.fetch(&mut *self.transaction);
         let mut events = Vec::new();
         while let Some(row) = rows.try_next().await? {
-            let raw = raw(&row)?;
-            let Some(remaining) = bytes_max.checked_sub(raw.bytes()) else {
+            let message = MessageRef::from_row(&row)?;
+            let Some(remaining) = bytes_max.checked_sub(message.bytes) else {
                 return Ok(None);
             };
             *bytes_max = remaining;
-            let name: &str = row.try_get("stream")?;
-            let Some(stream) = StreamId::parse_name(name) else {
-                continue;
-            };
-            let sequence = unsigned(row.try_get("sequence")?);
             let stored_at: Option<i64> = row.try_get("stored_at")?;
-            let hash: Option<Vec<u8>> = row.try_get("hash")?;
-            let hash = hash.and_then(digest);
-            events.push(EvidenceEvent {
-                position: Position { stream, sequence },
-                stored_at: stored_at.map(Timestamp::from_millis),
-                hash: hash.ok_or_else(|| ReadError::Missing(stream.name()))?,
-                raw,
-            });
+            let rest = (
+                message.position,
+                message.hash,
+                stored_at.map(Timestamp::from_millis),
+            );
+            events.push((message, rest));
         }
-        Ok(Some(events))
+        let events = self.reader.with_messages(events).await?.into_iter();
+        let events = events.map(|(raw, (position, hash, stored_at))| EvidenceEvent {
+            position,
+            stored_at,
+            hash,
+            raw,
+        });
+        Ok(Some(events.collect()))
     }
 }

@@ -38,8 +38,8 @@ impl Reader {
                  AND v.aggregate = executions.id AND v.event = ",
             )
             .push_bind(EventName::ExecutionApproved.as_str())
-            .push(" AND instr(v.payload, ")
-            .push_bind(voter.as_str().as_bytes())
+            .push(" AND instr(v.approver, ")
+            .push_bind(voter.as_str())
             .push(")) ORDER BY created_at, id");
         let ids: Vec<String> = query.build_query_scalar().fetch_all(&self.pool).await?;
         ids.into_iter().map(super::parse_json_string).collect()

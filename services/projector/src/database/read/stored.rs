@@ -9,10 +9,13 @@ use contracts::{
     time::Timestamp,
 };
 use journal::stored::Raw;
-use sqlx::{QueryBuilder, Row as _, Sqlite};
+use sqlx::{FromRow as _, QueryBuilder, Row as _, Sqlite, sqlite::SqliteRow};
 
 use super::{ReadError, Reader, push_in};
-use crate::database::write::{digest, raw, signed, unsigned};
+use crate::database::{
+    messages::{self, MessageRef},
+    write::{digest, signed, unsigned},
+};
 
 /// Selects events of a workspace, and the shared catalog events that its decisions depend on.
 pub struct StoredFilter {
@@ -47,7 +50,7 @@ impl Reader {
         range: SequenceRange,
         limit: usize,
     ) -> Result<Vec<(u64, u64)>, ReadError> {
-        let columns = "sequence, length(subject) + length(headers) + length(payload)";
+        let columns = "sequence, bytes";
         let mut query = select(columns, filter, range);
         query.push(" LIMIT ").push_bind(signed(limit as u64));
         let rows: Vec<(i64, i64)> = query.build_query_as().fetch_all(&self.pool).await?;
@@ -63,11 +66,15 @@ impl Reader {
         filter: &StoredFilter,
         range: SequenceRange,
     ) -> Result<Vec<StoredRow>, ReadError> {
-        let columns = "sequence, stored_at, subject, headers, payload";
+        let columns = concat!(messages::columns!(), ", stored_at");
         let mut query = select(columns, filter, range);
         let rows = query.build().fetch_all(&self.pool).await?;
-        let parse = |row| {
-            let raw = raw(&row)?;
+        let rows = rows
+            .into_iter()
+            .map(|it| Ok((MessageRef::from_row(&it)?, it)));
+        let rows = rows.collect::<sqlx::Result<_>>()?;
+        let rows = self.with_messages(rows).await?;
+        let parse = |(raw, row): (_, SqliteRow)| {
             let stored_at: Option<i64> = row.try_get("stored_at")?;
             Ok(StoredRow {
                 sequence: unsigned(row.try_get("sequence")?),
@@ -120,9 +127,9 @@ fn select(columns: &str, filter: &StoredFilter, range: SequenceRange) -> QueryBu
         query.push(" AND aggregate = ");
         query.push_bind(execution.to_string());
     } else {
-        // Match the subject instead of the `workspace` column, which is empty for event types of a newer release.
-        // This also makes SQLite use the index on the sequence numbers.
-        query.push(" WHERE (instr(subject, ");
+        // An event with an unknown subject has no `workspace`. The `+` makes SQLite use the index on the sequences.
+        query.push(" WHERE (+workspace = ").push_bind(workspace);
+        query.push(" OR instr(subject, ");
         query.push_bind(format!("{ROOT}.{workspace}."));
         query.push(") = 1");
         if is_catalogue {

@@ -2,10 +2,13 @@
 
 use contracts::{ids::StepId, plan::Status, record::RecordedEvent, subject::AggregateId};
 use futures::TryStreamExt as _;
-use sqlx::{QueryBuilder, Row as _, Sqlite};
+use sqlx::{FromRow as _, QueryBuilder, Row as _, Sqlite};
 
 use super::{ReadError, Reader, parse_json_string};
-use crate::database::write::{raw, signed};
+use crate::database::{
+    messages::{self, MessageRef},
+    write::signed,
+};
 
 /// The payload size at which a page ends. The last event may exceed it, so that a page always contains at least one
 /// event.
@@ -31,33 +34,33 @@ pub struct TracePage {
 
 impl Reader {
     pub async fn trace(&self, filter: TraceFilter<'_>) -> Result<TracePage, ReadError> {
-        // The inner query uses only the index. Only the page's events are read from the table.
-        let mut query = QueryBuilder::<Sqlite>::new(
-            "SELECT subject, headers, payload, status FROM (SELECT ordinal AS place",
-        );
+        let mut query =
+            QueryBuilder::<Sqlite>::new(concat!("SELECT status, ", messages::columns!()));
         push_after_version(&mut query, filter.aggregate, filter.after);
         if let Some(step) = filter.step {
             query.push(" AND step = ").push_bind(step.as_str());
         }
         let row_limit = filter.limit.map_or(-1, |limit| i64::from(limit) + 1);
         query.push(" ORDER BY ordinal LIMIT ").push_bind(row_limit);
-        query.push(") CROSS JOIN events ON ordinal = place");
         let mut rows = query.build().fetch(&self.pool);
-        let (mut page, mut bytes) = (TracePage::default(), 0);
+        let (mut page, mut found, mut bytes) = (TracePage::default(), Vec::new(), 0);
         while let Some(row) = rows.try_next().await? {
             let is_full = filter.limit.is_some_and(|limit| {
-                page.events.len() >= usize::try_from(limit).unwrap_or(usize::MAX)
-                    || bytes >= PAGE_BYTES
+                found.len() >= usize::try_from(limit).unwrap_or(usize::MAX) || bytes >= PAGE_BYTES
             });
             if is_full {
                 page.more = true;
                 break;
             }
-            let raw = raw(&row)?;
-            bytes += raw.payload.len();
-            let status: Option<String> = row.try_get("status")?;
+            let message = MessageRef::from_row(&row)?;
+            bytes += message.bytes;
+            found.push((message, row.try_get::<Option<String>, _>("status")?));
+        }
+        drop(rows);
+        for (raw, status) in self.with_messages(found).await? {
             // An undecodable event means that the history is corrupt, so end the page here.
             let (Ok(recorded), Some(status)) = (raw.decode(), status) else {
+                page.more = false;
                 break;
             };
             page.events.push((recorded, parse_json_string(status)?));

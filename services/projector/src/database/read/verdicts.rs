@@ -1,7 +1,6 @@
 //! The recorded verdicts of executions, loaded for re-evaluation.
 
 use contracts::{event::EventName, ids::WorkspaceId, position::Positions, time::Timestamp};
-use futures::TryStreamExt as _;
 use journal::stored::Raw;
 use sqlx::{QueryBuilder, Sqlite, SqliteConnection};
 
@@ -12,7 +11,7 @@ use super::{
     },
     parse_json_string, push_in,
 };
-use crate::database::write::raw;
+use crate::database::messages::{self, MessageRef};
 
 /// The maximum number of event bytes read at once. The events of the last execution are always read in full.
 const BYTES_MAX: usize = 4 * 1024 * 1024;
@@ -74,19 +73,28 @@ impl Reader {
         push_order_and_limit(&mut query, filter, from, i64::from(limit) + 1);
         let found: Vec<(i64, String)> = query.build_query_as().fetch_all(&mut *snapshot).await?;
         let limit = usize::try_from(limit).unwrap_or(usize::MAX);
-        let (mut executions, mut bytes) = (Vec::new(), 0);
+        let (mut executions, mut rows, mut bytes) = (Vec::new(), Vec::new(), 0);
         for (created, id) in &found {
             if executions.len() == limit || bytes >= BYTES_MAX {
                 break;
+            }
+            for message in list_events(&mut snapshot, names, &filter.workspace, id).await? {
+                bytes += message.bytes;
+                rows.push((message, executions.len()));
             }
             executions.push(RecordedExecution {
                 cursor: ExecutionCursor {
                     at: Timestamp::from_millis(*created),
                     id: parse_json_string(id.clone())?,
                 },
-                events: load_events(&mut snapshot, names, &filter.workspace, id, &mut bytes)
-                    .await?,
+                events: Vec::new(),
             });
+        }
+        drop(snapshot);
+        for (raw, index) in self.with_messages(rows).await? {
+            if let Some(execution) = executions.get_mut(index) {
+                execution.events.push(raw);
+            }
         }
         Ok(VerdictPage {
             more: executions.len() < found.len(),
@@ -102,32 +110,25 @@ impl Reader {
         id: &str,
         name: EventName,
     ) -> Result<Vec<Raw>, ReadError> {
-        let (mut snapshot, _) = self.snapshot().await?;
-        load_events(&mut snapshot, &[name], workspace, id, &mut 0).await
+        let events = list_events(&mut *self.pool.acquire().await?, &[name], workspace, id).await?;
+        Ok(messages::load(self.log.as_ref(), events).await?)
     }
 }
 
-async fn load_events(
+async fn list_events(
     snapshot: &mut SqliteConnection,
     events: &[EventName],
     workspace: &WorkspaceId,
     id: &str,
-    bytes: &mut usize,
-) -> Result<Vec<Raw>, ReadError> {
-    let mut query = QueryBuilder::<Sqlite>::new(
-        "SELECT subject, headers, payload FROM events INDEXED BY events_of_aggregate \
-         WHERE workspace = ",
-    );
+) -> Result<Vec<MessageRef>, ReadError> {
+    let mut query = QueryBuilder::<Sqlite>::new(concat!(
+        "SELECT ",
+        messages::columns!(),
+        " FROM events INDEXED BY events_of_aggregate WHERE workspace = "
+    ));
     query.push_bind(workspace.as_str());
     query.push(" AND aggregate = ").push_bind(id);
     push_in(&mut query, "event", events.iter().map(|it| it.as_str()));
     query.push(" ORDER BY ordinal");
-    let mut rows = query.build().fetch(snapshot);
-    let mut events = Vec::new();
-    while let Some(row) = rows.try_next().await? {
-        let raw = raw(&row)?;
-        *bytes += raw.payload.len();
-        events.push(raw);
-    }
-    Ok(events)
+    Ok(query.build_query_as().fetch_all(snapshot).await?)
 }
