@@ -2,17 +2,21 @@
 """Measures the latency that the control plane adds to a tool call.
 
 One agent calls a reference server's `echo` tool directly, over stdio. Another calls it through `/mcp`, where the call
-is planned, evaluated, recorded, and executed by a bridge that also uses stdio to reach its own server. The agents
-alternate, one call at a time. Installs the server and SDK in a temporary directory, and stops only the processes that
-it started.
+is planned, evaluated, recorded, and executed by a bridge that also uses stdio to reach its own server. A third does so
+in a task, and a coding agent's hook decides on a file read. They alternate, one call at a time. Installs the server and
+SDK in a temporary directory, and stops only the processes that it started.
 """
 
 import argparse
+import json
 import os
 import platform
+import subprocess
 import sys
 import tempfile
 import time
+from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -37,23 +41,56 @@ def ms(agent: Agent, tool: str, number: int) -> float:
     return took
 
 
+def hook(check: Check) -> Callable[[int], float]:
+    """Starts a coding session. Returns a function that times the hook's process for one call, in milliseconds."""
+    check.command("hook", "install")
+    hooks = check.command("hook", "settings", "claude-code")["hooks"]
+    project = check.root / "project"
+    project.mkdir()
+
+    def send(name: str, **fields: object) -> float:
+        event = {"hook_event_name": name, "session_id": "bench", "cwd": str(project), **fields}
+        command = ["/bin/sh", "-c", hooks[name][0]["hooks"][0]["command"]]
+        env = check.env | {"HOME": str(check.root), "XDG_STATE_HOME": str(check.root / "state")}
+        began = time.perf_counter()
+        done = subprocess.run(command, input=json.dumps(event), env=env, capture_output=True, text=True, check=False)
+        took = (time.perf_counter() - began) * 1000
+        expect(done.returncode == 0 and not done.stdout, "the hook denied the call", done.stdout + done.stderr)
+        return took
+
+    def read(number: int) -> float:
+        call = {"tool_name": "Read", "tool_use_id": str(number), "tool_input": {"file_path": f"{project}/{number}"}}
+        took = send("PreToolUse", **call)
+        send("PostToolUse", **call, tool_response="a line")
+        return took
+
+    send("UserPromptSubmit", prompt="Read the files")
+    return read
+
+
 def measure(check: Check, calls: int) -> None:
-    agents = {
-        "bare": (Agent(check, "node", SERVER), "echo"),
-        "governed": (Agent(check), "everything__echo"),
+    direct, governed, coding = Agent(check, "node", SERVER), Agent(check), hook(check)
+    task = check.command("task", "open", "Echo the messages", "--agent", "desktop-agent")
+    own_env, check.env = check.env, check.env | {"CONTROL_PLANE_TOKEN": task["token"]}
+    in_task, check.env = Agent(check), own_env
+    paths: dict[str, Callable[[int], float]] = {
+        "direct": partial(ms, direct, "echo"),
+        "governed": partial(ms, governed, "everything__echo"),
+        "in a task": partial(ms, in_task, "everything__echo"),
+        "hook": coding,
     }
-    took: dict[str, list[float]] = {name: [] for name in agents}
+    took: dict[str, list[float]] = {name: [] for name in paths}
     for number in range(WARM_UP + calls):
-        for name, (agent, tool) in agents.items():
-            took[name].append(ms(agent, tool, number))
-    for agent, _ in agents.values():
+        for name, call in paths.items():
+            took[name].append(call(number))
+    for agent in (direct, governed, in_task):
         agent.close()
     print(f"\n{calls} calls of each kind, alternating, one at a time; {os.cpu_count()} cores ({platform.machine()}), "
-          f"load {os.getloadavg()[0]:.1f}; durability `process`\n\n{'ms':<10}{'p50':>8}{'p99':>8}")  # fmt: skip
+          f"load {os.getloadavg()[0]:.1f}; durability `process`\n")  # fmt: skip
+    print(f"{'':<10}{'p50, ms':>10}{'p99, ms':>10}{'p50 ratio':>10}")
     rows = {name: percentiles(times[WARM_UP:]) for name, times in took.items()}
-    rows["more"] = [governed - bare for bare, governed in zip(rows["bare"], rows["governed"], strict=True)]
-    for name, figures in rows.items():
-        print(f"{name:<10}" + "".join(f"{figure:>8.1f}" for figure in figures))
+    for name, (median, tail) in rows.items():
+        print(f"{name:<10}{median:>10.1f}{tail:>10.1f}{median / rows['direct'][0]:>10.1f}")
     print(flush=True)
 
 

@@ -93,7 +93,7 @@ fn conditions(report: &Report) -> impl PartialEq {
     (
         chosen,
         (it.over.clone(), it.durability.clone()),
-        (it.servers, it.streams, it.consumer_state),
+        (it.servers, it.streams, it.instances, it.consumer_state),
         it.build.clone(),
         it.cores,
     )

@@ -151,6 +151,7 @@ impl Run {
             durability: conditions.durability.as_str().to_owned(),
             servers: conditions.servers.number(),
             streams: conditions.streams.get(),
+            instances: Some(conditions.instances).filter(|it| *it > 1),
             consumer_state: self.consumer_state,
             events_before: initial_size.events,
             cores: std::thread::available_parallelism().map_or(0, usize::from),
@@ -306,7 +307,12 @@ impl BenchEnvironment {
         let load = Load::new(
             submitters
                 .iter()
-                .map(|identity| Api::for_identity(&context, identity, transport))
+                .zip(plane.intakes.iter().cycle())
+                .map(|(identity, intake)| {
+                    let mut context = context.clone();
+                    context.url = format!("http://{intake}");
+                    Api::for_identity(&context, identity, transport)
+                })
                 .collect::<Result<_, _>>()?,
             JetStreamJournal::connect(&ops::log::reader_options(&plane.context)?)
                 .await
@@ -419,6 +425,7 @@ fn up_args(conditions: &Conditions, data: &Path) -> Result<up::Args, Failure> {
         listen: Some(up::ANY_ADDRESS),
         workspace: Some(workspace()?),
         serves: vec![plan::ENTRY_POINT.to_owned()],
+        extra_instances: conditions.instances - 1,
         ..up::Args::default()
     })
 }

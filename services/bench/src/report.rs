@@ -50,6 +50,9 @@ pub struct Conditions {
     #[serde(default = "one")]
     pub servers: u8,
     pub streams: u8,
+    /// The number of instances of each service, if there are several.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub instances: Option<u8>,
     /// Where the baseline's consumers store their state. Absent if the services were also measured, in which case
     /// the state is on disk.
     pub consumer_state: Option<ConsumerState>,

@@ -34,6 +34,7 @@ impl Display for Conditions {
             durability,
             servers,
             streams,
+            instances,
             consumer_state,
             events_before,
             cores,
@@ -64,8 +65,9 @@ impl Display for Conditions {
         )?;
         writeln!(
             f,
-            "durability {durability}, servers {servers}, streams {streams}, {events_before} existing \
-             events; {cores} cores, load {machine_load}, {build} build"
+            "durability {durability}, servers {servers}, streams {streams}, instances {}, {events_before} existing \
+             events; {cores} cores, load {machine_load}, {build} build",
+            instances.unwrap_or(1)
         )?;
         match consumer_state {
             Some(ConsumerState::File) => writeln!(f, "consumer state on disk"),

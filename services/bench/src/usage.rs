@@ -37,7 +37,9 @@ impl Usage {
             if process.file_name().to_str() == Some(&own.to_string()) {
                 usage.own = stat.usage;
             } else if stat.parent == own {
-                let name = name(&process.path()).unwrap_or(stat.command);
+                let name = name(&process.path())
+                    .or_else(|| instance_name(&process.path()))
+                    .unwrap_or(stat.command);
                 let sum = usage.children.entry(name).or_default();
                 sum.cpu_ms += stat.usage.cpu_ms;
                 sum.memory_mib += stat.usage.memory_mib;
@@ -100,6 +102,19 @@ fn name(process: &Path) -> Option<String> {
     words.find(|word| word == b"part")?;
     let role = String::from_utf8_lossy(words.next()?).into_owned();
     Some(format!("floor {role}"))
+}
+
+/// Returns the name of a service's instance, such as `executor-2`, which its address file is named after.
+fn instance_name(process: &Path) -> Option<String> {
+    let environment = fs::read(process.join("environ")).ok()?;
+    let mut variables = environment.split(|byte| *byte == 0);
+    let file = variables.find_map(|it| it.strip_prefix(b"CONTROL_PLANE_ADDRESS_FILE="))?;
+    Some(
+        Path::new(str::from_utf8(file).ok()?)
+            .file_stem()?
+            .to_str()?
+            .to_owned(),
+    )
 }
 
 #[expect(

@@ -78,6 +78,8 @@ pub struct LocalControlPlane {
     pub passwords: Option<Passwords>,
     /// The metrics URL of each service.
     pub metrics: BTreeMap<Service, String>,
+    /// The address of each instance of intake.
+    pub intakes: Vec<SocketAddr>,
 }
 
 /// Starts the broker, the services and the gateway. On failure, `children` holds the processes that were already
@@ -191,7 +193,11 @@ async fn start_services(
     let url = public_url(listener.local_addr(), encryption.is_some())?;
     let checkpoint_key = keys::checkpoint_verifier(&directory.checkpoint_key())?;
     ensure_session_key(directory)?;
-    let ServiceAddresses { upstreams, all } = services::start(
+    let ServiceAddresses {
+        upstreams,
+        all,
+        intakes,
+    } = services::start(
         &services::ServiceSettings {
             directory,
             nats_url: &nats_url,
@@ -201,6 +207,7 @@ async fn start_services(
             passwords: passwords.as_ref(),
             has_principal_users: is_managed,
             notices: settings.notices.as_deref(),
+            extra_instances: args.extra_instances,
             console_url: args.console_url.as_deref().unwrap_or(&url),
         },
         children,
@@ -244,11 +251,13 @@ async fn start_services(
         sign_in: approver.map(|it| gateway::sign_in_link(&codes, &context.url, &it.token)),
         context,
         passwords,
-        metrics: all
-            .into_iter()
-            .map(|(service, address)| (service, format!("http://{address}/metrics")))
-            .collect(),
+        intakes,
+        metrics: all.into_iter().map(metrics_url).collect(),
     })
+}
+
+fn metrics_url((service, address): (Service, SocketAddr)) -> (Service, String) {
+    (service, format!("http://{address}/metrics"))
 }
 
 fn public_url(address: std::io::Result<SocketAddr>, is_encrypted: bool) -> anyhow::Result<String> {

@@ -39,6 +39,9 @@ pub struct Conditions {
     /// Number of streams to partition executions across
     #[arg(long, default_value = "1", value_parser = parse_stream_count)]
     pub streams: StreamCount,
+    /// Number of instances of each service; the baseline always has one
+    #[arg(long, value_name = "NUMBER", default_value_t = 1, value_parser = clap::value_parser!(u8).range(1..=8))]
+    pub instances: u8,
     /// Directory on the disk to measure; data is stored in a temporary subdirectory [default: the system's
     /// temporary directory]
     #[arg(long, value_name = "DIR")]

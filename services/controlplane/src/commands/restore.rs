@@ -211,6 +211,7 @@ async fn restore_unverified(
     screen: Screen,
 ) -> Result<RestoreSummary, Failure> {
     let up_args = up::Args {
+        extra_instances: 0,
         data: data_dir.to_owned(),
         nats_server: args.nats_server.clone(),
         streams: Some(backup.stream_count()?),

@@ -64,6 +64,9 @@ pub struct Args {
     /// that user may serve every skill in the workspace
     #[arg(long, value_name = "NAME", hide = true)]
     pub serves: Vec<String>,
+    /// The number of further instances of each service. Only the benchmark sets it.
+    #[arg(skip)]
+    pub extra_instances: u8,
     /// Republish stored events under `events.<workspace>.` for the broker user `events-reader`; saved for later
     /// starts [default: off]
     #[arg(long, value_enum, value_name = "on|off", num_args = 0..=1, default_missing_value = "on", hide_possible_values = true)]

@@ -37,14 +37,42 @@ pub struct ServiceSettings<'a> {
     /// The notification destinations file. If absent, no notifier is started.
     pub notices: Option<&'a Path>,
     pub console_url: &'a str,
+    pub extra_instances: u8,
 }
 
 /// The addresses of the services.
 pub struct ServiceAddresses {
     /// The services that handle commands and queries.
     pub upstreams: Upstreams,
-    /// All services. Each serves `/metrics`.
+    /// The first instance of each service. Each serves `/metrics`.
     pub all: BTreeMap<Service, SocketAddr>,
+    pub intakes: Vec<SocketAddr>,
+}
+
+/// One process of a service.
+#[derive(Clone, Copy)]
+struct Instance {
+    service: Service,
+    /// Starts at 1.
+    number: u8,
+}
+
+impl Instance {
+    fn name(self) -> String {
+        match self.number {
+            1 => self.service.to_string(),
+            number => format!("{}-{number}", self.service),
+        }
+    }
+
+    fn read_model(self, directory: &Directory) -> PathBuf {
+        match self.number {
+            1 => directory.read_model(),
+            number => directory
+                .read_model()
+                .with_extension(format!("{number}.sqlite")),
+        }
+    }
 }
 
 /// Starts all services, waits until each is ready, and returns their addresses.
@@ -55,20 +83,37 @@ pub async fn start(
     let (http, program) = (api::client()?, current_executable()?);
     let is_wanted = |service: &Service| *service != Service::Notifier || settings.notices.is_some();
     let services = Service::ALL.into_iter().filter(is_wanted);
+    let numbers = 1..=settings.extra_instances + 1;
+    let instances: Vec<_> = numbers
+        .flat_map(|number| {
+            services
+                .clone()
+                .map(move |service| Instance { service, number })
+        })
+        .collect();
     let already_started = children.others().len();
-    for service in services.clone() {
-        children.start_other(child_spec(settings, service, program.clone(), http.clone()));
+    for &instance in &instances {
+        children.start_other(child_spec(
+            settings,
+            instance,
+            program.clone(),
+            http.clone(),
+        ));
     }
-    let mut all = BTreeMap::new();
-    for (service, child) in services.zip(children.others().iter().skip(already_started)) {
+    let (mut all, mut intakes) = (BTreeMap::new(), Vec::new());
+    for (instance, child) in instances
+        .into_iter()
+        .zip(children.others().iter().skip(already_started))
+    {
         child.ready().await?;
-        let file = address_file(settings.directory, service);
+        let file = address_file(settings.directory, instance);
         let text = fs::read_to_string(&file)
             .with_context(|| format!("cannot read `{}`", file.display()))?;
         let address = text
             .parse()
             .with_context(|| format!("`{}` does not contain a valid address", file.display()))?;
-        all.insert(service, address);
+        all.entry(instance.service).or_insert(address);
+        intakes.extend((instance.service == Service::Intake).then_some(address));
     }
     write_targets(settings.directory, &all)?;
     let address_of = |service| all.get(&service).copied().unwrap_or(ANY_ADDRESS);
@@ -76,7 +121,11 @@ pub async fn start(
         intake: address_of(Service::Intake),
         projector: address_of(Service::Projector),
     };
-    Ok(ServiceAddresses { upstreams, all })
+    Ok(ServiceAddresses {
+        upstreams,
+        all,
+        intakes,
+    })
 }
 
 /// Writes the service addresses for Prometheus file-based service discovery.
@@ -94,19 +143,19 @@ fn write_targets(directory: &Directory, all: &BTreeMap<Service, SocketAddr>) -> 
 
 fn child_spec(
     settings: &ServiceSettings<'_>,
-    service: Service,
+    instance: Instance,
     program: PathBuf,
     http: reqwest::Client,
 ) -> ChildSpec {
-    let env = environment(settings, service);
-    let address_file = address_file(settings.directory, service);
+    let env = environment(settings, instance);
+    let address_file = address_file(settings.directory, instance);
     let readiness = ReadinessCheck::Service {
         http,
         address: address_file.clone(),
     };
-    ChildSpec::new(settings.directory, service.as_str(), readiness, move || {
+    ChildSpec::new(settings.directory, &instance.name(), readiness, move || {
         let mut command = Command::new(&program);
-        command.arg0(service.as_str());
+        command.arg0(instance.service.as_str());
         // After a restart, the service must keep the address that its clients know.
         let listen = fs::read_to_string(&address_file).unwrap_or_else(|_| ANY_ADDRESS.to_string());
         command
@@ -121,7 +170,8 @@ fn child_spec(
     })
 }
 
-fn environment(settings: &ServiceSettings<'_>, service: Service) -> Vec<(&'static str, String)> {
+fn environment(settings: &ServiceSettings<'_>, instance: Instance) -> Vec<(&'static str, String)> {
+    let service = instance.service;
     let (directory, tls) = (settings.directory, settings.nats_tls);
     let password_file = |user| settings.passwords.map(|passwords| passwords.file(user));
     // Enable the NATS API only on a broker whose users `up` configured. That API relies on the broker's
@@ -156,7 +206,7 @@ fn environment(settings: &ServiceSettings<'_>, service: Service) -> Vec<(&'stati
             files.extend(authentication);
             files.push((names::CHECKPOINT_KEY_FILE, Some(directory.checkpoint_key())));
             files.push((names::ARCHIVER_PASSWORD_FILE, password_file(archive::USER)));
-            let file = directory.read_model();
+            let file = instance.read_model(directory);
             env.push((names::DATABASE_URL, format!("sqlite://{}", file.display())));
             env.push((names::CHECKPOINT_NAME, Checkpoints::default().name));
         }
@@ -172,6 +222,6 @@ fn environment(settings: &ServiceSettings<'_>, service: Service) -> Vec<(&'stati
     env
 }
 
-fn address_file(directory: &Directory, service: Service) -> PathBuf {
-    directory.run().join(format!("{service}.address"))
+fn address_file(directory: &Directory, instance: Instance) -> PathBuf {
+    directory.run().join(format!("{}.address", instance.name()))
 }
