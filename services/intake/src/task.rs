@@ -6,12 +6,13 @@ use compiler::{
     schema::findings::{INVALID_VALUE, finding},
 };
 use contracts::{
+    event::Event,
     events::{
         RULES_VERSION,
         task::{SubtaskOpened, TaskOpened},
     },
     facts::{Actor, ActorType},
-    ids::{ActionName, PrincipalId, TaskId},
+    ids::{ActionName, ExecutionId, PrincipalId, TaskId},
     operations::{
         bounds::TEXT_BYTES_MAX,
         task::{
@@ -165,7 +166,7 @@ pub(crate) async fn close(call: &Call<'_>, input: CloseInput) -> Result<ChangeOu
         return Err(Problem::new(Code::Forbidden, detail));
     }
     let is_limited = call.operation.entry().owner_limit(caller).is_some();
-    let output = change(call, id, |task, now| {
+    let mut output = change(call, id, |task, now| {
         if is_limited && !task.access.is_host(caller) {
             return Err(Rejection::NotFound(id));
         }
@@ -173,29 +174,36 @@ pub(crate) async fn close(call: &Call<'_>, input: CloseInput) -> Result<ChangeOu
     })
     .await?;
     if !id.is_implicit() {
-        cancel_unclaimed_calls(call, id).await?;
+        output.cancelled =
+            Some(cancel_unclaimed_calls(call, id).await?).filter(|it| !it.is_empty());
     }
     Ok(output)
 }
 
 /// Cancels the in-process calls of a closed task that were allowed but have not started, because no caller can run them.
-async fn cancel_unclaimed_calls(call: &Call<'_>, id: TaskId) -> Result<(), Problem> {
+async fn cancel_unclaimed_calls(call: &Call<'_>, id: TaskId) -> Result<Vec<ExecutionId>, Problem> {
+    const REASON: &str = "its task was closed";
+    let mut cancelled = Vec::new();
     let task: History<Task> = call
         .intake
         .load(&aggregate(call, id), ReadConsistency::Confirmed)
         .await?;
     for execution in task.state().possibly_unfinished() {
-        commit_on_existing(call, execution, |state, now| {
+        let history = commit_on_existing(call, execution, |state, now| {
             let is_unclaimed =
                 intake::caller_step(state).is_some_and(|(_, step)| step.attempts == 0);
             if !is_unclaimed || state.is_finished() || state.stop.is_some() {
                 return Ok(Vec::new());
             }
-            intake::cancel(state, call.actor(), Some("its task was closed"), now)
+            intake::cancel(state, call.actor(), Some(REASON), now)
         })
         .await?;
+        cancelled.extend(history.last(|event| {
+            matches!(event, Event::CancelRequested(it) if it.reason.as_deref() == Some(REASON))
+                .then_some(execution)
+        }));
     }
-    Ok(())
+    Ok(cancelled)
 }
 
 /// Validates the terms of a standing approval.
@@ -238,6 +246,7 @@ async fn commit<A: Aggregate + AsRef<Task> + Clone + 'static>(
     };
     let committed = call.commit(&aggregate(call, task_id), decide).await?;
     Ok(ChangeOutput {
+        cancelled: None,
         task_id,
         changed: committed.appended,
         position: Some(committed.history.position()),

@@ -230,6 +230,9 @@ document! {
         /// What the task read before the step's inputs were chosen.
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
         reads: Vec<TaskRead>,
+        /// When the task expires. Set only for a step that runs in its caller, which cannot run it after that.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        expires_at: Option<Timestamp>,
         /// Whether the task is closed or has expired.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         has_ended: bool,
@@ -318,6 +321,10 @@ pub enum RepeatedOutcome {
     Unknown,
     /// It took effect in an execution that failed or was stopped, so the agent may not know that.
     TookEffect,
+    /// It was allowed to start while the step was waiting, or after the step had failed.
+    AllowedSince,
+    /// It is the step itself, which an operator has repeated although it has, or may have, taken effect.
+    Retried,
     /// It was attempted too often for the task to track each outcome.
     NotAllowed,
     /// It is a payment with an unknown outcome, which any other payment may be an attempt to repeat.
@@ -355,8 +362,12 @@ impl RepeatedCall {
     pub fn describe(self) -> String {
         let subject = if self.outcome == RepeatedOutcome::Unresolved {
             "an earlier payment"
+        } else if self.outcome == RepeatedOutcome::Retried {
+            "this step"
         } else if self.is_plan {
             "an identical plan"
+        } else if self.outcome == RepeatedOutcome::Paid {
+            "another call"
         } else {
             "an identical call"
         };
@@ -365,6 +376,10 @@ impl RepeatedCall {
             RepeatedOutcome::Cancelled => "was cancelled",
             RepeatedOutcome::Paid => "was already allowed to make the same payment",
             RepeatedOutcome::Pending => "had not finished when this one was made",
+            RepeatedOutcome::AllowedSince => "was allowed after this one was made",
+            RepeatedOutcome::Retried => {
+                "had, or may have, taken effect before an operator repeated it"
+            }
             RepeatedOutcome::Changed => "had its inputs changed",
             RepeatedOutcome::TookEffect => "already took effect",
             RepeatedOutcome::NotAllowed => "was attempted many times without being allowed",

@@ -7,6 +7,7 @@
 //! * `attempt`: the calls that have not been allowed to start
 //! * [`call`]: the facts that a task gives a step, and the event that records the step
 //! * [`identical`]: the steps that a call repeats
+//! * [`identity`]: when two calls count as identical
 //! * [`requests`]: the decisions on requests to declare, revoke and close
 //! * `origin`: where the value of a sensitive input came from
 //! * [`request_text`]: finds a value in the user's messages
@@ -18,6 +19,7 @@ pub mod access;
 mod attempt;
 pub mod call;
 pub mod identical;
+pub mod identity;
 mod origin;
 pub mod request_text;
 pub mod requests;
@@ -229,7 +231,11 @@ impl Task {
         remember(&mut self.ignored, ignored, &source, TRUSTED_MAX);
         remember(
             &mut self.mentioned,
-            values.mentioned.iter(),
+            // A value that the agent had already used did not come from this result.
+            values
+                .mentioned
+                .iter()
+                .filter(|it| !self.attempted.contains_key(*it)),
             &source,
             MENTIONED_MAX,
         );

@@ -2554,6 +2554,8 @@ export interface TaskApprovalRevokeInput {
     taskId: string;
 }
 export interface TaskApprovalRevokeOutput {
+    /** The in-process calls that `task.close` cancelled, because they were allowed but had not started. */
+    cancelled?: string[];
     /** False if the request had already been applied. */
     changed: boolean;
     /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
@@ -2568,6 +2570,8 @@ export interface TaskCloseInput {
     taskId: string;
 }
 export interface TaskCloseOutput {
+    /** The in-process calls that `task.close` cancelled, because they were allowed but had not started. */
+    cancelled?: string[];
     /** False if the request had already been applied. */
     changed: boolean;
     /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
@@ -2584,6 +2588,8 @@ export interface TaskContinueInput {
     taskId: string;
 }
 export interface TaskContinueOutput {
+    /** The in-process calls that `task.close` cancelled, because they were allowed but had not started. */
+    cancelled?: string[];
     /** False if the request had already been applied. */
     changed: boolean;
     /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
@@ -2609,6 +2615,8 @@ export interface TaskDeclareInput {
     taskId?: string;
 }
 export interface TaskDeclareOutput {
+    /** The in-process calls that `task.close` cancelled, because they were allowed but had not started. */
+    cancelled?: string[];
     /** False if the request had already been applied. */
     changed: boolean;
     /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
@@ -2695,6 +2703,8 @@ export interface TaskRecord {
     standingApprovals: StandingApproval[];
     status: TaskStatus;
     taskId: string;
+    /** True if the agent or the host has been revoked, so that the task's token no longer works. */
+    tokenRevoked?: boolean;
 }
 /** A source of a value that is normally trusted. */
 export type IgnoredSource = "trusted_field" | "later_message";

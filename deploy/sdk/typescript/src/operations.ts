@@ -2831,6 +2831,8 @@ export interface TaskApprovalRevokeInput {
 }
 
 export interface TaskApprovalRevokeOutput {
+  /** The in-process calls that `task.close` cancelled, because they were allowed but had not started. */
+  cancelled?: string[];
   /** False if the request had already been applied. */
   changed: boolean;
   /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
@@ -2847,6 +2849,8 @@ export interface TaskCloseInput {
 }
 
 export interface TaskCloseOutput {
+  /** The in-process calls that `task.close` cancelled, because they were allowed but had not started. */
+  cancelled?: string[];
   /** False if the request had already been applied. */
   changed: boolean;
   /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
@@ -2865,6 +2869,8 @@ export interface TaskContinueInput {
 }
 
 export interface TaskContinueOutput {
+  /** The in-process calls that `task.close` cancelled, because they were allowed but had not started. */
+  cancelled?: string[];
   /** False if the request had already been applied. */
   changed: boolean;
   /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
@@ -2893,6 +2899,8 @@ export interface TaskDeclareInput {
 }
 
 export interface TaskDeclareOutput {
+  /** The in-process calls that `task.close` cancelled, because they were allowed but had not started. */
+  cancelled?: string[];
   /** False if the request had already been applied. */
   changed: boolean;
   /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
@@ -2986,6 +2994,8 @@ export interface TaskRecord {
   standingApprovals: StandingApproval[];
   status: TaskStatus;
   taskId: string;
+  /** True if the agent or the host has been revoked, so that the task's token no longer works. */
+  tokenRevoked?: boolean;
 }
 
 /** A source of a value that is normally trusted. */

@@ -243,6 +243,11 @@ async fn close(session: &Session, task: TaskId) -> Result<(), Failure> {
             "closed"
         },
     );
+    for id in output.cancelled.iter().flatten() {
+        screen.line(&screen.waiting(&format!(
+            "cancelled execution {id}: the call was allowed, but its agent had not run it"
+        )));
+    }
     let unfinished = json!({ "taskId": task, "statuses": Status::CANCELLABLE, "limit": 1, "atLeast": output.position });
     if !screen.is_json()
         && let Ok(page) = api

@@ -320,6 +320,8 @@ async fn an_approved_call_is_listed_as_waiting_and_a_revoked_agent_cannot_run_it
     .await;
     world.ask(&["user", "revoke", "helper"]);
     assert!(!send().out.contains(r#""allowed""#));
+    world.ask(&["hold", "lift", "--revoked", "helper"]);
+    world.wait_until(&id, "execution.failed").await;
     world.replays_without_differences();
 }
 
@@ -361,7 +363,7 @@ async fn a_declared_step_does_not_cover_a_respelled_or_corrected_payment_twice()
         "desk/pay=5",
     ];
     let task = world.ask(&open);
-    let inputs = |to: &str, cents: u32| json!({ "to": to, "cents": cents, "currency": "EUR" });
+    let inputs = |to: &str, cents: u32| json!({ "to": to, "cents": cents, "currency": "EUR", "reason": format!("for {to}") });
     let pay = |to, cents| {
         let words = [
             "--json",
@@ -402,7 +404,8 @@ async fn a_declared_step_does_not_cover_a_respelled_or_corrected_payment_twice()
     is_repetition_of(pay("DE89370400", 700), &forged);
 
     // Closing the task cancels the call that its agent can no longer run, but not the one that is running.
-    world.ask(&["task", "close", task["taskId"].as_str().unwrap()]);
+    let closed = world.ask(&["task", "close", task["taskId"].as_str().unwrap()]);
+    assert_eq!(closed["cancelled"], json!([forged]));
     world.wait_until(&forged, "execution.failed").await;
     assert_eq!(
         world.ask(&["execution", "get", &first])["execution"]["status"],
@@ -555,4 +558,33 @@ async fn only_a_caller_that_sets_repeat_is_covered_while_an_identical_call_is_un
         );
     }
     world.replays_without_differences();
+}
+
+#[tokio::test]
+async fn an_approved_call_waits_for_its_caller_only_until_its_task_expires() {
+    let world = desk().await;
+    let task = world.ask(&["task", "open", "Write", "--agent", "desktop-agent"]);
+    let call = request("send", &json!({ "to": "ada@example.com" })).to_string();
+    let response = as_user(
+        &world,
+        "desktop-agent",
+        &token_of(&task),
+        &["--json", "ask", "call.authorize", &call],
+    );
+    let id = decided(response.json(), "pending");
+    crate::agent::eventually(|| {
+        world
+            .type_in(&["approvals"])
+            .out
+            .contains(&id)
+            .then_some(())
+    })
+    .await;
+    world
+        .type_in(&["execution", "approve", &id, "--yes"])
+        .stdout_has("waiting for its agent");
+    world.wait_until(&id, "execution.step.offered").await;
+    world
+        .type_in(&["--json", "execution", "explain", &id])
+        .stdout_has(task["expiresAt"].as_str().unwrap());
 }

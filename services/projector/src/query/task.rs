@@ -82,6 +82,9 @@ pub async fn get(api: &Api, principal: &Principal, input: GetInput) -> Result<Ge
     record
         .standing_approvals
         .retain(|it| !standing::has_lapsed(it, &catalogue, workspace));
+    record.token_revoked = agent
+        .is_some_and(|it| catalogue.principals().is_revoked(workspace, &it))
+        .then_some(true);
     let page_end = page.items.last().filter(|_| page.more).and_then(|it| {
         Some(ExecutionCursor {
             at: it.created_at?,

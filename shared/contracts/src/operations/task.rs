@@ -101,6 +101,8 @@ message! {
         /// False if the request had already been applied.
         changed: bool,
     }, optional {
+        /// The in-process calls that `task.close` cancelled, because they were allowed but had not started.
+        cancelled: Vec<ExecutionId>,
         position: Positions,
     }
 
@@ -192,6 +194,8 @@ message! {
         end_user: String,
         opened_at: Timestamp,
         expires_at: Timestamp,
+        /// True if the agent or the host has been revoked, so that the task's token no longer works.
+        token_revoked: bool,
         /// Present if the task has declared its steps.
         declared_steps: Vec<DeclaredUse>,
     }

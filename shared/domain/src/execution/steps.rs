@@ -234,8 +234,9 @@ fn try_start(
         });
     };
     // Skip validation for corrected inputs, which were validated when they were submitted.
-    if let Some(reason) =
-        validate_inputs(step, skill, &inputs).filter(|_| state.corrected.is_none())
+    if let Some(reason) = validate_inputs(step, skill, &inputs)
+        .filter(|_| state.corrected.is_none())
+        .or_else(|| offering::check_caller(known, step, context))
     {
         let read = Some(read);
         return Transition::Stop(StopReason { read, ..reason });

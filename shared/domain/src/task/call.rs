@@ -19,7 +19,6 @@ use contracts::{
     },
     time::Timestamp,
 };
-use serde_json::Value;
 
 use super::{
     Declaration, Task,
@@ -48,8 +47,8 @@ pub struct Call {
     /// Whether the inputs were fixed when the plan was submitted, and so contain no result of its other steps.
     pub is_literal: bool,
     pub is_read: bool,
-    /// See [`is_repetition`].
-    pub is_repetition: bool,
+    pub runs_in_caller: bool,
+    /// See [`identical::known_repetition`].
     pub repeats: Option<RepeatedCall>,
     pub amount: Option<Amount>,
     pub moves_money: bool,
@@ -61,7 +60,7 @@ pub struct Call {
     /// The state of the [`Task::steps_to_inspect`].
     pub identical: Vec<IdenticalStep>,
     pub forecast: UsesForecast,
-    /// See [`identity`]. `None` in an implicit task, which keeps no history to compare it with.
+    /// See [`super::identity::of`]. `None` in an implicit task, which keeps no history to compare it with.
     pub identity: Option<Fingerprint>,
     /// What the result may contain.
     pub labels: BTreeSet<DataLabel>,
@@ -126,24 +125,6 @@ pub fn key(step: EffectiveStep<'_>, inputs: Digest) -> Fingerprint {
     Fingerprint::of(facts_digest(&(step.idempotency_key(), repetitions, inputs)))
 }
 
-/// Identifies a call by its action and inputs, regardless of how its sensitive values are spelled.
-pub fn identity(uses: &str, inputs: &Value, sensitive: &[SensitiveValue]) -> Fingerprint {
-    let mut inputs = inputs.clone();
-    for value in sensitive.iter().filter(|it| it.kind.base() != "links") {
-        if let Some((input, text)) = inputs.pointer_mut(&value.at).zip(value.text.as_ref()) {
-            *input = values::exact(&value.kind, text).to_string().into();
-        }
-    }
-    Fingerprint::of(facts_digest(&(uses, inputs)))
-}
-
-/// Returns whether a person has asked to run a step again although it has, or may have, taken effect. Neither a
-/// declared step nor a standing approval covers that.
-pub fn is_repetition(step: EffectiveStep<'_>) -> bool {
-    step.state
-        .is_some_and(|it| it.generation > 0 || it.unknown_effects > 0)
-}
-
 impl Call {
     pub(super) fn step(&self) -> StepRef {
         (self.execution_id, self.step_id.clone())
@@ -196,8 +177,7 @@ impl Declaration {
 impl Task {
     /// Returns the steps of other executions whose state the facts about a step depend on.
     pub fn steps_to_inspect(&self, call: &Call) -> impl Iterator<Item = &StepRef> {
-        let is_new = self.earlier_record(call).is_none();
-        self.identities.to_inspect(call).filter(move |_| is_new)
+        self.identities.to_inspect(call)
     }
 
     /// Returns the facts about a step.
@@ -211,14 +191,12 @@ impl Task {
                 .unwrap_or_else(|| identical::inspect(step, &Execution::NeverReceived))
         };
         let identical: Vec<_> = self.steps_to_inspect(call).map(state_of).collect();
-        let obstacle = self
-            .identities
-            .obstacle(call, &identical)
-            .or_else(|| self.unresolved_payment(call))
-            .filter(|_| self.earlier_record(call).is_none());
+        let obstacle = self.identities.obstacle(call, &identical).or_else(|| {
+            self.unresolved_payment(call)
+                .filter(|_| self.earlier_record(call).is_none())
+        });
         let repeats = self.earlier_payment(call).or(obstacle).or(call.repeats);
-        let may_cover =
-            !has_ended && !call.is_repetition && repeats.is_none() && !self.identities.is_full();
+        let may_cover = !has_ended && repeats.is_none() && !self.identities.is_full();
         let standing = self.standing_approval(call, now);
         let mut reads = self.remembered_reads(call, now);
         reads.retain(|it| !(call.is_literal && it.first.execution_id == call.execution_id));
@@ -232,6 +210,12 @@ impl Task {
                 .as_ref()
                 .and_then(|it| it.end_user.clone()),
             reads,
+            expires_at: self
+                .access
+                .opened
+                .as_ref()
+                .filter(|_| call.runs_in_caller)
+                .map(|it| it.expires_at),
             has_ended,
             repeats,
             identical,

@@ -89,7 +89,7 @@ impl IdentityIndex {
         let earlier = steps
             .take_while(|(execution, _)| *execution != call.execution_id)
             .count();
-        self.others(call).enumerate().find_map(|(index, step)| {
+        let found = self.others(call).enumerate().find_map(|(index, step)| {
             let outcome = if self.identities.get(step) == call.identity.as_ref() {
                 inspected
                     .get(index)
@@ -106,11 +106,42 @@ impl IdentityIndex {
                 | RepeatedOutcome::Changed
                 | RepeatedOutcome::NotAllowed
                 | RepeatedOutcome::Paid
+                | RepeatedOutcome::AllowedSince
+                | RepeatedOutcome::Retried
                 | RepeatedOutcome::Unresolved => true,
             };
             applies.then_some(RepeatedCall::new(step.0, outcome))
-        })
+        });
+        found.or_else(|| self.allowed_since(call))
     }
+
+    /// Returns the identical step that was allowed after this one was tracked, and so replaced it.
+    fn allowed_since(&self, call: &Call) -> Option<RepeatedCall> {
+        let was_tracked = self.identities.get(&call.step()) == call.identity.as_ref();
+        let (execution, _) = self
+            .others(call)
+            .next()
+            .filter(|_| was_tracked && !call.is_repeatable && !self.contains(call))?;
+        Some(RepeatedCall::new(*execution, RepeatedOutcome::AllowedSince))
+    }
+}
+
+/// Returns the repetition that a step's own execution shows. A step that an earlier verdict found to be a repetition stays one,
+/// because it would otherwise start as soon as the identical step has completed.
+pub fn known_repetition(known: &ExecutionState, id: &StepId) -> Option<RepeatedCall> {
+    let own = known.effective(id).and_then(|step| {
+        let state = step.state?;
+        if state.generation > 0 || state.unknown_effects > 0 {
+            return Some(RepeatedCall::new(known.id, RepeatedOutcome::Retried));
+        }
+        let facts = step.facts().or_else(|| step.planned_facts());
+        facts
+            .filter(|_| state.corrected.is_none())?
+            .task
+            .as_ref()?
+            .repeats
+    });
+    own.or(known.intent.repeats)
 }
 
 /// Returns the current state of a step. A step of an unreadable execution has an unknown outcome.

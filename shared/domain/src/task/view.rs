@@ -46,6 +46,7 @@ pub fn record(
         end_user: opened
             .filter(|_| is_full)
             .and_then(|it| it.end_user.clone()),
+        token_revoked: None,
         opened_at: opened.map(|it| it.opened_at),
         expires_at: opened.map(|it| it.expires_at),
         declared_steps: task

@@ -132,7 +132,7 @@ fn flush_letters<'a>(
 ) {
     if letters.len() >= SPACED_LETTERS_MIN {
         segment(&letters.concat(), vocabulary, |it| {
-            words.push(it.to_owned().into())
+            words.push(it.to_owned().into());
         });
     } else {
         words.extend(letters.iter().copied().map(Cow::from));

@@ -15,8 +15,9 @@ use domain::{
     catalogue::Catalogue,
     execution::ExecutionState,
     task::{
-        call::{Call, SensitiveValue, UsesForecast, identity, is_repetition},
-        values,
+        call::{Call, SensitiveValue, UsesForecast},
+        identical::known_repetition,
+        identity, values,
     },
 };
 use serde_json::Value;
@@ -74,11 +75,8 @@ impl Scope<'_> {
             action: step.action.clone(),
             is_literal: !planned.has_bindings(),
             is_read: step.effect == Effect::Read,
-            is_repetition: self
-                .execution
-                .effective(&planned.id)
-                .is_some_and(is_repetition),
-            repeats: self.execution.intent.repeats,
+            runs_in_caller: planned.runs_in_caller,
+            repeats: known_repetition(self.execution, &planned.id),
             amount: step.amount.clone(),
             labels,
             moves_money: step.moves_money(),
@@ -86,13 +84,16 @@ impl Scope<'_> {
                 && !planned.has_bindings()
                 && planned.undoes.is_none(),
             is_repeatable: !step.moves_money()
-                && (step.effect == Effect::Read || self.caller_repeats(planned)),
+                && (step.effect == Effect::Read
+                    || planned.undoes.is_some()
+                    || self.caller_repeats(planned)),
             identical: Vec::new(),
             forecast: UsesForecast::default(),
             identity: (!self.task_id.is_implicit()).then(|| {
-                identity(
-                    &resource_id(&step.uses.key, &step.action),
+                identity::of(
+                    step,
                     inputs,
+                    versions.first().map_or(&Value::Null, |it| &it.input),
                     sensitive.as_deref().unwrap_or_default(),
                 )
             }),

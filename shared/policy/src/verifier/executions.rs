@@ -245,12 +245,12 @@ impl EvaluationContext<'_> {
             if let Some(step) = facts.steps.get_mut(&planned.id) {
                 let inputs = binding::resolve_constants(BindingForms::All, &planned.with);
                 let mut call = scope.call(planned, step, &inputs, None);
-                call.forecast = uses.clone();
+                if index < certain.len() {
+                    call.forecast = uses.clone();
+                }
                 let recorded = record.and_then(|it| it.facts.steps.get(&planned.id));
                 let task = ledger.assess(&scope, &mut call, recorded, self.now);
-                if index < certain.len() {
-                    uses.add(&task);
-                }
+                uses.add(&task);
                 ledger.cite(call.clone(), &task, None, self.now);
                 calls.push(call);
                 step.task = Some(task);

@@ -2727,6 +2727,8 @@ class TaskApprovalRevokeInput(TypedDict):
 
 
 class TaskApprovalRevokeOutput(TypedDict):
+    # The in-process calls that `task.close` cancelled, because they were allowed but had not started.
+    cancelled: NotRequired[list[str]]
     # False if the request had already been applied.
     changed: bool
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
@@ -2742,6 +2744,8 @@ class TaskCloseInput(TypedDict):
 
 
 class TaskCloseOutput(TypedDict):
+    # The in-process calls that `task.close` cancelled, because they were allowed but had not started.
+    cancelled: NotRequired[list[str]]
     # False if the request had already been applied.
     changed: bool
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
@@ -2759,6 +2763,8 @@ class TaskContinueInput(TypedDict):
 
 
 class TaskContinueOutput(TypedDict):
+    # The in-process calls that `task.close` cancelled, because they were allowed but had not started.
+    cancelled: NotRequired[list[str]]
     # False if the request had already been applied.
     changed: bool
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
@@ -2782,6 +2788,8 @@ class TaskDeclareInput(TypedDict):
 
 
 class TaskDeclareOutput(TypedDict):
+    # The in-process calls that `task.close` cancelled, because they were allowed but had not started.
+    cancelled: NotRequired[list[str]]
     # False if the request had already been applied.
     changed: bool
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
@@ -2879,6 +2887,8 @@ class TaskRecord(TypedDict):
     standingApprovals: list[StandingApproval]
     status: TaskStatus
     taskId: str
+    # True if the agent or the host has been revoked, so that the task's token no longer works.
+    tokenRevoked: NotRequired[bool]
 
 # A source of a value that is normally trusted.
 IgnoredSource = Literal["trusted_field", "later_message"]

@@ -123,13 +123,13 @@ pub async fn approve(approve: Approve, global: &GlobalArgs) -> Result<(), Failur
     };
     let rollback = ballot.step.undoes.as_ref().filter(|_| missing == 0);
     let pending = rollback.map_or(pending, |id| format!(": step `{id}` will be rolled back"));
-    let is_held =
-        output.status == Status::Running && listed.is_some_and(|it| it.held == Some(true));
-    let status = if is_held {
-        screen.waiting("on hold")
-    } else {
-        screen.state(output.status.as_str())
-    };
+    let obstacle = listed
+        .filter(|_| output.status == Status::Running)
+        .and_then(|it| obstacle(&it));
+    let status = obstacle.map_or_else(
+        || screen.state(output.status.as_str()),
+        |it| screen.waiting(it),
+    );
     screen.print_result(&output, || {
         format!(
             "{}  execution {status}{pending}",
@@ -141,6 +141,18 @@ pub async fn approve(approve: Approve, global: &GlobalArgs) -> Result<(), Failur
         )
     });
     Ok(())
+}
+
+/// Returns why an approved step does not start yet.
+fn obstacle(item: &ApprovalSummary) -> Option<&'static str> {
+    let runs_in_caller = item.runs_in_caller == Some(true);
+    if runs_in_caller && item.task.as_ref().is_some_and(|it| it.status.has_ended()) {
+        Some("will fail, because its task has ended")
+    } else if item.held == Some(true) {
+        Some("on hold")
+    } else {
+        runs_in_caller.then_some("waiting for its agent to run the call")
+    }
 }
 
 /// Approves every step that is waiting for the caller's vote, after a single confirmation. Each vote is tied to the

@@ -44,6 +44,13 @@ fn summary(screen: Screen, task: &TaskRecord) -> Vec<String> {
         .chain(task.later_requests.iter().flatten());
     let requests = requests.map(|it| ("request", it.clone()));
     let single = [
+        (
+            "warning",
+            task.token_revoked.map(|_| {
+                "the agent or its host has been revoked, so the task's token no longer works"
+                    .to_owned()
+            }),
+        ),
         ("end user", task.end_user.clone()),
         (
             "agent",

@@ -57,7 +57,8 @@ async fn a_held_call_stays_cancelled_unless_its_agent_cancelled_it() {
     task.agent.cancel_execution(&withdrawn).await;
     world.ask(&["hold", "lift", "--skill", "office"]);
     for body in ["first", "second"] {
-        let arguments = json!({ "to": "Ada@example.com", "body": body, "_callId": body });
+        let arguments =
+            json!({ "to": "Ada@example.com", "body": body, "dryRun": false, "_callId": body });
         task.call("office__send", arguments)
             .await
             .asked(&format!("was cancelled, in execution {stopped}"));
@@ -127,5 +128,76 @@ async fn a_preview_counts_the_uses_of_its_steps_and_consumes_none() {
         verdicts(["d", "e", "f"]).await,
         ["autonomous", "assist", "assist"]
     );
+    world.replays_without_differences();
+}
+
+#[tokio::test]
+async fn a_duplicate_that_waits_is_not_covered_once_the_first_call_has_completed() {
+    let office = office().await;
+    let (world, task) = (&office.world, Task::open(&office, DECLARED).await);
+    let slow = json!({ "to": ADA, "slow": true });
+    let first = task.submit(std::slice::from_ref(&slow), &[]);
+    office.slow_call.wait();
+    world.ask(&["hold", "place", "--skill", "office", "--reason", "a check"]);
+    let second = task.submit(&[slow], &[]);
+    world.wait_until(&second, "execution.held").await;
+    office.slow_call.wait();
+    world.wait_until(&first, "execution.completed").await;
+    world.ask(&["hold", "lift", "--skill", "office"]);
+    world.wait_until(&second, "execution.step.blocked").await;
+    world.replays_without_differences();
+}
+
+#[tokio::test]
+async fn a_retry_is_not_covered_after_an_identical_call_was_rejected_or_allowed() {
+    let office = office().await;
+    let (world, task) = (&office.world, Task::open(&office, DECLARED).await);
+    let not_done = |id: &str, step| {
+        world.ask(&resolution(
+            id,
+            step,
+            &["--not-done", "--no-resume"],
+            "it is not there",
+        ))
+    };
+    for (vote, reason) in [("reject", "was rejected"), ("approve", "was allowed after")] {
+        let crash = json!({ "to": ADA, "body": vote, "reply": "crash" });
+        let first = task.submit(std::slice::from_ref(&crash), &[]);
+        world.wait_until(&first, "execution.failed").await;
+        let second = task
+            .call("office__send", crash)
+            .await
+            .asked("unknown outcome");
+        world.ask(&["execution", vote, &second, "--note", "checked", "--yes"]);
+        world.wait_until(&second, "execution.failed").await;
+        if vote == "approve" {
+            not_done(&second, "call");
+        }
+        not_done(&first, "mail0");
+        world.ask(&["execution", "retry", &first]);
+        world.wait_until(&first, "execution.step.blocked").await;
+        world
+            .type_in(&["execution", "explain", &first])
+            .stdout_has(reason);
+    }
+    assert_eq!(recipients(&office).len(), 3);
+    world.replays_without_differences();
+}
+
+#[tokio::test]
+async fn a_plan_is_rolled_back_automatically_each_time_it_is_cancelled() {
+    let office = office().await;
+    let (world, task) = (&office.world, Task::open(&office, DECLARED).await);
+    for body in ["first", "second"] {
+        let plan = json!({ "steps": [
+            { "id": "invite", "uses": "office/send", "with": mail("come"), "compensate": { "uses": "office/send", "with": mail("stay") } },
+            { "id": "ask", "uses": "office/send", "needs": ["invite"], "with": { "to": "bob@example.com", "body": body } },
+        ] });
+        let id = crate::agent::pending(&task.agent.submit_plan("Invite", &plan).await);
+        world.wait_until(&id, "execution.step.blocked").await;
+        task.agent.cancel_execution(&id).await;
+        world.wait_until(&id, "execution.failed").await;
+    }
+    assert_eq!(recipients(&office), [ADA; 4]);
     world.replays_without_differences();
 }

@@ -225,6 +225,9 @@ async fn neither_a_repetition_nor_an_exceeded_budget_is_covered() {
         world.wait_until(id, "execution.failed").await;
         world.ask(&["execution", "retry", id, "--confirm", "call"]);
         task.agent.wait_until_blocked(id).await;
+        world
+            .type_in(&["execution", "explain", id])
+            .stdout_has("an operator repeated it");
     }
     assert_eq!(recipients(&office).len(), 2);
 

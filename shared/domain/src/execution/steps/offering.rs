@@ -47,7 +47,9 @@ pub(super) fn wait_for_caller(
                 WORKER_WAIT_MS
             };
             let limit = slots::limit_of(known, step, context.catalogue);
-            (now.plus_ms(wait_ms), limit.map(|_| now.plus_ms(CLAIM_MS)))
+            let until = now.plus_ms(wait_ms);
+            let until = task_expiry(state).map_or(until, |it| until.min(it.max(now)));
+            (until, limit.map(|_| now.plus_ms(CLAIM_MS).min(until)))
         }
     };
     let offered = StepOffered {
@@ -61,6 +63,33 @@ pub(super) fn wait_for_caller(
         rules: RULES_VERSION,
     };
     Some(Transition::Advance(offered.into()))
+}
+
+fn task_expiry(state: &Step) -> Option<Timestamp> {
+    state
+        .evaluation
+        .as_ref()?
+        .event
+        .facts
+        .task
+        .as_ref()?
+        .expires_at
+}
+
+/// Stops a step that only a revoked caller could run.
+pub(super) fn check_caller(
+    known: &ExecutionState,
+    step: &PlanStep,
+    context: &Context<'_>,
+) -> Option<StopReason> {
+    let principals = context.catalogue.principals();
+    (step.runs_in_caller && principals.is_revoked(&known.workspace, known.requester())).then(|| {
+        let message = format!(
+            "step `{}` runs in its caller, which has been revoked",
+            step.id
+        );
+        StopReason::of_step(FailureCode::PolicyBlocked, &step.id, message)
+    })
 }
 
 /// Returns the time at which an open offer next needs a decision.
@@ -81,8 +110,13 @@ pub(super) fn check_expiry(step: &PlanStep, state: &Step, now: Timestamp) -> Opt
         .open_offer()
         .filter(|it| it.valid_claim(now).is_none())?;
     (now >= offer.offered.expires_at).then(|| {
+        let deadline = if task_expiry(state).is_some_and(|it| now >= it) {
+            " before the task expired"
+        } else {
+            ""
+        };
         let message = format!(
-            "step `{}` was allowed, but its caller did not return to run it",
+            "step `{}` was allowed, but its caller did not return to run it{deadline}",
             step.id
         );
         StopReason::of_step(FailureCode::DeadlineExceeded, &step.id, message)
