@@ -96,24 +96,25 @@ pub(crate) async fn submit(
                 in_task.as_deref().unwrap_or(sender),
                 value,
             );
-            store(call, id, &submission, trace_id, true).await
+            let existing = call.intake.load_if_exists(&call.execution(id)).await?;
+            store(call, id, &submission, trace_id, Some(existing)).await
         }
         (None, Some(join)) => repeat::submit(call, &submission, trace_id, join).await,
         (None, None) => {
             let id = call.intake.host.ambient.execution_id();
-            store(call, id, &submission, trace_id, false).await
+            store(call, id, &submission, trace_id, None).await
         }
     }
 }
 
-/// Stores the intent as execution `id`. If the ID is derived from the request (`is_derived`), the execution may
-/// already exist.
+/// Stores the intent as execution `id`. If the ID is derived from the request, the execution may already exist, and
+/// the log's concurrency check may miss it. The caller then looks it up first, and passes its history as `existing`.
 pub(crate) async fn store(
     call: &Call<'_>,
     id: ExecutionId,
     submission: &Submission,
     trace_id: Option<&str>,
-    is_derived: bool,
+    existing: Option<History<Execution>>,
 ) -> Result<Submitted, Problem> {
     logging::record_execution(&id.to_string());
     let traceparent = traceparent(call, trace_id, id);
@@ -121,14 +122,8 @@ pub(crate) async fn store(
         logging::record_trace(Some(&traceparent));
     }
     let aggregate = call.execution(id);
-    // Assume an empty history, because the event is almost always the first; if it is not, the append fails. Only
-    // a derived ID can match an existing execution. The log's concurrency check may miss that execution, so look
-    // it up first.
-    let guess: History<Execution> = if is_derived {
-        call.intake.load_if_exists(&aggregate).await?
-    } else {
-        History::empty(&call.intake.host)
-    };
+    let is_derived = existing.is_some();
+    let guess = existing.unwrap_or_else(|| History::empty(&call.intake.host));
     // A resubmission adds no work, so its sender learns the result even while over a quota.
     if guess.events.is_empty() {
         let execution = NewExecution {

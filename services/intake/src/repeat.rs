@@ -80,6 +80,8 @@ pub(crate) async fn submit(
             let aggregate = aggregate(number);
             async move { call.intake.exists(&aggregate).await }
         };
+        // Created before the search, so that it expires if the broker reconnects in the meantime.
+        let absent = History::empty(&call.intake.host);
         let latest = last_existing(repetitions.latest(id(1)), exists).await?;
         let mut repeats = None;
         if latest > 0 {
@@ -115,7 +117,7 @@ pub(crate) async fn submit(
             id(latest + 1),
             next.as_ref().unwrap_or(submission),
             trace_id,
-            true,
+            Some(absent),
         )
         .await;
         let mut submitted = match stored {

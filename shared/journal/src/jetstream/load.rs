@@ -54,22 +54,13 @@ impl JetStreamJournal {
         if !(2..=PER_SUBJECT_VERSION_MAX).contains(&version) {
             return Ok(Vec::new());
         }
-        let stream = self.count.stream_of(aggregate);
-        let filters: Vec<_> = (1..version)
-            .map(|version| aggregate.version_filter(version))
-            .collect();
-        let name = stream.name();
-        let response = self.newest_within(&name, &filters, PAGE_BYTES).await;
-        let response =
-            response.map_err(|error| Unavailable::new(format!("load `{aggregate}`"), error))?;
-        let messages = match response {
-            Batch::Messages { messages, complete } if complete => messages,
-            Batch::Messages { .. } | Batch::TooMany => Vec::new(),
-        };
-        if messages.len() as u64 + 1 != version {
+        let read = self.read_versions(aggregate, 1..version).await;
+        let (stored, complete) =
+            read.map_err(|error| Unavailable::new(format!("load `{aggregate}`"), error))?;
+        if !complete || stored.len() as u64 + 1 != version {
             return Ok(Vec::new());
         }
-        let stored: BTreeMap<u64, Raw> = by_sequence(messages).collect();
+        let stream = self.count.stream_of(aggregate);
         self.decode_and_check(aggregate, stream, stored).await
     }
 
@@ -148,22 +139,20 @@ impl JetStreamJournal {
         after: Option<&Head>,
     ) -> Result<Page, LoadError> {
         let stream = self.count.stream_of(aggregate);
-        let unavailable = |error| Unavailable::new(format!("load `{aggregate}`"), error);
-        let filters: Vec<_> = versions_after(after)
-            .map(|version| aggregate.version_filter(version))
-            .collect();
-        let name = stream.name();
-        let response = self.newest_within(&name, &filters, PAGE_BYTES);
-        let (messages, complete) = match response.await.map_err(unavailable)? {
-            Batch::Messages { messages, complete } => (messages, complete),
-            Batch::TooMany => {
-                let error =
-                    CallError::UnexpectedResponse("a page exceeds the response limit".to_owned());
-                return Err(unavailable(error).into());
-            }
-        };
-        let mut stored: BTreeMap<u64, Raw> = by_sequence(messages).collect();
-        let next_version = versions_after(after).start;
+        // The leader's last event is read first. For a reader that is up to date, it is the only request.
+        let head = self.leader_head(aggregate, stream).await?;
+        let Range {
+            start: next_version,
+            end,
+        } = versions_after(after);
+        let before_head = head
+            .as_ref()
+            .map_or(0, |(_, raw)| version_of(&raw.subject).unwrap_or(end));
+        let read = self
+            .read_versions(aggregate, next_version..before_head.min(end))
+            .await;
+        let (mut stored, complete) =
+            read.map_err(|error| Unavailable::new(format!("load `{aggregate}`"), error))?;
         let first_stored_version = stored
             .values()
             .next()
@@ -176,9 +165,9 @@ impl JetStreamJournal {
                 last: first_stored_version,
             };
         } else if stored.is_empty() || (complete && stored.len() < PAGE_EVENTS_MAX) {
-            // This looks like the last page, so confirm it with the leader. An earlier page needs no confirmation,
-            // because the caller requests the next one anyway.
-            reached = self.complete_page(aggregate, after, &mut stored).await?;
+            reached = self
+                .complete_page(aggregate, after, head, &mut stored)
+                .await?;
         }
         if let PageExtent::NotLive { last } = reached {
             let archived = if is_archived(stream) {
@@ -228,17 +217,38 @@ impl JetStreamJournal {
         Ok(Page { events, is_last })
     }
 
-    /// Adds the page's events that the leader has but the replica is missing. Returns how far the page then
-    /// extends.
+    /// Reads these versions from any replica, keyed by sequence. Also returns whether the response was complete.
+    async fn read_versions(
+        &self,
+        aggregate: &AggregateId,
+        versions: Range<u64>,
+    ) -> Result<(BTreeMap<u64, Raw>, bool), CallError> {
+        let filters: Vec<_> = versions.map(|it| aggregate.version_filter(it)).collect();
+        if filters.is_empty() {
+            return Ok((BTreeMap::new(), true));
+        }
+        let stream = self.count.stream_of(aggregate).name();
+        match self.newest_within(&stream, &filters, PAGE_BYTES).await? {
+            Batch::Messages { messages, complete } => {
+                Ok((by_sequence(messages).collect(), complete))
+            }
+            Batch::TooMany => Err(CallError::UnexpectedResponse(
+                "a page exceeds the response limit".to_owned(),
+            )),
+        }
+    }
+
+    /// Adds the page's remaining events, up to `head`, the leader's last one. Returns how far the page then extends.
     async fn complete_page(
         &self,
         aggregate: &AggregateId,
         after: Option<&Head>,
+        head: Option<(u64, Raw)>,
         stored: &mut BTreeMap<u64, Raw>,
     ) -> Result<PageExtent, LoadError> {
         let stream = self.count.stream_of(aggregate);
         let versions = versions_after(after);
-        let Some((sequence, head)) = self.leader_head(aggregate, stream).await? else {
+        let Some((sequence, head)) = head else {
             return Ok(PageExtent::NotLive { last: None });
         };
         let version = |raw: &Raw| version_of(&raw.subject);
@@ -251,13 +261,6 @@ impl JetStreamJournal {
         let reached = reached.unwrap_or(versions.start - 1);
         if last < reached {
             return Err(leader_behind_error(aggregate).into());
-        }
-        let known = stored.values().find(|raw| version(raw) == Some(last));
-        if known.is_some_and(|known| *known != head) {
-            return Err(LoadError::Corrupt {
-                aggregate: aggregate.clone(),
-                fault: HistoryError::Forked { version: last },
-            });
         }
         if stored.is_empty()
             && let Some(after) = after.filter(|after| after.version == last)
@@ -275,7 +278,7 @@ impl JetStreamJournal {
             return Ok(PageExtent::Complete);
         }
         let (name, mut bytes) = (stream.name(), 0);
-        for missing in reached + 1..(last + 1).min(versions.end) {
+        for missing in reached + 1..last.min(versions.end) {
             if bytes >= PAGE_BYTES {
                 return Ok(PageExtent::Partial);
             }
@@ -294,6 +297,7 @@ impl JetStreamJournal {
             stored.insert(sequence, raw);
         }
         Ok(if last < versions.end {
+            stored.insert(sequence, head);
             PageExtent::Complete
         } else {
             PageExtent::Partial
@@ -334,16 +338,7 @@ impl JetStreamJournal {
             .max();
         let mut next = last.unwrap_or(0) + 1;
         loop {
-            let filters: Vec<_> = (next..next + PAGE)
-                .map(|version| aggregate.version_filter(version))
-                .collect();
-            let response = self.newest_within(stream, &filters, PAGE_BYTES).await?;
-            let Batch::Messages { messages, complete } = response else {
-                return Err(CallError::UnexpectedResponse(
-                    "a page exceeds the response limit".to_owned(),
-                ));
-            };
-            let page: BTreeMap<u64, Raw> = by_sequence(messages).collect();
+            let (page, complete) = self.read_versions(aggregate, next..next + PAGE).await?;
             let reached = page.values().filter_map(|raw| version_of(&raw.subject));
             let reached = reached.max();
             all.extend(page);
