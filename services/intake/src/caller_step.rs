@@ -34,6 +34,7 @@ use crate::{
     error_response::IntoProblem,
     execution::{commit_on_existing, status},
     history::History,
+    outcome::Reader,
     repeat,
 };
 
@@ -44,7 +45,7 @@ pub(crate) async fn authorize(
     call: &Call<'_>,
     input: AuthorizeInput,
 ) -> Result<AuthorizeOutput, Problem> {
-    let request = CallRequest::new(call, &input).await?;
+    let mut request = CallRequest::new(call, &input).await?;
     let mut earlier = input.execution_id;
     loop {
         let (id, history) = if let Some(id) = earlier.take() {
@@ -71,6 +72,10 @@ pub(crate) async fn authorize(
         if let Some(output) = authorization.decide().await? {
             return Ok(output);
         }
+        if request.join == Join::Always {
+            request.submission.repeats =
+                intake::overlapped_call(authorization.state()?).or(request.submission.repeats);
+        }
     }
 }
 
@@ -88,10 +93,10 @@ impl Authorization<'_> {
     /// Claims the step when it is offered, and waits for a decision. Returns `None` if an identical call has used the
     /// execution, so that this call needs its own.
     async fn decide(&mut self) -> Result<Option<AuthorizeOutput>, Problem> {
-        let (call, token_hash) = (self.call, self.request.token_hash);
+        let call = self.call;
         let wait_until = call.received + self.request.wait;
         let work_until = wait_until.max(call.received + call.intake.outcome_timeout);
-        let mut has_waited = false;
+        let (mut has_waited, mut reader) = (false, Reader::default());
         loop {
             let progress = self.progress(&self.history);
             let (waits, until) = match progress {
@@ -122,10 +127,7 @@ impl Authorization<'_> {
                     return self.pending().map(Some);
                 }
                 CallProgress::Claimable => {
-                    let claim =
-                        |state: &_, now| intake::claim(state, token_hash, call.actor(), now);
-                    self.history = commit_on_existing(call, self.id, claim).await?;
-                    self.has_claimed = true;
+                    self.claim().await?;
                     continue;
                 }
                 // The response must wait until the claim ends, or the step could start with nobody to run it.
@@ -139,16 +141,41 @@ impl Authorization<'_> {
                 }
             };
             has_waited |= matches!(progress, CallProgress::Delayed | CallProgress::Taken);
-            if Instant::now() >= until || !self.wait_for_change(progress, (waits, until)).await {
+            if Instant::now() >= until
+                || !self
+                    .wait_for_change(&mut reader, progress, (waits, until))
+                    .await
+            {
                 return self.pending().map(Some);
             }
         }
     }
 
-    async fn wait_for_change(
+    async fn claim(&mut self) -> Result<(), Problem> {
+        let (call, id, token_hash) = (self.call, self.id, self.request.token_hash);
+        let claim = |history: &History<Execution>, now| {
+            intake::require_existing(history.state(), id)
+                .and_then(|state| intake::claim(state, token_hash, call.actor(), now))
+                .map_err(IntoProblem::problem)
+        };
+        let known = std::mem::replace(&mut self.history, History::empty(&call.intake.host));
+        let committed = call
+            .commit_from_guess(
+                known,
+                &call.execution(id),
+                (call.traceparent(), None),
+                claim,
+            )
+            .await?;
+        (self.history, self.has_claimed) = (committed.history, true);
+        Ok(())
+    }
+
+    async fn wait_for_change<'a>(
         &mut self,
+        reader: &mut Reader<'a>,
         progress: CallProgress,
-        limits: (&tokio::sync::Semaphore, Instant),
+        limits: (&'a tokio::sync::Semaphore, Instant),
     ) -> bool {
         let (call, token_hash) = (self.call, self.request.token_hash);
         let is_joinable = |history: &History<Execution>| {
@@ -162,7 +189,7 @@ impl Authorization<'_> {
                 .then_some(())
         };
         let aggregate = call.execution(self.id);
-        call.watch(&mut self.history, &aggregate, limits, changed)
+        call.watch(reader, &mut self.history, &aggregate, limits, changed)
             .await
             .is_some()
     }

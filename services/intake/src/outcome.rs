@@ -10,13 +10,39 @@ use contracts::{
 };
 use host::aggregate::{Aggregate, check_rules_version};
 use journal::format_error_chain;
-use journal::tail::Scope;
-use tokio::{sync::Semaphore, time::Instant};
+use journal::tail::{Scope, Tail};
+use tokio::{
+    sync::{Semaphore, SemaphorePermit},
+    time::Instant,
+};
 
 use crate::{call::Call, history::History};
 
 /// The result of a request according to a history, or `None` if there is no result yet.
 pub(crate) type Outcome<T> = Option<Result<T, Problem>>;
+
+/// The reader of one aggregate. Consecutive waits of a request share it, because the broker creates a consumer for each.
+#[derive(Default)]
+pub(crate) struct Reader<'a> {
+    tail: Option<Box<dyn Tail>>,
+    /// The reader's slot, and the limit that it counts toward.
+    slot: Option<(SemaphorePermit<'a>, &'a Semaphore)>,
+}
+
+impl<'a> Reader<'a> {
+    /// Takes a slot of `limit`, unless the reader has one. It never waits for a slot while it holds another.
+    async fn count_toward(&mut self, limit: &'a Semaphore) -> Option<()> {
+        if !self
+            .slot
+            .as_ref()
+            .is_some_and(|(_, held)| std::ptr::eq(*held, limit))
+        {
+            *self = Self::default();
+            self.slot = Some((limit.acquire().await.ok()?, limit));
+        }
+        Some(())
+    }
+}
 
 /// Validates the input `waitMs`.
 pub(crate) fn parse_wait(wait_ms: Option<u64>) -> Result<Duration, Problem> {
@@ -45,25 +71,39 @@ impl Call<'_> {
         let recorded = history.position();
         let until = self.received + self.intake.outcome_timeout;
         let result = self
-            .watch(history, aggregate, (&self.intake.waits, until), outcome)
+            .watch(
+                &mut Reader::default(),
+                history,
+                aggregate,
+                (&self.intake.waits, until),
+                outcome,
+            )
             .await;
         result.unwrap_or_else(|| Err(Problem::of(Code::OutcomePending).with_position(recorded)))
     }
 
     /// Like [`Self::outcome`], with a limit on concurrent waits and a deadline. Returns `None` if there is no result.
-    pub async fn watch<A: Aggregate, T>(
+    pub async fn watch<'a, A: Aggregate, T>(
         &self,
+        reader: &mut Reader<'a>,
         history: &mut History<A>,
         aggregate: &AggregateId,
-        (waits, until): (&Semaphore, Instant),
+        (waits, until): (&'a Semaphore, Instant),
         outcome: impl Fn(&History<A>) -> Option<T>,
     ) -> Option<T> {
         if let Some(result) = outcome(history) {
             return Some(result);
         }
         let following = async {
-            let _permit = waits.acquire().await.ok()?;
-            follow(self, history, aggregate, outcome).await
+            reader.count_toward(waits).await?;
+            if reader.tail.is_none() {
+                let scope = Scope::Aggregate(aggregate.clone());
+                let tail = self.intake.journal().tail(&history.position(), scope).await;
+                reader.tail = tail.inspect_err(|error| {
+                    tracing::warn!(reason = format_error_chain(error), %aggregate, "cannot wait for an outcome");
+                }).ok();
+            }
+            follow(reader.tail.as_mut()?.as_mut(), history, outcome).await
         };
         tokio::select! {
             biased;
@@ -76,24 +116,17 @@ impl Call<'_> {
 
 /// Returns `None` if the aggregate cannot be watched. The request remains stored.
 async fn follow<A: Aggregate, T>(
-    call: &Call<'_>,
+    tail: &mut dyn Tail,
     history: &mut History<A>,
-    aggregate: &AggregateId,
     outcome: impl Fn(&History<A>) -> Option<T>,
 ) -> Option<T> {
-    let scope = Scope::Aggregate(aggregate.clone());
-    let mut tail = match call.intake.journal().tail(&history.position(), scope).await {
-        Ok(tail) => tail,
-        Err(error) => {
-            tracing::warn!(reason = format_error_chain(&error), %aggregate, "cannot wait for an outcome");
-            return None;
-        }
-    };
     loop {
         let entry = tail.next().await;
         match entry.recorded {
             // This binary cannot interpret decisions made under a newer rules version.
             Ok(recorded) if check_rules_version(&recorded).is_err() => return None,
+            // The request has read or appended this event since its last wait.
+            Ok(recorded) if recorded.version() <= history.state().version() => continue,
             Ok(recorded) => history.push(entry.position, recorded),
             Err(error) => {
                 let subject = entry.raw.subject;

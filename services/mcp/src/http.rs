@@ -184,7 +184,7 @@ async fn authenticate(
     match endpoint.client.with_token(token.trim()).identify().await {
         Ok(api) => handle_session(&endpoint, api, request, next).await,
         Err(Failure::Rejected(rejection)) if rejection.status == 401 => {
-            endpoint.challenge("the token is invalid or has expired")
+            endpoint.challenge("the token is invalid or has expired, or its task has ended")
         }
         Err(failure) => {
             let status = StatusCode::SERVICE_UNAVAILABLE;

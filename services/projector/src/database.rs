@@ -289,6 +289,11 @@ fn migrations() -> Migrator {
             "event index",
             include_str!("../migrations/0018_event_index.sql"),
         ),
+        migration(
+            19,
+            "effect identity",
+            include_str!("../migrations/0019_effect_identity.sql"),
+        ),
     ])
 }
 

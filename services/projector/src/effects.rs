@@ -41,6 +41,7 @@ pub struct Effects {
 #[derive(Debug)]
 struct MutatingStep {
     action: Digest,
+    identity: Option<Digest>,
     state: Option<EffectState>,
     /// Whether an attempt may have taken effect. A later failure does not clear this.
     outcome_unknown: bool,
@@ -53,6 +54,8 @@ struct MutatingStep {
 pub struct EffectState {
     /// A digest shared by all steps with the same action and inputs.
     pub fingerprint: Digest,
+    /// A digest shared by all steps that a task treats as identical, even if their inputs differ.
+    pub identity: Option<Digest>,
     pub status: AlikeStatus,
     pub since: Timestamp,
 }
@@ -156,11 +159,14 @@ impl Effects {
         let action = Digest::of_parts(parts.map(str::as_bytes));
         let step = MutatingStep {
             action,
+            identity: None,
             state: None,
             outcome_unknown: false,
             generation: 0,
         };
-        self.steps.entry(id.clone()).or_insert(step);
+        let identity = facts.task.as_ref().and_then(|it| it.identity.as_ref());
+        self.steps.entry(id.clone()).or_insert(step).identity =
+            identity.map(|it| Digest::of(it.as_str().as_bytes()));
     }
 
     fn set_inputs(&mut self, id: &StepId, inputs: &Digest, status: AlikeStatus, since: Timestamp) {
@@ -173,6 +179,7 @@ impl Effects {
                     .each_ref()
                     .map(|it| it.bytes().as_slice()),
             ),
+            identity: step.identity,
             status,
             since,
         });

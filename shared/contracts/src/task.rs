@@ -239,6 +239,9 @@ document! {
         /// Set if the step repeats a call, so that no declared step or standing approval covers it.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         repeats: Option<RepeatedCall>,
+        /// A value that identical calls share. Omitted for reads, in implicit tasks and in a plan's verdict.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        identity: Option<Fingerprint>,
         /// The steps that were inspected to derive `repeats`.
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
         identical: Vec<IdenticalStep>,
@@ -476,8 +479,8 @@ impl InputOrigin {
                 )
             }
             Origin::Untrusted if self.ignored == Some(IgnoredSource::TrustedField) => format!(
-                "{value} is in the result of {call}, but is not trusted: the task could have written it there after \
-                 it read untrusted content"
+                "{value} is in the result of {call}, but is not trusted: after it read untrusted content, the \
+                 task either passed that value to the call or could have written it there"
             ),
             Origin::Untrusted => {
                 format!(
@@ -494,12 +497,13 @@ impl InputOrigin {
 impl StandingRequest {
     pub fn describe(&self) -> String {
         let calls = count(self.uses.unwrap_or(USES_MAX).into(), "later call");
-        let minutes = count(
-            self.for_ms.unwrap_or(LIFETIME_MS_DEFAULT).div_ceil(60_000),
-            "minute",
-        );
+        let time = match self.for_ms.unwrap_or(LIFETIME_MS_DEFAULT).div_ceil(60_000) {
+            minutes if minutes % (24 * 60) == 0 => count(minutes / (24 * 60), "day"),
+            minutes if minutes % 60 == 0 => count(minutes / 60, "hour"),
+            minutes => count(minutes, "minute"),
+        };
         format!(
-            "up to {calls} in the task within {minutes}, with {}",
+            "up to {calls} in the task within {time}, with {}",
             describe_inputs(&self.vary)
         )
     }

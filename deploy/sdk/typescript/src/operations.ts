@@ -331,7 +331,7 @@ export interface ApprovalSummary {
   actorVia?: string;
   /**
    * Possible duplicates: up to ten other steps in the workspace from the last seven days with the same action and
-   * inputs, newest first.
+   * inputs, newest first. In opened tasks, payments need only the same amount and targets.
    */
   alike?: AlikeStep[];
   /** The amount of money that the step moves. */
@@ -425,6 +425,11 @@ export interface CallAuthorizeInput {
   /** The execution of an earlier `pending` response, to continue waiting for it. */
   executionId?: string;
   inputs: Record<string, unknown>;
+  /**
+   * A file that the active policy bundle must contain, such as `coding.cedar`. If it is missing, the request is
+   * rejected. Use it for tools that the general policies do not restrict enough.
+   */
+  policyFile?: string;
   /**
    * The caller's tools. Recorded for an administrator if the action is not installed, or if the installed action has
    * another schema that rejects the inputs.

@@ -87,7 +87,7 @@ export function SimilarRequests({ steps }: { steps: SimilarStep[] }) {
   if (steps.length === 0) return null;
   return (
     <div class="caution">
-      <h3>Other requests with the same inputs</h3>
+      <h3>Other requests with the same inputs or payment</h3>
       <ul>
         {steps.map(({ executionId, stepId, status, since }) => (
           <li key={`${executionId} ${stepId}`}>

@@ -97,6 +97,7 @@ pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
             for warning in warnings(&bundle, global).await.into_iter().chain(unknown) {
                 screen.line(&screen.waiting(&format!("warning: {warning}")));
             }
+            warn_about_removed_files(&session.api, screen, &bundle).await;
             let output = activate_policy(&session.api, bundle).await?;
             screen.print_result(&output, || {
                 format!("{}  {}", screen.success("activated"), output.hash)
@@ -147,6 +148,29 @@ pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
             Ok(())
         }
         Command::Default { write } => default(global, write.as_deref()),
+    }
+}
+
+/// Warns about files that only the active bundle has. They may have been added since `bundle` was copied from it.
+async fn warn_about_removed_files(api: &Api, screen: Screen, bundle: &Bundle) {
+    let Ok(active) = policy(api, None, None).await else {
+        return;
+    };
+    let removed = active
+        .bundle
+        .policies
+        .keys()
+        .filter(|it| !bundle.policies.contains_key(*it));
+    let names: Vec<_> = removed
+        .map(|it| format!("`{}`", sanitize_text(it)))
+        .collect();
+    if !names.is_empty() {
+        let warning = format!(
+            "this bundle removes {}: to undo the activation, run `policy activate {}`",
+            names.join(", "),
+            active.summary.hash
+        );
+        screen.with_notes_to_stderr().note("warning", &warning);
     }
 }
 

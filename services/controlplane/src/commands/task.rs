@@ -243,21 +243,27 @@ async fn close(session: &Session, task: TaskId) -> Result<(), Failure> {
             "closed"
         },
     );
-    for id in output.cancelled.iter().flatten() {
+    let cancelled = output.cancelled.as_deref().unwrap_or_default();
+    for id in cancelled {
         screen.line(&screen.waiting(&format!(
             "cancelled execution {id}: the call was allowed, but its agent had not run it"
         )));
     }
-    let unfinished = json!({ "taskId": task, "statuses": Status::CANCELLABLE, "limit": 1, "atLeast": output.position });
+    let unfinished = json!({ "taskId": task, "statuses": Status::CANCELLABLE, "limit": 100, "atLeast": output.position });
     if !screen.is_json()
         && let Ok(page) = api
             .call::<execution::ListOutput>(OperationName::ExecutionList, &unfinished)
             .await
-        && page.total > 0
+        && let remaining @ 1.. = page.total.saturating_sub(
+            page.items
+                .iter()
+                .filter(|it| cancelled.contains(&it.execution_id))
+                .count() as u64,
+        )
     {
         screen.line(&screen.waiting(&format!(
             "the task still has {}: to cancel, run `{} execution cancel --task {task}`",
-            count(page.total, "unfinished execution"),
+            count(remaining, "unfinished execution"),
             session.command_prefix
         )));
     }

@@ -85,7 +85,7 @@ pub fn render_context(screen: Screen, item: &ApprovalSummary, now: Timestamp) ->
     let Some(alike) = &item.alike else {
         return lines;
     };
-    lines.push(screen.labeled("duplicates", "same action, same inputs:"));
+    lines.push(screen.labeled("duplicates", "same action, same inputs or payment:"));
     lines.extend(alike.iter().map(|step| {
         let ago = format_age(step.since, now);
         let status_text = match step.status {

@@ -1,5 +1,8 @@
 //! Calls that run in their caller, together with approvals, corrections, tasks, holds and concurrency limits.
 
+#[path = "caller_steps/overlapping.rs"]
+mod overlapping;
+
 use std::sync::atomic::{AtomicU32, Ordering};
 
 use client::secrets::random_secret;
@@ -92,6 +95,10 @@ async fn desk() -> World {
 #[tokio::test]
 async fn an_approval_allows_one_call_with_the_corrected_inputs_and_holds_still_apply() {
     let world = desk().await;
+    assert!(
+        !world.type_in(&["doctor"]).out.contains("`desk`"),
+        "an in-process skill has no worker"
+    );
     let call = || request("send", &json!({ "to": "eve@example.com", "$from": "data" }));
     let id = decided(authorize(&world, &call()), "pending");
     assert_eq!(decided(authorize(&world, &call()), "pending"), id);

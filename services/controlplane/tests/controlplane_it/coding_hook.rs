@@ -105,6 +105,10 @@ async fn the_shipped_policy_sorts_common_calls() {
     for ((tool, input), expected) in [
         (shell("git status && grep -n main src/a.rs | wc -l"), "ran"),
         (shell("git diff HEAD~1"), "ran"),
+        (shell("git diff main..HEAD vite.config.js"), "ran"),
+        (shell("rg token .config"), "not run yet"),
+        (shell("ls ./.."), "not run yet"),
+        (shell("ls '..'"), "not run yet"),
         (shell("sed -n '1,200p' a.rs | sed -n 5,9p"), "ran"),
         (shell("sed -n '1,2p ;w b' a.rs"), "not run yet"),
         (shell("sed -n 1,2p -i a.rs"), "not run yet"),
@@ -262,4 +266,20 @@ async fn the_project_is_the_directory_of_the_first_prompt_even_during_an_outage(
         "session_id": "2", "cwd": "/", "tool_use_id": "1", "tool_name": "Bash", "tool_input": { "command": "ls" },
     });
     assert_contains(&agent.send("PreToolUse", call).1, "outside the directory");
+}
+
+#[tokio::test]
+async fn calls_are_blocked_while_the_active_bundle_lacks_the_coding_policy() {
+    let agent = Agent::start("Fix the bug").await;
+    let older = agent.world.write_default_bundle();
+    agent
+        .world
+        .type_in(&["policy", "activate", older.to_str().unwrap()])
+        .exits(0)
+        .stderr_has("removes `coding.cedar`");
+    let input = json!({ "file_path": agent.project.join(".env") });
+    let event = json!({ "tool_name": "Read", "tool_input": input, "tool_use_id": "1" });
+    assert_eq!(agent.send("PreToolUse", event).0, 2);
+    assert_eq!(agent.world.ask(&["hook", "install"])["policyAdded"], true);
+    assert_contains(&agent.call("Read", &input), "credentials");
 }

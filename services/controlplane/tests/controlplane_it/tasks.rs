@@ -114,7 +114,11 @@ impl<'a> Task<'a> {
             let needs = Vec::from_iter(index.checked_sub(1).map(|it| format!("mail{it}")));
             json!({ "id": format!("mail{index}"), "uses": "office/send", "with": inputs, "needs": needs })
         });
-        let draft = json!({ "steps": steps.collect::<Vec<_>>() }).to_string();
+        self.submit_draft(&json!({ "steps": steps.collect::<Vec<_>>() }), options)
+    }
+
+    fn submit_draft(&self, draft: &Value, options: &[&str]) -> String {
+        let draft = draft.to_string();
         let words = [
             &["--json", "intent", "submit", "Send it", "--draft", &draft],
             options,
@@ -263,7 +267,7 @@ async fn only_the_host_adds_a_later_request_and_the_task_keeps_what_it_read() {
     task.read("", "carol@example.com").await;
     task.send("carol@example.com", "report")
         .await
-        .asked("the task could have written it there");
+        .asked("could have written it there");
     world.type_in(&["task", "show", &task.id]).stdout_has_all(&[
         REQUEST,
         later,

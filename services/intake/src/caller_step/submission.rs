@@ -52,6 +52,15 @@ impl CallRequest {
                 "this skill does not run in its caller: use `intent.submit`, or another skill key";
             return invalid("/skillKey", message.to_owned());
         }
+        let policy = catalogue.active_policy(&call.principal.workspace);
+        if let Some(file) = &input.policy_file
+            && !policy.is_some_and(|it| it.bundle.policies.contains_key(file))
+        {
+            let message = format!(
+                "the active policy bundle has no file `{file:.100}`: an administrator must add it"
+            );
+            return invalid("/policyFile", message);
+        }
         let action = skill.and_then(|it| it.metadata.actions.get(&input.action));
         let is_repeatable =
             input.repeat == Some(true) || action.is_some_and(|it| it.effect == Effect::Read);

@@ -7,7 +7,11 @@ use domain::{execution::Execution, record};
 use serde_json::Map;
 
 use super::{ScopedIdempotencyKey, Submitted};
-use crate::{call::Call, history::History, outcome::parse_wait};
+use crate::{
+    call::Call,
+    history::History,
+    outcome::{Reader, parse_wait},
+};
 
 /// The wait after which the caller's credential is checked again.
 const RECHECK_AFTER: Duration = Duration::from_millis(100);
@@ -33,6 +37,7 @@ pub(crate) async fn submit_and_wait(
     if let Ok(_permit) = call.intake.result_waits.try_acquire() {
         let limits = (&call.intake.waits, call.received + wait);
         call.watch(
+            &mut Reader::default(),
             history,
             &call.execution(output.execution_id),
             limits,

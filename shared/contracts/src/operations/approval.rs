@@ -72,7 +72,7 @@ message! {
         /// values.
         inputs_are_cut: bool,
         /// Possible duplicates: up to ten other steps in the workspace from the last seven days with the same
-        /// action and inputs, newest first.
+        /// action and inputs, newest first. In opened tasks, payments need only the same amount and targets.
         alike: Vec<AlikeStep>,
         /// The time the requester disconnected, if it has not reconnected. The requester might no longer be waiting
         /// for the result.

@@ -51,6 +51,9 @@ message! {
         /// The caller's tools. Recorded for an administrator if the action is not installed, or if the installed
         /// action has another schema that rejects the inputs.
         proposal: Proposal,
+        /// A file that the active policy bundle must contain, such as `coding.cedar`. If it is missing, the request
+        /// is rejected. Use it for tools that the general policies do not restrict enough.
+        policy_file: String,
     }
 
     output AuthorizeOutput {

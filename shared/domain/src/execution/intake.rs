@@ -40,7 +40,8 @@ use self::rejection::check_open;
 pub(crate) use self::submission::derive_uuid;
 pub use self::{
     caller::{
-        JOIN_WINDOW_MS, check_requester, is_joinable, repeated_call, repetition_id, report_caller,
+        JOIN_WINDOW_MS, check_requester, is_joinable, overlapped_call, repeated_call,
+        repetition_id, report_caller,
     },
     calls::{CLAIM_MS, CallProgress, call_progress, caller_step, claim},
     control::{

@@ -76,6 +76,8 @@ pub struct Step {
     pub unknown_effects: u32,
     /// The value of `attempts` when an operator first requested a repetition despite an unknown outcome.
     pub repeated_after: Option<u32>,
+    /// Whether an operator retried the step while its outcome was unknown, even if its action is idempotent.
+    pub was_retried_unresolved: bool,
     /// The time at which the step last completed.
     pub completed_at: Option<Timestamp>,
     /// Whether an approver rejected this compensation step.
@@ -357,6 +359,7 @@ impl Step {
             earlier_outputs: None,
             unknown_effects: 0,
             repeated_after: None,
+            was_retried_unresolved: false,
             completed_at: None,
             is_rejected: false,
             generation: 0,

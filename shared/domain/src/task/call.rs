@@ -66,7 +66,7 @@ pub struct Call {
     pub labels: BTreeSet<DataLabel>,
     /// `None` if the action does not mark its sensitive inputs.
     pub sensitive: Option<Vec<SensitiveValue>>,
-    /// The digest of each top-level input.
+    /// The digest of each top-level input, or of its default if it is omitted.
     pub fields: BTreeMap<String, Digest>,
     pub trusted_outputs: FieldKinds,
     /// See [`values::supplied`].
@@ -191,10 +191,10 @@ impl Task {
                 .unwrap_or_else(|| identical::inspect(step, &Execution::NeverReceived))
         };
         let identical: Vec<_> = self.steps_to_inspect(call).map(state_of).collect();
-        let obstacle = self.identities.obstacle(call, &identical).or_else(|| {
-            self.unresolved_payment(call)
-                .filter(|_| self.earlier_record(call).is_none())
-        });
+        let obstacle = self
+            .identities
+            .obstacle(call, &identical)
+            .or_else(|| self.unresolved_payment(call));
         let repeats = self.earlier_payment(call).or(obstacle).or(call.repeats);
         let may_cover = !has_ended && repeats.is_none() && !self.identities.is_full();
         let standing = self.standing_approval(call, now);
@@ -218,6 +218,10 @@ impl Task {
                 .map(|it| it.expires_at),
             has_ended,
             repeats,
+            identity: call
+                .identity
+                .clone()
+                .filter(|_| call.key.is_some() && !call.is_read),
             identical,
             standing_end: self
                 .standing_end(call, now)

@@ -131,7 +131,8 @@ impl IdentityIndex {
 pub fn known_repetition(known: &ExecutionState, id: &StepId) -> Option<RepeatedCall> {
     let own = known.effective(id).and_then(|step| {
         let state = step.state?;
-        if state.generation > 0 || state.unknown_effects > 0 {
+        // Even an idempotent write can undo a later call of the task.
+        if state.generation > 0 || state.unknown_effects > 0 || state.was_retried_unresolved {
             return Some(RepeatedCall::new(known.id, RepeatedOutcome::Retried));
         }
         let facts = step.facts().or_else(|| step.planned_facts());

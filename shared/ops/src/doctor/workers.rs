@@ -32,7 +32,10 @@ pub async fn check(setup: &Setup) -> Vec<Finding> {
         else {
             return Vec::new();
         };
-        let actions = page.items.into_iter();
+        let actions = page
+            .items
+            .into_iter()
+            .filter(|it| it.runs_in_caller != Some(true));
         skills.extend(actions.map(|it| (it.skill_key.to_string(), it.is_served)));
         match page.next_cursor {
             Some(next) => input.cursor = Some(next),

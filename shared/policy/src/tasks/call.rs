@@ -64,6 +64,7 @@ impl Scope<'_> {
         }
         let sensitive = marks(&versions, &settings.sensitive_inputs, step)
             .map(|it| sensitive_values(it, inputs));
+        let schema = versions.first().map_or(&Value::Null, |it| &it.input);
         Call {
             task_id: self.task_id,
             implicit_lifetime_ms: settings.implicit_lifetime_ms(),
@@ -93,13 +94,17 @@ impl Scope<'_> {
                 identity::of(
                     step,
                     inputs,
-                    versions.first().map_or(&Value::Null, |it| &it.input),
+                    schema,
                     sensitive.as_deref().unwrap_or_default(),
                 )
             }),
             sensitive,
             fields: match inputs.as_object() {
-                Some(fields) => values::field_digests(fields.iter()),
+                Some(fields) => values::field_digests(
+                    defaults(schema)
+                        .filter(|(name, _)| !fields.contains_key(*name))
+                        .chain(fields),
+                ),
                 None => values::field_digests([(&String::new(), inputs)].into_iter()),
             },
             supplied: if trusted_outputs.is_empty() {
@@ -128,6 +133,15 @@ impl Scope<'_> {
             .chain(current)
             .collect()
     }
+}
+
+/// Returns the default values of an input schema's top-level fields.
+fn defaults(schema: &Value) -> impl Iterator<Item = (&String, &Value)> {
+    let fields = schema.get("properties").and_then(Value::as_object);
+    fields
+        .into_iter()
+        .flatten()
+        .filter_map(|(name, field)| Some((name, field.get("default")?)))
 }
 
 /// Returns a bundle's entries for the step's skill and for its action.

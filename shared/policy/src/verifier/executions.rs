@@ -220,7 +220,7 @@ impl EvaluationContext<'_> {
     }
 
     /// Adds to each step of a plan the task facts that it would have if it started next. A preview also counts the uses
-    /// of the steps that are certain to start earlier.
+    /// of the steps that are certain to start earlier, and of a full rollback.
     fn add_task_facts(
         &self,
         engine: &Engine,
@@ -232,7 +232,7 @@ impl EvaluationContext<'_> {
             return;
         };
         let certain = if facts.mode == Mode::Observe {
-            forecast::predictable_steps(plan, true)
+            forecast::steps_with_rollback(plan)
         } else {
             Vec::new()
         };

@@ -117,7 +117,7 @@ pub(super) fn accumulate(
 
 /// Returns the steps that can start without waiting for a condition, timer or signal, in a valid start order. Steps
 /// that depend on other steps are included only if `includes_later` is set.
-pub(super) fn predictable_steps(plan: &Plan, includes_later: bool) -> Vec<&PlanStep> {
+fn predictable_steps(plan: &Plan, includes_later: bool) -> Vec<&PlanStep> {
     let is_unconditional =
         |step: &&PlanStep| step.when.is_none() && step.undoes.is_none() && !is_wait_only(step);
     let mut waiting: Vec<&PlanStep> = plan.steps.iter().filter(is_unconditional).collect();
@@ -135,4 +135,19 @@ pub(super) fn predictable_steps(plan: &Plan, includes_later: bool) -> Vec<&PlanS
             return ordered;
         }
     }
+}
+
+/// Returns all predictable steps, followed by their compensations in the order of a rollback.
+pub(super) fn steps_with_rollback(plan: &Plan) -> Vec<&PlanStep> {
+    let steps = predictable_steps(plan, true);
+    let compensations: BTreeMap<_, _> = plan
+        .steps
+        .iter()
+        .filter_map(|it| Some((it.undoes.as_ref()?, it)))
+        .collect();
+    let rollback = steps
+        .iter()
+        .rev()
+        .filter_map(|it| compensations.get(&it.id));
+    steps.iter().chain(rollback).copied().collect()
 }

@@ -369,7 +369,7 @@ class ApprovalSummary(TypedDict):
     # The principal that submitted the request on behalf of `actorId`, if any. It cannot vote either.
     actorVia: NotRequired[str]
     # Possible duplicates: up to ten other steps in the workspace from the last seven days with the same action and
-    # inputs, newest first.
+    # inputs, newest first. In opened tasks, payments need only the same amount and targets.
     alike: NotRequired[list[AlikeStep]]
     # The amount of money that the step moves.
     amount: NotRequired[Amount]
@@ -451,6 +451,9 @@ class CallAuthorizeInput(TypedDict):
     # The execution of an earlier `pending` response, to continue waiting for it.
     executionId: NotRequired[str]
     inputs: dict[str, Any]
+    # A file that the active policy bundle must contain, such as `coding.cedar`. If it is missing, the request is
+    # rejected. Use it for tools that the general policies do not restrict enough.
+    policyFile: NotRequired[str]
     # The caller's tools. Recorded for an administrator if the action is not installed, or if the installed action has
     # another schema that rejects the inputs.
     proposal: NotRequired[Proposal]

@@ -25,7 +25,7 @@ use super::{
     Options, Program,
     event::{Event, Kind},
     session::{Message, RunningCall, SessionFiles, SessionTask},
-    setup::SKILL,
+    setup::{POLICY, SKILL},
     tools,
 };
 
@@ -244,6 +244,8 @@ impl<'a> Gate<'a> {
             // Agents repeat commands all the time, and do not report the calls that their user declines.
             repeat: Some(true),
             proposal: None,
+            // Without this file, the default policy would allow every read.
+            policy_file: Some(POLICY.0.to_owned()),
         };
         let (api, until) = (
             self.api(task)?,

@@ -21,7 +21,7 @@ pub const SKILL: &str = "coding";
 const VERSION: &str = "1.0.0";
 const ACTIONS: &str = include_str!("preset/actions.json");
 const SETTINGS: &str = include_str!("preset/bundle.json");
-const POLICY: (&str, &str) = ("coding.cedar", include_str!("preset/coding.cedar"));
+pub const POLICY: (&str, &str) = ("coding.cedar", include_str!("preset/coding.cedar"));
 
 /// How much later than the hook's own deadline the agent times out, in seconds.
 const TIMEOUT_MARGIN_S: u64 = 15;

@@ -201,3 +201,63 @@ async fn a_plan_is_rolled_back_automatically_each_time_it_is_cancelled() {
     assert_eq!(recipients(&office), [ADA; 4]);
     world.replays_without_differences();
 }
+
+#[tokio::test]
+async fn a_retry_after_an_unknown_outcome_is_not_covered_even_if_the_action_is_idempotent() {
+    let mut office = office().await;
+    office.edit("send", "remembersKeys", true);
+    office.edit("send", "retry", json!({ "maxAttempts": 1 }));
+    office.upgrade();
+    office.restart_bridge().await;
+    let (world, task) = (&office.world, Task::open(&office, DECLARED).await);
+    let old = task.submit(
+        &[json!({ "to": ADA, "body": "old", "reply": "crash" })],
+        &[],
+    );
+    world.wait_until(&old, "execution.failed").await;
+    task.send(ADA, "new").await.ran();
+    world.ask(&["execution", "retry", &old]);
+    world.wait_until(&old, "execution.step.blocked").await;
+    world
+        .type_in(&["execution", "explain", &old])
+        .stdout_has("before an operator repeated it");
+    assert_eq!(recipients(&office).len(), 2);
+    world.replays_without_differences();
+}
+
+#[tokio::test]
+async fn a_preview_counts_the_uses_of_compensations() {
+    let office = office().await;
+    let plan = json!({ "steps": [
+        { "id": "invite", "uses": "office/send", "with": mail("come"), "compensate": { "uses": "office/send", "with": mail("stay") } },
+    ] });
+    for (declared, verdict) in [("office/send=1", "assist"), ("office/send=2", "autonomous")] {
+        let task = Task::open(&office, &["--step", declared]).await;
+        let id = task.submit_draft(&plan, &["--mode", "observe"]);
+        office.world.wait_until(&id, "plan.verified").await;
+        let steps = office.world.ask(&["execution", "get", &id])["execution"]["steps"].take();
+        assert_eq!(
+            [&steps[0]["verdict"], &steps[1]["verdict"]],
+            ["autonomous", verdict]
+        );
+    }
+    office.world.replays_without_differences();
+}
+
+#[tokio::test]
+async fn a_standing_approval_treats_an_omitted_input_as_its_default() {
+    let office = office().await;
+    let (world, task) = (&office.world, Task::open(&office, &[]).await);
+    let id = task.send(ADA, "a").await.asked("");
+    world.ask(&["execution", "approve", &id, "--vary", "body", "--yes"]);
+    world.wait_until(&id, "execution.completed").await;
+    let send = |dry_run| {
+        task.call(
+            "office__send",
+            json!({ "to": ADA, "body": "b", "dryRun": dry_run }),
+        )
+    };
+    send(false).await.ran();
+    send(true).await.asked("");
+    world.replays_without_differences();
+}

@@ -68,7 +68,7 @@ async fn a_standing_approval_covers_its_values_and_uses_in_its_task() {
         .stdout_has(&citation);
     world
         .type_in(&["report", "approvals"])
-        .stdout_has("up to 2 later calls in the task within 1440 minutes");
+        .stdout_has("up to 2 later calls in the task within 1 day");
     task.send(TO, "three").await.ran();
     task.send(TO, "four").await.asked("has no uses left");
     world

@@ -26,12 +26,17 @@ const DUPLICATE_WINDOW_MS: i64 = 7 * 24 * 60 * 60 * 1000;
 /// The maximum number of possible duplicates listed.
 const DUPLICATES_MAX: i64 = 10;
 
-const SELECT_DUPLICATES: &str = "SELECT other.execution, other.step, other.status, other.since FROM effects AS this \
-    CROSS JOIN effects AS other INDEXED BY effects_alike \
-    ON other.workspace = this.workspace AND other.alike = this.alike \
-    WHERE this.workspace = ? AND this.execution = ? AND this.step = ? AND other.since > ? \
-    AND (other.execution <> this.execution OR other.step <> this.step) \
-    ORDER BY other.since DESC LIMIT ?";
+const SELECT_DUPLICATES: &str = "SELECT execution, step, status, since FROM (\
+      SELECT * FROM effects INDEXED BY effects_alike \
+      WHERE workspace = ?1 AND since > ?4 AND (execution <> ?2 OR step <> ?3) \
+      AND alike = (SELECT alike FROM effects WHERE workspace = ?1 AND execution = ?2 AND step = ?3) \
+      ORDER BY since DESC LIMIT ?5) \
+    UNION SELECT execution, step, status, since FROM (\
+      SELECT * FROM effects INDEXED BY effects_identical \
+      WHERE workspace = ?1 AND since > ?4 AND (execution <> ?2 OR step <> ?3) \
+      AND identity = (SELECT identity FROM effects WHERE workspace = ?1 AND execution = ?2 AND step = ?3) \
+      ORDER BY since DESC LIMIT ?5) \
+    ORDER BY since DESC, execution DESC, step DESC LIMIT ?5";
 
 /// A filter for the pending approvals of a workspace.
 #[derive(Debug, Clone)]

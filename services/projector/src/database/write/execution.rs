@@ -24,10 +24,10 @@ static INSERT_SKILLS: LazyLock<ChunkedStatement> = LazyLock::new(|| {
 
 static UPSERT_EFFECTS: LazyLock<ChunkedStatement> = LazyLock::new(|| {
     ChunkedStatement::new(
-        "INSERT OR FAIL INTO effects (workspace, execution, step, alike, status, since)",
-        6,
+        "INSERT OR FAIL INTO effects (workspace, execution, step, alike, identity, status, since)",
+        7,
         "ON CONFLICT (workspace, execution, step) DO UPDATE SET alike = excluded.alike, \
-         status = excluded.status, since = excluded.since",
+         identity = excluded.identity, status = excluded.status, since = excluded.since",
     )
 });
 
@@ -45,6 +45,7 @@ impl Write<'_> {
                     .bind(aggregate.id())
                     .bind(step.as_str())
                     .bind(state.fingerprint.bytes().to_vec())
+                    .bind(state.identity.map(|it| it.bytes().to_vec()))
                     .bind(state.status.as_str())
                     .bind(state.since.as_millis());
             }

@@ -385,6 +385,7 @@ fn reset_for_retry(step: &Step, is_repeated: bool, keeps_reports: bool) -> Step 
         offer: None,
         was_reported: false,
         is_rejected: false,
+        was_retried_unresolved: step.was_retried_unresolved || !step.unknown_outcomes.is_empty(),
         // Since the verdict, the task may have made the same payment or lost the approval that covered the step.
         needs_verdict: step.needs_verdict
             || step.evaluation.as_ref().is_some_and(|it| {

@@ -9,7 +9,7 @@ use contracts::{
     events::{
         RULES_VERSION,
         executor::FailureCode,
-        intake::{CallerReported, CallerState},
+        intake::{CallerReported, CallerState, ReportedOutcome},
     },
     facts::{Actor, StepFacts},
     ids::{ExecutionId, PrincipalId, WorkspaceId},
@@ -153,4 +153,15 @@ pub fn report_caller(
         rules: RULES_VERSION,
     };
     Ok(is_change.then(|| event.into()).into_iter().collect())
+}
+
+/// Returns what an in-process call repeats if it had to wait for this identical one, unless that had no effect.
+pub fn overlapped_call(known: &ExecutionState) -> Option<RepeatedCall> {
+    let (_, step) = super::caller_step(known)?;
+    let has_succeeded = step
+        .report
+        .as_ref()
+        .is_some_and(|it| it.outcome == ReportedOutcome::Completed);
+    (has_succeeded || step.output().is_some())
+        .then(|| RepeatedCall::new(known.id, RepeatedOutcome::Pending))
 }

@@ -63,14 +63,20 @@ unless {
   (context.inputs.coding_command.text like "* /*" ||
    context.inputs.coding_command.text like "*'/*" ||
    context.inputs.coding_command.text like "*=/*" ||
-   context.inputs.coding_command.text like "*..*" ||
+   context.inputs.coding_command.text like "* ..*" ||
+   context.inputs.coding_command.text like "*'..*" ||
+   context.inputs.coding_command.text like "*=..*" ||
+   context.inputs.coding_command.text like "*/..*" ||
+   context.inputs.coding_command.text like "*../*" ||
    context.inputs.coding_command.text like "* ~*" ||
    context.inputs.coding_command.text like "*'~*" ||
    context.inputs.coding_command.text like "*=~*" ||
    context.inputs.coding_command.text like "*\**" ||
    context.inputs.coding_command.text like "*?*" ||
    context.inputs.coding_command.text like "*[*" ||
-   context.inputs.coding_command.text like "*.config*" ||
+   context.inputs.coding_command.text like "* .config*" ||
+   context.inputs.coding_command.text like "*/.config*" ||
+   context.inputs.coding_command.text like "*.config/*" ||
    context.inputs.coding_command.text like "*--ou*" ||
    context.inputs.coding_command.text like "*--ext*" ||
    context.inputs.coding_command.text like "*--files0*")

@@ -1,0 +1,130 @@
+//! In-process calls of one task that wait at the same time.
+
+use serde_json::{Value, json};
+
+use super::{decided, desk, request};
+use crate::{
+    agent::eventually,
+    cli::assert_contains,
+    users::{as_user, token_of},
+    world::World,
+};
+
+struct Caller {
+    world: World,
+    task: Value,
+}
+
+impl Caller {
+    async fn in_task(steps: &str) -> Self {
+        let world = desk().await;
+        let task = world.ask(&[
+            "task",
+            "open",
+            "Refund DE89370400 and tell ada@example.com",
+            "--agent",
+            "desktop-agent",
+            "--step",
+            steps,
+        ]);
+        Self { world, task }
+    }
+
+    fn ask(&self, operation: &str, input: &Value) -> Value {
+        as_user(
+            &self.world,
+            "desktop-agent",
+            &token_of(&self.task),
+            &["--json", "ask", operation, &input.to_string()],
+        )
+        .json()
+    }
+
+    #[track_caller]
+    fn authorize(&self, call: &Value, decision: &str) -> String {
+        decided(self.ask("call.authorize", call), decision)
+    }
+
+    fn report(&self, id: &str, call: &Value, outcome: &str, may_have_been_done: bool) {
+        self.ask("call.report", &json!({ "executionId": id, "token": call["token"], "outcome": outcome, "mayHaveBeenDone": may_have_been_done }));
+    }
+}
+
+fn pay(cents: u32, reason: &str) -> Value {
+    request(
+        "pay",
+        &json!({ "to": "DE89370400", "cents": cents, "currency": "EUR", "reason": reason }),
+    )
+}
+
+#[tokio::test]
+async fn an_allowed_payment_is_no_longer_covered_once_another_has_an_unknown_outcome() {
+    let caller = Caller::in_task("desk/pay=5").await;
+    let (world, first) = (&caller.world, pay(20, ""));
+    let unknown = caller.authorize(&first, "allowed");
+    let hold = || world.ask(&["hold", "place", "--skill", "desk", "--reason", "a check"]);
+    hold();
+    let second = caller.authorize(&pay(21, ""), "pending");
+    world.ask(&["hold", "lift", "--skill", "desk"]);
+    world.wait_until(&second, "execution.step.offered").await;
+    caller.report(&unknown, &first, "failed", true);
+    hold();
+    caller.authorize(&pay(21, ""), "pending");
+    world.ask(&["hold", "lift", "--skill", "desk"]);
+    world.wait_until(&second, "execution.step.blocked").await;
+    world.replays_without_differences();
+}
+
+#[tokio::test]
+async fn an_approval_request_lists_a_reworded_payment_that_was_made_after_it() {
+    let caller = Caller::in_task("desk/send").await;
+    let world = &caller.world;
+    let [earlier, later, _other] =
+        [pay(650, "a"), pay(650, "b"), pay(651, "a")].map(|it| caller.authorize(&it, "pending"));
+    world.wait_until(&later, "execution.step.blocked").await;
+    world.ask(&["execution", "approve", &later, "--yes"]);
+    let call = super::waiting(pay(650, "b"));
+    caller.report(
+        &caller.authorize(&call, "allowed"),
+        &call,
+        "completed",
+        true,
+    );
+    let filter = json!({ "executionId": earlier }).to_string();
+    let alike = eventually(|| {
+        let alike =
+            world.ask(&["--as", "approver", "ask", "approval.list", &filter])["items"][0]["alike"]
+                .clone();
+        (alike[0]["status"] == "completed").then_some(alike)
+    })
+    .await;
+    assert_eq!(
+        (&alike[0]["executionId"], &alike[1]),
+        (&json!(later), &Value::Null)
+    );
+
+    world.ask(&["execution", "approve", &earlier, "--yes"]);
+    world.wait_until(&earlier, "execution.step.offered").await;
+    world
+        .type_in(&["task", "close", caller.task["taskId"].as_str().unwrap()])
+        .stdout_has("still has 1 unfinished");
+    world.replays_without_differences();
+}
+
+#[tokio::test]
+async fn a_call_that_waited_for_an_identical_one_is_covered_only_if_that_had_no_effect() {
+    let caller = Caller::in_task("desk/send=5").await;
+    let repeat_after = |outcome| {
+        let mail = || request("send", &json!({ "to": "ada@example.com", "body": outcome }));
+        let (first, mut second) = (mail(), mail());
+        let id = caller.authorize(&first, "allowed");
+        second["executionId"] = json!(caller.authorize(&second, "pending"));
+        caller.report(&id, &first, outcome, false);
+        caller.ask("call.authorize", &second)
+    };
+    decided(repeat_after("failed"), "allowed");
+    let repeated = repeat_after("completed");
+    assert_contains(repeated["reason"].as_str().unwrap(), "had not finished");
+    decided(repeated, "pending");
+    caller.world.replays_without_differences();
+}
