@@ -32,6 +32,7 @@ mod fetch;
 mod follow;
 mod group;
 mod group_client;
+mod head;
 mod headers;
 mod health;
 mod inbox;

@@ -140,7 +140,7 @@ impl JetStreamJournal {
     ) -> Result<Page, LoadError> {
         let stream = self.count.stream_of(aggregate);
         // The leader's last event is read first. For a reader that is up to date, it is the only request.
-        let head = self.leader_head(aggregate, stream).await?;
+        let head = self.leader_head_after(aggregate, stream, after).await?;
         let Range {
             start: next_version,
             end,
@@ -411,17 +411,6 @@ impl JetStreamJournal {
         }
         stored.insert(sequence, head);
         Ok(false)
-    }
-
-    async fn leader_head(
-        &self,
-        aggregate: &AggregateId,
-        stream: StreamId,
-    ) -> Result<Option<(u64, Raw)>, Unavailable> {
-        let (name, filter) = (stream.name(), aggregate.filter());
-        with_retries(READ_TIMEOUT, || self.last_message(&name, &filter))
-            .await
-            .map_err(|error| Unavailable::new(format!("read the head of `{aggregate}`"), error))
     }
 
     pub(super) async fn load_head(

@@ -7,7 +7,7 @@ use contracts::{
     canonical::Digest,
     envelope::{Envelope, Headers},
     event::EventName,
-    ids::EventId,
+    ids::{EventId, TaskId},
     record::Head,
     subject::AggregateId,
 };
@@ -23,7 +23,9 @@ use tokio::time::Instant;
 use uuid::Uuid;
 
 use crate::{
-    samples::{KINDS, append_each, caused, execution, history, sealed, sized_history, workspace},
+    samples::{
+        KINDS, append_each, caused, chain, execution, history, sealed, sized_history, workspace,
+    },
     stored::{corruption, load, load_pages, positions_of},
     world::World,
 };
@@ -403,4 +405,24 @@ pub async fn store_raw(world: &World, aggregate: &AggregateId, raw: Raw) {
         .await
         .unwrap();
     assert!(!String::from_utf8_lossy(&stored.payload).contains("error"));
+}
+
+pub async fn a_reader_of_a_long_task_gets_every_event_that_it_lacks(world: &World) {
+    let journal = world.journal().await;
+    let task = AggregateId::task(workspace("acme"), TaskId::of(Uuid::new_v4()));
+    let events = std::iter::repeat_n((EventName::TaskValuesAttempted, String::new()), 520);
+    append_each(&*journal, &chain(&task, events)).await;
+    let all = load(&*journal, &task).await;
+    for known in 510..=520 {
+        let page = journal
+            .page(&task, Some(&all[known - 1].1.head()))
+            .await
+            .unwrap();
+        assert_eq!((&page.events[..], page.is_last), (&all[known..], true));
+    }
+    let ahead = Head {
+        version: 521,
+        ..all[519].1.head()
+    };
+    assert!(journal.page(&task, Some(&ahead)).await.is_err());
 }

@@ -118,6 +118,7 @@ conform! {
         only_the_first_event_is_sent_after_the_deadline
         an_aggregate_of_2000_events_loads
         history_pages_are_limited_in_events_and_bytes
+        a_reader_of_a_long_task_gets_every_event_that_it_lacks
         many_large_histories_can_be_read_concurrently
         an_unknown_aggregate_has_an_empty_history
         a_confirmed_read_has_the_last_event

@@ -43,6 +43,7 @@ pub fn event(name: EventName, text: &str) -> Event {
     let mut value = json!({
         "executionId": id, "runId": format!("{id}:1"), "stepId": "one", "reason": text,
         "by": { "type": "user", "id": "ada", "grants": [] }, "rules": 1, "skillKey": "demo",
+        "taskId": id, "values": [],
     });
     for field in [
         "requestedAt",
@@ -51,6 +52,7 @@ pub fn event(name: EventName, text: &str) -> Event {
         "skippedAt",
         "compensatedAt",
         "disabledAt",
+        "recordedAt",
     ] {
         value[field] = Value::from(at.to_string());
     }
@@ -95,7 +97,7 @@ pub fn sized_history(aggregate: &AggregateId, sizes: &[usize]) -> Vec<Envelope> 
     chain(aggregate, sizes.iter().map(event))
 }
 
-fn chain(
+pub fn chain(
     aggregate: &AggregateId,
     events: impl Iterator<Item = (EventName, String)>,
 ) -> Vec<Envelope> {
