@@ -21,6 +21,7 @@ use client::{
     failure::Failure,
     secrets::random_secret,
 };
+use contracts::canonical::Digest;
 use edge::{
     http::{
         server::{self, ConnectionLimits},
@@ -43,6 +44,7 @@ use tokio_util::sync::CancellationToken;
 use crate::{
     call::{WAIT_S_DEFAULT, WAIT_S_MAX},
     handler::{AgentServer, HttpCaller, Transport},
+    identities::Identities,
     requests::{Requests, SessionKey},
 };
 
@@ -57,7 +59,7 @@ const SESSION_ID: &str = "mcp-session-id";
 /// The maximum request size. It leaves room for the largest step input.
 pub(super) const REQUEST_BYTES_MAX: usize = 16 * 1024 * 1024;
 
-/// The largest message that is inspected for `initialize` and `notifications/cancelled`.
+/// The largest message that is inspected for its method.
 const CONTROL_BYTES_MAX: usize = 16 * 1024;
 
 /// The shutdown grace period in which waiting calls report their execution IDs before all streams are closed.
@@ -73,6 +75,7 @@ pub struct McpEndpoint {
     identity_providers: Arc<[String]>,
     wait: Duration,
     requests: Arc<Requests>,
+    identities: Arc<Identities>,
 }
 
 impl McpEndpoint {
@@ -93,6 +96,7 @@ impl McpEndpoint {
             identity_providers: identity_providers.into(),
             wait: Duration::from_secs(WAIT_S_DEFAULT),
             requests: Arc::default(),
+            identities: Arc::default(),
         })
     }
 
@@ -181,8 +185,34 @@ async fn authenticate(
     if !scheme.eq_ignore_ascii_case("bearer") {
         return endpoint.challenge("send a token in `Authorization: Bearer …`");
     }
-    match endpoint.client.with_token(token.trim()).identify().await {
-        Ok(api) => handle_session(&endpoint, api, request, next).await,
+    let (client, token) = (
+        endpoint.client.with_token(token.trim()),
+        Digest::of(token.as_bytes()),
+    );
+    let check_token = || endpoint.identities.refresh(&client, token);
+    let handled = async {
+        let mut api = match endpoint.identities.get(&client, token) {
+            Some(known) => known,
+            None => check_token().await?,
+        };
+        let Some((request, control)) = inspect(request).await else {
+            return Ok((StatusCode::BAD_REQUEST, "the request body is incomplete").into_response());
+        };
+        // A tool call acts only through the API, so its first request can serve as the check.
+        let is_call = request.method() == Method::POST
+            && control.as_ref().is_some_and(|it| it.method == "tools/call");
+        if !is_call && !client.has_succeeded() {
+            api = check_token().await?;
+        }
+        let response = handle_session(&endpoint, api, (request, control), next).await;
+        // INVARIANT: a caller gets a result only if the API has accepted its token during this request.
+        if !client.has_succeeded() {
+            check_token().await?;
+        }
+        Ok(response)
+    };
+    match handled.await {
+        Ok(response) => response,
         Err(Failure::Rejected(rejection)) if rejection.status == 401 => {
             endpoint.challenge("the token is invalid or has expired, or its task has ended")
         }
@@ -206,11 +236,26 @@ struct ControlMessage {
     params: Value,
 }
 
+/// Parses a request's body if it is small. Returns `None` if the body is incomplete.
+async fn inspect(request: Request) -> Option<(Request, Option<ControlMessage>)> {
+    let length = request
+        .headers()
+        .get(CONTENT_LENGTH)
+        .and_then(|it| it.to_str().ok()?.parse::<usize>().ok());
+    if length.is_none_or(|it| it > CONTROL_BYTES_MAX) {
+        return Some((request, None));
+    }
+    let (parts, body) = request.into_parts();
+    let bytes = to_bytes(body, CONTROL_BYTES_MAX).await.ok()?;
+    let control = serde_json::from_slice(&bytes).ok();
+    Some((Request::from_parts(parts, Body::from(bytes)), control))
+}
+
 /// Issues session IDs, and handles cancellations and session termination.
 async fn handle_session(
     endpoint: &McpEndpoint,
     api: Api,
-    request: Request,
+    (request, control): (Request, Option<ControlMessage>),
     next: Next,
 ) -> Response {
     let wait = match Query::<Parameters>::try_from_uri(request.uri()) {
@@ -220,21 +265,12 @@ async fn handle_session(
             return (StatusCode::BAD_REQUEST, message).into_response();
         }
     };
-    let (mut parts, mut body) = request.into_parts();
+    let (mut parts, body) = request.into_parts();
     let header = |name: &str| parts.headers.get(name)?.to_str().ok();
     let session = header(SESSION_ID).map(|id| SessionKey::new(&api, id));
     if let (&Method::DELETE, Some(session)) = (&parts.method, &session) {
         endpoint.requests.close(&api, session).await;
         return StatusCode::NO_CONTENT.into_response();
-    }
-    let length = header(CONTENT_LENGTH.as_str()).and_then(|it| it.parse::<usize>().ok());
-    let mut control = None;
-    if length.is_some_and(|length| length <= CONTROL_BYTES_MAX) {
-        let Ok(bytes) = to_bytes(body, CONTROL_BYTES_MAX).await else {
-            return (StatusCode::BAD_REQUEST, "the request body is incomplete").into_response();
-        };
-        control = serde_json::from_slice::<ControlMessage>(&bytes).ok();
-        body = Body::from(bytes);
     }
     parts.extensions.insert(HttpCaller {
         api: api.clone(),

@@ -20,6 +20,7 @@ pub mod catalogue;
 mod declaration;
 pub mod handler;
 pub mod http;
+mod identities;
 pub mod numbers;
 mod plans;
 pub mod requests;

@@ -2,7 +2,13 @@
 
 mod nats;
 
-use std::time::Duration;
+use std::{
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::Duration,
+};
 
 use contracts::{
     canonical::decimal,
@@ -26,6 +32,8 @@ pub struct TokenClient {
     commands_url: String,
     queries_url: String,
     token: String,
+    /// Whether a request of this client, or of one of its clones, has succeeded.
+    has_succeeded: Arc<AtomicBool>,
 }
 
 /// The principal that a token belongs to, as reported by the control plane.
@@ -44,6 +52,7 @@ impl TokenClient {
             commands_url: commands,
             queries_url: queries,
             token: String::new(),
+            has_succeeded: Arc::default(),
         }
     }
 
@@ -52,6 +61,7 @@ impl TokenClient {
     pub fn with_token(&self, token: &str) -> Self {
         Self {
             token: token.to_owned(),
+            has_succeeded: Arc::default(),
             ..self.clone()
         }
     }
@@ -67,12 +77,22 @@ impl TokenClient {
     /// Looks up the token's principal and returns a client for it.
     pub async fn identify(self) -> Result<Api, Failure> {
         let me = self.current_principal().await?;
-        Ok(Api {
+        Ok(self.assume(me.id, me.workspace))
+    }
+
+    /// Returns a client for a token whose principal is already known. The API still checks the token.
+    pub fn assume(self, principal: PrincipalId, workspace: WorkspaceId) -> Api {
+        Api {
             client: self,
             nats: None,
-            principal: me.id,
-            workspace: me.workspace,
-        })
+            principal,
+            workspace,
+        }
+    }
+
+    /// Returns whether the API has accepted a request with this token since [`Self::with_token`].
+    pub fn has_succeeded(&self) -> bool {
+        self.has_succeeded.load(Ordering::Relaxed)
     }
 
     /// Sends a request to `url` with the token. An error status is returned as a rejection.
@@ -81,6 +101,7 @@ impl TokenClient {
         let response = response.map_err(|error| unreachable_error(url, error))?;
         let status = response.status();
         if status.is_success() {
+            self.has_succeeded.store(true, Ordering::Relaxed);
             return Ok(response);
         }
         let url = response.url().to_string();
@@ -148,6 +169,7 @@ impl Api {
             commands_url: context.url.trim_end_matches('/').to_owned(),
             queries_url: queries_url.trim_end_matches('/').to_owned(),
             token: token.to_owned(),
+            has_succeeded: Arc::default(),
         })
     }
 

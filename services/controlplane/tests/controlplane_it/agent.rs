@@ -253,6 +253,13 @@ impl Office {
 
 impl Agent {
     async fn send(&self, method: Method, message: &Value) -> reqwest::Response {
+        self.try_send(method, message)
+            .await
+            .error_for_status()
+            .unwrap()
+    }
+
+    pub async fn try_send(&self, method: Method, message: &Value) -> reqwest::Response {
         let mut request = self
             .http
             .request(method, &self.url)
@@ -261,8 +268,7 @@ impl Agent {
             request = request.header("mcp-session-id", session);
         }
         let request = request.header("accept", "application/json, text/event-stream");
-        let response = request.json(message).send().await.unwrap();
-        response.error_for_status().unwrap()
+        request.json(message).send().await.unwrap()
     }
 
     /// Returns the whole JSON-RPC response.

@@ -90,3 +90,23 @@ async fn a_held_call_loses_its_declared_step_when_its_task_ends() {
     world.wait_until(&id, "execution.step.blocked").await;
     assert!(recipients(&office).is_empty());
 }
+
+#[tokio::test]
+async fn the_first_mcp_request_after_a_task_has_ended_is_challenged() {
+    let office = office().await;
+    for (method, tool) in [
+        ("tools/call", "office__get"),
+        ("tools/call", "wait_for_result"),
+        ("ping", ""),
+    ] {
+        let task = Task::open(&office, &[]).await;
+        task.read("", "").await;
+        office.world.ask(&["task", "close", &task.id]);
+        let request =
+            json!({ "jsonrpc": "2.0", "id": 1, "method": method, "params": { "name": tool } });
+        let response = task.agent.try_send(reqwest::Method::POST, &request).await;
+        assert_eq!(response.status(), 401, "{request}");
+        assert!(response.headers().contains_key("www-authenticate"));
+    }
+    assert_eq!(office.calls().len(), 3);
+}
