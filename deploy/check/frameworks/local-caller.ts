@@ -15,13 +15,19 @@ async function send({ text }: Input): Promise<string> {
   return `sent ${text}`;
 }
 
+const payment = z.object({ text: z.string(), amount: z.number().transform((it) => it * 100) });
+const pay = { inputSchema: payment, execute: async (it: z.infer<typeof payment>) => `paid ${it.amount}.` };
+
 const tools = govern(
   new ControlPlane({ token: process.env.TASK_TOKEN ?? '' }),
   'outbox',
-  { save: { inputSchema, execute: save }, send: { inputSchema, execute: send } },
+  { save: { inputSchema, execute: save }, send: { inputSchema, execute: send }, pay },
   { hadNoEffect: (error) => error instanceof RangeError },
 );
 for (const [name, text = ''] of process.argv.slice(2).map((it) => it.split('='))) {
-  const call = (name === 'save' ? tools.save : tools.send).execute({ text });
+  const call =
+    name === 'pay'
+      ? tools.pay.execute(payment.parse({ text, amount: 12 }))
+      : (name === 'save' ? tools.save : tools.send).execute({ text });
   console.log(await call.then(JSON.stringify, (error: Error) => `raised ${error.message}`));
 }

@@ -50,7 +50,7 @@ def run(check: Check) -> None:
         if number == 0:
             proposal = re.search(r"skill import proposal ([\w-]+)", check.run(*caller, "save=early"))
             assert proposal
-            effects = ["--effect", "save=write", "--effect", "send=external"]
+            effects = ["--effect", "save=write", "--effect", "send=external", "--effect", "pay=external"]
             check.command("skill", "import", "proposal", proposal[1], *effects, "--install")
         fail_and_correct(check, caller, editor)
     check.run("controlplane", "replay", "--all")
@@ -86,10 +86,17 @@ def fail_and_correct(check: Check, caller: list[str], editor_token: str) -> None
     expect(is_right, f"{caller[-1]}: wrong results of failed calls", "\n".join(lines))
     approver, editor = Approver(check.root), Approver(check.root)
     editor.token = editor_token
-    for text, expected in (("right", "sent right"), ("bounced", "raised bounced")):
+    # The schema of `pay` multiplies the amount, and must not do so again after the approval.
+    corrections: list[tuple[str, str, dict[str, int], str]] = [
+        ("send", "right", {}, "sent right"),
+        ("send", "bounced", {}, "raised bounced"),
+        ("pay", "same", {"amount": 1200}, "paid 1200."),
+        ("pay", "less", {"amount": 900}, "would change `amount` to 90000"),
+    ]
+    for tool, text, others, expected in corrections:
         with ThreadPoolExecutor(1) as pool:
-            running = pool.submit(check.run, *caller, f"send=not {text}")
-            editor.correct(pending(approver, running, "text", f"not {text}"), {"text": text})
+            running = pool.submit(check.run, *caller, f"{tool}=not {text}")
+            editor.correct(pending(approver, running, "text", f"not {text}"), {"text": text, **others})
             approver.vote(pending(approver, running, "text", text))
         result = running.result()
         expect("changed the arguments" in result and expected in result, f"{caller[-1]}: wrong correction", result)

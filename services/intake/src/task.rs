@@ -190,8 +190,7 @@ async fn cancel_unclaimed_calls(call: &Call<'_>, id: TaskId) -> Result<Vec<Execu
         .await?;
     for execution in task.state().possibly_unfinished() {
         let history = commit_on_existing(call, execution, |state, now| {
-            let is_unclaimed =
-                intake::caller_step(state).is_some_and(|(_, step)| step.attempts == 0);
+            let is_unclaimed = intake::caller_step(state).is_some_and(|(_, step)| step.tries == 0);
             if !is_unclaimed || state.is_finished() || state.stop.is_some() {
                 return Ok(Vec::new());
             }

@@ -370,3 +370,18 @@ pub fn tokens(pointer: &str) -> impl Iterator<Item = String> {
 pub fn join(pointer: &str, token: &str) -> String {
     format!("{pointer}/{}", token.replace('~', "~0").replace('/', "~1"))
 }
+
+/// Returns the default value of each top-level field that `inputs` omits.
+pub fn omitted_defaults<'a>(
+    schema: &'a Value,
+    inputs: &'a Value,
+) -> impl Iterator<Item = (&'a String, &'a Value)> {
+    let fields = schema
+        .get("properties")
+        .and_then(Value::as_object)
+        .into_iter()
+        .flatten();
+    fields
+        .filter(|(name, _)| inputs.get(name).is_none())
+        .filter_map(|(name, field)| Some((name, field.get("default")?)))
+}

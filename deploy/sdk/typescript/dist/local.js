@@ -20,7 +20,7 @@ export function govern(plane, skillKey, tools, { waitMs = 120_000, throws = fals
         const run = tool.execute.bind(tool);
         const execute = async (input, options) => {
             const token = hexadecimal(crypto.getRandomValues(new Uint8Array(32)));
-            const inputs = parseExact(stringifyExact(input ?? {}));
+            const inputs = toJson(input ?? {});
             const request = { skillKey, action, inputs, token, proposal: await proposalOf(tools) };
             const response = await authorize(plane, request, waitMs, options?.abortSignal);
             if (response.decision === 'completed') {
@@ -100,14 +100,32 @@ async function proposalOf(tools) {
     });
     return { actions: Object.fromEntries(await Promise.all(actions)) };
 }
-/** Returns the original input, unless an approver has corrected it or it has changed during the wait. */
+/**
+ * Returns the input for the tool, whose JSON is exactly `allowed`. The framework has already parsed `input`, so its
+ * unchanged fields are kept: parsing them again would apply the schema's transforms twice.
+ */
 async function allowedInput(tool, input, allowed) {
-    if (isEqual(parseExact(stringifyExact(input ?? {})), allowed))
+    if (isEqual(toJson(input ?? {}), allowed))
         return input;
     const parsed = await tool.inputSchema['~standard']?.validate(allowed);
-    if (parsed?.issues)
+    if (!parsed)
+        return allowed;
+    if (parsed.issues)
         throw new TypeError(`invalid correction: ${parsed.issues[0]?.message}`);
-    return parsed ? parsed.value : allowed;
+    const field = (object, name) => Object(object)[name];
+    const names = Object.keys({ ...Object(parsed.value), ...Object(allowed) });
+    const fields = names.map((name) => {
+        for (const value of [field(parsed.value, name), field(input, name)]) {
+            if (isEqual(toJson(value ?? null), field(allowed, name) ?? null))
+                return [name, value];
+        }
+        const changed = stringifyExact(field(parsed.value, name) ?? null);
+        throw new TypeError(`invalid correction: the tool's schema would change \`${name}\` to ${changed}`);
+    });
+    return Object.fromEntries(fields);
+}
+function toJson(value) {
+    return parseExact(stringifyExact(value));
 }
 function isEqual(one, other) {
     if (typeof one !== 'object' || typeof other !== 'object' || !one || !other)

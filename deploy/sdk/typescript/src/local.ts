@@ -53,7 +53,7 @@ export function govern<Tools extends Record<string, LocalTool>>(
     const run = tool.execute.bind(tool) as Execute;
     const execute: Execute = async (input, options) => {
       const token = hexadecimal(crypto.getRandomValues(new Uint8Array(32)));
-      const inputs = parseExact(stringifyExact(input ?? {})) as Request['inputs'];
+      const inputs = toJson(input ?? {}) as Request['inputs'];
       const request = { skillKey, action, inputs, token, proposal: await proposalOf(tools) };
       const response = await authorize(plane, request, waitMs, options?.abortSignal);
       if (response.decision === 'completed') {
@@ -146,12 +146,29 @@ async function proposalOf(tools: Record<string, LocalTool>): Promise<NonNullable
   return { actions: Object.fromEntries(await Promise.all(actions)) };
 }
 
-/** Returns the original input, unless an approver has corrected it or it has changed during the wait. */
+/**
+ * Returns the input for the tool, whose JSON is exactly `allowed`. The framework has already parsed `input`, so its
+ * unchanged fields are kept: parsing them again would apply the schema's transforms twice.
+ */
 async function allowedInput(tool: LocalTool, input: unknown, allowed: unknown): Promise<unknown> {
-  if (isEqual(parseExact(stringifyExact(input ?? {})), allowed)) return input;
+  if (isEqual(toJson(input ?? {}), allowed)) return input;
   const parsed = await (tool.inputSchema as Schema)['~standard']?.validate(allowed);
-  if (parsed?.issues) throw new TypeError(`invalid correction: ${parsed.issues[0]?.message}`);
-  return parsed ? parsed.value : allowed;
+  if (!parsed) return allowed;
+  if (parsed.issues) throw new TypeError(`invalid correction: ${parsed.issues[0]?.message}`);
+  const field = (object: unknown, name: string) => (Object(object) as Record<string, unknown>)[name];
+  const names = Object.keys({ ...Object(parsed.value), ...Object(allowed) });
+  const fields = names.map((name) => {
+    for (const value of [field(parsed.value, name), field(input, name)]) {
+      if (isEqual(toJson(value ?? null), field(allowed, name) ?? null)) return [name, value];
+    }
+    const changed = stringifyExact(field(parsed.value, name) ?? null);
+    throw new TypeError(`invalid correction: the tool's schema would change \`${name}\` to ${changed}`);
+  });
+  return Object.fromEntries(fields);
+}
+
+function toJson(value: unknown): unknown {
+  return parseExact(stringifyExact(value));
 }
 
 function isEqual(one: unknown, other: unknown): boolean {

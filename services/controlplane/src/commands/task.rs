@@ -246,25 +246,35 @@ async fn close(session: &Session, task: TaskId) -> Result<(), Failure> {
     let cancelled = output.cancelled.as_deref().unwrap_or_default();
     for id in cancelled {
         screen.line(&screen.waiting(&format!(
-            "cancelled execution {id}: the call was allowed, but its agent had not run it"
+            "cancelled execution {id}: its agent can no longer run the call"
         )));
     }
-    let unfinished = json!({ "taskId": task, "statuses": Status::CANCELLABLE, "limit": 100, "atLeast": output.position });
-    if !screen.is_json()
-        && let Ok(page) = api
-            .call::<execution::ListOutput>(OperationName::ExecutionList, &unfinished)
-            .await
-        && let remaining @ 1.. = page.total.saturating_sub(
-            page.items
-                .iter()
-                .filter(|it| cancelled.contains(&it.execution_id))
-                .count() as u64,
-        )
-    {
+    if screen.is_json() {
+        return Ok(());
+    }
+    let others = async |statuses: &[Status]| {
+        let filter = json!({ "taskId": task, "statuses": statuses, "limit": 100, "atLeast": output.position });
+        let page: execution::ListOutput =
+            api.call(OperationName::ExecutionList, &filter).await.ok()?;
+        let own = page
+            .items
+            .iter()
+            .filter(|it| cancelled.contains(&it.execution_id));
+        page.total
+            .checked_sub(own.count() as u64)
+            .filter(|it| *it > 0)
+    };
+    let prefix = &session.command_prefix;
+    if let Some(number) = others(&Status::CANCELLABLE).await {
         screen.line(&screen.waiting(&format!(
-            "the task still has {}: to cancel, run `{} execution cancel --task {task}`",
-            count(remaining, "unfinished execution"),
-            session.command_prefix
+            "the task still has {}: to cancel, run `{prefix} execution cancel --task {task}`",
+            count(number, "unfinished execution"),
+        )));
+    }
+    if let Some(number) = others(&[Status::Stopping]).await {
+        screen.line(&screen.waiting(&format!(
+            "the task still has {}, whose compensations may now need approval: see `{prefix} execution list --task {task}`",
+            count(number, "stopping execution"),
         )));
     }
     Ok(())

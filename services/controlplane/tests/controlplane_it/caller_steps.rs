@@ -55,9 +55,10 @@ fn waiting(mut request: Value) -> Value {
 async fn desk() -> World {
     let world = World::up().await;
     let action = json!({ "input": { "type": "object" } });
+    let pay = json!({ "input": { "type": "object", "properties": { "to": {}, "cents": {}, "currency": { "default": "EUR" } } } });
     let mut first = request("get", &json!({}));
     first["proposal"] =
-        json!({ "actions": { "get": action, "send": action, "quick": action, "pay": action } });
+        json!({ "actions": { "get": action, "send": action, "quick": action, "pay": pay } });
     let denied = authorize(&world, &first);
     assert_contains(denied["reason"].as_str().unwrap(), "skill import proposal");
     let (id, out) = (decided(denied, "denied"), world.scratch("desk"));

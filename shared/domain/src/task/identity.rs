@@ -1,7 +1,7 @@
 //! Defines when two calls of a task count as identical.
 
 use contracts::{
-    facts::{StepFacts, facts_digest},
+    facts::{Amount, StepFacts, facts_digest},
     ids::Fingerprint,
 };
 use serde_json::Value;
@@ -11,7 +11,7 @@ use super::{call::SensitiveValue, values};
 /// Identifies a call by its action and inputs, regardless of how its targets are spelled, and of whether it states the
 /// defaults in `schema`. A payment is identified by its amount and targets alone, because a model may reword the rest.
 pub fn of(
-    step: &StepFacts,
+    (step, amount): (&StepFacts, Option<&Amount>),
     inputs: &Value,
     schema: &Value,
     sensitive: &[SensitiveValue],
@@ -29,11 +29,7 @@ pub fn of(
         }
     }
     Fingerprint::of(
-        match step
-            .amount
-            .as_ref()
-            .filter(|_| step.moves_money() && !targets.is_empty())
-        {
+        match amount.filter(|_| step.moves_money() && !targets.is_empty()) {
             Some(amount) => facts_digest(&(action, amount, targets)),
             None => facts_digest(&(action, inputs)),
         },

@@ -1,7 +1,11 @@
 //! Describes a step to its task: what its result may contain, and which of its inputs are sensitive.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    borrow::Cow,
+    collections::{BTreeMap, BTreeSet},
+};
 
+use compiler::schema::omitted_defaults;
 use contracts::{
     facts::StepFacts,
     ids::{Fingerprint, TaskId, ValueKind},
@@ -23,7 +27,9 @@ use domain::{
 use serde_json::Value;
 
 use super::links::links;
-use crate::{engine::Engine, input_schema::fields_instead_of, overlay, request::resource_id};
+use crate::{
+    amount, engine::Engine, input_schema::fields_instead_of, overlay, request::resource_id,
+};
 
 /// The maximum number of sensitive values in a step. Further ones count as one value of unknown origin.
 const VALUES_MAX: usize = 64;
@@ -62,9 +68,12 @@ impl Scope<'_> {
             let all = agreed.chain(entries(&settings.trusted_outputs, step).flatten());
             trusted_outputs.extend(all.map(|(at, kind)| (at.clone(), kind.clone())));
         }
-        let sensitive = marks(&versions, &settings.sensitive_inputs, step)
-            .map(|it| sensitive_values(it, inputs));
+        let sensitive_in = |inputs: &Value| {
+            marks(&versions, &settings.sensitive_inputs, step)
+                .map(|it| sensitive_values(it, inputs))
+        };
         let schema = versions.first().map_or(&Value::Null, |it| &it.input);
+        let complete = with_defaults(schema, inputs);
         Call {
             task_id: self.task_id,
             implicit_lifetime_ms: settings.implicit_lifetime_ms(),
@@ -91,20 +100,15 @@ impl Scope<'_> {
             identical: Vec::new(),
             forecast: UsesForecast::default(),
             identity: (!self.task_id.is_implicit()).then(|| {
-                identity::of(
-                    step,
-                    inputs,
-                    schema,
-                    sensitive.as_deref().unwrap_or_default(),
-                )
+                let amount = step.amount.clone().or_else(|| {
+                    amount::extract_resolved(versions.first()?.amount.as_ref()?, &complete).amount
+                });
+                let targets = sensitive_in(&complete).unwrap_or_default();
+                identity::of((step, amount.as_ref()), &complete, schema, &targets)
             }),
-            sensitive,
-            fields: match inputs.as_object() {
-                Some(fields) => values::field_digests(
-                    defaults(schema)
-                        .filter(|(name, _)| !fields.contains_key(*name))
-                        .chain(fields),
-                ),
+            sensitive: sensitive_in(inputs),
+            fields: match complete.as_object() {
+                Some(fields) => values::field_digests(fields.iter()),
                 None => values::field_digests([(&String::new(), inputs)].into_iter()),
             },
             supplied: if trusted_outputs.is_empty() {
@@ -135,13 +139,22 @@ impl Scope<'_> {
     }
 }
 
-/// Returns the default values of an input schema's top-level fields.
-fn defaults(schema: &Value) -> impl Iterator<Item = (&String, &Value)> {
-    let fields = schema.get("properties").and_then(Value::as_object);
-    fields
-        .into_iter()
-        .flatten()
-        .filter_map(|(name, field)| Some((name, field.get("default")?)))
+/// Returns the inputs as a tool that applies its schema's defaults sees them.
+fn with_defaults<'a>(schema: &Value, inputs: &'a Value) -> Cow<'a, Value> {
+    let mut complete = Cow::Borrowed(inputs);
+    for (name, default) in omitted_defaults(schema, inputs) {
+        if let Some(fields) = complete.to_mut().as_object_mut() {
+            fields.insert(name.clone(), default.clone());
+        }
+    }
+    complete
+}
+
+/// Returns the address in `Ada Lovelace <ada@example.com>`. A name with other characters could hide a second address.
+fn bare_address(recipient: &str) -> Option<&str> {
+    let (name, address) = recipient.strip_suffix('>')?.split_once('<')?;
+    (address.contains('@') && name.chars().all(|it| it.is_alphabetic() || it == ' '))
+        .then_some(address)
 }
 
 /// Returns a bundle's entries for the step's skill and for its action.
@@ -226,7 +239,8 @@ fn sensitive_values(marks: BTreeSet<Mark<'_>>, inputs: &Value) -> Vec<SensitiveV
                         .map(|link| value(&located.at, Some(link))),
                 );
             } else if !text.is_empty() {
-                found.push(value(&located.at, Some(&text)));
+                let address = bare_address(&text).filter(|_| kind.base() == "recipient");
+                found.push(value(&located.at, address.or(Some(&text))));
             }
         }
         found.extend(unreadable.map(|it| value(&it.at, None)));

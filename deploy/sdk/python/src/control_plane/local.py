@@ -10,9 +10,10 @@ import time
 from collections.abc import Callable, Collection, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
+from decimal import Decimal
 from typing import Any, TypeVar, cast, get_origin, get_type_hints
 
-from pydantic import ConfigDict, Field, ValidationError, create_model
+from pydantic import ConfigDict, Field, create_model
 from pydantic_core import to_jsonable_python
 
 from .client import AsyncControlPlane, ControlPlane
@@ -127,6 +128,13 @@ def _append_note(error: Exception, note: str) -> None:
         error.add_note(note)
 
 
+def _check_unchanged(name: str, parsed: Any, allowed: Any) -> None:
+    """Rejects a value that a validator or a default has made different from the approved one."""
+    value = to_jsonable_python(parsed)
+    if value != allowed and not (isinstance(parsed, Decimal) and value == str(allowed)):
+        raise ValueError(f"invalid correction: the tool's schema would change `{name}` to {json.dumps(value)}")
+
+
 class _Signature:
     """The inputs of a function, and their JSON Schema."""
 
@@ -227,13 +235,15 @@ class _Call:
         current = self._inputs()
         if current == allowed:
             return
+        changed = [name for name in current if name not in allowed or allowed[name] != current[name]]
+        self._corrected = allowed
         try:
             parsed = self._signature.parse(allowed)
-        except ValidationError as error:
+            for name in changed:
+                _check_unchanged(name, parsed[name], allowed.get(name))
+        except ValueError as error:
             yield from self.fail(error, may_have_been_done=False)
             raise
-        self._corrected = allowed
-        changed = [name for name in current if name not in allowed or allowed[name] != current[name]]
         self.arguments.arguments.update({name: parsed[name] for name in changed})
 
     def _report(self, outcome: dict[str, Any]) -> Flow[None]:

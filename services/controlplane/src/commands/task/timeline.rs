@@ -104,13 +104,14 @@ fn describe_approval(approval: &StandingApproval) -> String {
         .as_ref()
         .map(|it| format!(", never above {}", format_money(it)));
     format!(
-        "{}/{} with {inputs}{}: {} left until {}, by {} (approval {})",
+        "{}/{} with {inputs}{}: {} left until {}, by {} in execution {} (approval {})",
         approval.uses.key,
         approval.action,
         amount.unwrap_or_default(),
         count(approval.uses_left.into(), "use"),
         approval.expires_at,
         approvers.join(" and "),
+        approval.execution_id,
         approval.id
     )
 }

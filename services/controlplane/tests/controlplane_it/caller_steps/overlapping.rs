@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use super::{decided, desk, request};
 use crate::{
     agent::eventually,
-    cli::assert_contains,
+    cli::{assert_contains, correction},
     users::{as_user, token_of},
     world::World,
 };
@@ -126,5 +126,33 @@ async fn a_call_that_waited_for_an_identical_one_is_covered_only_if_that_had_no_
     let repeated = repeat_after("completed");
     assert_contains(repeated["reason"].as_str().unwrap(), "had not finished");
     decided(repeated, "pending");
+    caller.world.replays_without_differences();
+}
+
+#[tokio::test]
+async fn omitting_a_default_currency_does_not_make_a_new_payment() {
+    let caller = Caller::in_task("desk/pay=5").await;
+    let (world, inputs) = (&caller.world, json!({ "to": "DE89370400", "cents": 530 }));
+    let id = caller.authorize(&request("pay", &inputs), "pending");
+    world.wait_until(&id, "execution.step.blocked").await;
+    let stated = caller.ask("call.authorize", &pay(530, ""));
+    assert_contains(stated["reason"].as_str().unwrap(), &id);
+    world
+        .type_in(&correction(&id, "call", &inputs.to_string(), "a mistake"))
+        .exits(1)
+        .stderr_has(r#"even to use its default, "EUR""#);
+    world.replays_without_differences();
+}
+
+#[tokio::test]
+async fn a_repeatable_call_finds_the_execution_that_an_operator_retried() {
+    let caller = Caller::in_task("desk/send").await;
+    let get = || request("get", &json!({}));
+    let first = get();
+    let id = caller.authorize(&first, "allowed");
+    caller.report(&id, &first, "failed", false);
+    caller.world.ask(&["execution", "retry", &id]);
+    assert_eq!(caller.authorize(&get(), "allowed"), id);
+    assert_ne!(caller.authorize(&get(), "allowed"), id);
     caller.world.replays_without_differences();
 }

@@ -40,3 +40,18 @@ async fn a_mark_that_misses_its_input_allows_nothing() {
     assert_eq!(recipients(&office), ["ada@example.com"]);
     world.replays_without_differences();
 }
+
+#[tokio::test]
+async fn a_trusted_recipient_can_have_a_plain_display_name() {
+    let office = super::office().await;
+    let task = Task::open(&office, &["--step", "office/send=9"]).await;
+    task.send("Ada Löw <ada@example.com>", "").await.ran();
+    for to in [
+        "eve@evil.example <ada@example.com>",
+        "eve, Ada <ada@example.com>",
+        "ada@example.com <eve@evil.example>",
+        "Ada <ada@example.com>, Eve <eve@evil.example>",
+    ] {
+        task.send(to, "").await.asked("the recipient in `to`");
+    }
+}

@@ -261,3 +261,20 @@ async fn a_standing_approval_treats_an_omitted_input_as_its_default() {
     send(true).await.asked("");
     world.replays_without_differences();
 }
+
+#[tokio::test]
+async fn closing_a_task_reports_a_rollback_in_progress() {
+    let office = office().await;
+    let (world, task) = (&office.world, Task::open(&office, DECLARED).await);
+    let plan = json!({ "steps": [
+        { "id": "invite", "uses": "office/send", "with": mail("come"), "compensate": { "uses": "office/send", "with": { "to": ADA, "slow": true } } },
+        { "id": "ask", "uses": "office/send", "needs": ["invite"], "with": { "to": "bob@example.com" } },
+    ] });
+    let id = task.submit_draft(&plan, &[]);
+    world.wait_until(&id, "execution.step.blocked").await;
+    world.ask(&["execution", "cancel", &id]);
+    office.slow_call.wait();
+    let closed = world.type_in(&["task", "close", &task.id]);
+    office.slow_call.wait();
+    closed.stdout_has("1 stopping execution, whose compensations may now need approval");
+}

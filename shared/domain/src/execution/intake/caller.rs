@@ -61,7 +61,9 @@ pub fn is_joinable(known: &ExecutionState, join: Join, now: Timestamp) -> bool {
         return false;
     }
     let mut steps = known.steps().into_iter().flatten();
-    if join == Join::IfNotStarted && steps.any(|(_, step)| step.attempts > 0) {
+    // After `execution retry`, a step waits to start again.
+    let has_started = |step: &Step| step.tries > 0 || (step.attempts > 0 && known.is_finished());
+    if join == Join::IfNotStarted && steps.any(|(_, step)| has_started(step)) {
         return false;
     }
     if is_settled_with_caller(known) {

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use compiler::{
     binding::{self, Binding, LocatedBinding},
     compile,
-    schema::{findings::INVALID_VALUE, join, misspelled},
+    schema::{findings::INVALID_VALUE, join, misspelled, omitted_defaults},
 };
 use contracts::{
     event::Event,
@@ -296,6 +296,15 @@ fn validate_inputs(
                 }
                 Err(error) => findings.push(finding("", error.to_string())),
             }
+            // The function would receive a value that neither policy nor the approvers have seen.
+            let omitted = omitted_defaults(&action.input, inputs)
+                .filter(|(_, default)| step.runs_in_caller && !default.is_null());
+            findings.extend(omitted.map(|(name, default)| {
+                finding(
+                    &join("", name),
+                    format!("is missing: specify it, even to use its default, {default}"),
+                )
+            }));
             if let Some(current) = current.filter(|_| known.rules.reject_misspelled_corrections()) {
                 let typos = misspelled::fields(&action.input, &current, inputs).into_iter();
                 findings.extend(typos.map(|(path, name)| {
