@@ -1,10 +1,12 @@
 //! One attempt of a step: the call to its skill and the outcome.
 //!
 //! * [`worker_request`]: sends and resends the request to the worker
+//! * [`recheck`]: whether a call may still be sent after a delay
 //! * [`chunks`]: one request and its reply, chunked if they are large
 //! * [`reply`]: interprets a worker's reply
 
 mod chunks;
+mod recheck;
 mod reply;
 mod worker_request;
 
@@ -24,24 +26,24 @@ use domain::{
     catalogue::Catalogue,
     execution::attempt_outcome::{CALL_LOST, FACTS_CHANGED, Failure, Outcome, WorkerSuccess},
 };
-use host::{clock::Ambient, failpoint};
-use journal::{Journal, request::RequestError};
+use host::{failpoint, process::Host};
+use journal::request::RequestError;
 use serde_json::Value;
 use telemetry::{
-    metrics::{Metrics, executor::SkillCallOutcome},
+    metrics::executor::SkillCallOutcome,
     trace::{
         KeyValue, SpanContext, SpanKind,
         event_span::{self, Parent},
-        export::Tracer,
         span::{self, ParentSpan, Span},
     },
 };
 use tokio::time::Instant;
 
+pub use self::recheck::is_outdated;
+
 /// The parameters of an attempt, all of which were decided and stored beforehand.
 pub struct Call {
-    pub journal: Arc<dyn Journal>,
-    pub ambient: Arc<dyn Ambient>,
+    pub host: Arc<Host>,
     pub workspace: WorkspaceId,
     pub started: Arc<StepStarted>,
     pub step: PlanStep,
@@ -57,8 +59,6 @@ pub struct Call {
     pub catalogue: Arc<Catalogue>,
     /// The ID of the stored start event.
     pub start_event: EventId,
-    pub metrics: Arc<Metrics>,
-    pub tracer: Option<Tracer>,
 }
 
 /// The outcome of a call, and its span.
@@ -70,8 +70,8 @@ pub struct CallResult {
 impl Call {
     /// Runs the effect. Its start event must already be stored.
     pub async fn run(self) -> CallResult {
-        let (began_at, began) = (self.ambient.now(), Instant::now());
-        let in_flight = self.metrics.executor.track_call();
+        let (began_at, began) = (self.host.ambient.now(), Instant::now());
+        let in_flight = self.host.metrics.executor.track_call();
         let outcome = self.outcome().await;
         drop(in_flight);
         failpoint::reach("after-dispatch");
@@ -83,10 +83,11 @@ impl Call {
                 EffectOutcome::Unknown => SkillCallOutcome::Unknown,
             },
         };
-        self.metrics
+        self.host
+            .metrics
             .executor
             .record_call(call_outcome, began.elapsed());
-        let ended = self.ambient.now().max(began_at);
+        let ended = self.host.ambient.now().max(began_at);
         self.record_span(&outcome, began_at, ended);
         let id = span::call_span_id(self.start_event);
         CallResult {
@@ -99,12 +100,12 @@ impl Call {
     /// is not exported.
     fn context(&self) -> Option<SpanContext> {
         let context = span::context(self.traceparent.as_deref()?, self.tracestate.as_deref())?;
-        let is_exported = self.tracer.is_some() && context.is_sampled();
+        let is_exported = self.host.tracer.is_some() && context.is_sampled();
         is_exported.then(|| span::context_in_trace(&context, span::call_span_id(self.start_event)))
     }
 
     fn record_span(&self, outcome: &Outcome, began: Timestamp, ended: Timestamp) {
-        let (Some(tracer), Some(context)) = (&self.tracer, self.context()) else {
+        let (Some(tracer), Some(context)) = (&self.host.tracer, self.context()) else {
             return;
         };
         let pin = &self.started.pin;
@@ -226,6 +227,8 @@ enum CallSuccess {
 enum ReplyStatus {
     Succeeded(CallSuccess),
     InProgress,
+    /// A reply was lost, and the repeated request has not reached a worker.
+    NotResent,
     /// The connection closed, and the reply is unknown.
     ConnectionClosed,
 }

@@ -135,7 +135,7 @@ enum ExitReason {
 }
 
 struct Driver<'a> {
-    host: &'a Host,
+    host: &'a Arc<Host>,
     slots: &'a crate::slots::SlotStore,
     capacity: capacity::Capacity,
     aggregate: AggregateId,

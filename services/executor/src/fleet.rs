@@ -334,7 +334,7 @@ impl Fleet {
         }
     }
 
-    pub fn host(&self) -> &Host {
+    pub fn host(&self) -> &Arc<Host> {
         &self.host
     }
 

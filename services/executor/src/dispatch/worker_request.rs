@@ -2,7 +2,7 @@
 //!
 //! * If the worker replies that it is still working, the request is resent after one second.
 //! * If this process or a worker for the skill lost its connection, the reply may have been lost. The request is
-//!   then resent immediately, provided that the call is repeatable and this process still owns the attempt.
+//!   then resent immediately, provided that the call is repeatable and [may still be sent](super::recheck).
 //!
 //! A successful reply to any of the requests counts, because one key identifies one effect.
 
@@ -12,19 +12,18 @@ use contracts::{
     canonical::decimal,
     events::executor::EffectOutcome,
     manifest::{ActionDefinition, Effect},
-    subject::AggregateId,
 };
-use domain::execution::{Execution, Step, attempt_outcome::Failure};
+use domain::execution::attempt_outcome::Failure;
 use futures::{StreamExt as _, stream::FuturesUnordered};
-use host::aggregate;
 use journal::request::{Request, RequestError, skill_subject};
 use serde_json::json;
 use telemetry::trace::span;
-use tokio::time::{Instant, sleep, sleep_until};
+use tokio::time::{Instant, sleep_until, timeout_at};
 
 use super::{
     Call, CallSuccess, ReplyStatus, broker_unavailable,
     chunks::{ExchangeError, exchange},
+    recheck::Resend,
     reply::parse_reply,
     unreadable_reply,
 };
@@ -38,6 +37,8 @@ struct SendOptions {
     /// True if the request uses a dedicated connection.
     dedicated_connection: bool,
     prior_requests: PriorRequests,
+    /// Set from the loss of a reply until a worker has the call again.
+    resend: Option<Resend>,
 }
 
 /// Earlier requests in this attempt, any of which may have caused the worker to start.
@@ -59,13 +60,14 @@ impl Call {
     /// neither a failure nor a new attempt.
     pub(super) async fn call(&self, name: &str) -> Result<CallSuccess, Failure> {
         // Use monotonic time, so that the timeout is unaffected by clock changes.
-        let remaining = self.started.timeout_at.since_ms(self.ambient.now());
+        let remaining = self.started.timeout_at.since_ms(self.host.ambient.now());
         let remaining = Duration::from_millis(remaining.min(self.step.timeout_ms));
         let until = Instant::now() + remaining;
         let mut options = SendOptions {
             // A call that must not be sent twice always uses a dedicated connection, so that a malformed reply to
             // another call cannot close its connection.
             dedicated_connection: self.step.ask_before_repeat || self.is_limited,
+            resend: None,
             prior_requests: if self.started.takeover {
                 PriorRequests::ByPreviousOwner
             } else {
@@ -81,7 +83,14 @@ impl Call {
                 Some(result) = requests.next() => {
                     let after = match result.map_err(|failure| self.adjust_failure(failure, options.prior_requests))? {
                         ReplyStatus::Succeeded(done) => return Ok(done),
-                        ReplyStatus::InProgress => POLL_INTERVAL,
+                        ReplyStatus::InProgress => {
+                            options.resend = None;
+                            POLL_INTERVAL
+                        }
+                        ReplyStatus::NotResent => {
+                            options.resend = Some(Resend::Delayed);
+                            POLL_INTERVAL
+                        }
                         // A malformed reply to another call may have closed the shared connection, so resend on a
                         // dedicated one.
                         ReplyStatus::ConnectionClosed => {
@@ -97,9 +106,10 @@ impl Call {
                 () = &mut lost => {
                     tracing::info!(
                         step = %self.started.step_id, attempt = self.started.attempt,
-                        "resending the request: the reply may have been lost when a connection closed"
+                        "resending the request if it is still allowed: the reply may have been lost when a connection closed"
                     );
                     options.prior_requests = PriorRequests::ReplyLost;
+                    options.resend = Some(Resend::AtOnce);
                     requests.push(self.send_request(name, until, options, Duration::ZERO));
                     lost.set(self.wait_for_lost_reply(name));
                 }
@@ -120,37 +130,13 @@ impl Call {
         }
     }
 
-    /// Waits until the reply may have been lost and the call can be resent. Waits forever if the call must not be
-    /// repeated.
+    /// Waits until the reply may have been lost. Waits forever if the call must not be repeated.
     async fn wait_for_lost_reply(&self, name: &str) {
         if !self.may_repeat || self.is_limited {
             return pending().await;
         }
         let subject = skill_subject(&self.workspace, name);
-        self.journal.response_lost(&subject).await;
-        if !self.is_in_flight().await {
-            pending::<()>().await;
-        }
-    }
-
-    /// Returns `true` if this attempt is still current, according to the leader. No further requests are sent after
-    /// another process takes over the attempt or the run is stopped.
-    async fn is_in_flight(&self) -> bool {
-        let id = self.started.execution_id;
-        let aggregate = AggregateId::execution(self.workspace.clone(), id);
-        loop {
-            let journal = self.journal.as_ref();
-            let Ok(execution) = aggregate::load_confirmed::<Execution>(journal, &aggregate).await
-            else {
-                sleep(POLL_INTERVAL).await;
-                continue;
-            };
-            let state = execution.valid_state().filter(|state| state.stop.is_none());
-            let run = state.and_then(|state| state.run());
-            let step = run.and_then(|run| run.steps.get(&self.started.step_id));
-            let attempt = step.and_then(Step::attempt);
-            return attempt.is_some_and(|attempt| attempt.number == self.started.attempt);
-        }
+        self.host.journal.response_lost(&subject).await;
     }
 
     /// Sends one request, after a delay of `after`.
@@ -165,14 +151,23 @@ impl Call {
             // Even a zero-length sleep can take up to a millisecond.
             sleep_until((Instant::now() + after).min(until)).await;
         }
+        let is_allowed = match options.resend {
+            Some(resend) => timeout_at(until, self.may_resend(resend))
+                .await
+                .unwrap_or(false),
+            None => true,
+        };
         let before = options.prior_requests;
         let timeout = until.saturating_duration_since(Instant::now());
         if timeout.is_zero() {
             return Err(Failure::timed_out());
         }
+        if !is_allowed {
+            return Ok(ReplyStatus::NotResent);
+        }
         let request = self.request(name, timeout, options.dedicated_connection);
         let was_sent = before != PriorRequests::NotSent;
-        match exchange(self.journal.as_ref(), request).await {
+        match exchange(self.host.journal.as_ref(), request).await {
             Ok(reply) => parse_reply(&reply).map_err(|failure| {
                 if failure.unsent {
                     unsent_failure(failure, before)
@@ -274,7 +269,7 @@ fn interpret_no_reply(error: RequestError, options: SendOptions) -> Result<Reply
         | RequestError::Unavailable(_)
             if before == PriorRequests::ReplyLost =>
         {
-            Ok(ReplyStatus::InProgress)
+            Ok(ReplyStatus::NotResent)
         }
         RequestError::NoResponders { subject } => {
             let message = format!("no worker is connected for `{subject}`");

@@ -10,7 +10,7 @@ use contracts::{
 };
 use domain::{
     catalogue::Catalogue,
-    execution::{ExecutionState, Step, steps},
+    execution::{Step, steps},
 };
 use host::{catalogue::ConfirmedCatalogue, failpoint, processing_error::ProcessingError};
 use tokio::time::Instant;
@@ -123,38 +123,15 @@ impl Driver<'_> {
         Ok(attempt.is_some_and(|attempt| attempt.number == started.attempt))
     }
 
-    /// Returns `true` if the skill or the policy changed, a hold was placed or a vote lapsed, while the start event
-    /// was being stored.
+    /// Returns `true` if the start event became outdated while it was being stored.
     async fn has_changed(
         &self,
         started: &StepStarted,
         decided_on: &Catalogue,
     ) -> Result<bool, ProcessingError> {
         let ConfirmedCatalogue { catalogue, .. } = self.facts().await?;
-        let workspace = self.aggregate.workspace();
-        let requester = self
-            .execution
-            .state
-            .valid_state()
-            .map(ExecutionState::requester);
-        let is_held = |catalogue: &Catalogue| {
-            let hold = |principal| catalogue.covering_hold(workspace, principal, &started.pin);
-            requester.and_then(hold).is_some()
-        };
-        let enabled = |catalogue: &Catalogue| {
-            let skill = catalogue.skill(workspace, &started.pin);
-            skill.is_some_and(|skill| skill.enabled)
-        };
         let state = self.execution.state.valid_state();
-        let has_lapsed_vote = state.is_some_and(|state| {
-            let step = state.steps().and_then(|steps| steps.get(&started.step_id));
-            let block = step.and_then(|step| step.block.as_ref());
-            block.is_some_and(|block| steps::lapsed_vote(state, block, &catalogue).is_some())
-        });
-        Ok(is_held(&catalogue)
-            || has_lapsed_vote
-            || enabled(&catalogue) != enabled(decided_on)
-            || catalogue.policy_version(workspace) != decided_on.policy_version(workspace))
+        Ok(state.is_some_and(|it| dispatch::is_outdated(it, started, decided_on, &catalogue)))
     }
 
     /// Runs the effect of a stored start event.
@@ -197,8 +174,7 @@ impl Driver<'_> {
             return Effect::Undispatchable("the step's inputs cannot be resolved");
         };
         Effect::Call(Box::new(Call {
-            journal: Arc::clone(&self.host.journal),
-            ambient: Arc::clone(&self.host.ambient),
+            host: Arc::clone(self.host),
             workspace: state.workspace.clone(),
             step: step.clone(),
             may_repeat: !run.repeat_needs_confirmation(step, state.rules),
@@ -210,8 +186,6 @@ impl Driver<'_> {
             catalogue: Arc::clone(catalogue),
             started,
             start_event: event_id,
-            metrics: Arc::clone(&self.host.metrics),
-            tracer: self.host.tracer.clone(),
         }))
     }
 }

@@ -5,6 +5,7 @@ use std::{sync::Arc, time::Duration};
 use contracts::{
     event::{Event, EventName, Service},
     events::executor::EffectOutcome,
+    ids::ExecutionId,
 };
 use edge::config::names as settings;
 use journal::{
@@ -17,8 +18,8 @@ use testkit::{process::Process, relay::Relay};
 use tokio::time::timeout;
 
 use super::{
-    worker::reply,
-    world::{World, names, workspace},
+    worker::{reply, shop_calls},
+    world::{World, names, trusting, workspace},
 };
 
 /// The time limit for a call to be resent. It is well below the step timeout.
@@ -30,7 +31,7 @@ struct Stage {
     /// The worker's and the executor's connections to the broker.
     relays: [Relay; 2],
     calls: Box<dyn Requests>,
-    _services: Vec<Process>,
+    services: Vec<Process>,
 }
 
 impl Stage {
@@ -54,7 +55,7 @@ impl Stage {
             world,
             relays,
             calls,
-            _services: services,
+            services,
         }
     }
 
@@ -134,4 +135,40 @@ async fn non_repeatable_call_is_not_resent() {
         again.is_err(),
         "the call was resent, so its effect could happen twice"
     );
+}
+
+/// Loses the worker during a call, and connects another one after `intervene`. Returns whether it receives the call.
+async fn is_resent_to_a_later_worker(intervene: impl AsyncFnOnce(&World, ExecutionId)) -> bool {
+    let mut stage = Stage::start().await;
+    let steps = json!([{ "id": "one", "uses": "test.shop/look", "with": {}, "timeoutMs": 15_000 }]);
+    let id = stage.world.submit(&steps).await;
+    let _lost = stage.call().await;
+    // The broker must not see the worker unsubscribe, or it would count as a graceful shutdown.
+    stage.relays[0].stall();
+    drop(stage.calls);
+    stage.relays[0].cut();
+    stage.services[2].line("resending the request").await;
+    intervene(&stage.world, id).await;
+    let mut calls = shop_calls(&stage.world.journal).await;
+    tokio::select! {
+        call = calls.next() => serde_json::from_slice::<Value>(&call.unwrap().payload).unwrap()["attempt"] == 1,
+        _ = stage.world.until(id, EventName::StepFailed) => false,
+    }
+}
+
+#[tokio::test]
+async fn a_later_worker_receives_a_lost_call_only_if_it_is_still_allowed() {
+    let resent = tokio::join!(
+        is_resent_to_a_later_worker(async |_, _| {}),
+        is_resent_to_a_later_worker(async |world, id| world.cancel(id).await),
+        is_resent_to_a_later_worker(async |world, _| {
+            let mut bundle = trusting();
+            bundle.policies.insert(
+                "stop.cedar".to_owned(),
+                r#"@id("stop") @reason("stop") forbid (principal, action, resource);"#.to_owned(),
+            );
+            world.activate(&bundle).await;
+        }),
+    );
+    assert_eq!(resent, (true, false, false));
 }

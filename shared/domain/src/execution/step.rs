@@ -277,7 +277,7 @@ impl Block {
 impl Step {
     /// Returns whether the step's verdict relies on a declared step or a standing approval. These can end without an
     /// event in the execution, so the step needs a new verdict after a wait.
-    pub(super) fn relies_on_task(&self) -> bool {
+    pub fn relies_on_task(&self) -> bool {
         let task = self
             .evaluation
             .as_ref()
