@@ -420,9 +420,12 @@ pub async fn a_reader_of_a_long_task_gets_every_event_that_it_lacks(world: &Worl
             .unwrap();
         assert_eq!((&page.events[..], page.is_last), (&all[known..], true));
     }
-    let ahead = Head {
-        version: 521,
-        ..all[519].1.head()
+    let forked = Head {
+        version: 520,
+        ..all[0].1.head()
     };
-    assert!(journal.page(&task, Some(&ahead)).await.is_err());
+    assert_eq!(
+        corruption(journal.page(&task, Some(&forked)).await),
+        HistoryError::Forked { version: 520 }
+    );
 }

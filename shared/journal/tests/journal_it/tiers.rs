@@ -81,10 +81,9 @@ async fn live_events_are_read_without_querying_the_archive() {
             direct, // nearest read
             direct,
             leader, // confirmed read
-            direct,
-            leader, // first page
+            leader,
+            direct, // first page
             leader, // head
-            direct,
             leader, // page after the head
             direct, // read by sequence
             direct,
