@@ -6,7 +6,7 @@ import { z } from 'zod';
 const inputSchema = z.object({ text: z.string() });
 type Input = z.infer<typeof inputSchema>;
 
-async function save({ text }: Input): Promise<string> {
+async function save({ text }: Input, _options?: { abortSignal?: AbortSignal }): Promise<string> {
   throw text === 'invalid' ? new RangeError('invalid') : new Error('broken');
 }
 
@@ -28,6 +28,8 @@ for (const [name, text = ''] of process.argv.slice(2).map((it) => it.split('='))
   const call =
     name === 'pay'
       ? tools.pay.execute(payment.parse({ text, amount: 12 }))
-      : (name === 'save' ? tools.save : tools.send).execute({ text });
+      : name === 'save'
+        ? tools.save.execute({ text }, text === 'held' ? { abortSignal: AbortSignal.timeout(500) } : {})
+        : tools.send.execute({ text });
   console.log(await call.then(JSON.stringify, (error: Error) => `raised ${error.message}`));
 }

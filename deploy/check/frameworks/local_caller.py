@@ -1,4 +1,4 @@
-"""Calls governed coroutines in a task, and prints each result. `local-caller.ts` does the same in TypeScript."""
+"""Calls governed functions in a task, and prints each result. `local-caller.ts` does the same in TypeScript."""
 
 import asyncio
 import json
@@ -13,7 +13,7 @@ tools = LocalTools("outbox", no_effect=(ValueError,))
 
 
 @tools.govern
-async def save(text: str) -> str:
+def save(text: str) -> str:
     raise ValueError("invalid") if text == "invalid" else OSError("broken")
 
 
@@ -29,12 +29,17 @@ async def pay(text: str, amount: Annotated[int, AfterValidator(lambda it: it * 1
     return f"paid {amount}. {text}"
 
 
+async def call(name: str, text: str) -> str:
+    if name == "save":
+        return await asyncio.to_thread(save, text)
+    return await (pay(text, 1200) if name == "pay" else send(text))
+
+
 async def main() -> None:
     with tools.task(os.environ["TASK_TOKEN"]):
         for name, text in (it.split("=") for it in sys.argv[1:]):
             try:
-                call = pay(text, 1200) if name == "pay" else {"save": save, "send": send}[name](text)
-                print(json.dumps(await call))
+                print(json.dumps(await call(name, text)))
             except (ValueError, OSError) as error:
                 print(f"raised {error}")
 

@@ -53,6 +53,12 @@ def run(check: Check) -> None:
             effects = ["--effect", "save=write", "--effect", "send=external", "--effect", "pay=external"]
             check.command("skill", "import", "proposal", proposal[1], *effects, "--install")
         fail_and_correct(check, caller, editor)
+    check.command("hold", "place", "--skill", "outbox")
+    # A plain function does not wait for the hold, and a TypeScript call stops waiting when it is aborted.
+    for caller, expected in zip(CALLERS.values(), ("The call was not run", "aborted"), strict=True):
+        answer = check.run(*caller, "save=held")
+        expect(expected in answer, f"{caller[-1]}: wrong result of a held call", answer)
+    check.command("hold", "lift", "--skill", "outbox")
     check.run("controlplane", "replay", "--all")
 
 

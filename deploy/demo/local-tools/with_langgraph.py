@@ -1,5 +1,6 @@
 """A LangGraph agent, with a governed tool. Pass the prompt as an argument."""
 
+import asyncio
 import sys
 from pathlib import Path
 
@@ -11,7 +12,7 @@ tools = LocalTools("notes")
 
 
 @tools.govern
-def add_note(text: str, file: str = "notes.txt") -> str:
+async def add_note(text: str, file: str = "notes.txt") -> str:
     """Adds a line to a file of notes."""
     with Path(file).open("a") as notes:
         notes.write(f"{text}\n")
@@ -19,4 +20,4 @@ def add_note(text: str, file: str = "notes.txt") -> str:
 
 
 graph = create_agent(ChatOpenAI(model="gpt-5"), [add_note])
-print(graph.invoke({"messages": [{"role": "user", "content": sys.argv[1]}]})["messages"][-1].content)
+print(asyncio.run(graph.ainvoke({"messages": [{"role": "user", "content": sys.argv[1]}]}))["messages"][-1].content)

@@ -11,7 +11,7 @@ tools = LocalTools("notes")
 
 
 @tools.govern
-def add_note(text: str, file: str = "notes.txt") -> str:
+async def add_note(text: str, file: str = "notes.txt") -> str:
     """Adds a line to a file of notes."""
     with Path(file).open("a") as notes:
         notes.write(f"{text}\n")

@@ -3,6 +3,8 @@ import { ControlPlaneError, Refused } from './errors.js';
 import { parseExact, stringifyExact } from './json.js';
 import { hexadecimal } from './tools.js';
 const WAIT_MS_MAX = 15_000;
+/** The longest wait of one request if the call can be aborted. */
+const ABORTABLE_WAIT_MS = 1000;
 const ERROR_CHARS_MAX = 1000;
 /** The tool was not called. */
 export class NotAllowed extends ControlPlaneError {
@@ -65,14 +67,16 @@ export function govern(plane, skillKey, tools, { waitMs = 120_000, throws = fals
 }
 async function authorize(plane, request, waitMs, signal) {
     const until = Date.now() + waitMs;
+    const waitMax = signal ? ABORTABLE_WAIT_MS : WAIT_MS_MAX;
     for (let earlier = {};;) {
         // A request is never aborted, because it may already have claimed the call.
         signal?.throwIfAborted();
-        const left = Math.ceil(Math.min(Math.max(until - Date.now(), 0), WAIT_MS_MAX));
+        const left = Math.ceil(Math.min(Math.max(until - Date.now(), 0), waitMax));
         const response = await plane.ask('call.authorize', { ...request, ...earlier, waitMs: left });
         const { executionId, decision } = response;
         if (decision === 'allowed' && signal?.aborted) {
-            const failure = { outcome: 'failed', errorCode: 'NOT_RUN', mayHaveBeenDone: false };
+            const error = 'the agent was aborted just before the call was allowed';
+            const failure = { outcome: 'failed', errorCode: 'NOT_RUN', error, mayHaveBeenDone: false };
             await report(plane, { executionId, token: request.token, ...failure });
             throw signal.reason;
         }

@@ -173,13 +173,14 @@ pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
                 task_id: task,
                 approval_id: approval,
             };
-            change(
-                &session,
-                OperationName::TaskApprovalRevoke,
-                &input,
-                "revoked the standing approval in",
-            )
-            .await
+            let output = session
+                .api
+                .call(OperationName::TaskApprovalRevoke, &input)
+                .await?;
+            // A call can still start under a verdict that is this recent.
+            tokio::time::sleep(contracts::hold::PROPAGATION_DELAY_MAX).await;
+            print_change(&session, &output, "revoked the standing approval in");
+            Ok(())
         }
         Command::Close { task } => close(&session, task).await,
     }

@@ -42,7 +42,8 @@ impl Task {
         let in_field = self.ignored.get(&exact);
         let first = in_field
             .into_iter()
-            .chain(self.mentioned.get(&loose))
+            // All values that consist of punctuation have the same loose form.
+.chain(self.mentioned.get(&loose).filter(|_| text.contains(char::is_alphanumeric)))
             .min_by_key(|it| it.number);
         let planted = in_field
             .filter(|_| first == in_field)

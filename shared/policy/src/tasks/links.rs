@@ -24,9 +24,10 @@ const SCHEMES: [&str; 8] = [
 ];
 
 /// Common file extensions that are not top-level domains.
-const EXTENSIONS: [&str; 14] = [
+const EXTENSIONS: [&str; 27] = [
     "csv", "doc", "docx", "gif", "html", "jpeg", "jpg", "json", "pdf", "png", "pptx", "txt", "xls",
-    "xlsx",
+    "xlsx", "css", "eml", "heic", "js", "log", "svg", "tiff", "toml", "ts", "webp", "xml", "yaml",
+    "yml",
 ];
 
 /// Returns the possible links, without the punctuation around them.
@@ -133,7 +134,7 @@ mod tests {
 
     #[test]
     fn ordinary_text_has_no_links() {
-        let text = "Hotel: Ritz. Ask ada@example.com (e.g. at 10:30) for notes.txt, \"report.pdf\" and 3.50 EUR...";
+        let text = "Hotel: Ritz. Ask ada@example.com (e.g. at 10:30) for notes.txt, IMG_1.HEIC, \"report.pdf\" and 3.50 EUR...";
         assert_eq!(links(text).count(), 0);
     }
 }

@@ -23,6 +23,7 @@ from .flows import Flow, Flows
 F = TypeVar("F", bound=Callable[..., Any])
 
 WAIT_MS_MAX = 15_000
+COROUTINE_WAIT_S = 120.0
 ERROR_CHARS_MAX = 1000
 # The types of the parameters that frameworks supply themselves. They are not inputs of the tool.
 CONTEXT_TYPES = {"RunContext", "RunContextWrapper", "ToolContext", "ToolRuntime", "RunnableConfig"}
@@ -42,9 +43,12 @@ class NotAllowed(ControlPlaneError):
 class LocalTools:
     """The functions of one skill.
 
-    `url` and `token` default to CONTROL_PLANE_URL and CONTROL_PLANE_TOKEN. A call waits up to `wait` seconds for
-    approval. If it is not allowed, it returns a message for the model, or raises `NotAllowed` if `raises` is set.
-    An exception leaves the outcome unknown, unless its type is in `no_effect`.
+    `url` and `token` default to CONTROL_PLANE_URL and CONTROL_PLANE_TOKEN. A call that is not allowed returns a
+    message for the model, or raises `NotAllowed` if `raises` is set. An exception leaves the outcome unknown, unless
+    its type is in `no_effect`.
+
+    A call waits up to `wait` seconds for approval. The default is 120 for a coroutine function, and 0 for a plain one:
+    frameworks run that in a thread, which would keep waiting and then run it even if the agent was cancelled.
     """
 
     def __init__(
@@ -53,7 +57,7 @@ class LocalTools:
         *,
         url: str | None = None,
         token: str | Callable[[], str] | None = None,
-        wait: float = 120.0,
+        wait: float | None = None,
         raises: bool = False,
         no_effect: tuple[type[Exception], ...] = (),
     ) -> None:
@@ -82,7 +86,7 @@ class LocalTools:
         def governed(*args: Any, **kwargs: Any) -> Any:
             plane = self._plane
             call = _Call(self, plane._flows, action, signature.bind(args, kwargs))
-            if not plane._run(call.authorize()):
+            if not plane._run(call.authorize(self._wait or 0)):
                 return call.substitute
             try:
                 result = function(*call.arguments.args, **call.arguments.kwargs)
@@ -96,7 +100,7 @@ class LocalTools:
             # Connections belong to one event loop, and frameworks may start a new loop for each run.
             async with AsyncControlPlane(self._url, self._token) as plane:
                 call = _Call(self, plane._flows, action, signature.bind(args, kwargs))
-                if not await plane._run(call.authorize()):
+                if not await plane._run(call.authorize(COROUTINE_WAIT_S if self._wait is None else self._wait)):
                     return call.substitute
                 try:
                     result = await function(*call.arguments.args, **call.arguments.kwargs)
@@ -180,12 +184,12 @@ class _Call:
         self.substitute: Any = None
         self._corrected: dict[str, Any] | None = None
 
-    def authorize(self) -> Flow[bool]:
+    def authorize(self, wait: float) -> Flow[bool]:
         """Waits for a decision, and returns whether to run the function."""
         proposal = {"actions": {name: it.proposal for name, it in self._tools._signatures.items()}}
         request: dict[str, Any] = {"skillKey": self._tools._skill, "action": self._action, "inputs": self._inputs()}
         request["proposal"] = proposal
-        until = time.monotonic() + self._tools._wait
+        until = time.monotonic() + wait
         while True:
             wait_ms = int(min(max(until - time.monotonic(), 0) * 1000, WAIT_MS_MAX))
             response = yield from self._flows.ask("call.authorize", {**request, **self._ticket, "waitMs": wait_ms})

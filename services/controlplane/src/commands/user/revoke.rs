@@ -166,6 +166,7 @@ fn describe(work: &Work) -> String {
             steps,
         ));
     }
+    sections.push("any standing approvals that the user gave also end".to_owned());
     sections.join("\n")
 }
 
