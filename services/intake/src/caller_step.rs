@@ -221,6 +221,7 @@ impl Authorization<'_> {
             inputs: None,
             report_by: None,
             output: None,
+            is_duplicate: None,
             reason: Some(reason.to_owned()).filter(|it| !it.is_empty()),
             position: Some(self.history.position()),
         }
@@ -238,7 +239,8 @@ impl Authorization<'_> {
     }
 
     fn pending(&self) -> Result<AuthorizeOutput, Problem> {
-        let reason = if self.progress(&self.history) == CallProgress::Taken {
+        let is_duplicate = self.progress(&self.history) == CallProgress::Taken;
+        let reason = if is_duplicate {
             "An identical call has started, and has not reported its result yet.".to_owned()
         } else {
             let sentences = explain_execution(&record::record(self.state()?));
@@ -248,7 +250,10 @@ impl Authorization<'_> {
                 .collect::<Vec<_>>()
                 .join(" ")
         };
-        Ok(self.response(CallDecision::Pending, &reason))
+        Ok(AuthorizeOutput {
+            is_duplicate: is_duplicate.then_some(true),
+            ..self.response(CallDecision::Pending, &reason)
+        })
     }
 
     /// Denies a call whose step has started.

@@ -18,6 +18,12 @@ when {
   resource.effect != Effect::"read"
 };
 
+// This also overrides your own permits, such as one for small payments.
+@id("possible-duplicates-need-approval")
+@reason("the call could duplicate an effect")
+forbid (principal, action == Action::"runAutonomous", resource)
+when { context has task && context.task.mayDuplicate };
+
 // A read is exempt until the task has read untrusted content, because no attacker has influenced it yet.
 @id("untrusted-values-need-approval")
 @reason("a sensitive value has no trusted origin")

@@ -85,10 +85,13 @@ async function authorize(plane, request, waitMs, signal) {
         earlier = { executionId };
     }
 }
-function describe(plane, { decision, reason = decision, executionId }) {
+function describe(plane, response) {
+    const { decision, reason = decision, executionId, isDuplicate } = response;
     const message = `The call was not run: ${reason.replace(/\.$/, '')}.`;
     if (decision !== 'pending')
         return message;
+    if (isDuplicate)
+        return `${message} Do not repeat it, unless the user wants it done twice.`;
     const link = plane.consoleUrl(executionId);
     return `${message} Give the user this link: ${link} Repeat the call later with the same arguments.`;
 }

@@ -403,6 +403,8 @@ export interface CallAuthorizeOutput {
     executionId: string;
     /** If `allowed`: the inputs to run the tool with. An approver may have corrected them. */
     inputs?: unknown;
+    /** If `pending`: present if an identical call is running. Repeating this one later would run the tool again. */
+    isDuplicate?: boolean;
     /** If `completed`: the output that an operator recorded. */
     output?: unknown;
     /** An opaque log position. Pass it back unchanged; do not parse or compare it. */

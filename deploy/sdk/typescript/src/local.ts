@@ -116,9 +116,11 @@ async function authorize(plane: ControlPlane, request: Request, waitMs: number, 
   }
 }
 
-function describe(plane: ControlPlane, { decision, reason = decision, executionId }: Response): string {
+function describe(plane: ControlPlane, response: Response): string {
+  const { decision, reason = decision, executionId, isDuplicate } = response;
   const message = `The call was not run: ${reason.replace(/\.$/, '')}.`;
   if (decision !== 'pending') return message;
+  if (isDuplicate) return `${message} Do not repeat it, unless the user wants it done twice.`;
   const link = plane.consoleUrl(executionId);
   return `${message} Give the user this link: ${link} Repeat the call later with the same arguments.`;
 }

@@ -70,6 +70,8 @@ message! {
         output: Value,
         /// Why the tool must not run now.
         reason: String,
+        /// If `pending`: present if an identical call is running. Repeating this one later would run the tool again.
+        is_duplicate: bool,
         position: Positions,
     }
 

@@ -24,7 +24,7 @@ pub(crate) struct BundleFacts<'a> {
     pub visible: BTreeMap<&'a str, NormalizedValue>,
     pub time: Option<LocalTime>,
     pub limits: BTreeMap<&'a str, &'a LimitStanding>,
-    pub task: Option<&'a TaskFacts>,
+    pub task: Option<(&'a StepFacts, &'a TaskFacts)>,
 }
 
 impl Engine {
@@ -38,7 +38,11 @@ impl Engine {
             visible: BTreeMap::new(),
             time: step.time,
             limits: limits.collect(),
-            task: step.task.as_deref().filter(|_| self.uses_task),
+            task: step
+                .task
+                .as_deref()
+                .filter(|_| self.uses_task)
+                .map(|task| (step, task)),
         }
     }
 }
@@ -75,8 +79,11 @@ impl BundleFacts<'_> {
                 .collect();
             fields.push(pair("limits", record(limits?)?));
         }
-        if let Some(task) = self.task {
-            fields.push(pair("task", crate::tasks::context::cedar_value(task)?));
+        if let Some((step, task)) = self.task {
+            fields.push(pair(
+                "task",
+                crate::tasks::context::cedar_value(step, task)?,
+            ));
         }
         Ok(fields)
     }

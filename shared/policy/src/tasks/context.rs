@@ -5,7 +5,7 @@ use contracts::{
     facts::StepFacts,
     manifest::Effect,
     plan::Verdict,
-    task::{DataLabel, InputOrigin, RepeatedCall, TaskFacts},
+    task::{DataLabel, InputOrigin, RepeatedCall, RepeatedOutcome, TaskFacts},
 };
 
 use crate::{
@@ -17,7 +17,17 @@ use crate::{
 /// The maximum number of values whose origin a verdict explains.
 const EXPLAINED_MAX: usize = 3;
 
-pub(crate) fn cedar_value(task: &TaskFacts) -> Result<Value, RequestBuildError> {
+/// Returns whether a step repeats a payment of an opened task, or an in-process call with an unknown outcome.
+fn may_duplicate(step: &StepFacts, task: &TaskFacts) -> bool {
+    let runs_in_caller = task.expires_at.is_some();
+    let repeated = task.repeats.filter(|_| !task.id.is_implicit());
+    repeated.is_some_and(|it| {
+        (step.moves_money() && it.outcome != RepeatedOutcome::Unresolved)
+            || (runs_in_caller && it.outcome == RepeatedOutcome::Unknown)
+    })
+}
+
+pub(crate) fn cedar_value(step: &StepFacts, task: &TaskFacts) -> Result<Value, RequestBuildError> {
     let origin = |it: &InputOrigin| {
         let uid = format!("Origin::\"{}\"", it.origin.as_str()).parse::<EntityUid>();
         uid.map(Value::new_entity_uid)
@@ -34,6 +44,7 @@ pub(crate) fn cedar_value(task: &TaskFacts) -> Result<Value, RequestBuildError> 
             "declared",
             task.declared.is_some() || task.standing.as_ref().is_some_and(|it| it.was_declared),
         ),
+        ("mayDuplicate", may_duplicate(step, task)),
         ("inputsMarked", task.origins.is_some()),
     ];
     let flags = flags.map(|(name, value)| pair(name, Value::new_bool(value)));

@@ -123,6 +123,7 @@ fn verdict_is_explained_from_recorded_data() {
                 "money-needs-a-human",
                 "other-writes-need-a-human",
                 "outside-effects-need-a-human",
+                "possible-duplicates-need-approval",
                 "reads-run-by-themselves",
                 "secret-request-needs-a-human",
                 "sensitive-data-leaves-a-task-only-with-approval",

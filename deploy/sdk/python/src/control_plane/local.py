@@ -205,7 +205,9 @@ class _Call:
             self.substitute = output if self._tools._raises else message
             return False
         message = f"The call was not run: {response['reason'].rstrip('.')}."
-        if response["decision"] == "pending":
+        if response.get("isDuplicate"):
+            message += " Do not repeat it, unless the user wants it done twice."
+        elif response["decision"] == "pending":
             link = f"{self._flows.url}/executions/{response['executionId']}"
             message += f" Give the user this link: {link} Repeat the call later with the same arguments."
         if self._tools._raises:

@@ -477,6 +477,8 @@ class CallAuthorizeOutput(TypedDict):
     executionId: str
     # If `allowed`: the inputs to run the tool with. An approver may have corrected them.
     inputs: NotRequired[Any]
+    # If `pending`: present if an identical call is running. Repeating this one later would run the tool again.
+    isDuplicate: NotRequired[bool]
     # If `completed`: the output that an operator recorded.
     output: NotRequired[Any]
     # An opaque log position. Pass it back unchanged; do not parse or compare it.

@@ -118,7 +118,9 @@ async fn a_call_that_waited_for_an_identical_one_is_covered_only_if_that_had_no_
         let mail = || request("send", &json!({ "to": "ada@example.com", "body": outcome }));
         let (first, mut second) = (mail(), mail());
         let id = caller.authorize(&first, "allowed");
-        second["executionId"] = json!(caller.authorize(&second, "pending"));
+        let response = caller.ask("call.authorize", &second);
+        assert_eq!(response["isDuplicate"], true);
+        second["executionId"] = json!(decided(response, "pending"));
         caller.report(&id, &first, outcome, false);
         caller.ask("call.authorize", &second)
     };
@@ -155,4 +157,57 @@ async fn a_repeatable_call_finds_the_execution_that_an_operator_retried() {
     assert_eq!(caller.authorize(&get(), "allowed"), id);
     assert_ne!(caller.authorize(&get(), "allowed"), id);
     caller.world.replays_without_differences();
+}
+
+#[tokio::test]
+async fn a_permit_does_not_cover_a_call_that_may_be_a_duplicate() {
+    let caller = Caller::in_task("desk/get").await;
+    let (world, bundle) = (&caller.world, caller.world.write_default_bundle());
+    let permit = r#"@id("desk") @reason("trusted") permit (principal, action in Action::"run", resource in Skill::"desk");"#;
+    std::fs::write(bundle.join("desk.cedar"), permit).unwrap();
+    world.ask(&["policy", "activate", bundle.to_str().unwrap()]);
+    let task = world.ask(&[
+        "task",
+        "open",
+        "Pay DE89370400, and tell ada@example.com",
+        "--agent",
+        "desktop-agent",
+    ]);
+    let caller = Caller { task, ..caller };
+    let mail = |to| request("send", &json!({ "to": to }));
+    for (first, second) in [
+        (pay(10, "a"), pay(10, "b")),
+        (mail("ada@example.com"), mail("Ada@example.com")),
+    ] {
+        caller.report(&caller.authorize(&first, "allowed"), &first, "failed", true);
+        let response = caller.ask("call.authorize", &second);
+        assert_contains(
+            response["reason"].as_str().unwrap(),
+            "could duplicate an effect",
+        );
+    }
+    caller.world.replays_without_differences();
+}
+
+#[tokio::test]
+async fn a_retry_does_not_reuse_a_vote_that_predates_the_same_payment() {
+    let caller = Caller::in_task("desk/send").await;
+    let (world, first) = (&caller.world, super::waiting(pay(10, "a")));
+    let id = caller.authorize(&pay(10, "a"), "pending");
+    world.wait_until(&id, "execution.step.blocked").await;
+    world.ask(&["execution", "approve", &id, "--vary", "reason", "--yes"]);
+    caller.report(
+        &caller.authorize(&first, "allowed"),
+        &first,
+        "failed",
+        false,
+    );
+    let paid = caller.authorize(&pay(10, "b"), "allowed");
+    world.ask(&["execution", "retry", &id]);
+    let response = caller.ask("call.authorize", &pay(10, "a"));
+    assert_contains(
+        response["reason"].as_str().unwrap(),
+        &format!("the same payment, in execution {paid}"),
+    );
+    world.replays_without_differences();
 }

@@ -373,12 +373,18 @@ fn count_additional_effect(mut step: Step) -> Step {
 /// an unknown outcome. Its approval is then dropped, because an approval covers only one effect.
 fn reset_for_retry(step: &Step, is_repeated: bool, keeps_reports: bool) -> Step {
     let (report, block) = (step.report.clone(), step.block.clone());
+    let task = step
+        .evaluation
+        .as_ref()
+        .and_then(|it| it.event.facts.task.as_ref());
+    // Since the votes, another call of the task may have done the same work.
+    let keeps_votes = !is_repeated && task.is_none_or(|it| it.id.is_implicit());
     Step {
         state: StepState::Pending,
         tries: 0,
         // Keep a success report: the effect has happened, although the completion is not stored yet.
         report: report.filter(|it| keeps_reports && it.outcome == ReportedOutcome::Completed),
-        block: block.filter(|it| it.has_quorum() && !is_repeated),
+        block: block.filter(|it| it.has_quorum() && keeps_votes),
         awaits_worker_since: None,
         held: None,
         queued: None,
@@ -387,14 +393,7 @@ fn reset_for_retry(step: &Step, is_repeated: bool, keeps_reports: bool) -> Step 
         is_rejected: false,
         was_retried_unresolved: step.was_retried_unresolved || !step.unknown_outcomes.is_empty(),
         // Since the verdict, the task may have made the same payment or lost the approval that covered the step.
-        needs_verdict: step.needs_verdict
-            || step.evaluation.as_ref().is_some_and(|it| {
-                it.event
-                    .facts
-                    .task
-                    .as_ref()
-                    .is_some_and(|task| task.call.is_some())
-            }),
+        needs_verdict: step.needs_verdict || task.is_some_and(|it| it.call.is_some()),
         ..step.clone()
     }
 }
