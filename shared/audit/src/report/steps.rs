@@ -88,8 +88,8 @@ struct Step {
     /// The latest approval request, and who approved it.
     block: Option<Arc<StepBlocked>>,
     approvers: BTreeMap<PrincipalId, Actor>,
-    /// Whether an attempt has started since the latest verdict or intervention. Automatic retries are not new
-    /// decisions.
+    /// Whether an attempt has started since the latest intervention. Automatic retries are not new decisions, even if
+    /// they have their own verdicts.
     has_started: bool,
 }
 
@@ -283,7 +283,6 @@ impl Step {
             verdict: verdict.clone(),
             policy_version,
         });
-        self.has_started = false;
         (verdict.verdict == Verdict::Blocked).then(|| decision_cells("denied", verdict))
     }
 

@@ -41,9 +41,19 @@ async fn a_call_that_waits_for_a_worker_loses_its_declared_step() {
         Task::open(&office, &["--step", "office/send"]).await,
     );
     let id = submit(&task, &json!({ "to": "ada@example.com" }));
-    world.wait_until(&id, "execution.step.failed").await;
+    let attempts =
+        || world.ask(&["execution", "get", &id])["execution"]["steps"][0]["attempts"].as_u64();
+    eventually(|| (attempts() >= Some(2)).then_some(())).await;
     world.ask(&["task", "close", &task.id]);
     world.wait_until(&id, "execution.step.blocked").await;
+    assert_eq!(
+        world
+            .type_in(&["report", "decisions"])
+            .out
+            .matches(&id)
+            .count(),
+        1
+    );
     world.replays_without_differences();
 }
 
