@@ -19,7 +19,7 @@ export function describeOrigin({ input, origin, call, ignored, notInSchema }: In
       return `${value} is from a trusted field in ${result}.`;
     case 'untrusted':
       if (ignored === 'trusted_field')
-        return `${value} is in ${result}, but the task could have written it there.`;
+        return `${value} is in ${result}, but the task supplied it or could have written it there.`;
       return `${value} is not in the user’s request. It first appeared in ${result}.`;
     default:
       return `${value} is neither in the user’s request nor from a trusted field.`;

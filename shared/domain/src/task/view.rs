@@ -8,7 +8,11 @@ use contracts::{
 };
 
 use super::{Declaration, Task};
-use crate::{execution::ExecutionState, record, trace::Payloads};
+use crate::{
+    execution::{EffectiveStep, ExecutionState},
+    record,
+    trace::Payloads,
+};
 
 const PREVIEW_CHARS_MAX: usize = 200;
 
@@ -69,6 +73,7 @@ pub fn execution(known: &ExecutionState, payloads: Payloads) -> TaskExecution {
             .filter(|_| payloads == Payloads::Full)
             .and_then(|it| it.inputs().ok());
         let mut reasons = step.reasons.unwrap_or_default();
+        reasons.extend(effective.and_then(describe_correction));
         let block = effective.and_then(|it| it.state?.block.as_ref());
         let votes = block.into_iter().flat_map(|it| it.votes.values());
         reasons.extend(votes.map(|it| format!("approved by `{}`", it.by.id)));
@@ -93,6 +98,25 @@ pub fn execution(known: &ExecutionState, payloads: Payloads) -> TaskExecution {
         failure: record.failure.map(|it| it.message.unwrap_or(it.code)),
         subtask: known.requester().task.and_then(|it| it.subtask),
     }
+}
+
+/// Describes who corrected a step, and the untrusted values that the agent had planned to use.
+fn describe_correction(step: EffectiveStep<'_>) -> Option<String> {
+    let author = &step.state?.corrected.as_ref()?.by.id;
+    // The origin of a value from another step is not known when the plan is evaluated.
+    let planned = step
+        .planned_facts()
+        .filter(|_| !step.planned.has_bindings());
+    let origins = planned.and_then(|it| it.task.as_ref()?.origins.as_ref());
+    let untrusted = origins
+        .into_iter()
+        .flatten()
+        .find(|it| !it.origin.is_trusted());
+    let original = untrusted.map(|it| format!("; in the original call, {}", it.describe()));
+    Some(format!(
+        "`{author}` corrected the inputs{}",
+        original.unwrap_or_default()
+    ))
 }
 
 /// Returns the start of a text, with an ellipsis if it is longer.

@@ -76,6 +76,10 @@ async fn a_running_or_corrected_call_is_not_covered_again() {
     let inputs = json!({ "to": "bob@example.com", "body": "right" }).to_string();
     world.ask(&correction(&corrected, "call", &inputs, "a mistake"));
     task.agent.wait_until_blocked(&corrected).await;
+    office.wait_until_listed(&corrected);
+    world
+        .type_in(&["task", "show", &task.id])
+        .stdout_has("corrected the inputs; in the original call, the recipient in `to` is neither");
     task.read("", "bob@example.com").await;
     task.send("Bob@example.com", "wrong")
         .await
