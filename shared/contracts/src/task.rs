@@ -380,9 +380,7 @@ impl RepeatedCall {
             RepeatedOutcome::Paid => "was already allowed to make the same payment",
             RepeatedOutcome::Pending => "had not finished when this one was made",
             RepeatedOutcome::AllowedSince => "was allowed after this one was made",
-            RepeatedOutcome::Retried => {
-                "had, or may have, taken effect before an operator repeated it"
-            }
+            RepeatedOutcome::Retried => "may have taken effect before an operator repeated it",
             RepeatedOutcome::Changed => "had its inputs changed",
             RepeatedOutcome::TookEffect => "already took effect",
             RepeatedOutcome::NotAllowed => "was attempted many times without being allowed",

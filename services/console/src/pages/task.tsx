@@ -151,7 +151,7 @@ function Calls({ execution }: { execution: TaskExecution }) {
             ))}
             {step.declared && <p>The task declared this step.</p>}
             {step.reasons
-              .filter((it) => /^(approved|covered) by /.test(it))
+              .filter((it) => /^(approved|corrected|covered) by /.test(it))
               .map((reason) => (
                 <p key={reason}>
                   <UntrustedText text={`The call was ${reason.replaceAll('`', '')}.`} length={300} />

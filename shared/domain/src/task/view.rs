@@ -114,7 +114,7 @@ fn describe_correction(step: EffectiveStep<'_>) -> Option<String> {
         .find(|it| !it.origin.is_trusted());
     let original = untrusted.map(|it| format!("; in the original call, {}", it.describe()));
     Some(format!(
-        "`{author}` corrected the inputs{}",
+        "corrected by `{author}`{}",
         original.unwrap_or_default()
     ))
 }

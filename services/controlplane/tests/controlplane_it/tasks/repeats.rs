@@ -77,9 +77,9 @@ async fn a_running_or_corrected_call_is_not_covered_again() {
     world.ask(&correction(&corrected, "call", &inputs, "a mistake"));
     task.agent.wait_until_blocked(&corrected).await;
     office.wait_until_listed(&corrected);
-    world
-        .type_in(&["task", "show", &task.id])
-        .stdout_has("corrected the inputs; in the original call, the recipient in `to` is neither");
+    world.type_in(&["task", "show", &task.id]).stdout_has(
+        "corrected by `approver`; in the original call, the recipient in `to` is neither",
+    );
     task.read("", "bob@example.com").await;
     task.send("Bob@example.com", "wrong")
         .await
