@@ -7,8 +7,15 @@ use crate::world::World;
 
 /// Fields whose values come from earlier responses or have their own grammar. No schema specifies their valid
 /// values.
-const OPAQUE: [&str; 7] = [
-    "atLeast", "cron", "cursor", "since", "timeZone", "token", "upTo",
+const OPAQUE: [&str; 8] = [
+    "policyFile",
+    "atLeast",
+    "cron",
+    "cursor",
+    "since",
+    "timeZone",
+    "token",
+    "upTo",
 ];
 
 /// Operations that no identity of `up` may call.

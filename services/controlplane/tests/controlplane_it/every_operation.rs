@@ -131,6 +131,15 @@ fn lasting(body: &Value) -> Value {
     for member in ["position", "checkpoint", "token"] {
         lasting.as_object_mut().unwrap().remove(member);
     }
+    // A proof leads to the checkpoint, which changes whenever the log grows.
+    let entries = lasting.get_mut("entries").and_then(Value::as_array_mut);
+    for proof in entries
+        .into_iter()
+        .flatten()
+        .filter_map(|it| it.get_mut("proof"))
+    {
+        proof.take();
+    }
     // Each transport creates its own principal and workspace.
     for pointer in ["/principal/id", "/principal/revocations", "/workspace/name"] {
         if let Some(name) = lasting.pointer_mut(pointer) {
