@@ -200,12 +200,12 @@ class Run:
         self.chronicle.tell("calm", f"{ready}, {time.time() - self.calm_at:.1f} s after the last fault")
         self.standing.end()
         deadline = self.calm_at + QUIET_S
-        while time.time() < deadline:
+        while True:
             self.vote()
             still_open = self.open_executions()
             self.settle(still_open or {})
             at_work = sum(story.is_alive() for story in self.load.stories)
-            if still_open == {} and at_work == 0:
+            if (still_open == {} and at_work == 0) or time.time() >= deadline:
                 break
             time.sleep(1)
         self.ended_at = time.time()
