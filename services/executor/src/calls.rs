@@ -1,11 +1,11 @@
 //! The in-flight attempts of this process and their outcomes.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, VecDeque};
 
 use contracts::ids::StepId;
 use domain::execution::attempt_outcome::Outcome;
 use telemetry::trace::event_span::Parent;
-use tokio::task::{Id, JoinSet};
+use tokio::task::{Id, JoinError, JoinSet};
 use tracing::Instrument as _;
 
 use crate::dispatch::{self, Call, CallResult};
@@ -26,8 +26,8 @@ pub struct FinishedAttempt {
 pub struct Calls {
     running: JoinSet<CallResult>,
     attempts: HashMap<Id, (StepId, u32)>,
-    /// Outcomes that have not been stored yet.
-    finished: Vec<FinishedAttempt>,
+    /// Outcomes that have not been stored yet, oldest first.
+    finished: VecDeque<FinishedAttempt>,
     /// An index of the attempt numbers in `attempts` and `finished`, because each decision looks up every started
     /// step.
     in_flight: HashMap<StepId, Vec<u32>>,
@@ -44,7 +44,7 @@ impl Calls {
     /// Adds the outcome of an attempt that was not dispatched.
     pub fn add_finished(&mut self, finished: FinishedAttempt) {
         self.mark_in_flight(&finished.step, finished.attempt);
-        self.finished.push(finished);
+        self.finished.push_back(finished);
     }
 
     fn mark_in_flight(&mut self, step: &StepId, attempt: u32) {
@@ -70,6 +70,14 @@ impl Calls {
         let Some(joined) = self.running.join_next_with_id().await else {
             return std::future::pending().await;
         };
+        self.collect(joined);
+        // Each decision iterates over the whole plan, so store all available outcomes before the next one.
+        while let Some(joined) = self.running.try_join_next_with_id() {
+            self.collect(joined);
+        }
+    }
+
+    fn collect(&mut self, joined: Result<(Id, CallResult), JoinError>) {
         let (id, outcome, span) = match joined {
             Ok((id, CallResult { outcome, span })) => (id, outcome, Some(span)),
             Err(error) => (
@@ -79,7 +87,7 @@ impl Calls {
             ),
         };
         if let Some((step, attempt)) = self.attempts.remove(&id) {
-            self.finished.push(FinishedAttempt {
+            self.finished.push_back(FinishedAttempt {
                 step,
                 attempt,
                 outcome,
@@ -90,7 +98,7 @@ impl Calls {
 
     /// Returns the next outcome to store.
     pub fn to_store(&self) -> Option<&FinishedAttempt> {
-        self.finished.last()
+        self.finished.front()
     }
 
     /// Returns `true` if more than one outcome is waiting to be stored.
@@ -100,7 +108,7 @@ impl Calls {
 
     /// Removes the outcome last returned by [`Self::to_store`], after it has been stored or rejected.
     pub fn mark_stored(&mut self) {
-        if let Some(finished) = self.finished.pop()
+        if let Some(finished) = self.finished.pop_front()
             && let Some(numbers) = self.in_flight.get_mut(&finished.step)
         {
             numbers.retain(|number| *number != finished.attempt);

@@ -193,12 +193,15 @@ impl Progress {
 /// Orders the steps topologically, breaking ties by ID.
 fn initial_timelines(plan: &Plan) -> BTreeMap<StepId, StepTimeline> {
     let mut steps: BTreeMap<StepId, StepTimeline> = BTreeMap::new();
+    let mut remaining: Vec<_> = plan.steps.iter().collect();
     for order in 0.. {
-        let next = plan.steps.iter().find(|step| {
+        let next = remaining.iter().position(|step| {
             let mut before = step.needs.iter().chain(&step.after);
-            !steps.contains_key(&step.id) && before.all(|id| steps.contains_key(id))
+            before.all(|id| steps.contains_key(id))
         });
-        let Some(next) = next else { break };
+        let Some(next) = next.map(|index| remaining.remove(index)) else {
+            break;
+        };
         let needs = next.needs.clone();
         let timeline = StepTimeline {
             order,
