@@ -310,7 +310,7 @@ impl Timers for JetStreamJournal {
 #[async_trait]
 impl Objects for JetStreamJournal {
     async fn put_object(&self, bytes: Bytes) -> Result<Digest, ObjectError> {
-        self.put(bytes).await
+        self.put(Digest::of(&bytes), bytes).await
     }
 
     async fn get_object(&self, digest: &Digest) -> Result<Bytes, ObjectError> {

@@ -43,6 +43,10 @@ pub fn tag(json: &[u8]) -> Cow<'_, [u8]> {
 
 /// Replaces each tagged string with its number, in JSON or in text that contains JSON. Keys remain strings.
 pub fn untag(json: &str) -> Cow<'_, str> {
+    // `contains` is vectorized, and `match_indices` is not.
+    if !json.contains(TAG) {
+        return Cow::Borrowed(json);
+    }
     let (mut untagged, mut copied) = (String::new(), 0);
     for (at, _) in json.match_indices(TAG) {
         let (before, rest) = json.split_at(at);

@@ -160,8 +160,8 @@ impl JetStreamJournal {
         joined: Option<GroupOutcome>,
     ) -> Result<Position, AppendError> {
         let subject = envelope.subject.text();
-        if claim_check_digest(envelope)?.is_some() {
-            let upload = self.put(envelope.payload.clone()).await;
+        if let Some(digest) = claim_check_digest(envelope)? {
+            let upload = self.put(digest, envelope.payload.clone()).await;
             upload.map_err(|source| AppendError::Payload {
                 subject: subject.clone(),
                 source,

@@ -298,6 +298,23 @@ impl JetStreamJournal {
                 recorded,
             });
         }
+        // Decoding checks the digest, so a payload that decodes does not have to be hashed twice.
+        match self.read_replica_pieces(&digest).await {
+            Ok(payload) => {
+                let entry = Entry::new(
+                    position,
+                    Raw {
+                        payload,
+                        ..raw.clone()
+                    },
+                );
+                if entry.recorded.is_ok() {
+                    return Ok(entry);
+                }
+            }
+            Err(ObjectError::Unavailable(error)) => return Err(error),
+            Err(_) => {}
+        }
         match self.get(&digest).await {
             Ok(payload) => {
                 raw.payload = payload;

@@ -17,11 +17,11 @@ use crate::{
 };
 
 impl JetStreamJournal {
-    pub(super) async fn put(&self, bytes: Bytes) -> Result<Digest, ObjectError> {
+    /// Stores `bytes`, whose digest must be `digest`.
+    pub(super) async fn put(&self, digest: Digest, bytes: Bytes) -> Result<Digest, ObjectError> {
         if bytes.len() > OBJECT_BYTES_MAX {
             return Err(ObjectError::TooLarge { bytes: bytes.len() });
         }
-        let digest = Digest::of(&bytes);
         let mut already_stored = false;
         for (index, start) in (0..bytes.len().max(1)).step_by(PIECE_BYTES).enumerate() {
             let piece = bytes.slice(start..bytes.len().min(start + PIECE_BYTES));
@@ -55,7 +55,8 @@ impl JetStreamJournal {
         }
     }
 
-    async fn read_replica_pieces(&self, digest: &Digest) -> Result<Bytes, ObjectError> {
+    /// Reads an object from the nearest replica. The caller must check its digest.
+    pub(super) async fn read_replica_pieces(&self, digest: &Digest) -> Result<Bytes, ObjectError> {
         /// The number of pieces per request, totaling 8 MiB.
         const PAGE: usize = 16;
         let mut bytes = BytesMut::new();
@@ -75,7 +76,8 @@ impl JetStreamJournal {
                 bytes.extend_from_slice(&raw.payload);
             }
             next += received;
-            if received == 0 || bytes.len() > OBJECT_BYTES_MAX {
+            let has_last_piece = !bytes.len().is_multiple_of(PIECE_BYTES);
+            if received == 0 || has_last_piece || bytes.len() > OBJECT_BYTES_MAX {
                 return Ok(bytes.freeze());
             }
         }
