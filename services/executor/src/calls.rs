@@ -71,7 +71,10 @@ impl Calls {
             return std::future::pending().await;
         };
         self.collect(joined);
-        // Each decision iterates over the whole plan, so store all available outcomes before the next one.
+    }
+
+    /// Takes the outcomes of the calls that have already finished, without waiting.
+    pub fn collect_finished(&mut self) {
         while let Some(joined) = self.running.try_join_next_with_id() {
             self.collect(joined);
         }
@@ -94,6 +97,14 @@ impl Calls {
                 span,
             });
         }
+    }
+
+    /// Returns `true` if a call has failed and that is not stored yet.
+    pub fn has_new_failure(&mut self) -> bool {
+        self.collect_finished();
+        self.finished
+            .iter()
+            .any(|it| matches!(it.outcome, Outcome::Failed(_)))
     }
 
     /// Returns the next outcome to store.

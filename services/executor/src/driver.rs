@@ -367,6 +367,8 @@ impl Driver<'_> {
 
     /// Stores the outcome of one attempt. Returns `false` if there is none.
     async fn store_outcome(&mut self) -> Result<bool, ProcessingError> {
+        // Outcomes come before decisions: a failure must stop further starts, and each decision iterates over the plan.
+        self.calls.collect_finished();
         let Some(finished) = self.calls.to_store().cloned() else {
             return Ok(false);
         };
@@ -441,10 +443,8 @@ impl Driver<'_> {
         if events.is_empty() {
             return Ok(false);
         }
-        // Batching repeats the decision for each step start, which takes quadratic time. Skip it when many steps
-        // are ready.
-        let is_start = |event: &&Event| matches!(event, Event::StepStarted(_));
-        let is_wide = events.iter().filter(is_start).count() > BATCH_EVENTS_MAX;
+        // Batching repeats the decision for each event, which takes quadratic time. Skip it when many steps are ready.
+        let is_wide = events.len() > BATCH_EVENTS_MAX;
         let decided = Instant::now();
         let needs_slot = |event| capacity::needed_slot(state, event, &facts.catalogue).is_some();
         let is_limited = events.first().is_some_and(needs_slot);
@@ -457,13 +457,22 @@ impl Driver<'_> {
             return Ok(true);
         }
         let (catalogue, confirmed_at) = (facts.catalogue, facts.started);
-        for event in events {
+        for (index, event) in events.into_iter().enumerate() {
+            // Proposals do not yield to other writers. They have no effect, and deciding them again would resolve and hash
+            // the inputs of all remaining steps.
+            if index > 0 && self.turns.has_writers() && !matches!(event, Event::StepProposed(_)) {
+                break;
+            }
             let started = if let Event::StepStarted(started) = &event {
                 Some(Arc::clone(started))
             } else {
                 None
             };
             if started.is_some() {
+                let is_stale = is_wide && decided.elapsed() > DECISION_AGE_MAX;
+                if (is_stale && index > 0) || self.calls.has_new_failure() {
+                    break;
+                }
                 if !self.claim_slot(&event, &catalogue).await? {
                     break;
                 }
@@ -492,8 +501,7 @@ impl Driver<'_> {
                     break;
                 }
             }
-            let is_stale = is_wide && decided.elapsed() > DECISION_AGE_MAX;
-            if is_stale || self.turns.has_writers() || self.host.shutdown.is_cancelled() {
+            if self.host.shutdown.is_cancelled() {
                 break;
             }
         }

@@ -1,4 +1,4 @@
-//! A vote and a cancel race for the same step, through two intake processes.
+//! Races within one execution: a vote against a cancel, and a failure against further starts.
 
 use std::time::Duration;
 
@@ -92,4 +92,24 @@ async fn concurrent_vote_and_cancel_produce_a_consistent_history() {
         }
     }
     panic!("after {ROUNDS_MAX} rounds: {votes_first} votes first, {cancels_first} cancels first");
+}
+
+#[tokio::test]
+async fn a_failure_is_stored_before_the_rest_of_a_wide_plan_starts() {
+    let (world, _services) = World::running(1).await;
+    // No worker is connected, so the broker fails the first call at once.
+    let mut steps = one_step("read", "test.shop/look");
+    steps[0]["forEach"] = (0..256).collect();
+    let id = world.submit(&steps).await;
+    world
+        .until(id, contracts::event::EventName::StepFailed)
+        .await;
+    let history = world.history(id).await;
+    let before = history
+        .iter()
+        .take_while(|it| !matches!(it.event, Event::StepFailed(_)));
+    let started = before
+        .filter(|it| matches!(it.event, Event::StepStarted(_)))
+        .count();
+    assert!((1..256).contains(&started), "{started}");
 }

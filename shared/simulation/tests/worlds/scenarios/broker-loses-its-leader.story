@@ -37,9 +37,9 @@
    15.102  the worker performs `b`
    15.102  the worker performs `f`
    15.104  e1 v10: `f` completes, attempt 1
-   15.104  e1 v11: `e` needs a new verdict: InputsKnown
-   15.104  e1 v12: `b` completes, attempt 1
-   15.104  e1 v13: `a` completes, attempt 1
+   15.104  e1 v11: `b` completes, attempt 1
+   15.104  e1 v12: `a` completes, attempt 1
+   15.104  e1 v13: `e` needs a new verdict: InputsKnown
    15.104  e1 v14: `e` is evaluated: Autonomous
    15.104  e1 v15: `e` starts, attempt 1
    15.104  the worker receives `e`, attempt 1

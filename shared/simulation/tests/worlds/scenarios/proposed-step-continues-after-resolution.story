@@ -16,13 +16,13 @@
     1.125  e12 v7: `list-1` starts, attempt 1
     1.125  budget 0644eb8117be65c4d9f90b2bd40b092d54b701f3609a6c736b399b70928ca867 v1: budget `payments`: 1 reserved
     1.125  the worker receives `list-1`, attempt 1
-    1.125  e12 v8: `measure` starts, attempt 1
-    1.125  the worker receives `measure`, attempt 1
-    1.125  the worker performs `measure`
-    1.125  e12 v9: `list-0` fails, attempt 1, with OUTPUT_INVALID: outcome unknown, will not be retried
-    1.325  e12 v10: root resolves `list-0` as done
-    1.325  e12 v11: `charge` needs a new verdict: AboutToStart
+    1.125  e12 v8: `list-0` fails, attempt 1, with OUTPUT_INVALID: outcome unknown, will not be retried
+    1.325  e12 v9: root resolves `list-0` as done
+    1.325  e12 v10: `charge` needs a new verdict: AboutToStart
+    1.325  e12 v11: `measure` starts, attempt 1
     1.325  root calls execution.resolve on e12: 200
+    1.325  the worker receives `measure`, attempt 1
+    1.325  the worker performs `measure`
     1.325  e12 v12: `charge` is evaluated: Autonomous
     1.325  e12 v13: `charge` starts, attempt 1
     1.325  the worker receives `charge`, attempt 1
@@ -30,5 +30,5 @@
     2.825  e12 v14: `charge` fails, attempt 1, with TIMEOUT: outcome unknown, will not be retried
     3.125  the faults stop
    41.125  e12 v15: `list-1` fails, attempt 1, with TIMEOUT: outcome unknown, will not be retried
-   41.125  e12 v16: `measure` fails, attempt 1, with TIMEOUT: outcome unknown, will not be retried
-   41.125  e12 v17: the execution fails: STEP_FAILED
+   41.325  e12 v16: `measure` fails, attempt 1, with TIMEOUT: outcome unknown, will not be retried
+   41.325  e12 v17: the execution fails: STEP_FAILED
