@@ -88,3 +88,27 @@ async fn a_cached_tool_does_not_run_after_its_skill_is_disabled() {
     }
     assert_eq!(office.calls().len(), 1);
 }
+
+#[tokio::test]
+async fn the_wait_continues_while_a_step_is_queued() {
+    let world = World::up().await;
+    let bundle = world.write_default_bundle();
+    crate::cli::edit_json(bundle.join("bundle.json"), |it| {
+        it["concurrency"] = json!({ "core.echo": 1 })
+    });
+    world.ask(&["policy", "activate", bundle.to_str().unwrap()]);
+    let draft =
+        json!({ "steps": [{ "id": "say", "uses": "core.echo/echo", "forEach": [1, 2, 3] }] });
+    let input = json!({ "workspaceId": "demo", "text": "Echo", "draft": draft, "waitMs": 15_000 });
+    let output = world.ask(&[
+        "--as",
+        "submitter",
+        "ask",
+        "intent.submit",
+        &input.to_string(),
+    ]);
+    assert_eq!(output["result"]["execution"]["status"], "completed");
+    world
+        .watch(output["executionId"].as_str().unwrap())
+        .stdout_has("step.queued");
+}

@@ -2,7 +2,11 @@
 
 use std::time::Duration;
 
-use contracts::{operations::intent::SubmitInput, problem::Problem, registry::OperationName};
+use contracts::{
+    operations::{execution::WaitingFor, intent::SubmitInput},
+    problem::Problem,
+    registry::OperationName,
+};
 use domain::{execution::Execution, record};
 use serde_json::Map;
 
@@ -62,10 +66,15 @@ pub(crate) async fn submit_and_wait(
     Ok(submitted)
 }
 
-/// Returns `Some` if the execution has finished, or needs outside input.
+/// Returns `Some` if the execution has finished, or needs outside input. A queued step needs none.
 fn has_settled(history: &History<Execution>) -> Option<()> {
     let known = history.state().valid_state();
     known
-        .is_none_or(|it| it.is_finished() || !record::waiting::waiting_for(it).is_empty())
+        .is_none_or(|it| {
+            it.is_finished()
+                || record::waiting::waiting_for(it)
+                    .iter()
+                    .any(|it| *it != WaitingFor::Capacity)
+        })
         .then_some(())
 }
