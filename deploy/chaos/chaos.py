@@ -195,7 +195,9 @@ class Run:
             try:
                 self.fleet.until(partial(self.fleet.is_ready, process), f"{process.name} to be ready")
             except networks.Impossible as reason:
-                self.absent.append(str(reason))
+                status, body = fleets.fetch(*self.fleet.listens[process.name], "/readyz")
+                details = f"/readyz returns {status} {body.decode()}; last log line: {process.last_line()}"
+                self.absent.append(f"{reason}; {details}")
         ready = "every service is ready" if not self.absent else f"{len(self.absent)} did not recover"
         self.chronicle.tell("calm", f"{ready}, {time.time() - self.calm_at:.1f} s after the last fault")
         self.standing.end()
