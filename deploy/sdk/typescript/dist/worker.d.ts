@@ -10,6 +10,11 @@ export declare class Failure extends Error {
         retryable?: boolean | undefined;
     });
 }
+/** Thrown by a handler to report an error after which the effect may have occurred. */
+export declare class OutcomeUnknown extends Failure {
+    name: string;
+    readonly mayHaveBeenDone = true;
+}
 /** A response indicating that the call will complete asynchronously. Create it with `Call.accept`. */
 export declare class Accepted {
     readonly withinMs: number;

@@ -33,6 +33,12 @@ export class Failure extends Error {
   }
 }
 
+/** Thrown by a handler to report an error after which the effect may have occurred. */
+export class OutcomeUnknown extends Failure {
+  override name = 'OutcomeUnknown';
+  readonly mayHaveBeenDone = true;
+}
+
 /** A response indicating that the call will complete asynchronously. Create it with `Call.accept`. */
 export class Accepted {
   constructor(readonly withinMs: number) {}
@@ -284,6 +290,12 @@ export class Worker {
     const ticket = this.#memory.ticket(key);
     if (!ticket) throw new ControlPlaneError('UNKNOWN_CALL', `no recorded call has the key ${key}`);
     const plane = this.#options.plane ?? new ControlPlane();
+    if (outcome instanceof OutcomeUnknown) {
+      throw new ControlPlaneError(
+        'INVALID_OUTCOME',
+        'an unknown outcome cannot be reported: let the call expire',
+      );
+    }
     if (outcome instanceof Failure) {
       this.#memory.end(key, 'failed');
       const { code: errorCode, message: error, retryable } = outcome;
@@ -371,7 +383,8 @@ export class Worker {
     } catch (error) {
       if (!(error instanceof Failure)) throw error;
       const { code, message, retryable } = error;
-      answer = JSON.stringify({ error: { code, message, retryable } });
+      const mayHaveBeenDone = error instanceof OutcomeUnknown || undefined;
+      answer = JSON.stringify({ error: { code, message, retryable, mayHaveBeenDone } });
     }
     // After a disconnect, the call is sent again and answered from the stored outcome.
     if (answer !== undefined && connection === this.#connection) message.respond(answer);
@@ -417,7 +430,7 @@ export class Worker {
       }
     } catch (error) {
       if (error instanceof Failure) {
-        this.#memory.end(key, 'failed');
+        this.#memory.end(key, error instanceof OutcomeUnknown ? 'unknown' : 'failed');
         this.#log(`${label} attempt=${call.attempt}: ${error.code}: ${error.message}`);
         throw error;
       }

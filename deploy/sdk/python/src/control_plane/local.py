@@ -11,22 +11,20 @@ from collections.abc import Callable, Collection, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
 from decimal import Decimal
-from typing import Any, TypeVar, cast, get_origin, get_type_hints
+from typing import Any, TypeVar, cast
 
-from pydantic import ConfigDict, Field, create_model
 from pydantic_core import to_jsonable_python
 
 from .client import AsyncControlPlane, ControlPlane
 from .errors import ControlPlaneError, Refused
 from .flows import Flow, Flows
+from .signature import Signature
 
 F = TypeVar("F", bound=Callable[..., Any])
 
 WAIT_MS_MAX = 15_000
 COROUTINE_WAIT_S = 120.0
 ERROR_CHARS_MAX = 1000
-# The types of the parameters that frameworks supply themselves. They are not inputs of the tool.
-CONTEXT_TYPES = {"RunContext", "RunContextWrapper", "ToolContext", "ToolRuntime", "RunnableConfig"}
 
 log = logging.getLogger(__name__)
 
@@ -64,7 +62,7 @@ class LocalTools:
         self._no_effect = no_effect
         self._skill, self._url, self._own_token, self._wait, self._raises = skill, url, token, wait, raises
         self._task_token = ContextVar[str | None]("task_token", default=None)
-        self._signatures: dict[str, _Signature] = {}
+        self._signatures: dict[str, Signature] = {}
 
     @contextmanager
     def task(self, token: str) -> Iterator[None]:
@@ -77,7 +75,7 @@ class LocalTools:
 
     def govern(self, function: F, *, name: str | None = None, ignore: Collection[str] = ()) -> F:
         """Returns a function that runs only if policy allows it. Policy does not see the parameters in `ignore`."""
-        action, signature = name or function.__name__, _Signature(function, ignore)
+        action, signature = name or function.__name__, Signature(function, ignore)
         known = self._signatures.setdefault(action, signature)
         if known.proposal != signature.proposal:
             raise ValueError(f"`{action}` is already governed with another signature: pass a different `name`")
@@ -137,39 +135,6 @@ def _check_unchanged(name: str, parsed: Any, allowed: Any) -> None:
     value = to_jsonable_python(parsed)
     if value != allowed and not (isinstance(parsed, Decimal) and value == str(allowed)):
         raise ValueError(f"invalid correction: the tool's schema would change `{name}` to {json.dumps(value)}")
-
-
-class _Signature:
-    """The inputs of a function, and their JSON Schema."""
-
-    def __init__(self, function: Callable[..., Any], ignore: Collection[str]) -> None:
-        if inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function):
-            raise TypeError(f"`{function.__name__}` is a generator, which would run after its result was reported")
-        self._signature = inspect.signature(function)
-        hints = get_type_hints(function, include_extras=True)
-        self.names: list[str] = []
-        fields: dict[str, Any] = {}
-        for name, parameter in self._signature.parameters.items():
-            hint = hints.get(name, Any)
-            type_name = getattr(get_origin(hint) or hint, "__name__", "").partition("[")[0]
-            if name in (*ignore, "self", "cls") or type_name in CONTEXT_TYPES:
-                continue
-            if parameter.kind in (parameter.VAR_POSITIONAL, parameter.VAR_KEYWORD):
-                raise TypeError(f"`{function.__name__}` has the variable parameter `{name}`: name each parameter")
-            default = ... if parameter.default is parameter.empty else parameter.default
-            # Aliases allow parameter names that Pydantic reserves, such as `schema`.
-            fields[f"field_{len(fields)}"] = (hint, Field(default, alias=name))
-            self.names.append(name)
-        self._model = create_model(function.__name__, __config__=ConfigDict(extra="forbid"), **fields)
-        self.proposal = {"input": self._model.model_json_schema(), "description": inspect.getdoc(function) or ""}
-
-    def bind(self, args: tuple[Any, ...], kwargs: dict[str, Any]) -> inspect.BoundArguments:
-        arguments = self._signature.bind(*args, **kwargs)
-        arguments.apply_defaults()
-        return arguments
-
-    def parse(self, inputs: dict[str, Any]) -> dict[str, Any]:
-        return dict(zip(self.names, dict(self._model.model_validate(inputs)).values(), strict=True))
 
 
 class _Call:

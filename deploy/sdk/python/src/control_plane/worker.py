@@ -52,6 +52,10 @@ class Failure(Exception):
         self.retryable = retryable
 
 
+class OutcomeUnknown(Failure):
+    """Raised by a handler to report an error after which the effect may have occurred."""
+
+
 @dataclass(frozen=True)
 class Accepted:
     """A response indicating that the call will complete asynchronously. Create it with `Call.accept`."""
@@ -91,6 +95,7 @@ class Action:
     function: Function
     validator: Any
     may_repeat: bool
+    is_read: bool
 
 
 class Worker:
@@ -170,7 +175,7 @@ class Worker:
         actions = self._actions.setdefault(entry_point.removeprefix("nats:"), {})
 
         def add(function: F) -> F:
-            actions[name] = Action(function, validator, may_repeat)
+            actions[name] = Action(function, validator, may_repeat, described.get("effect") == "read")
             return function
 
         return add
@@ -240,6 +245,8 @@ class Worker:
 
         Any process that uses the same `memory` file can call this method.
         """
+        if isinstance(outcome, OutcomeUnknown):
+            raise ControlPlaneError("INVALID_OUTCOME", "an unknown outcome cannot be reported: let the call expire")
         ticket = self._memory.ticket(key)
         if ticket is None:
             raise ControlPlaneError("UNKNOWN_CALL", f"no recorded call has the key {key}")
@@ -337,6 +344,8 @@ class Worker:
             answer = await self._once(message)
         except Failure as failure:
             error = {"code": failure.code, "message": failure.message, "retryable": failure.retryable}
+            if isinstance(failure, OutcomeUnknown):
+                error["mayHaveBeenDone"] = True
             answer = json.dumps({"error": error})
         # After a disconnect, the call is sent again and answered from the stored outcome.
         if answer is not None and connection == self._connection:
@@ -373,7 +382,7 @@ class Worker:
         try:
             answer = await self._act(action, call)
         except Failure as failure:
-            self._memory.end(key, "failed")
+            self._memory.end(key, "unknown" if isinstance(failure, OutcomeUnknown) else "failed")
             log.info("%s key=%.12s attempt=%s: %s", name, key, call.attempt, failure)
             raise
         except BaseException:
@@ -395,7 +404,11 @@ class Worker:
             accepted = json.dumps({"accepted": {"expiresAfterMs": round(output.within_s * 1000)}})
             return self._memory.accepted(call.key, accepted, output.within_s)
         answer = _reply(output or {})
-        self._memory.end(call.key, "done", chunks.to_remember(answer))
+        if action.is_read and len(answer) > chunks.INLINE_BYTES_MAX:
+            # This state lets a repeated call run again, which is harmless for a read.
+            self._memory.end(call.key, "failed")
+        else:
+            self._memory.end(call.key, "done", chunks.to_remember(answer))
         return answer
 
 
