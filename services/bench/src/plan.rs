@@ -15,7 +15,7 @@ pub struct Size {
     /// Number of steps per execution
     #[arg(long, default_value_t = Self::default().steps, value_parser = clap::value_parser!(u16).range(1..=256))]
     pub steps: u16,
-    /// KiB of padding added to each step's input and output; an intent is limited to 1 MiB
+    /// KiB of padding added to each step's input and output
     #[arg(long, value_name = "KIB", default_value_t = 0, value_parser = clap::value_parser!(u16).range(..1024))]
     pub payload_kib: u16,
 }

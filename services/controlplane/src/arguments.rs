@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use client::failure::Failure;
-use contracts::{canonical::parsing::Reader, plan::Status, time::Timestamp};
+use contracts::{canonical::parsing::Reader, duration, plan::Status, time::Timestamp};
 use host::clock::{Ambient as _, System};
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value, json};
@@ -20,15 +20,48 @@ pub fn parse_status(text: &str) -> Result<Status, String> {
     parse_enum(text, STATUSES)
 }
 
-/// Parses a timestamp, a date in UTC, or a relative time in the past such as `24h`.
+/// Parses a date in UTC, a timestamp, or a duration before now.
 pub fn parse_timestamp(text: &str) -> Result<Timestamp, String> {
-    parse_relative_time(text, System.now())
-        .or_else(|| text.parse().ok())
-        .or_else(|| format!("{text}T00:00:00Z").parse().ok())
-        .ok_or_else(|| {
-            "use a date such as 2026-01-31, a timestamp such as 2026-01-31T09:00:00Z, or a relative time such as 90m, 24h or 7d"
-                .to_owned()
-        })
+    parse_time(text, |ms| {
+        Timestamp::from_millis(System.now().as_millis().saturating_sub_unsigned(ms))
+    })
+}
+
+/// Parses a date in UTC, a timestamp, or a duration after now.
+pub fn parse_future_time(text: &str) -> Result<Timestamp, String> {
+    parse_time(text, |ms| System.now().plus_ms(ms))
+}
+
+/// Parses the same forms as [`parse_future_time`] into the milliseconds until that time.
+pub fn parse_lifetime_ms(text: &str) -> Result<u64, String> {
+    let now = System.now();
+    match parse_time(text, |ms| now.plus_ms(ms))?.since_ms(now) {
+        0 => Err("use a duration such as 1h30m, or a time in the future".to_owned()),
+        ms => Ok(ms),
+    }
+}
+
+fn parse_time(text: &str, relative: impl FnOnce(u64) -> Timestamp) -> Result<Timestamp, String> {
+    if let Ok(time) = text
+        .parse()
+        .or_else(|_| format!("{text}T00:00:00Z").parse())
+    {
+        return Ok(time);
+    }
+    duration::parse_ms(text).map(relative).map_err(|error| {
+        if text.starts_with(|it: char| it.is_ascii_digit()) && !text.contains(['-', ':', '/']) {
+            return error.to_string();
+        }
+        "use a date such as 2026-01-31, a timestamp such as 2026-01-31T09:00:00Z, or a duration such as 1h30m or 1w".to_owned()
+    })
+}
+
+/// Parses a positive duration into milliseconds.
+pub fn parse_duration_ms(text: &str) -> Result<u64, String> {
+    match duration::parse_ms(text).map_err(|error| error.to_string())? {
+        0 => Err("use a duration of at least 1s".to_owned()),
+        ms => Ok(ms),
+    }
 }
 
 /// Fails if `--output` would overwrite a file that the command reads.
@@ -41,31 +74,6 @@ pub fn check_output_differs(input: Option<&Path>, output: Option<&Path>) -> Resu
         ))),
         Some(_) | None => Ok(()),
     }
-}
-
-/// Parses a positive duration into milliseconds.
-pub fn parse_duration_ms(text: &str) -> Result<u64, String> {
-    let length = parse_duration(text).filter(|ms| *ms > 0);
-    let length = length.and_then(|ms| u64::try_from(ms).ok());
-    length.ok_or_else(|| "use a duration such as 30s, 90m, 24h or 7d".to_owned())
-}
-
-pub fn parse_relative_time(text: &str, now: Timestamp) -> Option<Timestamp> {
-    let ms = parse_duration(text).filter(|ms| *ms >= 0)?;
-    Some(Timestamp::from_millis(now.as_millis().saturating_sub(ms)))
-}
-
-pub fn parse_duration(text: &str) -> Option<i64> {
-    let unit = text.chars().last()?;
-    let number: i64 = text.strip_suffix(unit)?.parse().ok()?;
-    let seconds = match unit {
-        's' => 1,
-        'm' => 60,
-        'h' => 3600,
-        'd' => 24 * 3600,
-        _ => return None,
-    };
-    number.checked_mul(seconds)?.checked_mul(1000)
 }
 
 /// Options that specify how the intent is planned.

@@ -6,6 +6,7 @@ pub mod ask;
 pub mod backup;
 pub mod bridge;
 pub mod doctor;
+pub mod drafter;
 pub mod events;
 pub mod evidence;
 pub mod execution;
@@ -18,6 +19,7 @@ pub mod intent;
 pub mod login;
 pub mod mcp;
 pub mod notice;
+pub mod plan;
 pub mod policy;
 pub mod replay;
 pub mod report;
@@ -63,7 +65,7 @@ pub struct CommandLine {
 #[derive(Debug, Subcommand)]
 enum Command {
     /// Run a complete control plane on this machine until Ctrl-C
-    Up(local::up::Args),
+    Up(Box<local::up::Args>),
     /// Run a demo: a control plane, a worker, and a refund that requires approval
     Demo(demo::Args),
     /// Benchmark executions on this machine
@@ -71,6 +73,9 @@ enum Command {
     /// Submit intents
     #[command(subcommand)]
     Intent(intent::Command),
+    /// Check plans without a server
+    #[command(subcommand)]
+    Plan(plan::Command),
     /// Inspect, approve, reject and cancel executions
     #[command(subcommand)]
     Execution(execution::Command),
@@ -118,6 +123,8 @@ enum Command {
     /// Serve skills by calling existing MCP servers and HTTP APIs
     #[command(subcommand)]
     Bridge(bridge::Command),
+    /// Draft plans for plain-text intents with a language model
+    Drafter(drafter::Args),
     /// Expose installed skills to agents over the Model Context Protocol
     Mcp(mcp::Args),
     /// Govern a coding agent through its hooks
@@ -171,6 +178,8 @@ enum Document {
     Manifest,
     /// JSON Schema of a policy bundle
     Bundle,
+    /// JSON Schema of a file of policy test cases
+    PolicyTests,
 }
 
 /// Runs one command, reports any error, and returns the exit code.
@@ -195,7 +204,7 @@ pub async fn run(line: CommandLine) -> ExitCode {
 
 async fn dispatch(command: Command, global: &GlobalArgs) -> Result<ExitCode, Failure> {
     match command {
-        Command::Up(args) => Box::pin(up::run(args, global)).await?,
+        Command::Up(args) => Box::pin(up::run(*args, global)).await?,
         Command::Bench(args) => Box::pin(bench::harness::run(*args, global)).await?,
         Command::Demo(args) => Box::pin(demo::run(args, global)).await?,
         Command::Replay(args) => return replay::run(args, global).await,
@@ -210,6 +219,8 @@ async fn dispatch(command: Command, global: &GlobalArgs) -> Result<ExitCode, Fai
         Command::Inbox(command) => inbox::run(command, global).await?,
         Command::Intent(command) => intent::run(command, global).await?,
         Command::Execution(command) => execution::run(command, global).await?,
+        Command::Plan(command) => plan::run(command, global.screen())?,
+        Command::Drafter(args) => Box::pin(drafter::run(args, global)).await?,
         Command::Approvals(args) => approvals::run(args, global).await?,
         Command::Trace(command) => trace::run(command, global).await?,
         Command::Policy(command) => policy::run(command, global).await?,
@@ -237,6 +248,7 @@ async fn dispatch(command: Command, global: &GlobalArgs) -> Result<ExitCode, Fai
                 Document::Draft => Draft::schema(),
                 Document::Manifest => SkillManifest::complete_schema(),
                 Document::Bundle => Bundle::schema(),
+                Document::PolicyTests => offline::suite::Suite::schema(),
             };
             print_line(&format!("{document:#}"));
         }

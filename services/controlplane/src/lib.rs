@@ -3,11 +3,12 @@
 //!
 //! * [`commands`]: one module per command. No command imports another.
 //! * [`arguments`]: argument parsers that several commands share
-//! * [`bundle_files`], [`manifests`]: the files that several commands read or write
+//! * [`bundle_files`], [`manifests`], [`offline_files`]: the files that several commands read or write
 //! * [`output`]: output that several commands share
 
 pub mod arguments;
 pub mod bundle_files;
 pub mod commands;
 pub mod manifests;
+pub mod offline_files;
 pub mod output;

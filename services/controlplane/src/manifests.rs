@@ -19,9 +19,24 @@ pub fn caller_manifest(
     metadata: &SkillMetadata,
 ) -> Result<SkillManifest, Failure> {
     let digest = Digest::of_json(metadata).map_err(anyhow::Error::new)?;
+    development_manifest(
+        (key, version),
+        publisher,
+        (CALLER_ENTRY_POINT, digest),
+        metadata,
+    )
+}
+
+/// Returns an unsigned manifest that a development key may sign. `digest` identifies the code at the entry point.
+pub fn development_manifest(
+    (key, version): (&str, &str),
+    publisher: &str,
+    (entry_point, digest): (&str, Digest),
+    metadata: &impl serde::Serialize,
+) -> Result<SkillManifest, Failure> {
     let manifest = json!({
         "schemaVersion": "1.0.0",
-        "skill": { "key": key, "version": version, "entryPoint": CALLER_ENTRY_POINT },
+        "skill": { "key": key, "version": version, "entryPoint": entry_point },
         "publisher": { "id": publisher, "provenance": DEVELOPMENT },
         "artifact": { "digest": format!("sha256:{digest}") },
         "compatibility": {},

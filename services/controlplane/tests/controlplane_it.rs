@@ -23,6 +23,8 @@ mod agent_plans;
 mod agent_versions;
 #[path = "controlplane_it/api_examples.rs"]
 mod api_examples;
+#[path = "controlplane_it/authoring.rs"]
+mod authoring;
 #[path = "controlplane_it/backups.rs"]
 mod backups;
 #[path = "controlplane_it/benchmark.rs"]
@@ -45,6 +47,8 @@ mod contexts;
 mod demo_runs;
 #[path = "controlplane_it/doctor_checks.rs"]
 mod doctor_checks;
+#[path = "controlplane_it/drafting.rs"]
+mod drafting;
 #[path = "controlplane_it/encryption.rs"]
 mod encryption;
 #[path = "controlplane_it/every_error.rs"]
@@ -109,6 +113,8 @@ mod submitting;
 mod supervision;
 #[path = "controlplane_it/tasks.rs"]
 mod tasks;
+#[path = "controlplane_it/time_flags.rs"]
+mod time_flags;
 #[path = "controlplane_it/transports.rs"]
 mod transports;
 #[path = "controlplane_it/two_workspaces.rs"]

@@ -207,11 +207,7 @@ impl Authorization<'_> {
         let catalogue = self.call.intake.latest_catalogue().await?;
         let state = self.state()?;
         let step = intake::caller_step(state);
-        Ok(step.is_some_and(|(it, _)| {
-            catalogue
-                .covering_hold(&state.workspace, state.requester(), &it.uses)
-                .is_some()
-        }))
+        Ok(step.is_some_and(|(it, _)| state.covering_hold(&catalogue, &it.uses).is_some()))
     }
 
     fn response(&self, decision: CallDecision, reason: &str) -> AuthorizeOutput {

@@ -1,9 +1,10 @@
 //! `controlPlane.plan.compile` and `controlPlane.plan.verify`.
 
+use compiler::{input::one_finding, schema::findings::INVALID_VALUE};
 use contracts::{
     event::Event,
     events::{planner::PlanCompiled, verifier::PlanVerified},
-    operations::plan::{CompileInput, CompileOutput, VerifyInput, VerifyOutput},
+    operations::plan::{CompileInput, CompileOutput, DECLINE_CHARS_MAX, VerifyInput, VerifyOutput},
     position::Positions,
     problem::{Code, Problem},
 };
@@ -13,7 +14,7 @@ use domain::execution::{
     verification,
 };
 use journal::history::ReadConsistency;
-use serde_json::Value;
+use serde_json::{Map, Value};
 
 use crate::{
     call::Call, error_response::IntoProblem, execution::commit_on_existing, history::History,
@@ -24,6 +25,7 @@ pub(crate) async fn compile(
     call: &Call<'_>,
     input: CompileInput,
 ) -> Result<CompileOutput, Problem> {
+    check_decline(&input)?;
     let id = input.execution_id;
     let aggregate = call.execution(id);
     let mut history: History<Execution> = call
@@ -32,14 +34,20 @@ pub(crate) async fn compile(
         .await?;
     intake::state_for_intent(call.visible(history.state()), id, input.intent_id)
         .map_err(IntoProblem::problem)?;
-    let Some(draft) = input.draft.map(Value::Object) else {
+    let empty = input.decline.is_some().then(Map::new);
+    let Some(draft) = input.draft.or(empty).map(Value::Object) else {
         return call
             .outcome(&mut history, &aggregate, |history| {
                 compile_outcome(history, RequestedPlan::Recorded)
             })
             .await;
     };
-    let requested = RequestedPlan::Of(intake::draft_id(id, &draft));
+    let proposal = intake::Proposal {
+        prompt_digest: input.prompt_digest,
+        declined: input.decline.as_deref(),
+        ..intake::Proposal::new(&draft, input.planner_model.as_deref())
+    };
+    let requested = RequestedPlan::Of(proposal.id(id));
     // Wait for the planner to request a draft. A caller that sends one right after submitting the intent may
     // arrive before that request.
     let ready = call
@@ -55,9 +63,8 @@ pub(crate) async fn compile(
             &aggregate,
             (call.traceparent(), None),
             |history, now| {
-                let model = input.planner_model.as_deref();
                 intake::state_for_intent(history.state(), id, input.intent_id)
-                    .and_then(|state| intake::submit_draft(state, &draft, model, call.actor(), now))
+                    .and_then(|state| intake::submit_draft(state, proposal, call.actor(), now))
                     .map_err(IntoProblem::problem)
             },
         )
@@ -67,6 +74,19 @@ pub(crate) async fn compile(
         compile_outcome(history, requested)
     })
     .await
+}
+
+fn check_decline(input: &CompileInput) -> Result<(), Problem> {
+    let message = match &input.decline {
+        Some(_) if input.draft.is_some() => {
+            "cannot be combined with `draft`: remove one of them".to_owned()
+        }
+        Some(reason) if !(1..=DECLINE_CHARS_MAX).contains(&reason.chars().count()) => {
+            format!("use 1 to {DECLINE_CHARS_MAX} characters")
+        }
+        Some(_) | None => return Ok(()),
+    };
+    Err(one_finding("/decline", INVALID_VALUE, message))
 }
 
 fn compile_outcome(

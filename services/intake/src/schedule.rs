@@ -146,7 +146,8 @@ fn parse_definition(call: &Call<'_>, input: CreateInput) -> Result<ScheduleCreat
     // Validate the cron expression even if the time zone is invalid.
     let by = zone.clone().or_else(|()| timing::zone(UTC).map_err(|_| ()));
     let timing = by.and_then(|zone| {
-        Timing::new(&input.cron, zone).map_err(|error| add_finding("/cron", error.to_string()))
+        Timing::for_new_schedule(&input.cron, zone)
+            .map_err(|error| add_finding("/cron", error.to_string()))
     });
     if bytes(input.draft.as_ref()) + bytes(input.metadata.as_ref()) > DEFINITION_BYTES_MAX {
         let max_kib = DEFINITION_BYTES_MAX / 1024;

@@ -32,7 +32,10 @@ pub(crate) fn check(operation: OperationName, request: &Map<String, Value>) -> R
         return Err(one_finding(&join("", name), "NUMBER_NOT_EXACT", message));
     }
     let mut measure = RequestSize {
-        has_bindings: operation == OperationName::IntentSubmit,
+        has_bindings: matches!(
+            operation,
+            OperationName::IntentSubmit | OperationName::PlanCompile
+        ),
         ..RequestSize::default()
     };
     measure.object(request, operation.entry().large_values);

@@ -2,6 +2,8 @@
 //!
 //! * [`up`]: starts and supervises the broker and the services, behind one gateway
 //! * [`demo`]: runs example intents on such a control plane
+//! * [`skill_project`]: the directory and the worker of a skill under development
 
 pub mod demo;
+pub mod skill_project;
 pub mod up;

@@ -8,7 +8,7 @@
 //! * [`addresses`]: keeps addresses stable across restarts
 //! * [`broker`]: finds and runs nats-server; [`staging`]: reduces its fsyncs
 //! * [`child`]: process supervision; [`readiness`]: readiness checks; [`services`]: starts the services
-//! * [`bridges`]: workers that call external tools
+//! * [`bridges`]: workers that call external tools; [`drafter`]: the optional drafter
 //! * [`gateway`]: a single address for commands and queries
 //! * [`tenants`]: updates the broker's users when workspaces and principals change
 //! * [`bootstrap`]: the initial policy and its trusted publishers
@@ -21,6 +21,7 @@ pub mod broker;
 pub mod child;
 pub mod directory;
 pub mod disk;
+pub mod drafter;
 pub mod gateway;
 pub mod identities;
 pub mod readiness;
@@ -90,6 +91,8 @@ pub async fn start(
     screen: Screen,
     children: &mut Children,
 ) -> Result<LocalControlPlane, Failure> {
+    // Report an invalid file before any process starts.
+    args.drafter.as_deref().map(drafter::load).transpose()?;
     let setup = LocalSetup::resolve(directory, args, screen).await?;
     let broker = match &args.nats_url {
         Some(url) => Broker {
@@ -131,7 +134,17 @@ pub async fn start_on(
         None => setup.principals.workspaces(),
     };
     let directory = setup.directory;
+    let drafter = match &setup.args.drafter {
+        Some(file) => Some((
+            file,
+            identities::drafter(directory.root(), &setup.settings.workspace)?,
+        )),
+        None => None,
+    };
     let plane = start_services(setup, broker, inboxes, children).await?;
+    if let Some((file, identity)) = drafter {
+        drafter::start(file, identity, &plane.context, directory, children).await?;
+    }
     if let Some(updater) = updater {
         updater
             .start(&ops::log::reader_options(&plane.context)?, children)

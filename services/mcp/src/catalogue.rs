@@ -43,6 +43,7 @@ async fn query(
     cursor: Option<String>,
 ) -> Result<ListOutput, ErrorData> {
     let input = ListInput {
+        for_execution: None,
         text: text.map(str::to_owned),
         skill_key,
         limit: Some(PAGE_SIZE),

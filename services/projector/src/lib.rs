@@ -15,6 +15,7 @@
 //! * [`ownership`], [`payload_access`]: which executions and payloads a caller can see
 //! * [`limiter`]: concurrency limits
 //! * [`workers`]: whether a worker is connected for a skill
+//! * `external_planners`: whether an external planner is connected
 //! * [`api`], [`query`], [`log`], [`query_response`]: HTTP queries
 //! * [`console`]: the web console's files
 //! * [`feed`]: live feeds of executions, workspaces and approvals
@@ -25,6 +26,7 @@ pub mod console;
 pub mod database;
 pub mod effects;
 pub mod excerpt;
+mod external_planners;
 pub mod feed;
 pub mod folds;
 pub mod history;

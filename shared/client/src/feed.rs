@@ -151,6 +151,13 @@ impl<'a> Feed<'a> {
         }
     }
 
+    /// Opens the feed now, instead of at the first read.
+    pub async fn connect(&mut self) -> Result<(), Failure> {
+        self.response = Some(self.api.open_feed(&self.path, None).await?);
+        self.has_connected = true;
+        Ok(())
+    }
+
     /// Waits for the next event. Returns `None` after the execution's final event.
     pub async fn next(&mut self) -> Result<Option<CloudEvent>, Failure> {
         loop {

@@ -242,6 +242,11 @@ impl Rules {
         self.0 >= 3
     }
 
+    /// From rules 3, a hold on a principal also covers the plans that it drafted for others.
+    pub const fn hold_drafted_plans(self) -> bool {
+        self.0 >= 3
+    }
+
     /// Rules 3 and later evaluate the calls of agents within tasks.
     pub const fn track_tasks(self) -> bool {
         self.0 >= 3

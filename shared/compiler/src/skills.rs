@@ -5,8 +5,9 @@ pub mod builtins;
 use std::{fmt, str::FromStr};
 
 use contracts::{
-    ids::Pin,
-    manifest::{CALLER_ENTRY_POINT, ManifestSignature, SkillMetadata},
+    ids::{ActionName, Pin, SkillKey, SkillVersion, WorkspaceId},
+    manifest::{ActionDefinition, CALLER_ENTRY_POINT, ManifestSignature, SkillMetadata},
+    operations::action::ActionSummary,
     time::Timestamp,
 };
 
@@ -24,10 +25,28 @@ pub struct InstalledSkill {
     /// The sequence of the catalog event that installed the skill, or 0 for a built-in skill.
     pub sequence: u64,
 }
-use contracts::{
-    ids::{ActionName, SkillKey, SkillVersion, WorkspaceId},
-    manifest::ActionDefinition,
-};
+
+impl InstalledSkill {
+    /// Describes one of the skill's actions, without stating whether a worker is connected.
+    pub fn summarize(&self, name: &ActionName, action: &ActionDefinition) -> ActionSummary {
+        ActionSummary {
+            uses: format!("{}/{name}", self.pin.key),
+            skill_key: self.pin.key.clone(),
+            version: self.pin.version.clone(),
+            action: name.clone(),
+            input: action.input.clone(),
+            output: action.output.clone(),
+            effect: action.effect,
+            risk: action.risk,
+            labels: action.labels.clone(),
+            description: action.description.clone(),
+            mcp: action.mcp.clone(),
+            visible: (!action.visible.is_empty()).then(|| action.visible.keys().cloned().collect()),
+            runs_in_caller: (self.entry_point == EntryPoint::Caller).then_some(true),
+            is_served: None,
+        }
+    }
+}
 
 /// The lookups that compilation needs. The catalog in `domain` implements them.
 pub trait Skills {

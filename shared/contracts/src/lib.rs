@@ -20,6 +20,7 @@ pub mod bundle;
 pub mod canonical;
 pub mod concurrency;
 pub mod draft;
+pub mod duration;
 pub mod envelope;
 pub mod event;
 pub mod events;

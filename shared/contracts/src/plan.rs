@@ -121,6 +121,21 @@ impl Plan {
         Digest::of_json(self)
     }
 
+    /// Returns the steps in topological order, breaking ties by ID.
+    pub fn in_dependency_order(&self) -> Vec<&PlanStep> {
+        let mut remaining: Vec<_> = self.steps.iter().collect();
+        let (mut ordered, mut seen) = (Vec::new(), std::collections::BTreeSet::new());
+        while let Some(index) = remaining
+            .iter()
+            .position(|it| it.needs.iter().chain(&it.after).all(|id| seen.contains(id)))
+        {
+            let step = remaining.remove(index);
+            seen.insert(&step.id);
+            ordered.push(step);
+        }
+        ordered
+    }
+
     pub fn step(&self, id: &StepId) -> Option<&PlanStep> {
         let index = self.steps.binary_search_by(|step| step.id.cmp(id)).ok()?;
         self.steps.get(index)

@@ -107,3 +107,6 @@ fn is_hidden(c: char) -> bool {
                 | '\u{e0000}'..='\u{e007f}'
         )
 }
+
+/// The end of the explanation of an execution that waits for a draft which nobody is likely to send.
+pub const NO_PLANNER: &str = "No playbook matches the text, and no external planner is connected.";

@@ -124,6 +124,28 @@ impl Catalogue {
         }
     }
 
+    /// Returns a catalog that no log backs, for evaluation without a server. Each manifest comes with its digest.
+    pub fn assume(
+        workspace: &WorkspaceId,
+        policy: ActivePolicy,
+        manifests: Vec<(SkillManifest, Digest)>,
+    ) -> Self {
+        let mut catalogue = Self::empty();
+        catalogue
+            .policies
+            .entry(workspace.clone())
+            .or_default()
+            .active = Some(Arc::new(policy));
+        for (manifest, digest) in manifests {
+            let pending = PendingInstallation {
+                manifest: Arc::new(manifest),
+                disabled: false,
+            };
+            catalogue.install(workspace, &pending, Some(digest), Timestamp::from_millis(0));
+        }
+        catalogue
+    }
+
     /// Returns the sequence of the last applied event.
     pub fn sequence(&self) -> u64 {
         self.sequence
@@ -351,12 +373,22 @@ impl Catalogue {
         requester: &Actor,
         pin: &Pin,
     ) -> Option<&Arc<Hold>> {
-        let placed = self.applicable_holds(workspace).find_map(|placed| {
+        self.placed_hold(workspace, requester, pin)
+            .or_else(|| self.principals.revocation_hold(workspace, requester))
+    }
+
+    /// Like [`Self::covering_hold`], but only among the holds that operators placed.
+    pub(crate) fn placed_hold(
+        &self,
+        workspace: &WorkspaceId,
+        actor: &Actor,
+        pin: &Pin,
+    ) -> Option<&Arc<Hold>> {
+        self.applicable_holds(workspace).find_map(|placed| {
             let skill = self.skill(workspace, pin);
             let publisher = skill.map(|skill| skill.publisher.as_str());
-            placed.covering(requester, &pin.key, publisher)
-        });
-        placed.or_else(|| self.principals.revocation_hold(workspace, requester))
+            placed.covering(actor, &pin.key, publisher)
+        })
     }
 
     /// Returns a workspace's notification state, or `None` if it has never had a rule.

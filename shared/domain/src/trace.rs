@@ -150,7 +150,7 @@ const fn unmasked_fields(event: EventName) -> &'static [&'static str] {
             "deadlineAt",
             "schedule",
         ],
-        EventName::PlanDrafted => &["draftId", "plannerModel"],
+        EventName::PlanDrafted => &["draftId", "plannerModel", "promptDigest"],
         EventName::PlanVerificationRequested => &["planId"],
         EventName::ExecutionStartRequested => &["planId", "mode"],
         EventName::ExecutionApproved | EventName::ExecutionRejected => {

@@ -138,6 +138,10 @@ impl Connection for JetStreamJournal {
         self.service_statuses().await
     }
 
+    async fn has_subscriber(&self, subject: &str) -> Option<bool> {
+        Some(presence::count_subscribers(&self.link, subject, 1).await? > 0)
+    }
+
     fn access_log(&self) -> Option<&dyn AccessLog> {
         Some(self)
     }

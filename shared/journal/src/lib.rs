@@ -109,6 +109,11 @@ pub trait Connection: Send + Sync {
         BTreeMap::new()
     }
 
+    /// Returns whether a connection to any server subscribes to the subject, or `None` if that is unknown.
+    async fn has_subscriber(&self, _subject: &str) -> Option<bool> {
+        None
+    }
+
     /// Returns the access log, or `None` if the implementation does not store one.
     fn access_log(&self) -> Option<&dyn AccessLog> {
         None

@@ -26,6 +26,7 @@ pub mod finding;
 pub mod incidents;
 pub mod notices;
 pub mod permissions;
+pub mod planners;
 pub mod publishers;
 pub mod setup;
 pub mod workers;

@@ -116,6 +116,11 @@ impl Engine {
         load::build_engine(bundle)
     }
 
+    /// Returns the IDs of the bundle's policies.
+    pub fn policy_ids(&self) -> impl Iterator<Item = &String> {
+        self.policies.keys()
+    }
+
     pub const fn overlay(&self) -> &Overlay {
         &self.overlay
     }
@@ -236,6 +241,29 @@ impl Engine {
             .flat_map(|slices| slices.for_action(skill, action).all.policies())
             .map(|policy| policy.id().as_ref())
             .collect()
+    }
+
+    /// Returns whether a policy that matched a step is a reason for its verdict. A verdict also records the permits that a
+    /// `forbid` overrode, and those that would have applied if the step had needed approval.
+    pub fn is_decisive(
+        &self,
+        id: &str,
+        (skill, action): (&SkillKey, &ActionName),
+        verdict: Verdict,
+    ) -> bool {
+        match verdict {
+            Verdict::Autonomous => self
+                .autonomous
+                .for_action(skill, action)
+                .permits
+                .policies()
+                .any(|it| it.id().to_string() == id),
+            Verdict::Assist => true,
+            Verdict::Blocked => self
+                .policies
+                .get(id)
+                .is_some_and(|it| it.effect == Effect::Forbid),
+        }
     }
 
     /// Returns whether the bundle trusts the publisher of the step's skill. Built-in skills are always trusted.

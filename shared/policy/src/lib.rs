@@ -17,6 +17,7 @@
 //! * [`approval`], [`tier`]: a step's required approvers and risk tier
 //! * [`mod@explain`]: the explanation of a verdict
 //! * [`verifier`]: the verifier's decisions, for the service and for replay
+//! * [`usable`]: the actions that a requester may use at all
 //! * [`defaults`]: the default bundle and schema
 
 pub mod amount;
@@ -44,6 +45,7 @@ mod slices;
 pub mod tasks;
 pub mod tier;
 mod trust;
+pub mod usable;
 mod verdict_cache;
 pub mod verifier;
 

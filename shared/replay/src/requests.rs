@@ -53,8 +53,12 @@ pub fn derive(
             Derivation::accepted_input(DifferenceKind::Vote, decide_rejection(state, event))
         }
         Event::PlanDrafted(event) => derive_request(state, |execution| {
-            let model = event.planner_model.as_deref();
-            intake::submit_draft(execution, &event.draft, model, &event.by, event.drafted_at)
+            intake::submit_draft(
+                execution,
+                intake::Proposal::of(event),
+                &event.by,
+                event.drafted_at,
+            )
         }),
         Event::PlanVerificationRequested(event) => derive_request(state, |execution| {
             intake::verify(execution, event.plan_id, &event.by, event.requested_at)

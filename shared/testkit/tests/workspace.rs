@@ -25,7 +25,7 @@ const LAYERS: &[&[&str]] = &[
     &["domain"],
     &["skills", "telemetry"],
     &["policy", "host"],
-    &["replay", "auth", "warehouse"],
+    &["replay", "auth", "warehouse", "offline"],
     &["edge"],
     &[
         "intake",
@@ -37,7 +37,7 @@ const LAYERS: &[&[&str]] = &[
         "bridge",
     ],
     &["client"],
-    &["terminal"],
+    &["terminal", "drafter"],
     &["audit", "mcp"],
     &["ops"],
     &["local"],

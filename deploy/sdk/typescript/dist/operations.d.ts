@@ -92,6 +92,11 @@ export interface ActionListInput {
     atLeast?: string;
     /** The `nextCursor` from the previous response. Use the same filters. */
     cursor?: string;
+    /**
+     * Lists only the actions that a draft for this execution can use. It omits those that run in their caller, and those
+     * that policy denies to its requester for all inputs. The caller must be allowed to read the execution.
+     */
+    forExecution?: string;
     limit?: number;
     skillKey?: string;
     /** Text to search for in an action's name, description and labels. Case-insensitive, 1 to 200 characters. */
@@ -1448,6 +1453,8 @@ export interface ServiceHealth {
     waiting?: number;
 }
 export interface HealthGetOutput {
+    /** Whether an external planner follows this workspace's requests for drafts. Omitted if that is unknown. */
+    externalPlannerConnected?: boolean;
     /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
     position?: string;
     services: ServiceHealth[];
@@ -1690,11 +1697,18 @@ export interface NoticeTestOutput {
  * operation waits until the plan is compiled and returns it.
  */
 export interface PlanCompileInput {
+    /**
+     * Instead of `draft`, the reason why the intent cannot be planned. The execution is rejected, so the response is
+     * `PLAN_REJECTED` with the finding `DRAFT_DECLINED`.
+     */
+    decline?: string;
     draft?: Record<string, unknown>;
     executionId: string;
     intentId: string;
     /** The model that wrote the draft, recorded for auditing. */
     plannerModel?: string;
+    /** The SHA-256 digest of the request to that model, recorded for auditing. */
+    promptDigest?: string;
 }
 export interface PlanCompileOutput {
     compiledAt: string;

@@ -56,8 +56,8 @@ pub struct FloodArgs {
     #[arg(long, value_name = "NUMBER", default_value_t = 30, value_parser = clap::value_parser!(u32).range(1..=1000))]
     rate: u32,
     /// Seconds at the start of each flood that are reported separately
-    #[arg(long, value_name = "SECONDS", default_value_t = 5, value_parser = clap::value_parser!(u32).range(..=600))]
-    onset: u32,
+    #[arg(long, value_name = "SECONDS", default_value_t = 5, value_parser = |text: &str| contracts::duration::parse_seconds(text, 0..=600))]
+    onset: u64,
 }
 
 #[derive(Debug, Serialize)]
@@ -191,8 +191,13 @@ impl Samples {
 
         let (stop, started) = (Arc::default(), Instant::now());
         let mut clients = flood.start(&stop);
-        self.onset
-            .extend(load.run((args.onset * args.rate) as usize, pace).await?);
+        self.onset.extend(
+            load.run(
+                usize::try_from(args.onset * u64::from(args.rate)).unwrap_or(usize::MAX),
+                pace,
+            )
+            .await?,
+        );
         self.flooded.extend(load.run(count, pace).await?);
         stop.store(true, Ordering::Relaxed);
         self.flood_time += started.elapsed();

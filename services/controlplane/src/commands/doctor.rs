@@ -82,6 +82,13 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<ExitCode, Failure> {
                 findings: workers::check(&setup).await,
             },
             Group {
+                about: "drafts",
+                findings: ops::doctor::planners::check(&setup)
+                    .await
+                    .into_iter()
+                    .collect(),
+            },
+            Group {
                 about: "notices",
                 findings: notices::check(&setup).await,
             },

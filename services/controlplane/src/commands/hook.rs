@@ -62,7 +62,7 @@ pub struct Options {
     #[arg(long, value_name = "ID", default_value = "desktop-agent")]
     agent: PrincipalId,
     /// How long a call waits for approval before the hook denies it as still pending
-    #[arg(long, value_name = "SECONDS", default_value_t = 30, value_parser = clap::value_parser!(u64).range(..=3600))]
+    #[arg(long, value_name = "SECONDS", default_value_t = 30, value_parser = |text: &str| contracts::duration::parse_seconds(text, 0..=3600))]
     wait: u64,
 }
 

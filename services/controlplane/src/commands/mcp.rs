@@ -45,7 +45,7 @@ pub struct Args {
         long,
         value_name = "SECONDS",
         default_value_t = WAIT_S_DEFAULT,
-        value_parser = clap::value_parser!(u64).range(..=WAIT_S_MAX)
+        value_parser = |text: &str| contracts::duration::parse_seconds(text, 0..=WAIT_S_MAX)
     )]
     wait: u64,
 }

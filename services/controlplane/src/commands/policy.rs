@@ -1,8 +1,10 @@
-//! `policy activate|simulate|check|explain|list|get|default`
+//! `policy activate|simulate|test|check|explain|list|get|default`
 //!
 //! * [`simulate`]: evaluates past executions against a bundle
+//! * [`test`]: runs test cases without a server
 
 mod simulate;
+mod test;
 
 use std::path::{Path, PathBuf};
 
@@ -12,7 +14,7 @@ use client::{
     failure::Failure,
 };
 use contracts::{
-    bundle::{Bundle, BundleFinding},
+    bundle::Bundle,
     canonical::Digest,
     ids::{ExecutionId, StepId},
     operations::policy::{
@@ -29,7 +31,7 @@ use terminal::{
     session::GlobalArgs,
 };
 
-use crate::output::policy_references;
+use crate::output::{bundle_findings, policy_references};
 
 #[derive(Debug, clap::Subcommand)]
 pub enum Command {
@@ -49,6 +51,8 @@ pub enum Command {
         #[arg(long)]
         strict: bool,
     },
+    /// Run test cases against a bundle, without a server
+    Test(test::Args),
     /// Explain the verdict on a plan or step
     Explain {
         /// Execution ID
@@ -109,6 +113,7 @@ pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
             Ok(())
         }
         Command::Simulate(args) => simulate::run(args, global).await,
+        Command::Test(args) => test::run(&args, global.screen()).await,
         Command::Check { bundle, strict } => {
             check(global, &crate::bundle_files::read(&bundle)?, strict).await
         }
@@ -137,7 +142,10 @@ pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
             let screen = session.screen;
             screen.print_result(&output, || {
                 let summary = render_bundle(screen, &output.summary);
-                let found = output.findings.iter().map(|it| render_finding(screen, it));
+                let found = output
+                    .findings
+                    .iter()
+                    .map(|it| bundle_findings::render(&output.bundle, it));
                 let lines: Vec<_> = [summary].into_iter().chain(found).collect();
                 format!(
                     "{}\n\n{}",
@@ -234,18 +242,9 @@ fn render_policies(bundle: &Bundle) -> String {
     texts.join("\n")
 }
 
-fn render_finding(screen: Screen, found: &BundleFinding) -> String {
-    let (path, code) = (sanitize_text(&found.path), screen.alert(&found.code));
-    format!("{path}  {code}  {}", sanitize_text(&found.message))
-}
-
 async fn check(global: &GlobalArgs, bundle: &Bundle, strict: bool) -> Result<(), Failure> {
     let screen = global.screen();
-    let mut findings = ::policy::bounds::findings(bundle);
-    if findings.is_empty() {
-        let loaded = ::policy::engine::Engine::load(bundle);
-        findings = loaded.err().unwrap_or_default();
-    }
+    let findings = bundle_findings::find(bundle);
     let hash = bundle.hash().ok();
     let mut warnings = warnings(bundle, global).await;
     if findings.is_empty() {
@@ -257,7 +256,7 @@ async fn check(global: &GlobalArgs, bundle: &Bundle, strict: bool) -> Result<(),
     screen.print_result(&report, || {
         let mut lines: Vec<_> = warnings.iter().map(|it| screen.waiting(it)).collect();
         for found in &findings {
-            lines.push(render_finding(screen, found));
+            lines.push(bundle_findings::render(bundle, found));
         }
         if let (Some(hash), true) = (hash, findings.is_empty()) {
             let policies = count(bundle.policies.len() as u64, "file");

@@ -99,9 +99,5 @@ fn cannot_write(path: &Path) -> String {
 }
 
 fn parse_boundary(text: &str) -> Result<Boundary, String> {
-    let time = || parse_timestamp(text).ok().map(Boundary::Time);
-    Boundary::parse_day(text).or_else(time).ok_or_else(|| {
-        "use a date such as 2026-01-31, a timestamp such as 2026-01-31T09:00:00Z, or a relative time such as 90d"
-            .to_owned()
-    })
+    Boundary::parse_day(text).map_or_else(|| parse_timestamp(text).map(Boundary::Time), Ok)
 }

@@ -109,7 +109,7 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
              `controlplane user add ID --role ROLE --principals {principals} --workspace {workspace}`\n\
              run `controlplane up --data {data}` to start the control plane with new tokens for its own identities \
              and a new checkpoint key; \
-             repeat any `--bridge` and `--notices` options, which a backup does not contain"
+             repeat any `--bridge`, `--drafter` and `--notices` options, which a backup does not contain"
         );
         (restored, next)
     };
@@ -211,6 +211,7 @@ async fn restore_unverified(
     screen: Screen,
 ) -> Result<RestoreSummary, Failure> {
     let up_args = up::Args {
+        drafter: None,
         extra_instances: 0,
         data: data_dir.to_owned(),
         nats_server: args.nats_server.clone(),

@@ -127,7 +127,8 @@ impl Create {
     fn preview(&self, screen: Screen) -> Result<(), Failure> {
         let usage = |error: String| Failure::Usage(error);
         let zone = timing::zone(&self.time_zone).map_err(|error| usage(error.to_string()))?;
-        let timing = Timing::new(&self.cron, zone).map_err(|error| usage(error.to_string()))?;
+        let timing =
+            Timing::for_new_schedule(&self.cron, zone).map_err(|error| usage(error.to_string()))?;
         let next: Vec<Timestamp> = timing.times(System.now()).take(PREVIEW_COUNT).collect();
         screen.print_result(&json!({ "next": next }), || {
             let description = describe_schedule(screen, "would run", &timing, &next);

@@ -1,7 +1,9 @@
-//! `skill keygen|sign|import|verify|install|list|actions|disable`
+//! `skill new|dev|keygen|sign|import|verify|install|list|actions|disable`
 
 pub mod actions;
+mod dev;
 pub mod import;
+mod new;
 mod removed;
 pub mod signing;
 
@@ -34,6 +36,10 @@ use terminal::{
 
 #[derive(Debug, clap::Subcommand)]
 pub enum Command {
+    /// Create a skill project in Python or TypeScript, with an action, a playbook and a test
+    New(new::Args),
+    /// Install and serve a skill project, and reload it when its code changes
+    Dev(dev::Args),
     /// Generate a publisher key and print the public key to add to `trust` in `bundle.json`
     Keygen {
         /// File to write the private key to; only you can read it
@@ -52,7 +58,7 @@ pub enum Command {
         out: Option<PathBuf>,
         /// Time after which the signature is rejected. This is advisory, because anyone with the manifest can
         /// remove it; to retire a key, set its `notAfter` in `bundle.json`
-        #[arg(long, value_name = "TIMESTAMP")]
+        #[arg(long, value_name = "WHEN", value_parser = crate::arguments::parse_future_time)]
         expires: Option<Timestamp>,
     },
     /// Generate a skill from existing tools, ready to review and sign
@@ -122,6 +128,8 @@ impl SignedManifestArgs {
 
 pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
     match command {
+        Command::New(args) => new::run(args, global),
+        Command::Dev(args) => Box::pin(dev::run(args, global)).await,
         Command::Keygen { out } => signing::keygen(global, &out),
         Command::Sign {
             manifest,
@@ -316,13 +324,21 @@ pub fn warn_about_untrusted(screen: Screen, untrusted: &[UntrustedSkill]) {
 
 /// Fetches every version of every skill, including disabled ones.
 async fn all_versions(api: &Api) -> Result<Vec<SkillSummary>, Failure> {
+    versions_since(api, None).await
+}
+
+/// Like [`all_versions`], but at least as recent as a log position.
+async fn versions_since(
+    api: &Api,
+    at_least: Option<Positions>,
+) -> Result<Vec<SkillSummary>, Failure> {
     let mut versions = Vec::new();
     let mut input = ListInput {
         include_disabled: Some(true),
         limit: None,
         offset: None,
         cursor: None,
-        at_least: None,
+        at_least,
     };
     loop {
         let page: ListOutput = api.call(OperationName::SkillList, &input).await?;

@@ -23,7 +23,7 @@ use terminal::{
     session::{GlobalArgs, Session},
 };
 
-use crate::arguments::parse_duration_ms;
+use crate::arguments::parse_lifetime_ms;
 
 #[derive(Debug, clap::Subcommand)]
 pub enum Command {
@@ -44,7 +44,7 @@ pub enum Command {
         #[arg(long, conflicts_with = "steps")]
         read_only: bool,
         /// Lifetime of the task, up to 7d (default: 24h)
-        #[arg(long, value_name = "DURATION", value_parser = parse_duration_ms)]
+        #[arg(long, value_name = "DURATION", value_parser = parse_lifetime_ms)]
         lifetime: Option<u64>,
     },
     /// Add a later message of the user to a task's request

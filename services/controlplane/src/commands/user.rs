@@ -80,7 +80,7 @@ pub struct AddArgs {
     #[arg(long = "grant", value_name = "GRANT")]
     grants: Vec<AssignableGrant>,
     /// Time after which the token is rejected
-    #[arg(long, value_name = "TIMESTAMP")]
+    #[arg(long, value_name = "WHEN", value_parser = crate::arguments::parse_future_time)]
     expires: Option<Timestamp>,
 }
 
@@ -111,11 +111,11 @@ pub struct RotateArgs {
     id: PrincipalId,
     #[command(flatten)]
     target: TargetArgs,
-    /// Number of minutes during which both the old and new tokens are valid
-    #[arg(long, default_value_t = OVERLAP_MINUTES_DEFAULT, value_name = "MINUTES")]
+    /// How long both the old and new tokens are valid: a duration, or a number of minutes
+    #[arg(long, default_value_t = OVERLAP_MINUTES_DEFAULT, value_name = "DURATION", value_parser = contracts::duration::parse_minutes)]
     overlap: u32,
     /// Time after which the new token is rejected [default: the expiry of the current token]
-    #[arg(long, value_name = "TIMESTAMP")]
+    #[arg(long, value_name = "WHEN", value_parser = crate::arguments::parse_future_time)]
     expires: Option<Timestamp>,
 }
 

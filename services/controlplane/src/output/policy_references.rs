@@ -81,12 +81,15 @@ pub async fn warnings(api: &Api, bundle: &Bundle) -> Vec<String> {
     {
         warnings = resets::warnings(&active.bundle, bundle, System.now());
     }
-    warnings.extend(unmatched_rule_warnings(api, bundle).await);
+    warnings.extend(unmatched_rule_warnings(Box::pin(fetch_installed_actions(api)), bundle).await);
     warnings
 }
 
-/// Returns a warning for each rule that can never match.
-async fn unmatched_rule_warnings(api: &Api, bundle: &Bundle) -> Vec<String> {
+/// Returns a warning for each rule that can never match. `actions` is awaited only if the bundle refers to any.
+pub async fn unmatched_rule_warnings(
+    actions: impl Future<Output = Option<Vec<ActionSummary>>>,
+    bundle: &Bundle,
+) -> Vec<String> {
     let Ok(engine) = Engine::load(bundle) else {
         return Vec::new();
     };
@@ -111,7 +114,7 @@ async fn unmatched_rule_warnings(api: &Api, bundle: &Bundle) -> Vec<String> {
     {
         return Vec::new();
     }
-    let Some(installed) = fetch_installed_actions(api).await else {
+    let Some(installed) = actions.await else {
         return unchecked_warnings(bundle);
     };
     let is_installed = |name: &str| {
@@ -233,7 +236,9 @@ fn omitted_parts(named: &BTreeSet<(String, String)>, skills: &BTreeSet<&str>) ->
 /// Returns warnings for the rules of the active policy that can never match.
 pub async fn active_policy_warnings(api: &Api) -> Vec<String> {
     match client::calls::policy(api, None, None).await {
-        Ok(active) => unmatched_rule_warnings(api, &active.bundle).await,
+        Ok(active) => {
+            unmatched_rule_warnings(Box::pin(fetch_installed_actions(api)), &active.bundle).await
+        }
         Err(_) => Vec::new(),
     }
 }

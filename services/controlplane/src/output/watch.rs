@@ -7,7 +7,9 @@ use client::{
     failure::{Failure, format_findings},
     feed::{CloudEvent, Feed},
 };
-use contracts::{event::EventName, ids::ExecutionId, position::Positions, time::Timestamp};
+use contracts::{
+    event::EventName, ids::ExecutionId, position::Positions, time::Timestamp, wording::NO_PLANNER,
+};
 use serde_json::Value;
 use terminal::{
     screen::{Screen, is_closed, sanitize_text, truncate_text},
@@ -47,7 +49,7 @@ pub async fn follow(session: &Session, execution: ExecutionId) -> Result<(), Fai
             biased;
             event = &mut next => event,
             () = sleep(HINT_DELAY), if waits.is_waiting() => {
-                for hint in waits.hints(session, execution) {
+                for hint in waits.hints(session, execution).await {
                     screen.line(&screen.waiting(&format!("        {hint}")));
                 }
                 if is_closed() {
@@ -72,6 +74,16 @@ pub async fn follow(session: &Session, execution: ExecutionId) -> Result<(), Fai
     Err(Failure::Unsuccessful(
         "the execution did not complete".to_owned(),
     ))
+}
+
+/// Returns a warning if the execution waits for a draft while no planner is connected.
+pub async fn missing_planner(session: &Session, execution: ExecutionId) -> Option<String> {
+    let output = calls::execution(&session.api, execution, None).await.ok()?;
+    let wait = output
+        .explanation?
+        .into_iter()
+        .find(|it| it.text.ends_with(NO_PLANNER))?;
+    Some(format!("{NO_PLANNER} {}", sanitize_text(&wait.next?)))
 }
 
 /// Prints why the execution did not complete, if the identity is allowed to see that.
@@ -120,7 +132,7 @@ impl WaitState {
     }
 
     /// Returns hints about which command to run next. Each hint is returned only once.
-    fn hints(&mut self, session: &Session, execution: ExecutionId) -> Vec<String> {
+    async fn hints(&mut self, session: &Session, execution: ExecutionId) -> Vec<String> {
         let Self { draft, votes } = std::mem::take(self);
         let command_prefix = &session.command_prefix;
         let mut hints = Vec::new();
@@ -129,6 +141,7 @@ impl WaitState {
                 "waiting for a planner to send a draft: the intent has no draft, and its text matches no playbook"
                     .to_owned(),
             );
+            hints.extend(missing_planner(session, execution).await);
             hints.push(format!(
                 "cancel it with: {command_prefix} execution cancel {execution}"
             ));

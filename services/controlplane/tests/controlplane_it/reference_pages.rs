@@ -13,7 +13,11 @@ fn help_matches_the_committed_text() {
     let mut text = page(
         "CLI",
         "This page contains the `--help` output of every command. Add `--json` to a command for output that scripts can\n\
-         rely on; the text for people may change between releases.",
+         rely on; the text for people may change between releases.\n\n\
+         A duration combines the units `w`, `d`, `h`, `m` and `s`, as in `1h30m`. Options in seconds or minutes also accept one.\n\
+         A point in time is a date (`2030-01-31`, which starts at midnight UTC unless the option states otherwise), a timestamp\n\
+         (`2030-01-31T09:00:00+01:00`), or a duration. That duration counts back from now for `--since` and `--until`, and\n\
+         forward for deadlines, lifetimes and expiries.",
     );
     let mut pages: Vec<Vec<String>> = vec![vec![]];
     while let Some(path) = pages.pop() {

@@ -23,9 +23,7 @@ pub fn is_outdated(
     let block = state
         .steps()
         .and_then(|it| it.get(&started.step_id)?.block.as_ref());
-    current
-        .covering_hold(workspace, state.requester(), pin)
-        .is_some()
+    state.covering_hold(current, pin).is_some()
         || block.is_some_and(|it| steps::lapsed_vote(state, it, current).is_some())
         || is_enabled(current) != is_enabled(decided_on)
         || current.policy_version(workspace) != decided_on.policy_version(workspace)

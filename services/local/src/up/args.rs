@@ -60,6 +60,9 @@ pub struct Args {
     /// Serve the skills in this bridge file, as written by `skill import`; may be repeated
     #[arg(long = "bridge", value_name = "FILE")]
     pub bridges: Vec<PathBuf>,
+    /// Draft plans for plain-text intents with the language model that this file specifies
+    #[arg(long, value_name = "FILE")]
+    pub drafter: Option<PathBuf>,
     /// Entry point that the worker's broker user may serve. Accepted for compatibility and has no effect, because
     /// that user may serve every skill in the workspace
     #[arg(long, value_name = "NAME", hide = true)]

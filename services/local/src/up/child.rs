@@ -24,6 +24,7 @@ use tokio_util::sync::CancellationToken;
 
 pub use self::reloader::Reloader;
 use self::supervisor::Supervisor;
+pub(crate) use self::supervisor::signal;
 use super::{
     directory::Directory,
     readiness::{ReadinessCheck, log_since},

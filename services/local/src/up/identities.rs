@@ -139,13 +139,34 @@ fn contains(credentials: &[Credential], other: &Credential) -> bool {
     credentials.any(|it| it.belongs_to(&other.workspace, &other.id))
 }
 
-/// Returns the identity that creates workspaces in the control plane whose data directory is `data`. It is added to
-/// the principals file on first use, and again if its token was lost.
+/// Returns the identity that creates workspaces in the control plane whose data directory is `data`.
 pub fn workspace_admin(data: &Path) -> Result<Identity, Failure> {
     let role = Role::WorkspaceAdmin;
-    let file = data.join(format!("{role}.json"));
+    on_demand(
+        data,
+        &WorkspaceId::global(),
+        (role.as_str(), ActorType::User, role),
+    )
+}
+
+/// Returns the identity of the drafter that `up` runs.
+pub fn drafter(data: &Path, workspace: &WorkspaceId) -> Result<Identity, Failure> {
+    on_demand(
+        data,
+        workspace,
+        ("local-drafter", ActorType::Agent, Role::Planner),
+    )
+}
+
+/// Returns an identity that is added to the principals file on first use, and again if its token was lost.
+fn on_demand(
+    data: &Path,
+    workspace: &WorkspaceId,
+    (name, kind, role): (&str, ActorType, Role),
+) -> Result<Identity, Failure> {
+    let file = data.join(format!("{name}.json"));
     let mut identity = Identity {
-        id: role.as_str().parse().map_err(anyhow::Error::new)?,
+        id: name.parse().map_err(anyhow::Error::new)?,
         token: random_secret(),
         broker: None,
     };
@@ -157,8 +178,8 @@ pub fn workspace_admin(data: &Path) -> Result<Identity, Failure> {
     }
     let credential = Credential {
         id: identity.id.clone(),
-        kind: ActorType::User,
-        workspace: WorkspaceId::global(),
+        kind,
+        workspace: workspace.clone(),
         roles: [role].into(),
         grants: [].into(),
         token_hash: token_hash(&identity.token),

@@ -48,7 +48,7 @@ use crate::{
         },
         rows::StateAfterEvent,
     },
-    log,
+    external_planners, log,
     payload_access::{PayloadAccess, Target},
 };
 
@@ -127,6 +127,7 @@ pub async fn watch(
         }
     };
     let feed = Feed {
+        _planner: external_planners::register(api, principal, &filter.event_filter).await,
         reader: api.reader.clone(),
         feeds: Arc::clone(&api.feeds),
         filter,
@@ -157,6 +158,7 @@ pub async fn watch(
 
 /// The feed of one client.
 struct Feed {
+    _planner: Option<external_planners::Registration>,
     reader: Reader,
     feeds: Arc<Feeds>,
     filter: Filter,

@@ -1,21 +1,26 @@
 //! `controlPlane.action.list`
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use auth::principals::Principal;
 use compiler::skills::{EntryPoint, InstalledSkill};
 use contracts::{
-    ids::{ActionName, SkillKey, WorkspaceId},
+    event::Event,
+    ids::{ActionName, ExecutionId, SkillKey, WorkspaceId},
     manifest::ActionDefinition,
     operations::action::{ActionSummary, ListInput, ListOutput},
-    problem::Problem,
+    problem::{Code, Problem},
     registry::OperationName,
 };
 use domain::catalogue::Catalogue;
 use futures::future::join_all;
+use policy::usable::ActionFilter;
 
 use super::{Findings, cursor::ListId};
-use crate::{api::Api, log};
+use crate::{api::Api, log, ownership};
 
 /// An action of an installed skill.
 struct AvailableAction<'c> {
@@ -42,11 +47,18 @@ pub async fn list(
         log::ensure_reached(&api.host, wanted).await?;
     }
     let catalogue = log::catalogue(&api.host).await?;
+    let usable = match input.for_execution {
+        Some(id) => Some(usable_actions(api, principal, id, Arc::clone(&catalogue)).await?),
+        None => None,
+    };
     let _permit = api.limiter.acquire(principal).await?;
     let text = input.text.map(|text| text.to_lowercase());
     let matches_filter = |available: &AvailableAction<'_>| {
         let key = &available.skill.pin.key;
         input.skill_key.as_ref().is_none_or(|wanted| wanted == key)
+            && usable
+                .as_ref()
+                .is_none_or(|it| it.contains(&available.qualified_name()))
             && text
                 .as_deref()
                 .is_none_or(|text| available.contains_text(text))
@@ -79,6 +91,60 @@ pub async fn list(
         next_cursor,
         position: Some(log::catalogue_position(catalogue.sequence())),
     })
+}
+
+/// Returns the names of the actions that a draft for the execution can use.
+async fn usable_actions(
+    api: &Api,
+    principal: &Principal,
+    id: ExecutionId,
+    catalogue: Arc<Catalogue>,
+) -> Result<BTreeSet<String>, Problem> {
+    principal.authorize(OperationName::ExecutionGet.entry(), &serde_json::Map::new())?;
+    ownership::require(
+        api,
+        principal,
+        ownership::limit(principal, OperationName::ExecutionGet),
+        id,
+    )
+    .await?;
+    let permit = api.engines.acquire_for_explanation(principal).await?;
+    let first = log::execution(api, principal, id, None)
+        .await?
+        .events
+        .into_iter()
+        .next();
+    let Some(Event::IntentReceived(intent)) = first.map(|it| it.event) else {
+        return Err(Problem::of(Code::ExecutionCorrupt));
+    };
+    let (workspace, now) = (principal.workspace.clone(), api.host.now());
+    let bundle = match catalogue.policy_version(&workspace) {
+        Some(hash) => {
+            Some(super::policy::bundle(api, principal, hash, catalogue.sequence()).await?)
+        }
+        None => None,
+    };
+    let evaluation = api.engines.evaluate(permit, bundle, move |engine| {
+        let Some(engine) = engine else {
+            return BTreeSet::new();
+        };
+        let filter = ActionFilter {
+            engine,
+            catalogue: &catalogue,
+            workspace: &workspace,
+            intent: &intent,
+            now,
+        };
+        let mut actions = available_actions(&catalogue, &workspace);
+        actions.retain(|it| {
+            it.skill.entry_point != EntryPoint::Caller && filter.allows(&it.skill.pin, it.name)
+        });
+        actions
+            .iter()
+            .map(AvailableAction::qualified_name)
+            .collect()
+    });
+    evaluation.await
 }
 
 /// Returns all actions that a plan may use, ordered by skill and then by name.
@@ -149,25 +215,12 @@ impl AvailableAction<'_> {
     }
 
     fn summary(&self, connected: &BTreeMap<&str, Option<bool>>) -> ActionSummary {
-        let action = self.definition;
         ActionSummary {
-            uses: self.qualified_name(),
-            skill_key: self.skill.pin.key.clone(),
-            version: self.skill.pin.version.clone(),
-            action: self.name.clone(),
-            input: action.input.clone(),
-            output: action.output.clone(),
-            effect: action.effect,
-            risk: action.risk,
-            labels: action.labels.clone(),
-            description: action.description.clone(),
-            mcp: action.mcp.clone(),
-            visible: (!action.visible.is_empty()).then(|| action.visible.keys().cloned().collect()),
-            runs_in_caller: (self.skill.entry_point == EntryPoint::Caller).then_some(true),
             is_served: match &self.skill.entry_point {
                 EntryPoint::Builtin(_) | EntryPoint::Caller => Some(true),
                 EntryPoint::Nats(name) => connected.get(name.as_str()).copied().flatten(),
             },
+            ..self.skill.summarize(self.name, self.definition)
         }
     }
 }

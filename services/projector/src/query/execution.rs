@@ -28,6 +28,12 @@ use crate::{
 };
 
 pub async fn get(api: &Api, principal: &Principal, input: GetInput) -> Result<GetOutput, Problem> {
+    let mut output = read(api, principal, input).await?;
+    crate::external_planners::explain(api, &principal.workspace, &mut output).await;
+    Ok(output)
+}
+
+async fn read(api: &Api, principal: &Principal, input: GetInput) -> Result<GetOutput, Problem> {
     let owner = ownership::limit(principal, OperationName::ExecutionGet);
     ownership::require(api, principal, owner, input.execution_id).await?;
     let at_least = input.at_least.as_ref();

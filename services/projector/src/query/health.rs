@@ -20,7 +20,8 @@ pub async fn get(api: &Api, principal: &Principal, input: GetInput) -> Result<Ge
     let _permit = api.limiter.acquire(principal).await?;
     let (_, read) = api.reader.end().await?;
     let journal = &api.host.journal;
-    let (presence, behind, log_error) = futures::join!(
+    let (planner, presence, behind, log_error) = futures::join!(
+        crate::external_planners::is_connected(api, &principal.workspace),
         journal.service_status(),
         read_model_lag(api, &read),
         journal.health_error()
@@ -51,6 +52,7 @@ pub async fn get(api: &Api, principal: &Principal, input: GetInput) -> Result<Ge
     });
     Ok(GetOutput {
         services: services.collect(),
+        external_planner_connected: planner,
         position: Some(read),
     })
 }

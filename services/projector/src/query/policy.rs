@@ -356,7 +356,7 @@ fn fact_fields(facts: &Facts) -> Map<String, Value> {
 }
 
 /// Returns the loaded bundle if it is cached, and otherwise its recorded JSON.
-async fn bundle(
+pub(super) async fn bundle(
     api: &Api,
     principal: &Principal,
     hash: Digest,

@@ -59,6 +59,11 @@ payload! {
         draft: Value,
         #[serde(default, skip_serializing_if = "Option::is_none")]
         planner_model: Option<String>,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        prompt_digest: Option<Digest>,
+        /// Why the planner cannot plan the intent. If present, `draft` is empty.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        declined: Option<String>,
         by: Actor,
         drafted_at: Timestamp,
     }

@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use super::bounds::{LIMIT_MAX, SEARCH_CHARS_MAX};
 use crate::{
-    ids::{ActionName, SkillKey, SkillVersion},
+    ids::{ActionName, ExecutionId, SkillKey, SkillVersion},
     manifest::{DeclaredRisk, Effect, McpListing},
     position::Positions,
 };
@@ -20,6 +20,9 @@ message! {
         #[schemars(extend("minLength" = 1, "maxLength" = SEARCH_CHARS_MAX))]
         text: String,
         skill_key: SkillKey,
+        /// Lists only the actions that a draft for this execution can use. It omits those that run in their caller, and
+        /// those that policy denies to its requester for all inputs. The caller must be allowed to read the execution.
+        for_execution: ExecutionId,
         #[schemars(extend("minimum" = 1, "maximum" = LIMIT_MAX))]
         limit: u32,
         /// The `nextCursor` from the previous response. Use the same filters.

@@ -19,6 +19,8 @@ message! {
     output GetOutput {
         services: Vec<ServiceHealth>,
     }, optional {
+        /// Whether an external planner follows this workspace's requests for drafts. Omitted if that is unknown.
+        external_planner_connected: bool,
         position: Positions,
     }
 

@@ -10,6 +10,8 @@ use crate::{
     time::Timestamp,
 };
 
+pub const DECLINE_CHARS_MAX: usize = 1000;
+
 message! {
     /// `controlPlane.plan.compile`: Submits a draft to an execution that is waiting for one. If `draft` is omitted,
     /// the operation waits until the plan is compiled and returns it.
@@ -19,7 +21,13 @@ message! {
     }, optional {
         /// The model that wrote the draft, recorded for auditing.
         planner_model: String,
+        /// The SHA-256 digest of the request to that model, recorded for auditing.
+        prompt_digest: Digest,
         draft: Map<String, Value>,
+        /// Instead of `draft`, the reason why the intent cannot be planned. The execution is rejected, so the response is
+        /// `PLAN_REJECTED` with the finding `DRAFT_DECLINED`.
+        #[schemars(extend("minLength" = 1, "maxLength" = DECLINE_CHARS_MAX))]
+        decline: String,
     }
 
     output CompileOutput {

@@ -220,6 +220,8 @@ fn requests(event: EventName) -> Value {
             "draftId": DRAFT,
             "draft": draft(),
             "plannerModel": "example-model-1",
+            "promptDigest": "5".repeat(64),
+            "declined": "no action can book a flight",
             "by": ada(),
             "draftedAt": AT,
         })),

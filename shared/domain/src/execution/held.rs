@@ -7,13 +7,31 @@ use contracts::{
     events::{RULES_VERSION, executor::ExecutionHeld},
     facts::facts_digest,
     hold::{HeldSteps, Hold},
-    ids::StepId,
+    ids::{Pin, StepId},
 };
 
 use super::{
     context::Context,
     state::{ExecutionState, Run},
 };
+use crate::catalogue::Catalogue;
+
+impl ExecutionState {
+    /// Returns the first hold that covers this execution's steps that use the skill.
+    pub fn covering_hold<'c>(
+        &self,
+        catalogue: &'c Catalogue,
+        skill: &Pin,
+    ) -> Option<&'c Arc<Hold>> {
+        let drafter = self
+            .drafted_by
+            .as_ref()
+            .filter(|_| self.rules.hold_drafted_plans());
+        catalogue
+            .covering_hold(&self.workspace, self.requester(), skill)
+            .or_else(|| catalogue.placed_hold(&self.workspace, drafter?, skill))
+    }
+}
 
 /// The held steps, grouped by the hold that covers them.
 #[derive(Default)]

@@ -49,7 +49,7 @@ pub use self::{
         retry, retry_from, retry_in_bulk, unresolved_steps,
     },
     corrections::{RetryChanges, correct, reopen, retry_with_changes},
-    drafts::{RequestedPlan, draft_id, plan, planner_will_continue, submit_draft},
+    drafts::{Proposal, RequestedPlan, plan, planner_will_continue, submit_draft},
     messages::{comment, signal},
     rejection::{Decision, Rejection},
     reports::{Report, ReportedFailure, report},

@@ -33,6 +33,14 @@ pub fn decide(state: &Execution, catalogue: &Catalogue, now: Timestamp) -> Vec<E
     }
     match &known.stage {
         Stage::Received => plan_intent(known, catalogue, now),
+        Stage::Drafted { draft, .. } if let Some(reason) = &draft.declined => {
+            let finding = Finding {
+                path: String::new(),
+                code: "DRAFT_DECLINED".to_owned(),
+                message: reason.clone(),
+            };
+            vec![rejected_uncompiled(known, vec![finding], catalogue, now)]
+        }
         Stage::Drafted { attempt, draft } => {
             let source = Source::Draft {
                 draft: &draft.draft,
@@ -75,15 +83,23 @@ fn plan_intent(known: &ExecutionState, catalogue: &Catalogue, now: Timestamp) ->
     ) {
         Ok(Some(source)) => vec![compiled(known, source, catalogue, true, now)],
         Ok(None) => vec![request_draft(known, 1, now)],
-        // INVARIANT: the digest covers the messages of these findings, so rewording them would break replay.
-        Err(findings) => {
-            let error = CompileError {
-                facts_digest: contracts::facts::facts_digest(&findings),
-                findings,
-            };
-            vec![rejected(known, error, catalogue, true, now)]
-        }
+        Err(findings) => vec![rejected_uncompiled(known, findings, catalogue, now)],
     }
+}
+
+/// Rejects an intent for which there is no draft to compile.
+fn rejected_uncompiled(
+    known: &ExecutionState,
+    findings: Vec<Finding>,
+    catalogue: &Catalogue,
+    now: Timestamp,
+) -> Event {
+    // INVARIANT: the digest covers the messages of these findings, so rewording them would break replay.
+    let error = CompileError {
+        facts_digest: contracts::facts::facts_digest(&findings),
+        findings,
+    };
+    rejected(known, error, catalogue, true, now)
 }
 
 fn compiled(

@@ -214,7 +214,7 @@ fn try_start(
     context: &Context<'_>,
 ) -> Transition {
     let catalogue = context.catalogue;
-    if let Some(hold) = catalogue.covering_hold(&known.workspace, known.requester(), &step.uses) {
+    if let Some(hold) = known.covering_hold(catalogue, &step.uses) {
         return Transition::Held(Arc::clone(hold));
     }
     let inputs = match known.effective_for(step).inputs_with_rules(known.rules) {

@@ -190,27 +190,16 @@ impl Progress {
     }
 }
 
-/// Orders the steps topologically, breaking ties by ID.
 fn initial_timelines(plan: &Plan) -> BTreeMap<StepId, StepTimeline> {
-    let mut steps: BTreeMap<StepId, StepTimeline> = BTreeMap::new();
-    let mut remaining: Vec<_> = plan.steps.iter().collect();
-    for order in 0.. {
-        let next = remaining.iter().position(|step| {
-            let mut before = step.needs.iter().chain(&step.after);
-            before.all(|id| steps.contains_key(id))
-        });
-        let Some(next) = next.map(|index| remaining.remove(index)) else {
-            break;
-        };
-        let needs = next.needs.clone();
+    let timelines = (0..).zip(plan.in_dependency_order()).map(|(order, step)| {
         let timeline = StepTimeline {
             order,
-            needs,
+            needs: step.needs.clone(),
             ..StepTimeline::default()
         };
-        steps.insert(next.id.clone(), timeline);
-    }
-    steps
+        (step.id.clone(), timeline)
+    });
+    timelines.collect()
 }
 
 fn cast(by: &Actor, approves: bool, at: Timestamp) -> CastVote {

@@ -49,6 +49,9 @@ const FIELDS: [(&str, &str); 5] = [
     ("day of the week", "SUN to SAT or 0 to 7"),
 ];
 
+/// The number of values in each of [`FIELDS`]. Counting restarts after them, so a larger step is never taken.
+const FIELD_SPANS: [u32; 5] = [60, 24, 31, 12, 7];
+
 /// The reason why a cron expression is invalid.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidCron {
@@ -75,6 +78,14 @@ pub enum InvalidCron {
         "the expression matches no date, so the schedule would never run: check the day and the month"
     )]
     NeverMatches,
+    #[error(
+        "`{given}` cannot repeat at that interval, because the {field} restarts after {span} values: use a step of at most {span}, or several schedules"
+    )]
+    StepTooLarge {
+        given: String,
+        field: &'static str,
+        span: u32,
+    },
 }
 
 /// An unknown time zone name, with the closest match.
@@ -148,6 +159,23 @@ impl Timing {
     /// Parses the timing of a stored schedule.
     pub fn of(created: &ScheduleCreated) -> Result<Self, TimingError> {
         Ok(Self::new(&created.cron, zone(&created.time_zone)?)?)
+    }
+
+    /// Like [`Self::new`], but rejects a step such as `*/90`. Stored schedules may have one, and keep running.
+    pub fn for_new_schedule(expression: &str, zone: TimeZone) -> Result<Self, InvalidCron> {
+        let timing = Self::new(expression, zone)?;
+        for ((text, (field, _)), span) in expression.split_whitespace().zip(FIELDS).zip(FIELD_SPANS)
+        {
+            let step = |part: &str| part.split_once('/')?.1.parse::<u32>().ok();
+            if let Some(part) = text.split(',').find(|part| step(part) > Some(span)) {
+                return Err(InvalidCron::StepTooLarge {
+                    given: sanitize_text(part),
+                    field,
+                    span,
+                });
+            }
+        }
+        Ok(timing)
     }
 
     /// Parses a cron expression to be evaluated in `zone`.

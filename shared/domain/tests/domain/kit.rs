@@ -399,9 +399,12 @@ impl World {
             Input::Submit(submission) => {
                 intake::submit(&self.state, execution_id(), submission, now)
             }
-            Input::Offer(draft) => {
-                intake::submit_draft(state()?, draft, Some("llm"), &actor("bot"), now)
-            }
+            Input::Offer(draft) => intake::submit_draft(
+                state()?,
+                intake::Proposal::new(draft, Some("llm")),
+                &actor("bot"),
+                now,
+            ),
             Input::Verify => intake::verify(state()?, plan, &actor("sam"), now),
             Input::Start(mode) => intake::start(state()?, plan, *mode, &actor("sam"), now),
             Input::Approve(ballot) => intake::approve(state()?, ballot, None, now),

@@ -68,16 +68,8 @@ impl Config {
     }
 }
 
-/// Parses a duration: a number followed by `s`, `m`, `h` or `d`.
 pub(super) fn parse_duration(text: &str) -> Option<Duration> {
-    let unit = text.chars().next_back()?;
-    let number: u64 = text.strip_suffix(unit)?.parse().ok()?;
-    let seconds = match unit {
-        's' => 1,
-        'm' => 60,
-        'h' => 60 * 60,
-        'd' => 24 * 60 * 60,
-        _ => return None,
-    };
-    number.checked_mul(seconds).map(Duration::from_secs)
+    contracts::duration::parse_ms(text)
+        .ok()
+        .map(Duration::from_millis)
 }

@@ -99,7 +99,12 @@ impl JetStreamJournal {
 /// `None` if the broker does not report connections.
 async fn connections(link: &Link, service: Service) -> Option<u64> {
     let inbox_filter = format!("{}.>", inbox_prefix(service.as_str()));
-    let query: Value = json!({ "filter_subject": inbox_filter, "limit": CONNECTIONS_MAX });
+    count_subscribers(link, &inbox_filter, u64::MAX).await
+}
+
+/// Counts the connections that subscribe to a subject. Stops waiting for further servers once there are `enough`.
+pub(super) async fn count_subscribers(link: &Link, subject: &str, enough: u64) -> Option<u64> {
+    let query: Value = json!({ "filter_subject": subject, "limit": CONNECTIONS_MAX });
     let mut responses = link.reserve_reply().await.ok()?;
     let reply_subject = Some(responses.subject.clone());
     let query = query.to_string().into();
@@ -119,7 +124,7 @@ async fn connections(link: &Link, service: Service) -> Option<u64> {
             continue;
         };
         *connections.get_or_insert(0) += report.data.num_connections;
-        if report.server.cluster.is_none() {
+        if report.server.cluster.is_none() || connections >= Some(enough) {
             break;
         }
     }

@@ -18,6 +18,7 @@ pub async fn check(setup: &Setup) -> Vec<Finding> {
     };
     let mut skills = Skills::new();
     let mut input = ListInput {
+        for_execution: None,
         text: None,
         skill_key: None,
         limit: None,

@@ -94,13 +94,23 @@ pub async fn all(world: &mut World) {
     let id = submit(world, 3, "something new", None, AwaitingDraft).await;
     world
         .request(id, |known, now| {
-            intake::submit_draft(known, &invalid, Some("model-1"), &ada(), now)
+            intake::submit_draft(
+                known,
+                intake::Proposal::new(&invalid, Some("model-1")),
+                &ada(),
+                now,
+            )
         })
         .await;
     world.run_to(id, Worker::idle(), AwaitingDraft).await;
     world
         .request(id, |known, now| {
-            intake::submit_draft(known, &lookups_draft(3), None, &ada(), now)
+            intake::submit_draft(
+                known,
+                intake::Proposal::new(&lookups_draft(3), None),
+                &ada(),
+                now,
+            )
         })
         .await;
     let worker = finding(&["l0", "l1", "l2"]);

@@ -128,6 +128,9 @@ class ActionListInput(TypedDict):
     atLeast: NotRequired[str]
     # The `nextCursor` from the previous response. Use the same filters.
     cursor: NotRequired[str]
+    # Lists only the actions that a draft for this execution can use. It omits those that run in their caller, and those
+    # that policy denies to its requester for all inputs. The caller must be allowed to read the execution.
+    forExecution: NotRequired[str]
     limit: NotRequired[int]
     skillKey: NotRequired[str]
     # Text to search for in an action's name, description and labels. Case-insensitive, 1 to 200 characters.
@@ -1563,6 +1566,8 @@ class ServiceHealth(TypedDict):
 
 
 class HealthGetOutput(TypedDict):
+    # Whether an external planner follows this workspace's requests for drafts. Omitted if that is unknown.
+    externalPlannerConnected: NotRequired[bool]
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
     services: list[ServiceHealth]
@@ -1820,11 +1825,16 @@ class PlanCompileInput(TypedDict):
     """`controlPlane.plan.compile`: Submits a draft to an execution that is waiting for one. If `draft` is omitted, the
     operation waits until the plan is compiled and returns it."""
 
+    # Instead of `draft`, the reason why the intent cannot be planned. The execution is rejected, so the response is
+    # `PLAN_REJECTED` with the finding `DRAFT_DECLINED`.
+    decline: NotRequired[str]
     draft: NotRequired[dict[str, Any]]
     executionId: str
     intentId: str
     # The model that wrote the draft, recorded for auditing.
     plannerModel: NotRequired[str]
+    # The SHA-256 digest of the request to that model, recorded for auditing.
+    promptDigest: NotRequired[str]
 
 
 class PlanCompileOutput(TypedDict):

@@ -28,7 +28,7 @@ use terminal::{
 
 use super::task_context;
 use crate::{
-    arguments::{parse_duration_ms, parse_reason},
+    arguments::{parse_lifetime_ms, parse_reason},
     output::{
         approval::{PAGE_SIZE, render_context},
         execution::{describe_actor, describe_terms, effect_label},
@@ -68,7 +68,7 @@ struct Terms {
     #[arg(long, value_name = "N")]
     uses: Option<u32>,
     /// How long to allow later calls, up to 7d (default: 24h); implies `--standing`
-    #[arg(long = "for", value_name = "DURATION", value_parser = parse_duration_ms)]
+    #[arg(long = "for", value_name = "DURATION", value_parser = parse_lifetime_ms)]
     for_ms: Option<u64>,
     /// Top-level input that may differ in later calls; implies `--standing`
     #[arg(long, value_name = "INPUT")]

@@ -34,6 +34,7 @@ pub struct Args {
 pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
     let session = global.session("submitter")?;
     let mut input = ListInput {
+        for_execution: None,
         text: args.text,
         skill_key: args.skill,
         limit: Some(args.limit),

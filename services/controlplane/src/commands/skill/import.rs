@@ -79,10 +79,10 @@ pub struct Mcp {
     #[arg(long, value_name = "NAME=VALUE", value_parser = parse_assignment)]
     set_env: Vec<(String, String)>,
     /// How long the server may take to start and list its tools [default: 30]
-    #[arg(long, value_name = "SECONDS", value_parser = seconds_parser())]
+    #[arg(long, value_name = "SECONDS", value_parser = parse_timeout)]
     start_timeout: Option<u64>,
     /// How long a tool call may take, up to 900
-    #[arg(long, value_name = "SECONDS", value_parser = seconds_parser())]
+    #[arg(long, value_name = "SECONDS", value_parser = parse_timeout)]
     call_timeout: Option<u64>,
     /// The server's URL, or the command that starts it, with its arguments
     #[arg(
@@ -271,8 +271,8 @@ fn set_working_directory(tools: &mut Tools) -> Option<Note> {
     Some(Note::general(note))
 }
 
-fn seconds_parser() -> clap::builder::RangedU64ValueParser {
-    clap::value_parser!(u64).range(1..=compiler::draft::TIMEOUT_MS_MAX / 1000)
+fn parse_timeout(text: &str) -> Result<u64, contracts::duration::InvalidDuration> {
+    contracts::duration::parse_seconds(text, 1..=compiler::draft::TIMEOUT_MS_MAX / 1000)
 }
 
 fn parse_variable_name(text: &str) -> Result<String, String> {

@@ -207,7 +207,7 @@ fn spawn(spec: &ChildSpec) -> io::Result<(tokio::process::Child, Option<BrokerOu
 }
 
 #[expect(unsafe_code, reason = "tokio can only send SIGKILL")]
-fn signal(pid: Option<u32>, signal: libc::c_int) {
+pub(crate) fn signal(pid: Option<u32>, signal: libc::c_int) {
     let pid = pid.and_then(|pid| libc::pid_t::try_from(pid).ok());
     if let Some(pid) = pid {
         // SAFETY: the callers stop using a pid when its child is reaped, so the pid cannot have been reused.

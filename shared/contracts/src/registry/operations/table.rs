@@ -124,8 +124,12 @@ operations! {
     PlanCompile = "controlPlane.plan.compile", plan::CompileInput => plan::CompileOutput,
         command(Grant::PlanCompile) {
             own_grant: Some(Grant::PlanCompileOwn),
+            large_values: Some(&["draft", "steps", "*", "with"]),
             capability: CORE,
-            grant_variations: &[GrantVariation::SufficientIfPresent { member: "draft", grant: Grant::PlanDraft }],
+            grant_variations: &[
+                GrantVariation::SufficientIfPresent { member: "draft", grant: Grant::PlanDraft },
+                GrantVariation::SufficientIfPresent { member: "decline", grant: Grant::PlanDraft },
+            ],
             errors: &[
                 Code::IntentNotFound,
                 Code::NotAwaitingDraft,

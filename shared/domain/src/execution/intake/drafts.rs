@@ -1,12 +1,13 @@
 //! `plan.compile`: submitting a draft and requesting the plan.
 
 use contracts::{
+    canonical::Digest,
     events::{
         RULES_VERSION,
         intake::PlanDrafted,
         planner::{PlanCompiled, PlanSource, RejectionCause},
     },
-    facts::Actor,
+    facts::{Actor, facts_digest},
     ids::{DraftId, ExecutionId, uuid_v5},
     plan::Finding,
     problem::Code,
@@ -36,10 +37,43 @@ impl RequestedPlan {
     }
 }
 
-/// Derives the ID of a draft. Submitting the same draft twice yields the same ID.
-pub fn draft_id(execution: ExecutionId, draft: &Value) -> DraftId {
-    let digest = contracts::facts::facts_digest(draft);
-    DraftId::of(uuid_v5(&execution.uuid(), digest.bytes()))
+/// An external planner's response to a request for a draft.
+#[derive(Debug, Clone, Copy)]
+pub struct Proposal<'a> {
+    pub draft: &'a Value,
+    pub model: Option<&'a str>,
+    pub prompt_digest: Option<Digest>,
+    /// The reason why there is no draft.
+    pub declined: Option<&'a str>,
+}
+
+impl<'a> Proposal<'a> {
+    pub const fn new(draft: &'a Value, model: Option<&'a str>) -> Self {
+        Self {
+            draft,
+            model,
+            prompt_digest: None,
+            declined: None,
+        }
+    }
+
+    /// Returns the proposal that an event records.
+    pub fn of(event: &'a PlanDrafted) -> Self {
+        Self {
+            draft: &event.draft,
+            model: event.planner_model.as_deref(),
+            prompt_digest: event.prompt_digest,
+            declined: event.declined.as_deref(),
+        }
+    }
+
+    /// Derives the draft's ID. Submitting the same draft twice yields the same ID.
+    pub fn id(&self, execution: ExecutionId) -> DraftId {
+        let digest = self
+            .declined
+            .map_or_else(|| facts_digest(self.draft), |reason| facts_digest(&reason));
+        DraftId::of(uuid_v5(&execution.uuid(), digest.bytes()))
+    }
 }
 
 /// Returns whether the planner is about to continue automatically. If so, a draft that cannot be accepted now has
@@ -51,12 +85,11 @@ pub fn planner_will_continue(known: &ExecutionState) -> bool {
 
 pub fn submit_draft(
     known: &ExecutionState,
-    draft: &Value,
-    planner_model: Option<&str>,
+    proposal: Proposal<'_>,
     by: &Actor,
     now: Timestamp,
 ) -> Decision {
-    let id = draft_id(known.id, draft);
+    let id = proposal.id(known.id);
     let is_planned = known
         .compiled()
         .is_some_and(|compiled| RequestedPlan::Of(id).matches(compiled));
@@ -81,8 +114,10 @@ pub fn submit_draft(
         PlanDrafted {
             execution_id: known.id,
             draft_id: id,
-            draft: draft.clone(),
-            planner_model: planner_model.map(str::to_owned),
+            draft: proposal.draft.clone(),
+            planner_model: proposal.model.map(str::to_owned),
+            prompt_digest: proposal.prompt_digest,
+            declined: proposal.declined.map(str::to_owned),
             by: by.clone(),
             drafted_at: now,
             rules: RULES_VERSION,

@@ -211,10 +211,16 @@ fn offer(world: &World, draft: &Value) -> Response {
     if intake::planner_will_continue(state) {
         return Response::Waits(Service::Planner);
     }
-    match intake::submit_draft(state, draft, Some("llm"), &actor("bot"), world.time()) {
-        Ok(events) if events.is_empty() => {
-            await_plan(world, RequestedPlan::Of(intake::draft_id(state.id, draft)))
-        }
+    match intake::submit_draft(
+        state,
+        intake::Proposal::new(draft, Some("llm")),
+        &actor("bot"),
+        world.time(),
+    ) {
+        Ok(events) if events.is_empty() => await_plan(
+            world,
+            RequestedPlan::Of(intake::Proposal::new(draft, None).id(state.id)),
+        ),
         decision => respond(decision, None),
     }
 }

@@ -52,6 +52,8 @@ pub fn sample(name: EventName, world: &World) -> Event {
             draft_id: DraftId::of(Uuid::nil()),
             draft: json!({}),
             planner_model: None,
+            prompt_digest: None,
+            declined: None,
             by,
             drafted_at: time,
             rules,

@@ -1,0 +1,201 @@
+//! The result of one request, folded from its events.
+
+use contracts::{
+    canonical::Digest,
+    event::Event,
+    events::{executor::FailureCode, planner::RejectionCause},
+    facts::{ApprovalRule, StepVerdict},
+    ids::StepId,
+    plan::{Finding, PlanStep, RiskTier, Verdict},
+};
+use domain::execution::ExecutionState;
+use policy::engine::Engine;
+use serde::Serialize;
+
+#[derive(Debug, Default, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Report {
+    /// The requester and the time that were assumed.
+    pub request: String,
+    /// The compiler's errors. If there are any, the following fields are empty.
+    pub findings: Vec<Finding>,
+    pub plan_hash: Option<Digest>,
+    /// The strictest verdict of the [deciding steps](Self::deciding_steps).
+    pub verdict: Option<Verdict>,
+    pub risk: Option<RiskTier>,
+    /// The steps in dependency order, with the compensations last.
+    pub steps: Vec<StepReport>,
+    /// The steps that started. Policy can block a run after some of its steps have had their effect.
+    pub started: Vec<StepId>,
+    /// The steps at which the run stopped, because they need a sample output.
+    pub missing_outputs: Vec<StepId>,
+    /// Why the run failed, unless policy was the reason.
+    pub failure: Option<String>,
+}
+
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct StepReport {
+    pub id: StepId,
+    pub uses: String,
+    pub needs: Vec<StepId>,
+    pub after: Vec<StepId>,
+    pub when: Option<String>,
+    pub compensates: Option<StepId>,
+    pub verdict: Verdict,
+    pub risk: RiskTier,
+    /// The IDs of the rules that determined the verdict.
+    pub rules: Vec<String>,
+    pub reasons: Vec<String>,
+    pub approval: Option<ApprovalRule>,
+    /// Whether policy evaluates the step again before it starts, possibly with a different result.
+    pub provisional: bool,
+    pub skipped: bool,
+}
+
+impl StepReport {
+    fn new(step: &PlanStep) -> Self {
+        Self {
+            id: step.id.clone(),
+            uses: format!("{}/{}", step.uses.key, step.action),
+            needs: step.needs.clone(),
+            after: step.after.clone(),
+            when: step.when.as_ref().map(|it| it.cel.clone()),
+            compensates: step.undoes.clone(),
+            verdict: Verdict::Blocked,
+            risk: RiskTier::Blocked,
+            rules: Vec::new(),
+            reasons: Vec::new(),
+            approval: None,
+            provisional: false,
+            skipped: false,
+        }
+    }
+
+    fn set_verdict(&mut self, verdict: &StepVerdict, provisional: bool) {
+        (self.verdict, self.risk, self.provisional) = (verdict.verdict, verdict.tier, provisional);
+        self.rules.clone_from(&verdict.policy_ids);
+        self.reasons.clone_from(&verdict.reasons);
+        self.approval.clone_from(&verdict.approval);
+    }
+
+    /// Returns the verdict, or `skipped`.
+    pub fn result(&self) -> &'static str {
+        if self.skipped {
+            "skipped"
+        } else {
+            self.verdict.as_str()
+        }
+    }
+}
+
+impl Report {
+    /// Returns the steps that are not skipped, including their compensations.
+    pub fn deciding_steps(&self) -> impl Iterator<Item = &StepReport> {
+        self.steps.iter().filter(|it| !it.skipped)
+    }
+
+    #[expect(
+        clippy::wildcard_enum_match_arm,
+        reason = "only plans, verdicts and failures are reported"
+    )]
+    pub(crate) fn apply(&mut self, event: &Event) {
+        match event {
+            Event::IntentReceived(it) => {
+                self.request = format!(
+                    "submitted by {} `{}` at {}",
+                    serde_json::json!(it.actor.kind)
+                        .as_str()
+                        .unwrap_or_default(),
+                    it.actor.id,
+                    it.received_at
+                );
+            }
+            Event::StepStarted(it) => self.started.push(it.step_id.clone()),
+            Event::PlanRejected(it) if it.cause == RejectionCause::Compile => {
+                self.findings.clone_from(&it.findings);
+            }
+            Event::PlanCompiled(it) => {
+                self.plan_hash = Some(it.deterministic_hash);
+                self.steps = it
+                    .plan
+                    .in_dependency_order()
+                    .into_iter()
+                    .map(StepReport::new)
+                    .collect();
+                self.steps.sort_by_key(|step| step.compensates.is_some());
+            }
+            Event::PlanVerified(it) => {
+                for (id, verdict) in &it.steps {
+                    self.update(id, |step| {
+                        step.set_verdict(
+                            verdict,
+                            verdict.dynamic && verdict.verdict != Verdict::Blocked,
+                        );
+                    });
+                }
+            }
+            Event::StepJudged(it) => {
+                self.update(&it.step_id, |step| step.set_verdict(&it.verdict, false));
+            }
+            Event::StepSkipped(it) => {
+                for step in self
+                    .steps
+                    .iter_mut()
+                    .filter(|step| *step.compensates.as_ref().unwrap_or(&step.id) == it.step_id)
+                {
+                    (step.skipped, step.provisional) = (true, false);
+                }
+            }
+            Event::ExecutionStopping(it) if it.code != FailureCode::PolicyBlocked => {
+                self.failure = Some(it.cause.clone());
+            }
+            Event::ExecutionFailed(it) if it.error_code != FailureCode::PolicyBlocked => {
+                self.failure.clone_from(&it.error_message);
+            }
+            Event::StepFailed(it) => {
+                self.failure = Some(format!(
+                    "step `{}` failed with `{}`",
+                    it.step_id, it.error_code
+                ));
+            }
+            _ => {}
+        }
+    }
+
+    fn update(&mut self, id: &StepId, change: impl FnOnce(&mut StepReport)) {
+        if let Some(step) = self.steps.iter_mut().find(|it| it.id == *id) {
+            change(step);
+        }
+    }
+
+    pub(crate) fn finish(&mut self, known: &ExecutionState, engine: &Engine) {
+        for planned in known.compiled().iter().flat_map(|it| &it.plan.steps) {
+            self.update(&planned.id, |step| {
+                step.rules.retain(|id| {
+                    engine.is_decisive(id, (&planned.uses.key, &planned.action), step.verdict)
+                });
+            });
+        }
+        if self.plan_hash.is_some() {
+            self.verdict = self
+                .deciding_steps()
+                .map(|it| it.verdict)
+                .max()
+                .or(Some(Verdict::Autonomous));
+            self.risk = self
+                .deciding_steps()
+                .map(|it| it.risk)
+                .max()
+                .or(Some(RiskTier::Low));
+        }
+        if self.failure.is_none() && self.verdict != Some(Verdict::Blocked) {
+            let unfinished = known
+                .steps()
+                .into_iter()
+                .flatten()
+                .filter(|(_, it)| it.attempt().is_some());
+            self.missing_outputs = unfinished.map(|(id, _)| id.clone()).collect();
+        }
+    }
+}

@@ -1,0 +1,131 @@
+//! A request as an author writes it.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use anyhow::{bail, ensure};
+use contracts::{
+    facts::{Actor, ActorType},
+    ids::{PrincipalId, StepId},
+    plan::{Mode, Start},
+    registry::Role,
+    time::Timestamp,
+};
+use domain::execution::intake::Submission;
+use schemars::JsonSchema;
+use serde::Deserialize;
+use serde_json::{Map, Value, json};
+
+/// The ID of the only step of a request with `uses`.
+const CALL_STEP: &str = "call";
+
+/// An intent, and the results that its steps would return.
+#[derive(Debug, Clone, Default, Deserialize, JsonSchema)]
+pub struct Request {
+    /// The action of a single call, such as `acme.payments/refund`.
+    pub uses: Option<String>,
+    /// The inputs of the call.
+    pub with: Option<Map<String, Value>>,
+    /// The output of the call.
+    pub output: Option<Value>,
+    /// A draft, instead of a single call.
+    pub draft: Option<Map<String, Value>>,
+    /// The file of a draft, relative to the file of cases.
+    #[serde(rename = "draftFile")]
+    pub draft_file: Option<std::path::PathBuf>,
+    /// A playbook, instead of a single call.
+    pub playbook: Option<String>,
+    /// The parameters of the playbook.
+    pub params: Option<Map<String, Value>>,
+    /// The outputs of the steps of a draft or playbook, by step ID.
+    #[serde(default)]
+    pub outputs: BTreeMap<StepId, Value>,
+    /// The intent's text.
+    pub text: Option<String>,
+    pub actor: Option<Requester>,
+    pub channel: Option<String>,
+    /// The time of the request.
+    pub at: Option<Timestamp>,
+}
+
+/// The principal that submits a request.
+#[derive(Debug, Clone, Default, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct Requester {
+    /// Defaults to `submitter`.
+    pub id: Option<PrincipalId>,
+    /// Defaults to `user`.
+    #[serde(rename = "type")]
+    pub kind: Option<ActorType>,
+    /// Grants in addition to those of the role `submitter`, or of the role `agent` for an agent.
+    #[serde(default)]
+    pub grants: BTreeSet<String>,
+}
+
+impl Requester {
+    pub(crate) fn into_actor(self) -> anyhow::Result<Actor> {
+        let kind = self.kind.unwrap_or(ActorType::User);
+        let role = if kind == ActorType::Agent {
+            Role::Agent
+        } else {
+            Role::Submitter
+        };
+        Ok(Actor {
+            kind,
+            id: self.id.map_or_else(|| "submitter".parse(), Ok)?,
+            grants: role
+                .grants_for(kind)
+                .map(|it| it.as_str().to_owned())
+                .chain(self.grants)
+                .collect(),
+            via: None,
+            name_since: None,
+            task: None,
+        })
+    }
+}
+
+impl Request {
+    pub(crate) fn submission(&self) -> anyhow::Result<Submission> {
+        ensure!(
+            self.uses.is_some() || (self.with.is_none() && self.output.is_none()),
+            "`with` and `output` require `uses`"
+        );
+        let draft = match (&self.uses, &self.draft, &self.playbook) {
+            (Some(uses), None, None) => {
+                let with = self.with.clone().unwrap_or_default();
+                Some(json!({ "steps": [{ "id": CALL_STEP, "uses": uses, "with": with }] }))
+            }
+            (None, Some(draft), None) => Some(Value::Object(draft.clone())),
+            (None, None, _) => None,
+            _ => bail!("specify only one of `uses`, `draft` and `playbook`"),
+        };
+        ensure!(
+            draft.is_none() || self.params.is_none(),
+            "only a playbook takes parameters: remove them"
+        );
+        let playbook = self
+            .playbook
+            .as_ref()
+            .map(|it| ("playbook".to_owned(), json!(it)));
+        let params = self
+            .params
+            .as_ref()
+            .map(|it| ("params".to_owned(), json!(it)));
+        Ok(Submission {
+            actor: self.actor.clone().unwrap_or_default().into_actor()?,
+            channel_key: self.channel.clone(),
+            text: self.text.clone().unwrap_or_default(),
+            metadata: Some(playbook.into_iter().chain(params).collect()),
+            draft,
+            start: Start::Auto,
+            mode: Mode::Autonomous,
+            deadline_at: None,
+            schedule: None,
+            repeats: None,
+        })
+    }
+
+    pub(crate) fn output_of(&self, step: &StepId) -> Option<&Value> {
+        self.output.as_ref().or_else(|| self.outputs.get(step))
+    }
+}
