@@ -94,7 +94,7 @@ async fn the_wait_continues_while_a_step_is_queued() {
     let world = World::up().await;
     let bundle = world.write_default_bundle();
     crate::cli::edit_json(bundle.join("bundle.json"), |it| {
-        it["concurrency"] = json!({ "core.echo": 1 })
+        it["concurrency"] = json!({ "core.echo": 1 });
     });
     world.ask(&["policy", "activate", bundle.to_str().unwrap()]);
     let draft =
