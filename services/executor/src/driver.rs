@@ -9,6 +9,7 @@
 //! * [`sending`]: dispatches the effect of a stored start event
 //! * [`failures`]: retries or postpones deliveries after a failure
 //! * [`rollback`]: raises the incident for a failed compensation
+//! * [`shutdown`]: finishes the effects that another process must not repeat
 //! * [`waiting`]: sets timers before the execution goes idle
 
 mod capacity;
@@ -16,6 +17,7 @@ mod decision_context;
 mod failures;
 mod rollback;
 mod sending;
+mod shutdown;
 mod storing;
 mod waiting;
 
@@ -29,14 +31,10 @@ use std::{
 use contracts::{
     event::Event, ids::EventId, record::RecordedEvent, subject::AggregateId, time::Timestamp,
 };
-use domain::execution::{Execution, Step, attempt_outcome, steps};
+use domain::execution::{Execution, attempt_outcome, steps};
 use host::{
-    aggregate::Aggregate as _,
-    catalogue::ConfirmedCatalogue,
-    failpoint,
-    process::Host,
-    processing_error::{ProcessingError, RETRY_AFTER},
-    tracked::Tracked,
+    aggregate::Aggregate as _, catalogue::ConfirmedCatalogue, failpoint, process::Host,
+    processing_error::ProcessingError, tracked::Tracked,
 };
 use journal::append::BATCH_EVENTS_MAX;
 use telemetry::{logging, metrics::decisions::Outcome, trace::event_span::Parent};
@@ -45,6 +43,7 @@ use tokio::{
     time::{Instant, timeout},
 };
 
+pub use self::shutdown::EFFECT_GRACE_PERIOD;
 use self::{
     sending::Start,
     waiting::{ArmedTimer, ShortSleep, sleep},
@@ -79,10 +78,6 @@ const RESUME_WITHIN_MS: u64 = 5_000;
 /// The shutdown grace period for an in-flight append. If the append stores a start event, the effect is also sent,
 /// because otherwise its outcome would be unknown.
 const APPEND_GRACE_PERIOD: Duration = Duration::from_secs(1);
-
-/// The shutdown grace period for effects that must not be repeated without human confirmation. The process is
-/// killed soon afterwards; `up` kills it after 10 s.
-pub const EFFECT_GRACE_PERIOD: Duration = Duration::from_secs(8);
 
 pub async fn run(
     fleet: Arc<Fleet>,
@@ -324,45 +319,6 @@ impl Driver<'_> {
         if self.turns.wait_until_clear().await {
             self.execution.mark_stale();
         }
-    }
-
-    /// Before shutdown, finishes the effects that no other process may repeat, whose outcome would otherwise remain
-    /// unknown permanently. All other work is handed to another process immediately.
-    async fn finish(&mut self) {
-        let finishing = async {
-            while self.has_unrepeatable_effects() {
-                let stored = match self.refresh().await {
-                    Ok(()) => self.store_outcome().await,
-                    Err(error) => Err(error),
-                };
-                match stored {
-                    Ok(true) => {}
-                    Ok(false) => self.calls.next().await,
-                    Err(_) => {
-                        self.execution.invalidate();
-                        tokio::time::sleep(RETRY_AFTER).await;
-                    }
-                }
-            }
-        };
-        let _ = timeout(EFFECT_GRACE_PERIOD, finishing).await;
-        let ack_wait = self.host.ack_wait;
-        self.held.return_to_broker(Duration::ZERO, ack_wait).await;
-    }
-
-    fn has_unrepeatable_effects(&self) -> bool {
-        let state = self.execution.state.valid_state();
-        let Some((state, run)) = state.and_then(|state| Some((state, state.run()?))) else {
-            return false;
-        };
-        let catalogue = self.host.catalogue.unconfirmed();
-        let mut steps = run.evaluated.compiled.plan.steps.iter();
-        steps.any(|step| {
-            let attempt = run.steps.get(&step.id).and_then(Step::attempt);
-            (run.repeat_needs_confirmation(step, state.rules)
-                || self.is_limited(&step.id, &catalogue))
-                && attempt.is_some_and(|it| self.calls.is_in_flight(&step.id, it.number))
-        })
     }
 
     /// Stores the outcome of one attempt. Returns `false` if there is none.
