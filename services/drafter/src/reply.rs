@@ -77,10 +77,27 @@ fn check_step(step: &Value, offered: &[ActionSummary]) -> Result<Value, String> 
     {
         return Err(format!("`{uses}` has no input `{path}`"));
     }
+    if fields.get("with").is_some_and(has_unmarked_template) {
+        return Err(
+            r#"a plain string contains `{{/`: to insert a result, write {"$text": "…"}"#.to_owned(),
+        );
+    }
     if contains_secret(step) {
         return Err("`$secret` is not allowed".to_owned());
     }
     Ok(fields.into())
+}
+
+/// Returns whether a placeholder is outside `$text`. It would compile, and reach its recipient unexpanded.
+fn has_unmarked_template(value: &Value) -> bool {
+    match value {
+        Value::String(text) => text.contains("{{/"),
+        Value::Array(items) => items.iter().any(has_unmarked_template),
+        Value::Object(fields) => fields
+            .iter()
+            .any(|(name, it)| !name.starts_with('$') && has_unmarked_template(it)),
+        Value::Null | Value::Bool(_) | Value::Number(_) => false,
+    }
 }
 
 /// Removes the reasoning and the Markdown fence that some models put around their reply.

@@ -29,7 +29,9 @@ const FILLER_WORDS: [&str; 20] = [
 ];
 
 /// Returns at most `max` actions, ordered by name, so that equal selections give equal prompts.
-pub fn relevant(text: &str, actions: Vec<ActionSummary>, max: usize) -> Vec<ActionSummary> {
+pub fn relevant(text: &str, mut actions: Vec<ActionSummary>, max: usize) -> Vec<ActionSummary> {
+    // `core.echo` accepts any input and does nothing, so a model could use it to complete any request instead of declining.
+    actions.retain(|it| it.skill_key.as_str() != "core.echo" || text.contains("core.echo"));
     let positions: BTreeMap<_, _> = stems(text)
         .into_iter()
         .enumerate()

@@ -22,8 +22,8 @@ fn plan(uses: &str, with: &Value) -> String {
     json!({ "plan": { "steps": [{ "id": "one", "uses": uses, "with": with }] } }).to_string()
 }
 
-fn hello() -> String {
-    plan("core.echo/echo", &json!({ "message": "hello" }))
+fn valid_plan() -> String {
+    plan("core.wait/wait", &json!({ "ms": 0 }))
 }
 
 async fn start(mut settings: Value) -> (World, Endpoint, tempfile::TempDir) {
@@ -55,7 +55,7 @@ async fn assert_declined(world: &World, id: &str, reason: &str) {
 #[tokio::test]
 async fn errors_are_fed_back_until_a_draft_compiles() {
     let (world, mut model, _files) = start(json!({ "attempts": 4 })).await;
-    let id = world.submit(&["Greet the team"]);
+    let id = world.submit(&["Greet the team with core.echo"]);
     model
         .next()
         .await
@@ -86,7 +86,10 @@ async fn errors_are_fed_back_until_a_draft_compiles() {
     )));
     assert!(!accepts(plan("core.wait/wait", &json!({ "ms": "soon" }))));
     let digest = Digest::of(&last.body).to_string();
-    last.complete(&format!("<think>Easy.</think>\n```json\n{}\n```", hello()));
+    last.complete(&format!(
+        "<think>Easy.</think>\n```json\n{}\n```",
+        valid_plan()
+    ));
     world.wait_until(&id, "execution.completed").await;
     world
         .type_in(&["--json", "trace", "get", &id])
@@ -104,7 +107,11 @@ async fn errors_are_fed_back_until_a_draft_compiles() {
     model
         .next()
         .await
-        .mentions("pizza")
+        .complete(&plan("core.echo/echo", &json!({})));
+    model
+        .next()
+        .await
+        .mentions("not one of the listed actions")
         .complete(r#"{"plan": {"decline": "No action orders food."}}"#);
     assert_declined(&world, &id, "No action orders food.").await;
     assert!(model.is_idle());
@@ -114,7 +121,7 @@ async fn errors_are_fed_back_until_a_draft_compiles() {
 #[tokio::test]
 async fn anthropic_tool_input_keeps_its_digits_and_must_be_complete() {
     let (world, mut model, _files) = start(json!({ "api": "anthropic" })).await;
-    let id = world.submit(&["Echo a number"]);
+    let id = world.submit(&["Send a number to core.echo"]);
     let message = |stop: &str, input: &str| {
         format!(r#"{{"stop_reason":"{stop}","content":[{{"type":"tool_use","input":{input}}}]}}"#)
     };
@@ -125,13 +132,12 @@ async fn anthropic_tool_input_keeps_its_digits_and_must_be_complete() {
         first.json()["tool_choice"]["name"],
         first.json()["tools"][0]["name"]
     );
-    first.respond(message("max_tokens", &hello()));
+    first.respond(message("max_tokens", &valid_plan()));
     let number = "0.12345678901234567890123";
-    model
-        .next()
-        .await
-        .mentions("token limit")
-        .respond(message("tool_use", &hello().replace("\"hello\"", number)));
+    model.next().await.mentions("token limit").respond(message(
+        "tool_use",
+        &plan("core.echo/echo", &json!({ "message": "hello" })).replace("\"hello\"", number),
+    ));
     world.wait_until(&id, "execution.completed").await;
     world
         .type_in(&["--json", "execution", "watch", &id])
@@ -147,7 +153,7 @@ async fn only_transient_errors_are_retried() {
         .await
         .respond((StatusCode::TOO_MANY_REQUESTS, [("retry-after", "1")]));
     model.next().await.respond(StatusCode::BAD_GATEWAY);
-    model.next().await.complete(&hello());
+    model.next().await.complete(&valid_plan());
     world.wait_until(&id, "execution.completed").await;
     for (status, delay, body, reason) in [
         (
@@ -200,7 +206,7 @@ async fn drafting_survives_a_crash_and_respects_a_cancellation() {
     let [cancelled, wanted] = ["First", "Second"].map(|text| world.submit(&[text]));
     let request = model.next().await.mentions("First");
     world.ask(&["execution", "cancel", &cancelled]);
-    request.complete(&hello());
+    request.complete(&valid_plan());
     let _lost = model.next().await.mentions("Second");
     let is_drafter = |pid: &i32| {
         fs::read_to_string(format!("/proc/{pid}/cmdline"))
@@ -214,7 +220,11 @@ async fn drafting_survives_a_crash_and_respects_a_cancellation() {
             .find(is_drafter)
             .unwrap(),
     );
-    model.next().await.mentions("Second").complete(&hello());
+    model
+        .next()
+        .await
+        .mentions("Second")
+        .complete(&valid_plan());
     world.wait_until(&wanted, "execution.completed").await;
     assert!(
         !world
@@ -303,7 +313,7 @@ async fn a_missing_planner_is_reported_until_one_connects() {
     world
         .type_in(&["--json", "doctor"])
         .stdout_has("an external planner is connected");
-    request.complete(&hello());
+    request.complete(&valid_plan());
     world.wait_until(&id, "execution.completed").await;
 }
 
@@ -319,7 +329,7 @@ async fn a_hold_on_the_drafter_covers_its_plans_and_revoking_it_does_not_stop_up
         "bad plans",
     ]);
     let id = world.submit(&["Greet"]);
-    model.next().await.complete(&hello());
+    model.next().await.complete(&valid_plan());
     world.wait_until(&id, "execution.held").await;
     world.run_hello();
     world.ask(&["hold", "lift", "--actor", "local-drafter"]);
@@ -335,7 +345,7 @@ async fn a_hold_on_the_drafter_covers_its_plans_and_revoking_it_does_not_stop_up
     fs::remove_file(world.path("local-drafter.json")).unwrap();
     world.again_with(&options).await;
     let id = world.submit(&["Greet"]);
-    model.next().await.complete(&hello());
+    model.next().await.complete(&valid_plan());
     world.wait_until(&id, "execution.completed").await;
     world.replays_without_differences();
 }
@@ -360,5 +370,13 @@ async fn content_does_not_displace_the_requested_action_and_invented_inputs_are_
         "support.mail/issues_create",
         &json!({ "dryRun": true }),
     ));
-    model.next().await.mentions("has no input `/dryRun`");
+    model
+        .next()
+        .await
+        .mentions("has no input `/dryRun`")
+        .complete(&plan(
+            "support.mail/issues_create",
+            &json!({ "title": "For {{/steps/a/output/name}}" }),
+        ));
+    model.next().await.mentions("a plain string contains");
 }
