@@ -42,10 +42,7 @@ pub fn parse_lifetime_ms(text: &str) -> Result<u64, String> {
 }
 
 fn parse_time(text: &str, relative: impl FnOnce(u64) -> Timestamp) -> Result<Timestamp, String> {
-    if let Ok(time) = text
-        .parse()
-        .or_else(|_| format!("{text}T00:00:00Z").parse())
-    {
+    if let Some(time) = contracts::time::parse_date_or_timestamp(text) {
         return Ok(time);
     }
     duration::parse_ms(text).map(relative).map_err(|error| {

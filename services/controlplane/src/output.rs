@@ -1,6 +1,7 @@
 //! Output that several commands share.
 
 pub mod approval;
+pub mod ballot;
 pub mod bundle_findings;
 pub mod execution;
 pub mod policy_references;

@@ -150,9 +150,9 @@ impl Call {
                 Ok(CallSuccess::Returned(self.inputs.clone().into()))
             }
             // These steps call no worker. They complete when their timer fires, or their signal or report arrives.
-            EntryPoint::Builtin(Builtin::Wait | Builtin::Signal) | EntryPoint::Caller => {
-                std::future::pending().await
-            }
+            EntryPoint::Builtin(Builtin::Wait | Builtin::Signal | Builtin::Date)
+            | EntryPoint::Caller => std::future::pending().await,
+            EntryPoint::Builtin(Builtin::Fail) => Err(Failure::deliberate(&self.inputs)),
             EntryPoint::Nats(name) => self.call(name).await,
         };
         match result {

@@ -6,12 +6,14 @@
 //!
 //! * [`decision_context`], [`storing`]: decide and store the execution's next events
 //! * [`capacity`]: claims and releases the slots of concurrency limits
+//! * [`batches`]: keeps the cost of a long batch linear
 //! * [`sending`]: dispatches the effect of a stored start event
 //! * [`failures`]: retries or postpones deliveries after a failure
 //! * [`rollback`]: raises the incident for a failed compensation
 //! * [`shutdown`]: finishes the effects that another process must not repeat
 //! * [`waiting`]: sets timers before the execution goes idle
 
+mod batches;
 mod capacity;
 mod decision_context;
 mod failures;
@@ -108,7 +110,10 @@ pub async fn run(
     let _driven = fleet.host().metrics.executor.track_execution();
     loop {
         match driver.run_until_idle(&mut wakes).await {
-            Ok(ExitReason::Idle) => driver.held.acknowledge().await,
+            Ok(ExitReason::Idle) => {
+                driver.held.acknowledge().await;
+                driver.await_next_item(&mut wakes).await;
+            }
             Ok(ExitReason::ShuttingDown) => {
                 driver.finish().await;
                 return fleet.remove_driver(&aggregate);
@@ -194,6 +199,7 @@ impl Driver<'_> {
                 failpoint::reach("before-acknowledge");
                 return Ok(ExitReason::Idle);
             }
+            self.acknowledge_handled().await;
             tokio::select! {
                 biased;
                 () = host.shutdown.cancelled() => return Ok(ExitReason::ShuttingDown),

@@ -186,7 +186,14 @@ impl Deliveries {
     }
 
     pub async fn acknowledge(&self) {
-        let all: Vec<HeldDelivery> = self.lock().drain(..).collect();
+        self.acknowledge_except(&BTreeSet::new()).await;
+    }
+
+    pub async fn acknowledge_except(&self, kept: &BTreeSet<EventId>) {
+        let all: Vec<HeldDelivery> = self
+            .lock()
+            .extract_if(.., |it| !kept.contains(&it.wake))
+            .collect();
         for held in all {
             log_ack_failure(held.handle.ack().await);
         }

@@ -36,6 +36,10 @@ use crate::{Intake, call::Call, error_response, history::History, queue::QueueSl
 /// contention.
 const ROUNDS_MAX: usize = 50;
 
+/// The length from which an execution's history is kept between requests. Each item of a batch can report its result in
+/// a separate request.
+const LONG_HISTORY_EVENTS: usize = 512;
+
 /// The name of the readiness check that fails when the broker is reachable but not responding.
 const LOG: &str = "log";
 
@@ -261,7 +265,9 @@ impl Intake {
             .await;
         turn.finish().await;
         if let Ok(committed) = &result {
-            slot.hand_off(&committed.history);
+            let is_long = aggregate.execution_id().is_some()
+                && committed.history.events.len() >= LONG_HISTORY_EVENTS;
+            slot.hand_off(&committed.history, is_long);
         }
         result
     }

@@ -1,5 +1,7 @@
 //! The events of one aggregate and their folded state, for decisions that inspect individual past events.
 
+use std::sync::Arc;
+
 use contracts::{
     event::Event,
     position::{Position, Positions},
@@ -17,7 +19,7 @@ use journal::history::{LoadError, ReadConsistency};
 #[derive(Clone)]
 pub(crate) struct History<A> {
     tracked: Tracked<A>,
-    pub events: Vec<RecordedEvent>,
+    pub events: Arc<Vec<RecordedEvent>>,
     position: Option<Position>,
 }
 
@@ -26,7 +28,7 @@ impl<A: Aggregate> History<A> {
     pub fn empty(host: &Host) -> Self {
         Self {
             tracked: Tracked::absent(host),
-            events: Vec::new(),
+            events: Arc::default(),
             position: None,
         }
     }
@@ -52,7 +54,7 @@ impl<A: Aggregate> History<A> {
         let events = match self.tracked.catch_up(host, aggregate).await? {
             LoadedEvents::Incremental(events) => events,
             LoadedEvents::FullHistory(events) => {
-                self.events.clear();
+                self.events = Arc::default();
                 self.position = None;
                 events
             }
@@ -77,7 +79,7 @@ impl<A: Aggregate> History<A> {
     fn record_events(&mut self, events: impl IntoIterator<Item = (Position, RecordedEvent)>) {
         for (position, recorded) in events {
             self.position = Some(position);
-            self.events.push(recorded);
+            Arc::make_mut(&mut self.events).push(recorded);
         }
     }
 

@@ -8,10 +8,15 @@ use std::{
     any::Any,
     collections::BTreeMap,
     sync::{Arc, Mutex, MutexGuard, PoisonError},
+    time::Duration,
 };
 
 use contracts::subject::AggregateId;
-use tokio::sync::OwnedMutexGuard;
+use tokio::{sync::OwnedMutexGuard, time::Instant};
+
+/// How many costly states are kept while no request is waiting, and for how long.
+const KEPT_MAX: usize = 4;
+const KEPT_FOR: Duration = Duration::from_secs(30);
 
 /// The state that the previous request passed to the next.
 type Handoff = Option<Box<dyn Any + Send>>;
@@ -20,7 +25,11 @@ type AggregateLock = Arc<tokio::sync::Mutex<Handoff>>;
 
 /// The aggregates that are currently being written to, each with the lock that serializes its writers.
 #[derive(Default)]
-pub(crate) struct Queue(Mutex<BTreeMap<AggregateId, AggregateLock>>);
+pub(crate) struct Queue {
+    locks: Mutex<BTreeMap<AggregateId, AggregateLock>>,
+    /// The states that are kept for later requests, oldest first.
+    kept: Mutex<Vec<(AggregateId, Instant, Handoff)>>,
+}
 
 /// A position in the queue of one aggregate, released on drop.
 pub(crate) struct QueueSlot<'a> {
@@ -52,25 +61,48 @@ impl Queue {
     }
 
     fn locks(&self) -> MutexGuard<'_, BTreeMap<AggregateId, AggregateLock>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.locks.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Returns the kept states that have not expired.
+    fn kept(&self) -> MutexGuard<'_, Vec<(AggregateId, Instant, Handoff)>> {
+        let mut kept = self.kept.lock().unwrap_or_else(PoisonError::into_inner);
+        kept.retain(|it| it.1.elapsed() < KEPT_FOR);
+        kept
     }
 }
 
 impl QueueSlot<'_> {
     /// Takes the state that the previous request passed on.
     pub fn take<T: 'static>(&mut self) -> Option<T> {
-        let handoff = self.guard.as_mut()?.take()?;
+        let kept = self
+            .queue
+            .kept()
+            .extract_if(.., |it| it.0 == *self.aggregate)
+            .last();
+        self.has_waited |= kept.is_some();
+        let handoff = self.guard.as_mut()?.take().or_else(|| kept?.2)?;
         handoff.downcast().ok().map(|handoff| *handoff)
     }
 
-    /// Passes a state to the next request, if one is waiting.
-    pub fn hand_off<T: Clone + Send + 'static>(&mut self, state: &T) {
+    /// Passes a state to the next request, if one is waiting. If `is_costly` to load, it is also kept for a later request.
+    pub fn hand_off<T: Clone + Send + 'static>(&mut self, state: &T, is_costly: bool) {
         /// The reference count of the `AggregateLock` when no other request is waiting: one in the `Queue` and two
         /// in this `QueueSlot`.
         const OWN: usize = 3;
         let others = self.lock.as_ref().map_or(0, Arc::strong_count);
         if let Some(handoff) = self.guard.as_mut().filter(|_| others > OWN) {
             **handoff = Some(Box::new(state.clone()));
+        } else if is_costly {
+            let mut kept = self.queue.kept();
+            if kept.len() == KEPT_MAX {
+                kept.remove(0);
+            }
+            kept.push((
+                self.aggregate.clone(),
+                Instant::now(),
+                Some(Box::new(state.clone())),
+            ));
         }
     }
 }

@@ -131,5 +131,6 @@ impl RequestSize {
 
 fn descend_path<'a>(path: Option<&'a [&'a str]>, name: &str) -> Option<&'a [&'a str]> {
     let (first, rest) = path?.split_first()?;
-    (*first == name).then_some(rest)
+    // The items of a list are step data too.
+    (*first == name || (*first, name) == ("with", "forEach")).then_some(rest)
 }

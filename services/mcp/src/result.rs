@@ -175,6 +175,7 @@ impl<'a> Response<'a> {
                 self.correction(step),
                 resolution_note(step),
                 repetition_note(step),
+                partial_note(step),
             ]
         });
         let notes = notes.chain([late_cancellation_note(self.output)]);
@@ -318,6 +319,33 @@ fn repetition_note(step: &StepSummary) -> Option<String> {
     })
 }
 
+/// Returns a note about work that was not done, although the plan may have completed.
+fn partial_note(step: &StepSummary) -> Option<String> {
+    let dropped = step.batch.iter().flat_map(|it| &it.dropped);
+    let dropped = dropped.map(|it| {
+        format!(
+            "`{}` was NOT executed, because `{}` rejected it: {}",
+            it.step_id, it.by, it.reason
+        )
+    });
+
+    let failed = step
+        .error_code
+        .as_ref()
+        .filter(|_| step.is_isolated_failure())
+        .map(|code| {
+            format!(
+                "step `{}` FAILED with `{code}`: {}",
+                step.id,
+                step.error_message.as_deref().unwrap_or("no message")
+            )
+        });
+    let notes = dropped
+        .chain(failed)
+        .reduce(|all, it| format!("{all}; {it}"))?;
+    Some(format!("Note from the control plane: {notes}"))
+}
+
 /// Returns a note about a call that completed although it was cancelled.
 fn late_cancellation_note(output: &GetOutput) -> Option<String> {
     let has_output = call_values(output).is_some_and(|values| values.output.is_some());
@@ -421,7 +449,7 @@ fn summary(output: &GetOutput) -> Value {
         "steps": steps.collect::<Map<_, _>>(),
         "outputs": outputs.collect::<Map<_, _>>(),
         "explanation": explanation,
-        "findings": record.findings,
+        "findings": record.findings.as_ref().or(record.warnings.as_ref()),
     })
 }
 

@@ -239,13 +239,18 @@ fn pending_approval(
     }
     let review = Review::of(state, block)?;
     let (skill, action) = (&review.step.uses.key, &review.step.action);
-    let amount_text = review.amount.map(format_money);
+    let amount_text = review.amount.as_ref().map(format_money);
     let of_amount = amount_text.as_ref().map(|it| format!(" of {it}"));
+    let batch = domain::record::approval(state, block).batch;
     let rollback = review.step.undoes.as_ref();
     let description = format!(
-        "`{}/{action}`{}{}",
+        "`{}/{action}`{}{}{}",
         sanitize_text(skill.as_str()),
         of_amount.unwrap_or_default(),
+        batch.map_or_else(String::new, |it| format!(
+            " (batch of {})",
+            count(it.remaining.into(), "item")
+        )),
         rollback.map_or_else(String::new, |id| format!(" (rollback of step `{id}`)"))
     );
     let quorum = u64::from(blocked.approval.quorum);
@@ -275,7 +280,7 @@ fn pending_approval(
         block_id: Some(blocked.block_id),
         skill: Some(skill.clone()),
         action: Some(action.clone()),
-        amount: review.amount.cloned(),
+        amount: review.amount,
         amount_text,
         risk_tier: Some(block.tier),
         changes: review.changes.into_iter().map(without_values).collect(),

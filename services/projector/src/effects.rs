@@ -86,6 +86,21 @@ impl Effects {
                 let done = Some((AlikeStatus::Completed, it.completed_at));
                 self.finish_step(&it.step_id, done);
             }
+            Event::BatchStarted(it) => {
+                self.set_inputs(
+                    &it.step_id,
+                    &it.inputs_digest,
+                    AlikeStatus::Started,
+                    it.started_at,
+                );
+                // If the batch stops, some of its items may have taken effect.
+                self.steps
+                    .entry(it.step_id.clone())
+                    .and_modify(|it| it.outcome_unknown = true);
+            }
+            Event::BatchFinished(it) => {
+                self.finish_step(&it.step_id, Some((AlikeStatus::Completed, it.finished_at)));
+            }
             Event::StepFailed(it) => {
                 if let Some(step) = self.steps.get_mut(&it.step_id) {
                     step.outcome_unknown |= it.outcome == EffectOutcome::Unknown;

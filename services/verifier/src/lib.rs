@@ -6,7 +6,7 @@
 mod budgets;
 mod tasks;
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use contracts::{event::Service, subject::AggregateKind};
@@ -31,6 +31,12 @@ use crate::tasks::TaskEvaluator;
 /// quadratic time.
 const CACHE_FROM_VERSION: u64 = 16;
 const CACHED_EXECUTIONS_MAX: usize = 2;
+
+/// Longer histories, such as those of batches, have a separate cache, so that short executions cannot evict them. They
+/// can use tens of megabytes each, so they are dropped when idle.
+const LONG_FROM_VERSION: u64 = 256;
+const LONG_EXECUTIONS_MAX: usize = 32;
+const LONG_IDLE_MAX: Duration = Duration::from_mins(1);
 
 /// Starts the verifier.
 pub async fn start(host: Arc<Host>, _config: Config) -> anyhow::Result<Work> {
@@ -63,6 +69,7 @@ pub async fn start_with(
         task_evaluator: TaskEvaluator::new(Arc::clone(&policy_evaluator)),
         evaluator: policy_evaluator,
         executions: AggregateCache::new(CACHED_EXECUTIONS_MAX),
+        long_executions: AggregateCache::new(LONG_EXECUTIONS_MAX),
     });
     let task = tokio::spawn(async move {
         engine::run(host, specs, verifier).await?;
@@ -78,6 +85,7 @@ struct Verifier {
     evaluator: Arc<PolicyEvaluator>,
     task_evaluator: TaskEvaluator,
     executions: AggregateCache<Execution>,
+    long_executions: AggregateCache<Execution>,
 }
 
 #[async_trait]
@@ -93,9 +101,15 @@ impl MessageHandler for Verifier {
         match wake.aggregate.kind() {
             AggregateKind::Execution => {
                 let timers = |_: &Execution| Vec::new();
+                self.long_executions.evict_idle(LONG_IDLE_MAX);
                 let (mut own, mut shared);
                 let tracked = if wake.event.is_some() && wake.version >= CACHE_FROM_VERSION {
-                    shared = self.executions.lock(host, &wake.aggregate).await;
+                    let cache = if wake.version >= LONG_FROM_VERSION {
+                        &self.long_executions
+                    } else {
+                        &self.executions
+                    };
+                    shared = cache.lock(host, &wake.aggregate).await;
                     &mut *shared
                 } else {
                     own = Tracked::unloaded(host);

@@ -208,7 +208,11 @@ impl AuditReport {
         for recorded in execution {
             builder.apply(recorded.subject.aggregate.workspace(), &recorded.event);
         }
-        let record = record::from_events(execution);
+        let state = domain::execution::Execution::fold(execution);
+        let record = state
+            .valid_state()
+            .map(|it| record::record(&it.with_all_items()))
+            .or_else(|| record::from_events(execution));
         builder.finish(record)
     }
 }
@@ -361,7 +365,7 @@ impl<'a> ReportBuilder<'a> {
                 inputs: digest.and_then(|digest| self.inputs.get(digest).cloned()),
                 output: match self.outputs.get(&summary.id) {
                     Some(StepResult::Output(output)) => Some((*output).clone()),
-                    Some(StepResult::Skipped) | None => None,
+                    Some(StepResult::Skipped | StepResult::Failed(_)) | None => None,
                 },
                 summary,
             }

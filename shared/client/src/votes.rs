@@ -2,6 +2,7 @@
 
 use compiler::binding::{self, BindingForms};
 use contracts::{
+    batch::{ItemRef, item_id},
     canonical::Digest,
     event::EventName,
     facts::{StepFacts, is_digest_of},
@@ -35,10 +36,35 @@ pub struct Ballot {
     pub record: ExecutionRecord,
     pub step: StepSummary,
     pub approval: OpenApproval,
+    /// Set if the ballot is about one item of the batch in `step`. Such an item can only be rejected.
+    pub item: Option<ItemRef>,
     /// The log position at which the step was pending.
     pub position: Option<Positions>,
     /// Absent if the credential is not allowed to see the inputs.
     pub details: Option<StepDetails>,
+}
+
+impl Ballot {
+    /// Returns the step or the item that a vote names.
+    pub fn step_id(&self) -> StepId {
+        let item = self
+            .item
+            .as_ref()
+            .and_then(|it| item_id(&it.batch, it.index));
+        item.unwrap_or_else(|| self.step.id.clone())
+    }
+
+    /// Fails if the ballot is about one item of a batch.
+    pub fn require_whole_step(self) -> Result<Self, Failure> {
+        match &self.item {
+            Some(item) => Err(Failure::Usage(format!(
+                "`{}` is an item of a batch, which is approved as a whole: reject the items to drop, then approve `{}`",
+                self.step_id(),
+                item.batch
+            ))),
+            None => Ok(self),
+        }
+    }
 }
 
 /// Step details that are available only from the execution's trace.
@@ -109,6 +135,12 @@ pub fn ballot(
     wanted: &StepId,
 ) -> Result<Ballot, Failure> {
     let mut steps = found.execution.steps.iter().flatten();
+    let approval_of = |id: &StepId| steps.clone().find(|it| it.id == *id)?.approval.as_ref();
+    let item = ItemRef::parse(wanted).filter(|item| {
+        approval_of(wanted).is_none()
+            && approval_of(&item.batch).is_some_and(|it| it.batch.is_some())
+    });
+    let wanted = item.as_ref().map_or(wanted, |it| &it.batch);
     let Some(step) = steps.find(|step| step.id == *wanted) else {
         return Err(Failure::Unsuccessful(format!(
             "the plan has no step `{wanted}`"
@@ -128,6 +160,7 @@ pub fn ballot(
         approval,
         position: found.position.clone(),
         details: step_details.transpose()?,
+        item,
     })
 }
 
@@ -139,7 +172,7 @@ pub async fn cast_approval(
 ) -> Result<ApproveOutput, Failure> {
     let input = ApproveInput {
         execution_id: ballot.record.execution_id,
-        step_id: ballot.step.id.clone(),
+        step_id: ballot.step_id(),
         approved_by: api.principal.clone(),
         note,
         standing,
@@ -157,7 +190,7 @@ pub async fn cast_rejection(
 ) -> Result<RejectOutput, Failure> {
     let input = RejectInput {
         execution_id: ballot.record.execution_id,
-        step_id: ballot.step.id.clone(),
+        step_id: ballot.step_id(),
         rejected_by: api.principal.clone(),
         reason,
         plan_hash: Some(ballot.approval.plan_hash),

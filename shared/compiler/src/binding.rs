@@ -1,13 +1,15 @@
 //! Bindings: placeholders in a step's inputs that are replaced with values.
 //!
 //! * `{"$from": "/steps/<id>/output/<pointer>"}`: part of another step's output
+//! * `{"$from": "/steps/<id>/status"}` or `…/error/<pointer>`: how another step ended
+//! * `{"$first": [{"$from": …}, …]}`: the first of these references that has a value
 //! * `{"$param": "/<pointer>"}`: a playbook parameter
 //! * `{"$item": "/<pointer>"}`: the current item of a step with `forEach`
 //! * `{"$text": "Dear {{/steps/<id>/output/<pointer>}}"}`: a string template, see [`text`]
 //! * `{"$literal": …}`: plain data, regardless of its field names
 //! * `{"$secret": "<name>"}`: a secret
 //!
-//! `$from`, `$param` and `$item` accept a sibling `default` field, which is used when the value is missing.
+//! `$from`, `$first`, `$param` and `$item` accept a sibling `default` field, which is used when the value is missing.
 //!
 //! Secrets are never resolved here. Only the name is sent to the worker, which has the value, so secrets never
 //! enter the log.
@@ -19,7 +21,9 @@ pub mod resolution;
 pub mod size;
 pub mod text;
 
-use contracts::ids::StepId;
+use std::{collections::BTreeSet, sync::LazyLock};
+
+use contracts::{ids::StepId, plan::PlanStep};
 use serde_json::{Map, Value, json};
 
 use self::text::Template;
@@ -34,6 +38,8 @@ use crate::schema::join;
 pub enum Binding {
     Value(Reference),
     Text(Template),
+    /// The first reference that has a value. Only the last one can have a default.
+    First(Vec<Reference>),
     /// Plain data, used verbatim.
     Literal(Value),
     /// A secret, by name.
@@ -50,12 +56,85 @@ pub struct Reference {
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ReferenceTarget {
-    /// A JSON pointer into another step's output.
-    Output { step: StepId, pointer: String },
+    /// A JSON pointer into another step's output, or into another part of its result.
+    Output {
+        step: StepId,
+        part: ResultPart,
+        pointer: String,
+    },
     /// A JSON pointer into the playbook's parameters.
     Param(String),
     /// A JSON pointer into the step's `forEach` item.
     Item(String),
+}
+
+/// The part of a step's result that a reference or a condition reads.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ResultPart {
+    Output,
+    /// One of [`ResultPart::STATUSES`].
+    Status,
+    /// The `code` and `message` of a failed step.
+    Error,
+}
+
+impl ResultPart {
+    pub const STATUSES: [&str; 3] = ["completed", "failed", "skipped"];
+
+    pub fn parse(name: &str) -> Option<Self> {
+        [Self::Output, Self::Status, Self::Error]
+            .into_iter()
+            .find(|it| it.as_str() == name)
+    }
+
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::Output => "output",
+            Self::Status => "status",
+            Self::Error => "error",
+        }
+    }
+
+    /// Returns the part's schema, given the schema of the step's output.
+    pub(crate) fn schema(self, output: &Value) -> &Value {
+        static STATUS: LazyLock<Value> = LazyLock::new(|| json!({ "type": "string" }));
+        static ERROR: LazyLock<Value> = LazyLock::new(
+            || json!({ "type": "object", "properties": { "code": *STATUS, "message": *STATUS }, "additionalProperties": false }),
+        );
+        match self {
+            Self::Output => output,
+            Self::Status => &STATUS,
+            Self::Error => &ERROR,
+        }
+    }
+}
+
+impl Reference {
+    /// Returns the step that the reference reads, and which part of its result.
+    pub const fn step(&self) -> Option<(&StepId, ResultPart)> {
+        match &self.target {
+            ReferenceTarget::Output { step, part, .. } => Some((step, *part)),
+            ReferenceTarget::Param(_) | ReferenceTarget::Item(_) => None,
+        }
+    }
+
+    /// Returns the reference as it is written in a step's inputs.
+    pub(crate) fn input(&self) -> Value {
+        let (key, target) = match &self.target {
+            ReferenceTarget::Output {
+                step,
+                part,
+                pointer,
+            } => ("$from", format!("/steps/{step}/{}{pointer}", part.as_str())),
+            ReferenceTarget::Param(pointer) => ("$param", pointer.clone()),
+            ReferenceTarget::Item(pointer) => ("$item", pointer.clone()),
+        };
+        let default = self.default.clone().map(|it| ("default", it));
+        [(key, Value::String(target))]
+            .into_iter()
+            .chain(default)
+            .collect()
+    }
 }
 
 /// A binding and its location in the enclosing value.
@@ -77,7 +156,8 @@ pub struct MalformedBinding(String);
 pub enum BindingForms {
     /// Version 1 of the rules: `$from`, `$param` and `$secret`, without defaults.
     Legacy,
-    /// Version 2 of the rules and later.
+    /// Version 2 of the rules: everything except `$first` and references to a status or an error.
+    OutputsOnly,
     #[default]
     All,
 }
@@ -87,13 +167,44 @@ const BINDING_KEYS: [&str; 6] = ["$from", "$item", "$literal", "$param", "$secre
 impl Binding {
     /// Returns the references in this binding.
     pub fn references(&self) -> impl Iterator<Item = &Reference> {
-        let (value, text) = match self {
-            Self::Value(reference) => (Some(reference), None),
-            Self::Text(text) => (None, Some(text)),
-            Self::Literal(_) | Self::Secret(_) => (None, None),
+        let (values, text) = match self {
+            Self::Value(reference) => (std::slice::from_ref(reference), None),
+            Self::First(references) => (references.as_slice(), None),
+            Self::Text(text) => ([].as_slice(), Some(text)),
+            Self::Literal(_) | Self::Secret(_) => ([].as_slice(), None),
         };
-        let in_text = text.into_iter().flat_map(Template::references);
-        value.into_iter().chain(in_text)
+        values
+            .iter()
+            .chain(text.into_iter().flat_map(Template::references))
+    }
+
+    /// Returns the steps that must have completed for the binding to have a value.
+    pub fn required_steps(&self) -> impl Iterator<Item = &StepId> {
+        let required = self
+            .references()
+            .filter(move |it| it.default.is_none() && !matches!(self, Self::First(_)));
+        required
+            .filter_map(Reference::step)
+            .filter(|it| it.1 == ResultPart::Output)
+            .map(|it| it.0)
+    }
+
+    /// Returns the binding as a step input, with each reference for which `replace` returns a new one replaced.
+    pub(crate) fn redirect(
+        &self,
+        mut replace: impl FnMut(&Reference) -> Option<Reference>,
+    ) -> Option<Value> {
+        match self {
+            Self::Value(reference) => Some(replace(reference)?.input()),
+            Self::Text(text) => Some(text.redirect(replace).input()),
+            Self::First(references) => {
+                let inputs = references
+                    .iter()
+                    .map(|it| replace(it).as_ref().unwrap_or(it).input());
+                Some(json!({ "$first": inputs.collect::<Value>() }))
+            }
+            Self::Literal(_) | Self::Secret(_) => None,
+        }
     }
 
     /// Returns whether the binding is a constant.
@@ -101,7 +212,7 @@ impl Binding {
         match self {
             Self::Literal(_) => true,
             Self::Text(text) => text.references().next().is_none(),
-            Self::Value(_) | Self::Secret(_) => false,
+            Self::Value(_) | Self::First(_) | Self::Secret(_) => false,
         }
     }
 
@@ -110,7 +221,7 @@ impl Binding {
         match self {
             Self::Literal(value) => Some(value.clone()),
             Self::Text(text) => text.rendered().map(Value::String),
-            Self::Value(_) | Self::Secret(_) => None,
+            Self::Value(_) | Self::First(_) | Self::Secret(_) => None,
         }
     }
 }
@@ -118,6 +229,25 @@ impl Binding {
 /// Returns every binding in `value`, in document order.
 pub fn find(value: &Value) -> Vec<LocatedBinding> {
     find_with_forms(BindingForms::All, value)
+}
+
+/// Returns the steps whose results a step's inputs reference directly. For a batch, this includes the source of its list.
+pub fn sources(step: &PlanStep) -> BTreeSet<StepId> {
+    let (bound, list) = (
+        find(&step.with),
+        step.batch
+            .as_ref()
+            .and_then(|it| crate::batch::source(&it.items)),
+    );
+    let references = bound
+        .iter()
+        .flat_map(|it| &it.binding)
+        .flat_map(Binding::references)
+        .chain(&list);
+    references
+        .filter_map(Reference::step)
+        .map(|(id, _)| id.clone())
+        .collect()
 }
 
 /// Like [`find`], but recognizes only the given `forms`.
@@ -160,7 +290,57 @@ fn parse(
 ) -> Option<Result<Binding, MalformedBinding>> {
     // Use the alphabetically first key, so that the result does not depend on field order.
     let key = fields.keys().filter(|key| key.starts_with('$')).min()?;
-    Some(read(forms, key, fields))
+    if key == "$first" && forms == BindingForms::All {
+        return Some(read_first(fields));
+    }
+    let binding = read(forms, key, fields);
+    let reads_outcome = || {
+        binding
+            .iter()
+            .flat_map(Binding::references)
+            .filter_map(Reference::step)
+            .any(|it| it.1 != ResultPart::Output)
+    };
+    if forms != BindingForms::All && reads_outcome() {
+        return Some(Err(MalformedBinding(
+            "only the output of a step can be referenced".to_owned(),
+        )));
+    }
+    Some(binding)
+}
+
+fn read_first(fields: &Map<String, Value>) -> Result<Binding, MalformedBinding> {
+    let invalid = || {
+        MalformedBinding("`$first` must be a list of `{\"$from\": …}` references, with at most one `default` beside the list".to_owned())
+    };
+    let default = fields.get("default");
+    let list = fields.get("$first").and_then(Value::as_array);
+    let list = list
+        .filter(|it| !it.is_empty() && fields.len() == 1 + usize::from(default.is_some()))
+        .ok_or_else(invalid)?;
+    let mut references = Vec::new();
+    for (number, entry) in (1..).zip(list) {
+        let mut entry = entry
+            .as_object()
+            .filter(|it| it.contains_key("$from"))
+            .ok_or_else(invalid)?
+            .clone();
+        let is_last = number == list.len();
+        if entry.contains_key("default") && (!is_last || default.is_some()) {
+            return Err(invalid());
+        }
+        entry.extend(
+            default
+                .filter(|_| is_last)
+                .map(|it| ("default".to_owned(), it.clone())),
+        );
+        references.extend(
+            read(BindingForms::All, "$from", &entry)?
+                .references()
+                .cloned(),
+        );
+    }
+    Ok(Binding::First(references))
 }
 
 fn read(
@@ -169,7 +349,8 @@ fn read(
     fields: &Map<String, Value>,
 ) -> Result<Binding, MalformedBinding> {
     let malformed = |text: String| Err(MalformedBinding(text));
-    let allows_default = forms == BindingForms::All && matches!(key, "$from" | "$item" | "$param");
+    let is_extended = forms != BindingForms::Legacy;
+    let allows_default = is_extended && matches!(key, "$from" | "$item" | "$param");
     let default = fields.get("default").filter(|_| allows_default);
     if fields.len() > 1 + usize::from(default.is_some()) {
         return malformed(format!(
@@ -187,20 +368,20 @@ fn read(
             default: default.cloned(),
         }))
     };
-    if forms == BindingForms::All && !BINDING_KEYS.contains(&key) {
+    if is_extended && !BINDING_KEYS.contains(&key) {
         return malformed(format!(
-            "unknown binding `{key}`: use `$from`, `$param`, `$item`, `$text` or `$secret`, or wrap plain \
+            "unknown binding `{key}`: use `$from`, `$first`, `$param`, `$item`, `$text` or `$secret`, or wrap plain \
              data in `$literal`"
         ));
     }
     let value = fields.get(key);
-    if let ("$literal", BindingForms::All, Some(value)) = (key, forms, value) {
+    if let ("$literal", true, Some(value)) = (key, is_extended, value) {
         return literal(value);
     }
     let Some(Value::String(target)) = value else {
         return malformed(format!("`{key}` must be a string"));
     };
-    match (key, forms) {
+    match (key, is_extended) {
         ("$from", _) => match parse_from(target) {
             Some(target_location) => reference(target_location),
             None => malformed(format!(
@@ -210,17 +391,17 @@ fn read(
         ("$param", _) if target.is_empty() || target.starts_with('/') => {
             reference(ReferenceTarget::Param(target.clone()))
         }
-        ("$item", BindingForms::All) if target.is_empty() || target.starts_with('/') => {
+        ("$item", true) if target.is_empty() || target.starts_with('/') => {
             reference(ReferenceTarget::Item(target.clone()))
         }
-        ("$param", _) | ("$item", BindingForms::All) => malformed(format!(
+        ("$param", _) | ("$item", true) => malformed(format!(
             "invalid JSON pointer `{target}`: expected a path such as `/orderId`"
         )),
         ("$secret", _) if !target.is_empty() && target.len() <= 128 => {
             Ok(Binding::Secret(target.clone()))
         }
         ("$secret", _) => malformed("a secret name must be 1 to 128 bytes long".to_owned()),
-        ("$text", BindingForms::All) => Template::parse(target).map(Binding::Text),
+        ("$text", true) => Template::parse(target).map(Binding::Text),
         (other, _) => malformed(format!(
             "unknown binding `{other}`: use `$from`, `$param` or `$secret`"
         )),
@@ -241,9 +422,9 @@ fn literal(value: &Value) -> Result<Binding, MalformedBinding> {
 
 fn parse_from(target: &str) -> Option<ReferenceTarget> {
     let (step, rest) = target.strip_prefix("/steps/")?.split_once('/')?;
-    let pointer = rest.strip_prefix("output")?;
-    (pointer.is_empty() || pointer.starts_with('/')).then_some(())?;
+    let (part, pointer) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
     Some(ReferenceTarget::Output {
+        part: ResultPart::parse(part)?,
         step: step.parse().ok()?,
         pointer: pointer.to_owned(),
     })
@@ -276,7 +457,7 @@ fn rewrite(
                 }
                 // The content of a malformed binding is indistinguishable from plain data, so do not descend into
                 // it.
-                Some(Err(_)) if forms == BindingForms::All => return value.clone(),
+                Some(Err(_)) if forms != BindingForms::Legacy => return value.clone(),
                 Some(Err(_)) | None => {}
             }
             let rewritten = fields

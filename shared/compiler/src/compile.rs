@@ -5,48 +5,57 @@
 //! * [`inputs`]: validates a step's inputs against its action
 //! * [`references`]: validates references to the outputs of other steps
 //! * [`conditions`]: validates and records step conditions
-//! * [`compensation`]: validates compensation steps
+//! * [`compensation`], [`batches`], [`polling`]: validate these kinds of steps
+//! * [`dependencies`]: derives and validates the order of steps
+//! * [`reachability`]: warns about steps that can never run
 //!
 //! Compilation is deterministic: the same inputs produce the same bytes, regardless of the order of keys in the
 //! draft or of installations in the catalog.
 
+mod batches;
 mod compensation;
 mod conditions;
+mod dependencies;
 pub mod inputs;
 mod lists;
 mod playbook;
+mod polling;
+mod reachability;
 mod references;
 
 use std::{
+    borrow::Cow,
     collections::{BTreeMap, BTreeSet},
     rc::Rc,
 };
 
 use crate::skills::Skills;
 use contracts::{
+    batch::Batch,
     canonical::Digest,
     events::planner::PlanSource,
     facts::facts_digest,
     ids::{ActionName, Pin, StepId, WorkspaceId},
     manifest::{ActionDefinition, Effect, Playbook},
-    plan::{Finding, Plan, PlanStep, RetryPolicy},
+    plan::{Finding, Plan, PlanStep, Poll, RetryPolicy},
 };
 use serde::Serialize;
 use serde_json::Value;
 
 pub use self::playbook::find_playbook;
 use self::{
+    dependencies::{Dependencies, check_cycles, check_needs, collect_dependencies},
     lists::ItemFindings,
     playbook::{ExpandedPlaybook, Params},
 };
 use crate::{
-    binding::{self, Binding, LocatedBinding, ReferenceTarget},
+    binding::{self, LocatedBinding},
     condition::ParsedCondition,
     draft::{self, DraftStep, Findings, Uses},
     rules::Rules,
     skills::{
         Builtin, EntryPoint, InstalledSkill,
-        builtins::{WAIT_MS_MAX, signal_ms, wait_ms},
+        builtins::{DATE_MS_MAX, DATE_SKILL, FAIL_SKILL, WAIT_MS_MAX, signal_ms, wait_ms},
     },
 };
 
@@ -86,6 +95,7 @@ pub struct CompiledPlan {
     /// The skill versions that the plan uses, sorted and without duplicates.
     pub pins: Vec<Pin>,
     pub source: PlanSource,
+    pub warnings: Vec<Finding>,
     pub facts_digest: Digest,
 }
 
@@ -151,12 +161,8 @@ pub fn compile_with_rules(
             } else {
                 &mut duplicate_findings
             };
-            ResolvedStep {
-                step,
-                action: action(step, workspace, skills, &mut read, findings),
-                bindings: binding::find_with_forms(rules.forms(), &step.with),
-                condition: conditions::read(step, findings),
-            }
+            let action = action(rules, step, workspace, skills, &mut read, findings);
+            ResolvedStep::new(rules, step, action, findings)
         })
         .collect();
     check_needs(&steps, &mut findings);
@@ -169,6 +175,7 @@ pub fn compile_with_rules(
             inputs::check(step, &resolved, rules, &reported, findings);
             conditions::check(step, &resolved, params.as_ref(), findings);
             compensation::check(step, &needs, findings);
+            batches::check(step, &resolved, findings);
         };
         match &step.step.item {
             Some(item) => by_item.add(item, check),
@@ -177,6 +184,8 @@ pub fn compile_with_rules(
     }
     by_item.report(&steps, &mut findings);
     inputs::check_total(&resolved, rules, &mut findings);
+    batches::check_total(&resolved, &mut findings);
+    polling::check(&resolved, &mut findings);
     let facts_digest = facts_digest(&read);
     let compile_error = |findings: Findings| CompileError {
         findings: findings.into_sorted(),
@@ -194,6 +203,11 @@ pub fn compile_with_rules(
     match rules.canonical().digest(&plan) {
         Ok(hash) => Ok(CompiledPlan {
             hash,
+            warnings: if rules.control_flow() {
+                reachability::warnings(&plan, &resolved)
+            } else {
+                Vec::new()
+            },
             plan,
             pins: pins.into_iter().collect(),
             source: origin,
@@ -214,6 +228,38 @@ struct ResolvedStep<'a> {
     /// The bindings in its inputs.
     bindings: Vec<LocatedBinding>,
     condition: Option<Rc<ParsedCondition>>,
+    until: Option<Rc<ParsedCondition>>,
+    batch: Option<Batch>,
+    /// The schema of the step's output, if its action exists.
+    output: Option<Cow<'a, Value>>,
+}
+
+impl<'a> ResolvedStep<'a> {
+    fn new(
+        rules: Rules,
+        step: &'a DraftStep,
+        action: Option<(&'a InstalledSkill, &'a ActionDefinition)>,
+        findings: &mut Findings,
+    ) -> Self {
+        let until = step.control.poll.as_ref().map(|it| &it.until);
+        Self {
+            step,
+            action,
+            bindings: binding::find_with_forms(rules.forms(), &step.with),
+            condition: conditions::read(
+                rules,
+                step,
+                (conditions::WHEN, step.when.as_ref()),
+                findings,
+            ),
+            until: conditions::read(rules, step, (conditions::UNTIL, until), findings),
+            batch: batches::read(step, findings),
+            output: action.map(|(_, action)| match step.control.max_items {
+                Some(_) => Cow::Owned(batches::output_schema(&action.output)),
+                None => Cow::Borrowed(&action.output),
+            }),
+        }
+    }
 }
 
 /// Finds a step whose output other steps can read. Compensation steps are excluded because they may never run.
@@ -223,6 +269,7 @@ fn find<'a, 'b>(steps: &'a [ResolvedStep<'b>], id: &StepId) -> Option<&'a Resolv
 }
 
 fn action<'a>(
+    rules: Rules,
     step: &'a DraftStep,
     workspace: &WorkspaceId,
     skills: &'a dyn Skills,
@@ -238,7 +285,10 @@ fn action<'a>(
         return None;
     };
     let path = format!("{}/uses", step.path);
-    let found = skills.resolve(workspace, key, version.as_ref());
+    let exists = rules.control_flow() || ![DATE_SKILL, FAIL_SKILL].contains(&key.as_str());
+    let found = skills
+        .resolve(workspace, key, version.as_ref())
+        .filter(|_| exists);
     let requested = match version {
         Some(version) => format!("{key}@{version}"),
         None => key.to_string(),
@@ -246,7 +296,7 @@ fn action<'a>(
     let seen = found.map(|skill| (skill.pin.clone(), skill.enabled));
     read.skills.insert(requested.clone(), seen);
     let Some(skill) = found else {
-        let disabled = version.is_none() && skills.has_version(workspace, key);
+        let disabled = exists && version.is_none() && skills.has_version(workspace, key);
         if disabled {
             findings.add(
                 path,
@@ -289,49 +339,12 @@ fn action<'a>(
     definition.map(|definition| (skill, definition))
 }
 
-/// The dependencies of a step.
-struct Dependencies {
-    /// Steps that must complete: those listed in `needs` or referenced without a default.
-    needs: BTreeSet<StepId>,
-    /// The remaining dependencies, which must either complete or be skipped.
-    after: BTreeSet<StepId>,
-}
-
-fn collect_dependencies(resolved: &ResolvedStep<'_>) -> Dependencies {
-    let step = resolved.step;
-    let named = |ids: &[(String, StepId)]| ids.iter().map(|(_, id)| id.clone()).collect();
-    let (mut needs, mut after): (BTreeSet<_>, BTreeSet<_>) =
-        (named(&step.needs), named(&step.after));
-    let bindings = resolved.bindings.iter();
-    let bindings = bindings.filter_map(|bound| bound.binding.as_ref().ok());
-    for reference in bindings.flat_map(Binding::references) {
-        let ReferenceTarget::Output { step, .. } = &reference.target else {
-            continue;
-        };
-        if reference.default.is_none() {
-            needs.insert(step.clone());
-        } else {
-            after.insert(step.clone());
-        }
-    }
-    if let Some(condition) = &resolved.condition {
-        needs.extend(condition.steps.iter().cloned());
-    }
-    if let Some(compensated) = &step.compensates {
-        // A compensation step starts only after all other steps have stopped, so `after` is unnecessary.
-        needs.insert(compensated.clone());
-        after.clear();
-    }
-    after.retain(|id| !needs.contains(id));
-    Dependencies { needs, after }
-}
-
 /// Rejects a plan in which a step that runs in its caller is not the only step.
 fn check_caller_steps(steps: &[ResolvedStep<'_>], findings: &mut Findings) {
-    for step in steps
-        .iter()
-        .filter(|it| steps.len() > 1 && it.step.is_first())
-    {
+    for step in steps.iter().filter(|it| {
+        (steps.len() > 1 || it.step.control != draft::control::Control::default())
+            && it.step.is_first()
+    }) {
         if let Some((skill, _)) = step
             .action
             .filter(|(skill, _)| skill.entry_point == EntryPoint::Caller)
@@ -343,105 +356,6 @@ fn check_caller_steps(steps: &[ResolvedStep<'_>], findings: &mut Findings) {
             findings.add(format!("{}/uses", step.step.path), "INVALID_VALUE", message);
         }
     }
-}
-
-fn check_needs(steps: &[DraftStep], findings: &mut Findings) {
-    // A compensation step cannot be a dependency, because it may never run.
-    let known = steps.iter().filter(|step| step.compensates.is_none());
-    let known: BTreeSet<&StepId> = known.map(|step| &step.id).collect();
-    for step in steps.iter().filter(|step| step.is_first()) {
-        for (path, id) in &step.needs {
-            if *id == step.id {
-                findings.add(
-                    path,
-                    "SELF_DEPENDENCY",
-                    format!("step `{id}` depends on itself"),
-                );
-            } else if !known.contains(id) {
-                findings.add(path, "UNKNOWN_STEP", format!("unknown step `{id}`"));
-            }
-        }
-        for (path, id) in &step.after {
-            if *id == step.id {
-                let message = format!("step `{id}` cannot run after itself");
-                findings.add(path, "SELF_DEPENDENCY", message);
-            } else if !known.contains(id) {
-                findings.add(path, "UNKNOWN_STEP", format!("unknown step `{id}`"));
-            }
-        }
-    }
-}
-
-/// Adds one finding per dependency cycle. A step in an already reported cycle gets no separate finding.
-fn check_cycles(steps: &[ResolvedStep<'_>], findings: &mut Findings) {
-    let steps = steps.iter().filter(|it| it.step.compensates.is_none());
-    let known: BTreeSet<&StepId> = steps.clone().map(|resolved| &resolved.step.id).collect();
-    let mut edges: BTreeMap<&StepId, BTreeSet<StepId>> = steps
-        .clone()
-        .map(|resolved| {
-            let id = &resolved.step.id;
-            let Dependencies { needs, after } = collect_dependencies(resolved);
-            let before = needs.into_iter().chain(after);
-            let before = before.filter(|need| need != id && known.contains(need));
-            (id, before.collect())
-        })
-        .collect();
-    // Drop each step whose dependencies have all been dropped, because it cannot be in a cycle. If the draft is
-    // written in dependency order, no steps remain to search.
-    for ResolvedStep { step, .. } in steps.clone() {
-        if !edges
-            .get(&step.id)
-            .into_iter()
-            .flatten()
-            .any(|need| edges.contains_key(need))
-        {
-            edges.remove(&step.id);
-        }
-    }
-    let mut reported: BTreeSet<StepId> = BTreeSet::new();
-    for ResolvedStep { step, .. } in steps.filter(|resolved| resolved.step.is_first()) {
-        if reported.contains(&step.id) {
-            continue;
-        }
-        let Some(cycle) = cycle_through(&step.id, &edges) else {
-            continue;
-        };
-        let path: Vec<String> = cycle.iter().map(|id| format!("`{id}`")).collect();
-        findings.add(
-            format!("{}/needs", step.path),
-            "CYCLE",
-            format!("dependency cycle: {} → `{}`", path.join(" → "), step.id),
-        );
-        reported.extend(cycle);
-    }
-}
-
-/// Finds a shortest dependency cycle through `start`.
-fn cycle_through(
-    start: &StepId,
-    edges: &BTreeMap<&StepId, BTreeSet<StepId>>,
-) -> Option<Vec<StepId>> {
-    let mut came_from: BTreeMap<StepId, StepId> = BTreeMap::new();
-    let mut queue = std::collections::VecDeque::from([start.clone()]);
-    while let Some(at) = queue.pop_front() {
-        for next in edges.get(&at).into_iter().flatten() {
-            if next == start {
-                let mut cycle = vec![at.clone()];
-                let mut step = &at;
-                while let Some(earlier) = came_from.get(step) {
-                    cycle.push(earlier.clone());
-                    step = earlier;
-                }
-                cycle.reverse();
-                return Some(cycle);
-            }
-            if !came_from.contains_key(next) {
-                came_from.insert(next.clone(), at.clone());
-                queue.push_back(next.clone());
-            }
-        }
-    }
-    None
 }
 
 fn plan_step(
@@ -462,13 +376,24 @@ fn plan_step(
     let is_repeatable = may_repeat(action) && current.is_none_or(may_repeat);
     let with = binding::simplify(rules.forms(), &step.with);
     let Dependencies { needs, after } = collect_dependencies(resolved);
+    let condition = |text: &String| conditions::build_condition(resolved, text, params, rules);
     Some(PlanStep {
         id: step.id.clone(),
         uses: skill.pin.clone(),
         action: step.uses.as_ref()?.action.clone(),
         needs: needs.into_iter().collect(),
         after: after.into_iter().collect(),
-        when: conditions::build_condition(resolved, params, rules),
+        when: step.when.as_ref().and_then(condition),
+        poll: step.control.poll.as_ref().and_then(|it| {
+            Some(Box::new(Poll {
+                until: condition(&it.until)?,
+                interval_ms: it.interval_ms,
+                max_polls: it.max_polls,
+            }))
+        }),
+        continues_on_failure: step.control.continues_on_failure,
+        batch: resolved.batch.clone(),
+        item: None,
         undoes: step.compensates.clone(),
         runs_in_caller,
         retry: runs_in_caller
@@ -535,7 +460,10 @@ fn timeout_ms(
     let builtin_ms = match skill.entry_point {
         EntryPoint::Builtin(Builtin::Wait) => Some(wait_ms(with).unwrap_or(WAIT_MS_MAX)),
         EntryPoint::Builtin(Builtin::Signal) => Some(signal_ms(with)),
-        EntryPoint::Builtin(Builtin::Echo) | EntryPoint::Nats(_) | EntryPoint::Caller => None,
+        EntryPoint::Builtin(Builtin::Date) => Some(DATE_MS_MAX),
+        EntryPoint::Builtin(Builtin::Echo | Builtin::Fail)
+        | EntryPoint::Nats(_)
+        | EntryPoint::Caller => None,
     };
     if let Some(ms) = builtin_ms {
         return ms.saturating_add(WAIT_GRACE_MS);

@@ -8,12 +8,14 @@
 //!
 //! * [`syntax`]: the supported subset of CEL
 //! * [`check`]: checks that all referenced fields exist and that the result can be a boolean
+//! * `constraints`: finds conditions that contradict each other
 //! * [`evaluation`]: the evaluator
 //! * `value`, `numbers`: runtime values and arithmetic
 //!
 //! Regular expressions, timestamps and user-defined functions are deliberately unsupported.
 
 pub mod check;
+pub(crate) mod constraints;
 mod evaluation;
 mod numbers;
 mod syntax;
@@ -22,6 +24,7 @@ mod value;
 use std::{cell::RefCell, collections::HashMap, rc::Rc};
 
 use contracts::{ids::StepId, plan::Condition};
+use serde_json::Value;
 
 pub use self::syntax::{MalformedCondition, ParsedCondition};
 use crate::{binding::StepResult, rules::Rules};
@@ -72,17 +75,52 @@ pub fn evaluate_with_rules<'a>(
     condition: &Condition,
     result_of: impl Fn(&StepId) -> Option<StepResult<'a>>,
 ) -> Result<bool, String> {
-    if !(1..=ENGINE).contains(&condition.engine) {
-        let engine = condition.engine;
-        return Err(format!(
-            "condition engine {engine} is not supported by this release"
-        ));
+    evaluate_poll(rules, condition, &Value::Null, result_of)
+}
+
+/// Like [`evaluate_with_rules`], for a condition that can also read the `output` of a poll.
+pub fn evaluate_poll<'a>(
+    rules: Rules,
+    condition: &Condition,
+    output: &Value,
+    result_of: impl Fn(&StepId) -> Option<StepResult<'a>>,
+) -> Result<bool, String> {
+    let item = condition.item.as_ref().unwrap_or(&Value::Null);
+    Budget::default().evaluate(rules, condition, (item, output), result_of)
+}
+
+/// The remaining evaluation cost. All items of a batch share one budget.
+pub(crate) struct Budget(usize);
+
+impl Default for Budget {
+    fn default() -> Self {
+        Self(evaluation::COST_MAX)
     }
-    let parsed = parse(&condition.cel).map_err(|error| error.to_string())?;
-    evaluation::evaluate(
-        &parsed.expression,
-        condition,
-        rules.exact_conditions(),
-        result_of,
-    )
+}
+
+impl Budget {
+    /// Evaluates a condition with the given values of `item` and `output`.
+    pub fn evaluate<'a>(
+        &mut self,
+        rules: Rules,
+        condition: &Condition,
+        variables: (&Value, &Value),
+        result_of: impl Fn(&StepId) -> Option<StepResult<'a>>,
+    ) -> Result<bool, String> {
+        let engine = condition.engine;
+        if !(1..=ENGINE).contains(&engine) {
+            return Err(format!(
+                "condition engine {engine} is not supported by this release"
+            ));
+        }
+        let parsed = parse(&condition.cel).map_err(|error| error.to_string())?;
+        evaluation::evaluate(
+            &parsed.expression,
+            condition,
+            variables,
+            &mut self.0,
+            rules.exact_conditions(),
+            result_of,
+        )
+    }
 }

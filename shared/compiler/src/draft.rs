@@ -1,6 +1,7 @@
 //! Parses a draft, continuing after errors so that all of them are reported at once.
 
 mod compensation;
+pub mod control;
 
 use std::{collections::BTreeMap, rc::Rc};
 
@@ -44,6 +45,7 @@ pub struct DraftStep {
     pub with: Value,
     pub retry: Option<RetryPolicy>,
     pub timeout_ms: Option<u64>,
+    pub control: control::Control,
 }
 
 impl DraftStep {
@@ -245,10 +247,12 @@ fn read_step(rules: Rules, path: &str, step: &Value, findings: &mut Findings) ->
         );
         return None;
     };
-    let known = if rules.conditions() {
-        STEP_FIELDS.as_slice()
+    let known = if rules.control_flow() {
+        [STEP_FIELDS.as_slice(), &control::FIELDS].concat()
+    } else if rules.conditions() {
+        STEP_FIELDS.to_vec()
     } else {
-        LEGACY_STEP_FIELDS.as_slice()
+        LEGACY_STEP_FIELDS.to_vec()
     };
     for key in fields.keys() {
         match key.as_str() {
@@ -282,7 +286,13 @@ fn read_step(rules: Rules, path: &str, step: &Value, findings: &mut Findings) ->
     };
     let retry = read_retry(path, fields, findings);
     let timeout_ms = read_timeout(path, fields, findings);
+    let control = if rules.control_flow() {
+        control::read(path, fields, findings)
+    } else {
+        control::Control::default()
+    };
     Some(DraftStep {
+        control,
         path: path.to_owned(),
         id: id?,
         uses,

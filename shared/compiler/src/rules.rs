@@ -83,6 +83,8 @@ impl Rules {
     pub const fn forms(self) -> BindingForms {
         if self.0 < 2 {
             BindingForms::Legacy
+        } else if !self.control_flow() {
+            BindingForms::OutputsOnly
         } else {
             BindingForms::All
         }
@@ -244,6 +246,11 @@ impl Rules {
 
     /// From rules 3, a hold on a principal also covers the plans that it drafted for others.
     pub const fn hold_drafted_plans(self) -> bool {
+        self.0 >= 3
+    }
+
+    /// Rules 3 and later support batches, `onFailure`, `poll`, `$first`, `core.fail` and `core.date`, and record warnings.
+    pub const fn control_flow(self) -> bool {
         self.0 >= 3
     }
 

@@ -95,13 +95,20 @@ pub enum Builtin {
     Wait,
     /// Completes when an external signal arrives.
     Signal,
+    /// Completes at a given time.
+    Date,
+    /// Fails with a given message.
+    Fail,
 }
 
 impl EntryPoint {
     /// Returns whether a step of this skill only waits for a timer or a signal. Such a step needs no process to run
     /// it.
     pub fn is_wait_only(&self) -> bool {
-        matches!(self, Self::Builtin(Builtin::Wait | Builtin::Signal))
+        matches!(
+            self,
+            Self::Builtin(Builtin::Wait | Builtin::Signal | Builtin::Date)
+        )
     }
 }
 
@@ -142,6 +149,8 @@ impl fmt::Display for EntryPoint {
             Self::Builtin(Builtin::Echo) => f.write_str("builtin:echo"),
             Self::Builtin(Builtin::Wait) => f.write_str("builtin:wait"),
             Self::Builtin(Builtin::Signal) => f.write_str("builtin:signal"),
+            Self::Builtin(Builtin::Date) => f.write_str("builtin:date"),
+            Self::Builtin(Builtin::Fail) => f.write_str("builtin:fail"),
         }
     }
 }

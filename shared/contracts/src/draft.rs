@@ -39,16 +39,29 @@ struct Step {
     /// `steps.order.output.amount > 100.0`.
     #[schemars(default, length(min = 1, max = 1000))]
     when: Option<String>,
-    /// A list, or a reference to a list parameter such as `{"$param": "/orders"}`. The step is expanded into one
-    /// step per item. For example, a step `refund` expands into `refund-0`, `refund-1` and so on.
+    /// A list, or a reference to a list such as `{"$param": "/orders"}`. The step runs once for each item: `refund`
+    /// becomes `refund-0`, `refund-1` and so on. A `$from` reference to a step's output requires `maxItems`.
     #[schemars(default)]
     for_each: Option<Items>,
     /// The maximum number of `forEach` steps that can run concurrently.
     #[schemars(default, range(min = 1, max = 256))]
     max_parallel: Option<u64>,
+    /// The maximum length of the `forEach` list. It makes the step a batch, which one vote approves.
+    #[schemars(default, range(min = 1, max = 10_000))]
+    max_items: Option<u64>,
+    /// The number of items of a batch that may fail before the remaining items are stopped.
+    #[schemars(default, range(min = 0, max = 100))]
+    max_failures: Option<u64>,
+    /// With `continue`, the run continues if the step fails without effect. Conditions can then read
+    /// `steps.<id>.status` and `steps.<id>.error`.
+    #[schemars(default, extend("enum" = ["stop", "continue", null]))]
+    on_failure: Option<String>,
+    #[schemars(default)]
+    poll: Option<Polling>,
     /// The inputs of the action. Any value can be replaced by one of these expressions:
     ///
     /// * `{"$from": "/steps/<id>/output/<pointer>"}`: a value from the output of an earlier step
+    /// * `{"$first": [{"$from": …}, {"$from": …}]}`: the value of whichever branch ran
     /// * `{"$param": "/<pointer>"}`: a playbook parameter
     /// * `{"$text": "Dear {{/steps/<id>/output/<pointer>}}"}`: a string template. Use `{{/params/<pointer>}}` to
     ///   insert a parameter, and `{{{{` for a literal `{{`.
@@ -69,6 +82,22 @@ struct Step {
     /// or is cancelled.
     #[schemars(default)]
     compensate: Option<Compensation>,
+}
+
+/// Repeats a read until its output satisfies a condition.
+#[derive(Debug, JsonSchema)]
+#[schemars(rename_all = "camelCase", deny_unknown_fields)]
+#[expect(dead_code, reason = "the type exists only to generate its schema")]
+struct Polling {
+    /// A condition on the step's `output`, such as `output.state == "ready"`.
+    #[schemars(length(min = 1, max = 1000))]
+    until: String,
+    /// The delay between two calls, in milliseconds.
+    #[schemars(range(min = 100, max = 86_400_000))]
+    interval_ms: u64,
+    /// The number of outputs to check before the step fails.
+    #[schemars(range(min = 1, max = 1000))]
+    max_polls: u64,
 }
 
 /// A compensation: an action that reverses the effect of a step. Compensations run one at a time, starting with the

@@ -257,6 +257,8 @@ events! {
     StepBlocked(executor::StepBlocked) = "execution.step.blocked", Execution, [Executor];
     VoteLapsed(executor::VoteLapsed) = "execution.vote.lapsed", Execution, [Executor];
     StepQueued(executor::StepQueued) = "execution.step.queued", Execution, [Executor];
+    BatchStarted(executor::BatchStarted) = "execution.batch.started", Execution, [Executor];
+    BatchFinished(executor::BatchFinished) = "execution.batch.finished", Execution, [Executor];
     StepOffered(executor::StepOffered) = "execution.step.offered", Execution, [Executor];
     StepStarted(executor::StepStarted) = "execution.step.started", Execution, [Executor];
     StepAccepted(executor::StepAccepted) = "execution.step.accepted", Execution, [Executor];
@@ -298,6 +300,7 @@ impl Event {
             Self::StepBlocked(event) => Some(event.catalogue),
             Self::VoteLapsed(event) => Some(event.catalogue),
             Self::StepQueued(event) => Some(event.catalogue),
+            Self::BatchStarted(event) => Some(event.catalogue),
             Self::StepOffered(event) => Some(event.catalogue),
             Self::StepStarted(event) => Some(event.catalogue),
             Self::StepSkipped(event) => event.catalogue,

@@ -172,9 +172,38 @@ pub struct StepFacts {
     /// Present if the step belongs to a task.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub task: Option<Box<TaskFacts>>,
+    /// The number of items in the batch that the step belongs to. In a plan's verdict, the largest possible number.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub batch_size: Option<u32>,
+    /// Present if these are the facts of a whole batch, and not of one item.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub batch: Option<Box<crate::batch::BatchFacts>>,
+    /// The maximum number of polls, if the step polls.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub max_polls: Option<u32>,
 }
 
 impl Facts {
+    /// Returns the ID and the facts of a step. For a batch item, returns those of the step that it was derived from.
+    pub fn planned(&self, id: &StepId) -> Option<(&StepId, &StepFacts)> {
+        self.steps.get_key_value(id).or_else(|| {
+            let template = self
+                .steps
+                .get_key_value(&crate::batch::ItemRef::parse(id)?.batch);
+            template.filter(|(_, it)| it.batch_size.is_some())
+        })
+    }
+
+    /// Returns the facts from [`Self::planned`].
+    pub fn step(&self, id: &StepId) -> Option<&StepFacts> {
+        self.planned(id).map(|(_, facts)| facts)
+    }
+
+    /// Returns whether a step is known to have no side effects.
+    pub fn is_read(&self, id: &StepId) -> bool {
+        self.step(id).is_some_and(|it| it.effect == Effect::Read)
+    }
+
     /// Returns the plan's data flow as it applies to a verdict on `step`.
     pub fn flow_for(&self, step: &StepFacts) -> PlanFlow {
         step.flow.unwrap_or(self.flow)
@@ -187,7 +216,17 @@ impl StepFacts {
         self.effect == Effect::Money || self.labels.contains("money")
     }
 
-    /// Returns the step's contribution to a budget or to its plan's total.
+    /// Returns the step's contribution to its plan's total. For a batch, this includes all items.
+    pub fn total(&self) -> Tally {
+        let total = self.batch.as_ref().map(|it| Tally {
+            // A bundle can label an action as moving money although it declares no amount.
+            unsummed: it.total.count > 0 && it.total.amount.is_none(),
+            ..it.total.clone()
+        });
+        total.unwrap_or_else(|| self.share())
+    }
+
+    /// Returns the contribution of one call to a budget.
     pub fn share(&self) -> Tally {
         let has_amount = self.moves_money() || !self.unread_amount.is_empty();
         Tally {
@@ -199,7 +238,10 @@ impl StepFacts {
 
     /// Returns whether some facts change over time, so that a verdict based on them quickly becomes stale.
     pub fn are_time_dependent(&self) -> bool {
-        self.time.is_some() || !self.limits.is_empty() || self.task.is_some()
+        self.time.is_some()
+            || !self.limits.is_empty()
+            || self.task.is_some()
+            || self.batch.as_ref().is_some_and(|it| !it.budgets.is_empty())
     }
 }
 
@@ -316,6 +358,10 @@ pub struct StepVerdict {
     /// a budget or an input is unreadable. Set only for steps in a task.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub excludes_standing: bool,
+    /// Whether the step is a batch item that needs its own approval, because its task found a repeated call or a value of
+    /// untrusted origin.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub excludes_batch: bool,
 }
 
 impl StepVerdict {

@@ -16,6 +16,7 @@
 //! * [`size`]: size limits for inputs and results
 //! * [`wording`]: helpers for user-facing text
 
+pub mod batch;
 pub mod bundle;
 pub mod canonical;
 pub mod concurrency;

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
 use crate::{
+    batch::{Batch, ItemRef},
     canonical::{Digest, NotCanonical},
     ids::{ActionName, ExecutionId, Pin, PlanId, StepId, uuid_v5},
 };
@@ -50,6 +51,28 @@ pub struct PlanStep {
     /// Whether the requester runs the step itself, instead of a worker.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub runs_in_caller: bool,
+    /// Whether the run continues if this step fails without effect.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub continues_on_failure: bool,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub poll: Option<Box<Poll>>,
+    /// Present if the step is a batch. Its other fields then describe each item.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub batch: Option<Batch>,
+    /// Set for the step of a batch item, and for its compensation. A run derives these steps, so no stored plan has one.
+    #[serde(skip)]
+    pub item: Option<ItemRef>,
+}
+
+/// Repeats a read until its output satisfies a condition.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct Poll {
+    pub until: Condition,
+    /// The delay between two calls, in milliseconds.
+    pub interval_ms: u64,
+    /// The maximum number of outputs to check.
+    pub max_polls: u32,
 }
 
 /// A step's condition. If it is false, the step is skipped.
@@ -146,7 +169,9 @@ impl PlanStep {
     /// Returns whether an input depends on another step's output and is therefore known only at run time.
     pub fn has_bindings(&self) -> bool {
         // A compiled plan contains a `$text` template only if the template references outputs.
-        contains_key(&self.with, &["$from", "$text"])
+        self.batch.is_some()
+            || self.item.is_some()
+            || contains_key(&self.with, &["$from", "$text", "$item"])
     }
 
     /// Returns whether an input references a secret.

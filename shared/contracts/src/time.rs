@@ -152,3 +152,10 @@ impl JsonSchema for Timestamp {
         json_schema!({ "type": "string", "format": "date-time" })
     }
 }
+
+/// Parses a timestamp, or a date as its start in UTC.
+pub fn parse_date_or_timestamp(text: &str) -> Option<Timestamp> {
+    text.parse()
+        .or_else(|_| format!("{text}T00:00:00Z").parse())
+        .ok()
+}

@@ -278,6 +278,8 @@ impl Catalogue {
             | Event::StepBlocked(_)
             | Event::VoteLapsed(_)
             | Event::StepQueued(_)
+            | Event::BatchStarted(_)
+            | Event::BatchFinished(_)
             | Event::StepOffered(_)
             | Event::StepClaimed(_)
             | Event::SlotsUpdated(_)

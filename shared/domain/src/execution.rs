@@ -5,6 +5,7 @@
 //! * [`verification`]: the verifier's inputs, and its verdicts as events
 //! * [`running`], [`steps`], [`attempt_outcome`]: the executor's decisions
 //! * `rollback`: rollback of a failed or cancelled run
+//! * `batch`: the items of a batch; `polling`: steps that repeat until a condition holds
 //! * [`waits`]: the timers that a state waits for
 //! * `state`, `step`: the states of an execution and its steps; `queries`: queries on a state
 //! * `fold`: the events that are legal in each state
@@ -18,6 +19,7 @@
 //! event that is illegal in its state folds to `Corrupt`, after which nothing more is decided.
 
 pub mod attempt_outcome;
+mod batch;
 mod context;
 mod effective;
 mod fold;
@@ -25,6 +27,7 @@ mod held;
 mod influence;
 pub mod intake;
 pub mod planning;
+mod polling;
 mod queries;
 mod reservation;
 mod rollback;
@@ -36,9 +39,11 @@ pub mod verification;
 pub mod waits;
 
 pub use self::{
+    batch::BatchState,
     effective::EffectiveStep,
     influence::Influence,
     planning::DRAFTS_MAX,
+    polling::POLL_PENDING,
     reservation::Reservations,
     state::{
         Caller, Corruption, EvaluatedPlan, Execution, ExecutionState, RetriedRun, Run, Stage, Stop,

@@ -206,6 +206,8 @@ const fn unmasked_fields(event: EventName) -> &'static [&'static str] {
             "catalogue",
         ],
         EventName::StepQueued => &["runId", "limit", "catalogue"],
+        EventName::BatchStarted => &["runId", "items", "inputsDigest", "catalogue"],
+        EventName::BatchFinished => &["runId", "completed", "failed"],
         EventName::SlotsUpdated => &["limit", "holders"],
         EventName::NoticeTestRequested => &["destination"],
         EventName::WorkspaceCreated => &["adminId"],
@@ -228,6 +230,7 @@ const fn unmasked_fields(event: EventName) -> &'static [&'static str] {
             "pins",
             "source",
             "compilerVersion",
+            "warnings",
             "catalogue",
             "factsdigest",
         ],
@@ -270,6 +273,7 @@ const fn unmasked_fields(event: EventName) -> &'static [&'static str] {
             "runId",
             "reason",
             "blockId",
+            "item",
             "planHash",
             "inputsDigest",
             "approval",
@@ -281,6 +285,7 @@ const fn unmasked_fields(event: EventName) -> &'static [&'static str] {
             "runId",
             "attempt",
             "takeover",
+            "batchApproval",
             "owner",
             "idempotencyKey",
             "pin",
@@ -371,6 +376,8 @@ pub fn actor(event: &Event) -> Option<&Actor> {
         | Event::StepBlocked(_)
         | Event::VoteLapsed(_)
         | Event::StepQueued(_)
+        | Event::BatchStarted(_)
+        | Event::BatchFinished(_)
         | Event::StepOffered(_)
         | Event::StepStarted(_)
         | Event::StepAccepted(_)
@@ -399,6 +406,8 @@ pub fn step_of(event: &Event) -> Option<&StepId> {
         Event::StepBlocked(event) => Some(&event.step_id),
         Event::VoteLapsed(event) => Some(&event.step_id),
         Event::StepQueued(event) => Some(&event.step_id),
+        Event::BatchStarted(event) => Some(&event.step_id),
+        Event::BatchFinished(event) => Some(&event.step_id),
         Event::StepOffered(event) => Some(&event.step_id),
         Event::StepClaimed(event) => Some(&event.step_id),
         Event::StepStarted(event) => Some(&event.step_id),

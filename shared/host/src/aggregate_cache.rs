@@ -41,6 +41,14 @@ impl<A: Aggregate> AggregateCache<A> {
         self.entry(host, id).lock_owned().await
     }
 
+    /// Drops the aggregates that have not been read or written for `idle`.
+    pub fn evict_idle(&self, idle: std::time::Duration) {
+        let mut entries = self.entries.lock().unwrap_or_else(PoisonError::into_inner);
+        entries.by_id.retain(|_, (_, entry)| {
+            Arc::strong_count(entry) > 1 || entry.try_lock().is_ok_and(|it| it.age() < idle)
+        });
+    }
+
     fn entry(&self, host: &Host, id: &AggregateId) -> Arc<AsyncMutex<Tracked<A>>> {
         let mut entries = self.entries.lock().unwrap_or_else(PoisonError::into_inner);
         let Entries { by_id, uses } = &mut *entries;

@@ -112,6 +112,11 @@ impl<A: Aggregate> Tracked<A> {
         self.state = state.evolve(event);
     }
 
+    /// Returns the time since the state was last read or written.
+    pub(crate) fn age(&self) -> std::time::Duration {
+        self.as_of.at.elapsed()
+    }
+
     /// Forces a reload before the next decision.
     pub fn invalidate(&mut self) {
         self.trust = Trust::NeedsReload;

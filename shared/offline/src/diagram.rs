@@ -58,6 +58,7 @@ pub fn mermaid(report: &Report) -> String {
     for (number, step) in report.steps.iter().enumerate() {
         let mut label = vec![escape(step.id.as_str()), escape(&step.uses)];
         label.extend(step.when.as_ref().map(|it| format!("when {}", escape(it))));
+        label.extend(step.control.iter().map(|it| escape(it)));
         label.push(format!(
             "{}{}",
             step.result(),

@@ -1,16 +1,19 @@
 //! Runs requests one after another. Approvers approve at once, waits take no time, and every step succeeds with its
-//! sample output. A step whose output is needed but has no sample never finishes.
+//! sample output unless it has a sample failure. A step whose output is needed but has no sample never finishes.
 
 use std::collections::BTreeSet;
 
 use anyhow::{Context as _, bail, ensure};
 use compiler::{
-    binding::{self, ReferenceTarget},
+    batch,
+    binding::{self, Binding, Reference, ResultPart},
     condition,
+    skills::builtins::FAIL_SKILL,
 };
 use contracts::{
     canonical::Digest,
     event::Event,
+    events::executor::EffectOutcome,
     facts::Eligible,
     ids::{ExecutionId, Incarnation, StepId},
     plan::{Plan, PlanStep},
@@ -19,12 +22,12 @@ use contracts::{
     time::Timestamp,
 };
 use domain::execution::{
-    Block, Execution, ExecutionState, Stage,
-    attempt_outcome::{Outcome, finish_attempt},
+    Block, Execution, ExecutionState, Stage, StepState,
+    attempt_outcome::{Failure, Outcome, finish_attempt},
     intake::{self, Ballot},
     planning, running, steps,
 };
-use serde_json::{Value, json};
+use serde_json::json;
 use uuid::Uuid;
 
 use crate::{
@@ -64,15 +67,7 @@ impl<'a> DryRun<'a> {
         while !events.is_empty() {
             for event in events {
                 if let Event::PlanCompiled(compiled) = &event {
-                    if let Some(unknown) = request
-                        .outputs
-                        .keys()
-                        .find(|it| compiled.plan.step(it).is_none())
-                    {
-                        bail!(
-                            "there is a sample output for `{unknown}`, but the plan has no such step"
-                        );
-                    }
+                    request.check_samples(&compiled.plan)?;
                     needed = steps_that_are_read(&compiled.plan);
                 }
                 report.apply(&event);
@@ -119,15 +114,17 @@ impl<'a> DryRun<'a> {
             if let Some(block) = step.open_block() {
                 return self.approve(known, block);
             }
+            if let StepState::RetryWait { at } = step.state {
+                wait_ends.push(at);
+            }
             let Some(attempt) = step.attempt() else {
                 continue;
             };
-            let sample = request.output_of(&planned.id);
+            let is_read = planned.poll.is_some()
+                || needed.contains(planned.item.as_ref().map_or(&planned.id, |it| &it.batch));
             if steps::is_wait_only(planned) && !steps::awaits_signal(planned) {
                 wait_ends.push(steps::wait_ends_at(known, planned, attempt));
-            } else if let Some(outcome) =
-                self.outcome(known, planned, sample, needed.contains(&planned.id))?
-            {
+            } else if let Some(outcome) = self.outcome(known, planned, request, is_read)? {
                 return Ok(vec![finish_attempt(
                     state,
                     &planned.id,
@@ -168,11 +165,23 @@ impl<'a> DryRun<'a> {
         &self,
         known: &ExecutionState,
         step: &PlanStep,
-        sample: Option<&Value>,
+        request: &Request,
         is_read: bool,
     ) -> anyhow::Result<Option<Outcome>> {
         let skill = self.workspace.catalogue.skill(&known.workspace, &step.uses);
-        let Some(sample) = sample else {
+        if let Some(code) = request.failure_of(step) {
+            return Ok(Some(Outcome::Failed(Failure::permanent(
+                code,
+                "sample failure",
+                EffectOutcome::NotDone,
+            ))));
+        }
+        if step.uses.key.as_str() == FAIL_SKILL {
+            return Ok(Some(Outcome::Failed(Failure::deliberate(
+                &known.effective_for(step).inputs().unwrap_or_default(),
+            ))));
+        }
+        let Some(sample) = request.output_of(step) else {
             let echo = known
                 .effective(&step.id)
                 .filter(|_| step.uses.key.as_str() == "core.echo");
@@ -244,18 +253,28 @@ impl<'a> DryRun<'a> {
 fn steps_that_are_read(plan: &Plan) -> BTreeSet<StepId> {
     let mut read = BTreeSet::new();
     for step in plan.steps.iter().filter(|it| it.undoes.is_none()) {
-        let bindings = binding::find(&step.with);
-        for reference in bindings
+        let (bindings, list) = (
+            binding::find(&step.with),
+            step.batch.as_ref().and_then(|it| batch::source(&it.items)),
+        );
+        let references = bindings
             .iter()
             .flat_map(|it| &it.binding)
-            .flat_map(binding::Binding::references)
+            .flat_map(Binding::references)
+            .chain(&list);
+        read.extend(
+            references
+                .filter_map(Reference::step)
+                .filter(|it| it.1 == ResultPart::Output)
+                .map(|it| it.0.clone()),
+        );
+        for condition in step
+            .when
+            .iter()
+            .chain(step.poll.iter().map(|it| &it.until))
+            .flat_map(|it| condition::parse(&it.cel))
         {
-            if let ReferenceTarget::Output { step, .. } = &reference.target {
-                read.insert(step.clone());
-            }
-        }
-        if let Some(Ok(condition)) = step.when.as_ref().map(|it| condition::parse(&it.cel)) {
-            read.extend(condition.steps.iter().cloned());
+            read.extend(condition.outputs.iter().cloned());
         }
     }
     read

@@ -1,6 +1,7 @@
 //! The result of one request, folded from its events.
 
 use contracts::{
+    batch::ItemRef,
     canonical::Digest,
     event::Event,
     events::{executor::FailureCode, planner::RejectionCause},
@@ -8,7 +9,7 @@ use contracts::{
     ids::StepId,
     plan::{Finding, PlanStep, RiskTier, Verdict},
 };
-use domain::execution::ExecutionState;
+use domain::execution::{ExecutionState, StepState};
 use policy::engine::Engine;
 use serde::Serialize;
 
@@ -19,6 +20,7 @@ pub struct Report {
     pub request: String,
     /// The compiler's errors. If there are any, the following fields are empty.
     pub findings: Vec<Finding>,
+    pub warnings: Vec<Finding>,
     pub plan_hash: Option<Digest>,
     /// The strictest verdict of the [deciding steps](Self::deciding_steps).
     pub verdict: Option<Verdict>,
@@ -41,6 +43,10 @@ pub struct StepReport {
     pub needs: Vec<StepId>,
     pub after: Vec<StepId>,
     pub when: Option<String>,
+    /// How the step repeats or handles failure.
+    pub control: Vec<String>,
+    /// The error code, if the step failed.
+    pub error: Option<String>,
     pub compensates: Option<StepId>,
     pub verdict: Verdict,
     pub risk: RiskTier,
@@ -55,7 +61,23 @@ pub struct StepReport {
 
 impl StepReport {
     fn new(step: &PlanStep) -> Self {
+        let control = [
+            step.batch.as_ref().map(|it| {
+                format!(
+                    "batch of up to {} items, {} at a time",
+                    compiler::batch::size_bound(it),
+                    it.max_parallel
+                )
+            }),
+            step.poll
+                .as_ref()
+                .map(|it| format!("polls up to {} times until {}", it.max_polls, it.until.cel)),
+            step.continues_on_failure
+                .then(|| "continues on failure".to_owned()),
+        ];
         Self {
+            control: control.into_iter().flatten().collect(),
+            error: None,
             id: step.id.clone(),
             uses: format!("{}/{}", step.uses.key, step.action),
             needs: step.needs.clone(),
@@ -111,12 +133,13 @@ impl Report {
                     it.received_at
                 );
             }
-            Event::StepStarted(it) => self.started.push(it.step_id.clone()),
+            Event::StepStarted(it) if it.attempt == 1 => self.started.push(it.step_id.clone()),
             Event::PlanRejected(it) if it.cause == RejectionCause::Compile => {
                 self.findings.clone_from(&it.findings);
             }
             Event::PlanCompiled(it) => {
                 self.plan_hash = Some(it.deterministic_hash);
+                self.warnings.clone_from(&it.warnings);
                 self.steps = it
                     .plan
                     .in_dependency_order()
@@ -135,6 +158,18 @@ impl Report {
                     });
                 }
             }
+            // An item's own verdict can be stricter than the one predicted for its batch.
+            Event::StepJudged(it)
+                if it.facts.batch_size.is_some()
+                    && it.facts.batch.is_none()
+                    && let Some(item) = ItemRef::parse(&it.step_id) =>
+            {
+                self.update(&item.batch, |step| {
+                    if it.verdict.verdict > step.verdict {
+                        step.set_verdict(&it.verdict, false);
+                    }
+                });
+            }
             Event::StepJudged(it) => {
                 self.update(&it.step_id, |step| step.set_verdict(&it.verdict, false));
             }
@@ -147,17 +182,8 @@ impl Report {
                     (step.skipped, step.provisional) = (true, false);
                 }
             }
-            Event::ExecutionStopping(it) if it.code != FailureCode::PolicyBlocked => {
-                self.failure = Some(it.cause.clone());
-            }
             Event::ExecutionFailed(it) if it.error_code != FailureCode::PolicyBlocked => {
                 self.failure.clone_from(&it.error_message);
-            }
-            Event::StepFailed(it) => {
-                self.failure = Some(format!(
-                    "step `{}` failed with `{}`",
-                    it.step_id, it.error_code
-                ));
             }
             _ => {}
         }
@@ -170,8 +196,20 @@ impl Report {
     }
 
     pub(crate) fn finish(&mut self, known: &ExecutionState, engine: &Engine) {
+        if let Some(stop) = known
+            .stop
+            .as_ref()
+            .filter(|it| it.code != FailureCode::PolicyBlocked)
+        {
+            self.failure = Some(stop.message.clone());
+        }
         for planned in known.compiled().iter().flat_map(|it| &it.plan.steps) {
             self.update(&planned.id, |step| {
+                if let Some(StepState::Failed { code, .. }) =
+                    known.step(&planned.id).map(|it| &it.state)
+                {
+                    step.error = Some(code.clone());
+                }
                 step.rules.retain(|id| {
                     engine.is_decisive(id, (&planned.uses.key, &planned.action), step.verdict)
                 });
@@ -195,7 +233,10 @@ impl Report {
                 .into_iter()
                 .flatten()
                 .filter(|(_, it)| it.attempt().is_some());
-            self.missing_outputs = unfinished.map(|(id, _)| id.clone()).collect();
+            self.missing_outputs = unfinished
+                .map(|(id, _)| known.item_ref(id).map_or_else(|| id.clone(), |it| it.batch))
+                .collect();
+            self.missing_outputs.dedup();
         }
     }
 }

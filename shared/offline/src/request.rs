@@ -3,10 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{bail, ensure};
+use compiler::batch::size_bound;
 use contracts::{
+    batch::ItemRef,
     facts::{Actor, ActorType},
     ids::{PrincipalId, StepId},
-    plan::{Mode, Start},
+    plan::{Mode, Plan, PlanStep, Start},
     registry::Role,
     time::Timestamp,
 };
@@ -36,9 +38,12 @@ pub struct Request {
     pub playbook: Option<String>,
     /// The parameters of the playbook.
     pub params: Option<Map<String, Value>>,
-    /// The outputs of the steps of a draft or playbook, by step ID.
+    /// The outputs of the steps of a draft or playbook, by step ID. The entry of a batch applies to each item without its own.
     #[serde(default)]
     pub outputs: BTreeMap<StepId, Value>,
+    /// The steps that fail without effect, each with its error code.
+    #[serde(default)]
+    pub failures: BTreeMap<StepId, String>,
     /// The intent's text.
     pub text: Option<String>,
     pub actor: Option<Requester>,
@@ -125,7 +130,33 @@ impl Request {
         })
     }
 
-    pub(crate) fn output_of(&self, step: &StepId) -> Option<&Value> {
-        self.output.as_ref().or_else(|| self.outputs.get(step))
+    pub(crate) fn output_of(&self, step: &PlanStep) -> Option<&Value> {
+        self.output.as_ref().or_else(|| sample(&self.outputs, step))
     }
+
+    pub(crate) fn failure_of(&self, step: &PlanStep) -> Option<&String> {
+        sample(&self.failures, step)
+    }
+
+    /// Checks that every sample belongs to a step or a batch item of the plan.
+    pub(crate) fn check_samples(&self, plan: &Plan) -> anyhow::Result<()> {
+        for id in self.outputs.keys().chain(self.failures.keys()) {
+            let is_item = ItemRef::parse(id).is_some_and(|item| {
+                plan.step(&item.batch)
+                    .and_then(|it| it.batch.as_ref())
+                    .is_some_and(|it| item.index < size_bound(it))
+            });
+            ensure!(
+                plan.step(id).is_some() || is_item,
+                "there is a sample for `{id}`, but the plan has no such step"
+            );
+        }
+        Ok(())
+    }
+}
+
+fn sample<'a, T>(samples: &'a BTreeMap<StepId, T>, step: &PlanStep) -> Option<&'a T> {
+    samples
+        .get(&step.id)
+        .or_else(|| samples.get(&step.item.as_ref()?.batch))
 }

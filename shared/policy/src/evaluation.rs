@@ -83,7 +83,7 @@ pub fn evaluate_step(
     step: &StepFacts,
     provisional: &StepVerdict,
 ) -> StepVerdict {
-    let Some(planned) = plan_facts.steps.get(step_id) else {
+    let Some(planned) = plan_facts.step(step_id) else {
         return blocked(
             step,
             vec![format!("the facts of the plan have no step `{step_id}`")],
@@ -141,6 +141,7 @@ pub(crate) fn initial_verdict(
             approval: None,
             dynamic: false,
             excludes_standing: false,
+            excludes_batch: false,
         };
     };
     if step.uses != planned.uses || step.action != planned.action {
@@ -217,7 +218,9 @@ fn evaluate_uncached(
     }
     match engine.evaluate_values(facts, moved, step, dynamic) {
         Ok(ruling) => {
-            let verdict = verdict_from_ruling(engine, facts, step, dynamic, &ruling);
+            let mut verdict = verdict_from_ruling(engine, facts, step, dynamic, &ruling);
+            verdict.excludes_batch =
+                !dynamic && verdict.verdict == Verdict::Assist && tasks::needs_item_review(step);
             let is_readable = step
                 .bundle_inputs
                 .values()
@@ -332,6 +335,7 @@ fn verdict_from_ruling(
         approval,
         dynamic,
         excludes_standing: false,
+        excludes_batch: false,
     }
 }
 
@@ -418,5 +422,6 @@ fn blocked(step: &StepFacts, reasons: Vec<String>) -> StepVerdict {
         approval: None,
         dynamic: false,
         excludes_standing: false,
+        excludes_batch: false,
     }
 }

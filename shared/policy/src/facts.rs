@@ -13,15 +13,17 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use compiler::{
+    batch,
     binding::{self, Binding, BindingForms},
     rules::Rules,
 };
 use contracts::{
+    batch::{BatchFacts, ItemRef},
     canonical::{Version, decimal},
     events::intake::IntentReceived,
     facts::{FACTS_VERSION, Facts, Sighting, StepFacts, TextSignal},
     ids::{ActionName, Pin, StepId, WorkspaceId},
-    limit::{InputValue, VisibleInputs},
+    limit::{InputValue, Tally, VisibleInputs},
     manifest::{ActionDefinition, AmountPointer},
     plan::{Plan, PlanStep},
 };
@@ -84,6 +86,41 @@ pub fn for_plan(
         let extract_amount = |pointer: &_| amount::extract_planned(pointer, &step.with);
         let mut facts = step_facts(rules, step, &inputs, workspace, catalogue, extract_amount)?;
         facts.lost_grants.clone_from(&lost_grants);
+        let original = step
+            .undoes
+            .as_ref()
+            .and_then(|it| plan.step(it))
+            .unwrap_or(step);
+        facts.batch_size = original.batch.as_ref().map(batch::size_bound);
+        // The compensation of a batch is evaluated for each item, even if its inputs are constant.
+        facts.inputs_known &= facts.batch_size.is_none();
+        facts.batch = step.batch.as_ref().map(|batch| {
+            let share_of = |index| {
+                let with = batch::bind(
+                    &step.with,
+                    &batch.items,
+                    &ItemRef {
+                        batch: step.id.clone(),
+                        index,
+                    },
+                );
+                let item = step_facts(rules, step, &Value::Null, workspace, catalogue, |it| {
+                    amount::extract_planned(it, &with)
+                });
+                item.ok().map(|it| it.share())
+            };
+            let shares = (0..batch::size_bound(batch)).map(|index| {
+                batch
+                    .items
+                    .as_array()
+                    .and_then(|_| share_of(index))
+                    .unwrap_or_else(|| facts.share())
+            });
+            Box::new(BatchFacts {
+                total: shares.fold(Tally::default(), |sum, it| sum.plus(&it)),
+                ..BatchFacts::default()
+            })
+        });
         steps.insert(step.id.clone(), facts);
     }
     let sightings = signals::in_text(&intent.text);
@@ -211,6 +248,9 @@ fn step_facts(
     let sightings = signals::in_inputs(inputs, &step.with);
     Ok(StepFacts {
         task: None,
+        batch: None,
+        batch_size: None,
+        max_polls: step.poll.as_ref().map(|it| it.max_polls),
         uses: step.uses.clone(),
         action: step.action.clone(),
         publisher: skill.publisher.clone(),

@@ -13,9 +13,8 @@ use contracts::{
     ids::StepId,
     limit::Tally,
     manifest::{Effect, OPEN_WORLD},
-    plan::Plan,
+    plan::{Plan, PlanStep},
 };
-use serde_json::Value;
 
 pub fn analyze(plan: &Plan, facts: &BTreeMap<StepId, StepFacts>) -> PlanFlow {
     let any = |is: fn(&StepFacts) -> bool| facts.values().any(is);
@@ -28,7 +27,7 @@ pub fn analyze(plan: &Plan, facts: &BTreeMap<StepId, StepFacts>) -> PlanFlow {
         sensitive_data_leaves: plan.steps.iter().any(|step| {
             facts.get(&step.id).is_some_and(sends_externally)
                 && (step.uses_secrets()
-                    || sources(&step.with).iter().any(|source| match source {
+                    || sources(plan, step).iter().any(|source| match source {
                         Source::Step(id) => sensitive.contains(id),
                         Source::Unknown => !sensitive.is_empty(),
                     }))
@@ -46,7 +45,7 @@ pub fn total_amount(plan: &Facts, id: &StepId, step: &StepFacts) -> Option<Amoun
         None => other_steps_total(plan, id),
     };
     if step.moves_money() {
-        others.plus(&step.share()).amount
+        others.plus(&step.total()).amount
     } else {
         others.amount
     }
@@ -56,7 +55,7 @@ pub fn total_amount(plan: &Facts, id: &StepId, step: &StepFacts) -> Option<Amoun
 pub fn other_steps_total(plan: &Facts, id: &StepId) -> Tally {
     let others = plan.steps.iter();
     let others = others.filter(|(other, it)| *other != id && !it.undoes && it.moves_money());
-    others.fold(Tally::default(), |sum, (_, step)| sum.plus(&step.share()))
+    others.fold(Tally::default(), |sum, (_, step)| sum.plus(&step.total()))
 }
 
 pub fn sends_externally(step: &StepFacts) -> bool {
@@ -92,7 +91,7 @@ fn carrying_sensitive_data<'a>(
     loop {
         let before = carrying.len();
         for step in &plan.steps {
-            let takes = sources(&step.with).iter().any(|source| match source {
+            let takes = sources(plan, step).iter().any(|source| match source {
                 Source::Step(id) => carrying.contains(id),
                 Source::Unknown => !carrying.is_empty(),
             });
@@ -113,7 +112,20 @@ enum Source {
     Unknown,
 }
 
-fn sources(with: &Value) -> Vec<Source> {
+fn sources(plan: &Plan, step: &PlanStep) -> Vec<Source> {
+    let original = step
+        .undoes
+        .as_ref()
+        .and_then(|it| plan.step(it))
+        .unwrap_or(step);
+    if let Some(batch) = &original.batch {
+        let list = compiler::batch::source(&batch.items).and_then(|it| Some(it.step()?.0.clone()));
+        return binding::sources(step)
+            .into_iter()
+            .chain(list)
+            .map(Source::Step)
+            .collect();
+    }
     let of_binding = |bound: LocatedBinding| match bound.binding {
         Ok(binding) => binding
             .references()
@@ -124,7 +136,7 @@ fn sources(with: &Value) -> Vec<Source> {
             .collect(),
         Err(_) => vec![Source::Unknown],
     };
-    binding::find(with)
+    binding::find(&step.with)
         .into_iter()
         .flat_map(of_binding)
         .collect()

@@ -168,6 +168,9 @@ impl Vocabulary {
         if let Some(channel) = &facts.channel {
             settled.push(pair("channel", string_value(channel)));
         }
+        for (name, bound) in [("batchSize", step.batch_size), ("maxPolls", step.max_polls)] {
+            settled.extend(bound.map(|it| pair(name, Value::new_long(it.into()))));
+        }
         if step.undoes {
             settled.push(pair("undoes", Value::new_bool(true)));
         }

@@ -61,3 +61,20 @@ pub(crate) fn changes_task(step: &StepFacts) -> bool {
         !task.id.is_implicit() || task.standing.is_some() || sensitive_labels(step).next().is_some()
     })
 }
+
+/// Returns whether a batch item has a risk that its task finds only when the item is about to start. The approvers of the
+/// batch have not seen it.
+pub(crate) fn needs_item_review(step: &StepFacts) -> bool {
+    let task = step
+        .task
+        .as_ref()
+        .filter(|it| step.batch_size.is_some() && !it.id.is_implicit());
+    task.is_some_and(|task| {
+        task.repeats.is_some()
+            || task
+                .origins
+                .iter()
+                .flatten()
+                .any(|it| !it.origin.is_trusted())
+    })
+}

@@ -40,6 +40,10 @@ impl ActionFilter<'_> {
             now,
         } = *self;
         let planned = PlanStep {
+            batch: None,
+            item: None,
+            poll: None,
+            continues_on_failure: false,
             id: "candidate".parse().ok()?,
             uses: skill.clone(),
             action: action.clone(),

@@ -8,6 +8,7 @@
 //! * `payments`: the total money moved by one execution's effects
 //! * `claims`: protects installed skills from conflicting installations
 
+mod batches;
 mod claims;
 pub mod executions;
 pub(crate) mod forecast;

@@ -52,6 +52,8 @@ pub fn derive(
         | Event::StepBlocked(_)
         | Event::VoteLapsed(_)
         | Event::StepQueued(_)
+        | Event::BatchStarted(_)
+        | Event::BatchFinished(_)
         | Event::StepOffered(_)
         | Event::StepStarted(_)
         | Event::StepSkipped(_)

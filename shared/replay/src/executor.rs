@@ -58,6 +58,7 @@ fn recorded_catalogue(event: &Event) -> Option<u64> {
         Event::StepBlocked(event) => Some(event.catalogue),
         Event::VoteLapsed(event) => Some(event.catalogue),
         Event::StepQueued(event) => Some(event.catalogue),
+        Event::BatchStarted(event) => Some(event.catalogue),
         Event::StepOffered(event) => Some(event.catalogue),
         Event::StepStarted(event) => Some(event.catalogue),
         Event::StepSkipped(event) => event.catalogue,
@@ -347,6 +348,10 @@ pub fn derive_failed(
         unavailable: event.unavailable,
         native: event.native.clone(),
     });
+    let outcome = event
+        .polled
+        .as_ref()
+        .map_or(outcome, |it| Outcome::completed(it.output.clone()));
     match attempt_outcome::finish_attempt(
         state,
         &event.step_id,

@@ -19,6 +19,9 @@ pub fn with_recorded_wording(derived: Event, recorded: &Event) -> Event {
             ours.reasons.clone_from(&theirs.reasons);
             copy_finding_wording(&mut ours.findings, &theirs.findings);
         }
+        (Event::PlanCompiled(ours), Event::PlanCompiled(theirs)) => {
+            Arc::make_mut(ours).warnings.clone_from(&theirs.warnings);
+        }
         (Event::PlanVerified(ours), Event::PlanVerified(theirs)) => {
             for (ours, theirs) in Arc::make_mut(ours)
                 .steps

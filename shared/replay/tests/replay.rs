@@ -13,6 +13,8 @@
 mod attribution;
 #[path = "replay/authors.rs"]
 mod authors;
+#[path = "replay/batches.rs"]
+mod batches;
 #[path = "replay/budgets.rs"]
 mod budgets;
 #[path = "replay/cases.rs"]
@@ -21,6 +23,8 @@ mod cases;
 mod chain_only;
 #[path = "replay/clocks.rs"]
 mod clocks;
+#[path = "replay/control_flow.rs"]
+mod control_flow;
 #[path = "replay/copies.rs"]
 mod copies;
 #[path = "replay/counts.rs"]

@@ -55,6 +55,9 @@ impl Fold {
         let Some(state) = self.state.valid_state() else {
             return Rows::default();
         };
+        // Writing all items of a batch after each event would take quadratic time.
+        let complete = state.is_finished().then(|| state.with_all_items());
+        let state = complete.as_deref().unwrap_or(state);
         let mut record = record(state);
         self.progress.annotate(&mut record);
         let execution = ExecutionRow::of(state, &record, self.finished_at);

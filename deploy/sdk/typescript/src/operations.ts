@@ -219,6 +219,30 @@ export interface Amount {
   minor: number;
 }
 
+/** An item that an approver removed from a batch. */
+export interface DroppedItem {
+  by: string;
+  reason: string;
+  stepId: string;
+}
+
+/** The items of a batch, counted by state. */
+export interface BatchProgress {
+  compensated: number;
+  /** The items that completed and were not compensated. */
+  completed: number;
+  /** The items that approvers rejected. */
+  dropped: DroppedItem[];
+  /** The items that failed, including those with an unknown outcome. */
+  failed: number;
+  /** The length of the list. */
+  items: number;
+  /** The items that are running or have not started. */
+  remaining: number;
+  /** The items whose condition is false. */
+  skipped: number;
+}
+
 /** A principal or group that may vote. */
 export type Eligible = {
   grant: string;
@@ -244,6 +268,8 @@ export interface Vote {
 
 /** A pending approval, including the values that an approver specifies in a vote. */
 export interface OpenApproval {
+  /** Present if the vote covers a batch. To drop one item, reject the step `<stepId>-<index>`. */
+  batch?: BatchProgress;
   blockId: string;
   /** Additional approvers, each eligible for a limited period. */
   deputies?: DeputyPeriod[];
@@ -1011,6 +1037,8 @@ export interface StepSummary {
   awaitsCaller?: boolean;
   /** Present while the step is waiting for a tool that is unreachable or rate-limited. */
   awaitsTool?: boolean;
+  /** Present if the step is a batch whose list is known. */
+  batch?: BatchProgress;
   /**
    * The time the step most recently started waiting for approval. This field, `startedAt`, `endedAt` and `votes`
    * describe the current run, or the earlier run that completed the step.
@@ -1018,6 +1046,8 @@ export interface StepSummary {
   blockedAt?: string;
   /** Present if the step is a completed read, which has no side effects. */
   completedRead?: boolean;
+  /** Present if the step failed and the run continued, as its `onFailure` specifies. */
+  continued?: boolean;
   /** Present if a user replaced the inputs specified in the plan. */
   corrected?: Corrected;
   /** The deadline of the current attempt, or the time at which a timed wait ends. */
@@ -1034,6 +1064,8 @@ export interface StepSummary {
   errorMessage?: string;
   id: string;
   inputsDigest?: string;
+  /** The batch that the step belongs to, if it is an item or the compensation of one. */
+  itemOf?: string;
   /** Present while the step's outcome is unknown. */
   mayHaveBeenDone?: Doubt;
   /** Whether the step's outcome can be recorded with `execution.resolve`. */
@@ -1125,7 +1157,7 @@ export interface ExecutionRecord {
   schedule?: Occurrence;
   start?: Start;
   status: Status;
-  /** The steps, ordered by ID. */
+  /** The steps, ordered by ID. The completed items of a batch are omitted, except for the latest ones. */
   steps?: StepSummary[];
   /** The reason the execution is stopping. Present while steps in flight finish. */
   stopping?: Failure;
@@ -1145,6 +1177,8 @@ export interface ExecutionRecord {
    * listed.
    */
   waitingFor?: WaitingFor[];
+  /** The compiler's warnings about the plan. */
+  warnings?: Finding[];
 }
 
 /** The state that an explanation describes. The values that most need attention are listed first. */
@@ -2273,6 +2307,11 @@ export interface StepVerdict {
    * or its policies read the time or a budget.
    */
   dynamic: boolean;
+  /**
+   * Whether the step is a batch item that needs its own approval, because its task found a repeated call or a value of
+   * untrusted origin.
+   */
+  excludesBatch?: boolean;
   /**
    * Whether a standing approval can neither cover the step nor result from its votes, because a deciding policy reads a
    * budget or an input is unreadable. Set only for steps in a task.

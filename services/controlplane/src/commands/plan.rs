@@ -71,9 +71,20 @@ pub struct Args {
     /// Time of the submission: a date, a timestamp, or a duration from now [default: now]
     #[arg(long, value_name = "WHEN", value_parser = parse_future_time)]
     at: Option<Timestamp>,
+    /// Step that fails without effect, optionally with its error code; may be repeated
+    #[arg(long = "fail", value_name = "STEP[=CODE]", value_parser = parse_failure)]
+    failures: Vec<(StepId, String)>,
     /// Print only the diagram, as a Mermaid flowchart
     #[arg(long)]
     mermaid: bool,
+}
+
+fn parse_failure(text: &str) -> Result<(StepId, String), String> {
+    let (step, code) = text.split_once('=').unwrap_or((text, "FAILED"));
+    Ok((
+        step.parse().map_err(|error| format!("{error}"))?,
+        code.to_owned(),
+    ))
 }
 
 pub fn run(command: Command, screen: Screen) -> Result<(), Failure> {
@@ -131,6 +142,7 @@ impl Args {
             params: (!self.params.is_empty()).then(|| self.params.iter().cloned().collect()),
             outputs,
             text: self.text.clone(),
+            failures: self.failures.iter().cloned().collect(),
             actor: Some(Requester {
                 id: self.actor.clone(),
                 kind: self.actor_type,
@@ -154,6 +166,9 @@ fn render(screen: Screen, report: &Report) -> String {
             screen.state(risk.as_str())
         ));
     }
+    parts.extend(
+        format_findings(report.warnings.iter()).map(|it| screen.waiting(&format!("warning: {it}"))),
+    );
     if !report.missing_outputs.is_empty() {
         let steps = join_ids(&report.missing_outputs);
         parts.push(screen.waiting(&format!(
@@ -175,6 +190,10 @@ fn render_step(screen: Screen, step: &StepReport) -> String {
         ("after", join_ids(&step.after)),
     ]);
     details.extend(step.when.clone().map(|it| ("when", it)));
+    details.extend([
+        ("control", step.control.join("; ")),
+        ("fails", step.error.clone().unwrap_or_default()),
+    ]);
     let mut result = screen.state(step.result());
     if !step.skipped {
         let note = if step.provisional {

@@ -22,6 +22,16 @@ pub fn render_context(screen: Screen, item: &ApprovalSummary, now: Timestamp) ->
         .map(|amount| screen.labeled("amount", &amount))
         .into_iter()
         .collect();
+    lines.extend(item.approval.batch.as_ref().map(|it| {
+        screen.labeled(
+            "batch",
+            &format!(
+                "{}; to drop one, reject `{}-<index>`",
+                it.describe(),
+                item.step_id
+            ),
+        )
+    }));
     lines.extend(task_lines(screen, item));
     for change in item.changes.iter().flatten() {
         let reason = change

@@ -64,6 +64,16 @@ pub async fn follow(session: &Session, execution: ExecutionId) -> Result<(), Fai
         if is_closed() {
             return Ok(());
         }
+        let warnings = event
+            .data
+            .get("warnings")
+            .and_then(Value::as_array)
+            .into_iter()
+            .flatten();
+        for message in warnings.filter_map(|it| it.get("message")?.as_str()) {
+            screen
+                .line(&screen.waiting(&format!("           warning: {}", sanitize_text(message))));
+        }
         waits.apply(&event);
         last_event = event.event_name();
     }
@@ -182,8 +192,11 @@ pub fn render_event(screen: Screen, event: &CloudEvent) -> String {
 /// Summarizes the details that distinguish an event from others of its type. Fields are looked up by name, so that
 /// events newer than this build also get a summary.
 fn summary(event: &CloudEvent) -> String {
-    const FIELDS: [&str; 14] = [
+    const FIELDS: [&str; 17] = [
         "stepId",
+        "items",
+        "completed",
+        "failed",
         "verdict",
         "riskTier",
         "tier",

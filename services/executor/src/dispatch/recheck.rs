@@ -20,11 +20,15 @@ pub fn is_outdated(
     let (workspace, pin) = (&state.workspace, &started.pin);
     let is_enabled =
         |catalogue: &Catalogue| catalogue.skill(workspace, pin).is_some_and(|it| it.enabled);
-    let block = state
-        .steps()
-        .and_then(|it| it.get(&started.step_id)?.block.as_ref());
+    let step = state.run().zip(state.effective(&started.step_id));
+    let mut blocks = step
+        .into_iter()
+        .flat_map(|(run, step)| run.approval_requests(step.planned));
     state.covering_hold(current, pin).is_some()
-        || block.is_some_and(|it| steps::lapsed_vote(state, it, current).is_some())
+        || started
+            .batch_approval
+            .is_some_and(|id| blocks.clone().all(|it| it.opened.block_id != id))
+        || blocks.any(|it| steps::lapsed_vote(state, it, current).is_some())
         || is_enabled(current) != is_enabled(decided_on)
         || current.policy_version(workspace) != decided_on.policy_version(workspace)
 }

@@ -171,23 +171,29 @@ pub struct VoteSubject {
     pub excluded: Option<BTreeSet<PrincipalId>>,
     pub runs_in_caller: bool,
     pub standing: Option<StandingOptions>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub batch: Option<contracts::operations::execution::BatchProgress>,
 }
 
 impl VoteSubject {
     fn of(state: &ExecutionState, block: &Block) -> Option<Self> {
         let review = Review::of(state, block)?;
+        let OpenApproval {
+            excluded, batch, ..
+        } = record::approval(state, block);
         let excerpt = review.inputs.as_ref().map(excerpt::of);
         Some(Self {
             uses: review.step.uses.clone(),
             action: review.step.action.clone(),
-            amount: review.amount.cloned(),
+            amount: review.amount,
             runs_in_caller: review.step.runs_in_caller,
             standing: standing_options(state, block),
             changes: review.changes,
             earlier_effects: review.earlier_effects,
             comments: review.comments,
             comment_count: review.comment_count,
-            excluded: record::approval(state, block).excluded,
+            excluded,
+            batch,
             is_cut: excerpt.as_ref().is_some_and(|(_, is_cut)| *is_cut),
             inputs: excerpt.map(|(inputs, _)| inputs),
             caller_disconnected_at: state.caller_disconnected_at(),

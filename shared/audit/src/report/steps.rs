@@ -94,7 +94,11 @@ struct Step {
 }
 
 /// A step's latest verdict.
+#[derive(Clone)]
 struct Evaluation {
+    /// The amount of each item, if the step is a batch.
+    item_amounts: Vec<i64>,
+    is_batch: bool,
     action: String,
     amount: Option<Amount>,
     verdict: StepVerdict,
@@ -182,6 +186,9 @@ impl Execution {
                     .approvers
                     .insert(voter, it.by.clone());
             }
+            Event::ExecutionRejected(it) => {
+                self.drop_item(&it.step_id);
+            }
             Event::StepResolved(it) => self.step(&it.step_id).has_started = false,
             Event::RetryRequested(_) => {
                 for step in self.steps.values_mut() {
@@ -189,12 +196,47 @@ impl Execution {
                 }
             }
             Event::StepStarted(it) => {
-                let allowed = self.step(&it.step_id).start(it.inputs_digest);
+                let allowed = self
+                    .step(&it.step_id)
+                    .start(it.inputs_digest)
+                    .filter(|_| it.batch_approval.is_none());
                 decisions.extend(allowed.map(|cells| (&it.step_id, cells)));
             }
             _ => {}
         }
         decisions
+    }
+
+    /// Moves a rejected item's amount from its batch to the item. Does nothing for other steps.
+    fn drop_item(&mut self, id: &StepId) -> Option<()> {
+        let item = contracts::batch::ItemRef::parse(id)?;
+        let batch = self.steps.get_mut(&item.batch)?;
+        let evaluation = batch.evaluation.as_mut().filter(|it| it.is_batch)?;
+        let minor = evaluation
+            .item_amounts
+            .get(item.index as usize)
+            .copied()
+            .unwrap_or(0);
+        let amount = evaluation.amount.as_mut().map(|total| {
+            total.minor -= minor;
+            Amount {
+                minor,
+                ..total.clone()
+            }
+        });
+        let (evaluation, block) = (
+            Evaluation {
+                amount,
+                item_amounts: Vec::new(),
+                is_batch: false,
+                ..evaluation.clone()
+            },
+            batch.block.clone(),
+        );
+        let step = self.step(id);
+        step.evaluation.get_or_insert(evaluation);
+        step.block = step.block.take().or(block);
+        Some(())
     }
 
     fn step(&mut self, id: &StepId) -> &mut Step {
@@ -279,6 +321,11 @@ impl Step {
         let action = facts.map(|it| format!("{}/{}", it.uses.key, it.action));
         self.evaluation = Some(Evaluation {
             action: action.unwrap_or_default(),
+            item_amounts: facts
+                .and_then(|it| it.batch.as_ref())
+                .map(|it| it.amounts.clone())
+                .unwrap_or_default(),
+            is_batch: facts.is_some_and(|it| it.batch.is_some()),
             amount: facts.and_then(|it| it.amount.clone()),
             verdict: verdict.clone(),
             policy_version,

@@ -1,10 +1,13 @@
 //! Resolves a step's inputs after the steps that they reference have finished.
 
+use std::sync::LazyLock;
+
 use contracts::ids::StepId;
 use serde_json::Value;
 
 use super::{
-    Binding, BindingForms, Reference, ReferenceTarget, contains_reference, contains_secret,
+    Binding, BindingForms, Reference, ReferenceTarget, ResultPart, contains_reference,
+    contains_secret,
     size::{json_size, memory_size},
     substitute,
     text::{Template, format_or_default},
@@ -60,6 +63,13 @@ pub enum ResolveError {
     TooMuchMemory { path: String, limit: usize },
     #[error("the resolved inputs are nested more than {DEPTH_MAX} levels deep")]
     TooDeep,
+    #[error("{path}: step `{step}` did not fail, so it has no error: add a default")]
+    NoError { path: String, step: StepId },
+    #[error("{path}: the item has no value at `{pointer}`, or one that cannot be used here")]
+    MissingItemValue { path: String, pointer: String },
+    /// The list of a batch, or one of its items, is invalid.
+    #[error("{0}")]
+    Batch(String),
 }
 
 /// The result of a finished step, as seen by later steps.
@@ -68,6 +78,24 @@ pub enum StepResult<'a> {
     Output(&'a Value),
     /// The step was skipped. References to it use their default, if they have one.
     Skipped,
+    /// The step failed with this error, and the run continued.
+    Failed(&'a Value),
+}
+
+impl<'a> StepResult<'a> {
+    pub fn part(self, part: ResultPart) -> Option<&'a Value> {
+        static STATUSES: LazyLock<[Value; 3]> =
+            LazyLock::new(|| ResultPart::STATUSES.map(Value::from));
+        let [completed, failed, skipped] = &*STATUSES;
+        match (part, self) {
+            (ResultPart::Output, Self::Output(value))
+            | (ResultPart::Error, Self::Failed(value)) => Some(value),
+            (ResultPart::Status, Self::Output(_)) => Some(completed),
+            (ResultPart::Status, Self::Failed(_)) => Some(failed),
+            (ResultPart::Status, Self::Skipped) => Some(skipped),
+            (ResultPart::Output | ResultPart::Error, _) => None,
+        }
+    }
 }
 
 /// Returns a step's inputs with all output references resolved. Secrets remain references. `step_result` returns a
@@ -95,6 +123,7 @@ pub fn resolve_with_rules<'a>(
     let resolved = substitute(BindingForms::All, with, |path, binding| match binding {
         Binding::Value(reference) => resolution.value(path, reference),
         Binding::Text(text) => resolution.text(path, text),
+        Binding::First(references) => resolution.first(path, references),
         Binding::Literal(value) => Some(value.clone()),
         Binding::Secret(_) => None,
     });
@@ -125,12 +154,30 @@ impl<'a, F: Fn(&StepId) -> Option<StepResult<'a>>> Resolver<F> {
             .then(|| found.clone())
     }
 
+    fn first(&mut self, path: &str, references: &[Reference]) -> Option<Value> {
+        // An unfinished step may still supply the value, so the search ends there too.
+        let decides = |reference: &&Reference| {
+            let ReferenceTarget::Output {
+                step,
+                part,
+                pointer,
+            } = &reference.target
+            else {
+                return false;
+            };
+            (self.step_result)(step)
+                .is_none_or(|it| it.part(*part).and_then(|it| it.pointer(pointer)).is_some())
+        };
+        let chosen = references.iter().find(decides).or(references.last())?;
+        self.value(path, chosen)
+    }
+
     fn text(&mut self, path: &str, text: &Template) -> Option<Value> {
         let filled = text.substitute(|reference| {
             let found = self.lookup(path, reference)?;
             let formatted = format_or_default(found, reference.default.as_ref());
             if let Err(found) = formatted
-                && let ReferenceTarget::Output { step, pointer } = &reference.target
+                && let ReferenceTarget::Output { step, pointer, .. } = &reference.target
             {
                 self.errors.push(ResolveError::UnsupportedInTemplate {
                     path: path.to_owned(),
@@ -154,15 +201,24 @@ impl<'a, F: Fn(&StepId) -> Option<StepResult<'a>>> Resolver<F> {
             target: place,
             default,
         } = reference;
-        // Parameters were substituted when the plan was compiled.
-        let ReferenceTarget::Output { step, pointer } = place else {
-            return None;
+        let (step, part, pointer) = match place {
+            ReferenceTarget::Output {
+                step,
+                part,
+                pointer,
+            } => (step, *part, pointer),
+            // Parameters were substituted when the plan was compiled.
+            ReferenceTarget::Param(_) => return None,
+            ReferenceTarget::Item(pointer) => {
+                self.errors.push(ResolveError::MissingItemValue {
+                    path: path.to_owned(),
+                    pointer: pointer.clone(),
+                });
+                return None;
+            }
         };
         let step_result = (self.step_result)(step);
-        let output = match step_result {
-            Some(StepResult::Output(output)) => output.pointer(pointer),
-            Some(StepResult::Skipped) | None => None,
-        };
+        let output = step_result.and_then(|it| it.part(part)?.pointer(pointer));
         let (path, step, pointer) = (path.to_owned(), step.clone(), pointer.clone());
         match (output, default) {
             (Some(found), _)
@@ -185,6 +241,10 @@ impl<'a, F: Fn(&StepId) -> Option<StepResult<'a>>> Resolver<F> {
             }
             (Some(found), _) => Some(found),
             (None, Some(default)) if step_result.is_some() => Some(default),
+            (None, _) if part == ResultPart::Error => {
+                self.errors.push(ResolveError::NoError { path, step });
+                None
+            }
             (None, _) => {
                 self.errors.push(ResolveError::MissingValue {
                     path,

@@ -156,8 +156,12 @@ fn write_reference(
 ) {
     // Writing to a `String` cannot fail.
     let _ = match location {
-        ReferenceTarget::Output { step, pointer } => {
-            write!(source, "{{{{/steps/{step}/output{pointer}")
+        ReferenceTarget::Output {
+            step,
+            part,
+            pointer,
+        } => {
+            write!(source, "{{{{/steps/{step}/{}{pointer}", part.as_str())
         }
         ReferenceTarget::Param(pointer) => write!(source, "{{{{/params{pointer}"),
         ReferenceTarget::Item(pointer) => write!(source, "{{{{/item{pointer}"),

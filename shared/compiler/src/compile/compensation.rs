@@ -5,10 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use contracts::ids::StepId;
 
 use super::{ResolvedStep, collect_dependencies};
-use crate::{
-    binding::{Binding, ReferenceTarget},
-    draft::Findings,
-};
+use crate::{binding::Binding, draft::Findings};
 
 /// The `needs` of each step, used to compute transitive dependencies.
 pub(super) struct Needs<'a>(BTreeMap<&'a StepId, BTreeSet<StepId>>);
@@ -48,11 +45,7 @@ pub(super) fn check(resolved: &ResolvedStep<'_>, needs: &Needs<'_>, findings: &m
     };
     let completed = needs.transitive_needs(compensated);
     for bound in &resolved.bindings {
-        let references = bound.binding.iter().flat_map(Binding::references);
-        for reference in references.filter(|reference| reference.default.is_none()) {
-            let ReferenceTarget::Output { step, .. } = &reference.target else {
-                continue;
-            };
+        for step in bound.binding.iter().flat_map(Binding::required_steps) {
             if !completed.contains(step) && needs.0.contains_key(step) {
                 findings.add(
                     format!("{}/with{}", resolved.step.path, bound.path),

@@ -15,28 +15,57 @@ use crate::{
     rules::Rules,
 };
 
-pub(super) fn read(step: &DraftStep, findings: &mut Findings) -> Option<Rc<ParsedCondition>> {
-    let parsed = condition::parse(step.when.as_ref()?);
-    if let Err(error) = &parsed {
-        let path = format!("{}/when", step.path);
-        findings.add(path, "WHEN_INVALID", error.to_string());
-    }
-    parsed.ok()
+/// The fields of a step that contain a condition.
+pub(super) const WHEN: &str = "when";
+pub(super) const UNTIL: &str = "poll/until";
+
+pub(super) fn read(
+    rules: Rules,
+    step: &DraftStep,
+    (field, text): (&str, Option<&String>),
+    findings: &mut Findings,
+) -> Option<Rc<ParsedCondition>> {
+    let message = match condition::parse(text?) {
+        Ok(it) if it.reads_output && field == WHEN => {
+            "`output` is only available in `poll`: use `steps.<id>.output`".to_owned()
+        }
+        Ok(it) if !it.reads_output && field == UNTIL => {
+            "`until` must read the step's `output`, as in `output.state == \"ready\"`".to_owned()
+        }
+        Ok(it) if !it.outcomes.is_empty() && !rules.control_flow() => {
+            "only the `output` of a step can be read".to_owned()
+        }
+        Ok(parsed) => return Some(parsed),
+        Err(error) => error.to_string(),
+    };
+    findings.add(format!("{}/{field}", step.path), "WHEN_INVALID", message);
+    None
 }
 
-/// Checks that everything a step's condition references exists, and that the condition can evaluate to a boolean.
+/// Checks that everything a step's conditions reference exists, and that they can evaluate to a boolean.
 pub(super) fn check(
     resolved: &ResolvedStep<'_>,
     all: &[ResolvedStep<'_>],
     params: Option<&Params<'_>>,
     findings: &mut Findings,
 ) {
-    let Some(condition) = &resolved.condition else {
-        return;
-    };
-    let path = format!("{}/when", resolved.step.path);
+    for (field, condition) in [(WHEN, &resolved.condition), (UNTIL, &resolved.until)] {
+        if let Some(condition) = condition {
+            check_one(resolved, (field, condition), all, params, findings);
+        }
+    }
+}
+
+fn check_one(
+    resolved: &ResolvedStep<'_>,
+    (field, condition): (&str, &ParsedCondition),
+    all: &[ResolvedStep<'_>],
+    params: Option<&Params<'_>>,
+    findings: &mut Findings,
+) {
+    let path = format!("{}/{field}", resolved.step.path);
     let find = |id: &StepId| super::find(all, id);
-    for id in &condition.steps {
+    for id in condition.outputs.union(&condition.outcomes) {
         if *id == resolved.step.id {
             let message = format!("the condition of step `{id}` reads its own output");
             findings.add(&path, "SELF_DEPENDENCY", message);
@@ -65,9 +94,14 @@ pub(super) fn check(
         let message = "`item` is only available in a step with `forEach`";
         findings.add(&path, "ITEM_OUTSIDE_LIST", message);
     }
+    let batch_item = resolved
+        .batch
+        .as_ref()
+        .and_then(|it| super::batches::item_schema(it, all));
     let scope = Scope {
-        item: item.map(|item| &*item.schema),
-        output: |id: &StepId| Some(&find(id)?.action?.1.output),
+        item: item.map(|item| &*item.schema).or(batch_item.as_ref()),
+        polled: resolved.action.map(|(_, it)| &it.output),
+        output: |id: &StepId| find(id)?.output.as_deref(),
         params: params.map(|params| params.schema),
     };
     for error in type_errors(condition, scope) {
@@ -78,10 +112,11 @@ pub(super) fn check(
 /// Returns the condition as recorded in the plan, including the parameters that it reads.
 pub(super) fn build_condition(
     resolved: &ResolvedStep<'_>,
+    text: &str,
     params: Option<&Params<'_>>,
     rules: Rules,
 ) -> Option<Condition> {
-    let parsed = resolved.condition.as_ref()?;
+    let parsed = condition::parse(text).ok()?;
     let mut read = Map::new();
     for name in &parsed.params {
         if let Some(value) = params.and_then(|params| params.values.get(name)) {
@@ -89,7 +124,7 @@ pub(super) fn build_condition(
         }
     }
     Some(Condition {
-        cel: resolved.step.when.clone()?,
+        cel: text.to_owned(),
         engine: rules.condition_engine(),
         params: read,
         // A `null` item is omitted, and an omitted item is read back as `null`.

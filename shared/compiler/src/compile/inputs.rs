@@ -11,6 +11,7 @@ use crate::{
     draft::Findings,
     rules::Rules,
     schema::{self, InvalidSchema, SchemaViolation},
+    skills::builtins,
 };
 
 /// Checks the inputs of one step. `reported` contains the pointers of bindings that already have findings.
@@ -45,9 +46,15 @@ pub(super) fn check(
             Ok(binding) => references::check(&path, step, binding, input_schema, all, findings),
         }
     }
-    let Some((_, action)) = resolved.action else {
+    let Some((skill, action)) = resolved.action else {
         return;
     };
+    if skill.pin.key.as_str() == builtins::DATE_SKILL
+        && step.with.get("until").is_some_and(Value::is_string)
+        && let Err(message) = builtins::wait_until(&step.with)
+    {
+        findings.add(format!("{base}/until"), "INPUT_INVALID", message);
+    }
     let unresolved = resolved.bindings.iter().filter(|bound| {
         let is_known = bound.binding.as_ref().is_ok_and(Binding::is_constant);
         !is_known
@@ -76,7 +83,12 @@ pub(super) fn check(
 
 /// Checks the combined size of all steps' inputs. A playbook may repeat a parameter in every step.
 pub(super) fn check_total(all: &[ResolvedStep<'_>], rules: Rules, findings: &mut Findings) {
-    let total: usize = all.iter().map(|it| binding::json_size(&it.step.with)).sum();
+    let total: usize = all
+        .iter()
+        .map(|it| &it.step.with)
+        .chain(all.iter().flat_map(|it| &it.batch).map(|it| &*it.items))
+        .map(binding::json_size)
+        .sum();
     let limit = rules.sizes().plan_inputs;
     if total > limit {
         let message = format!(

@@ -9,7 +9,7 @@ use std::{
     rc::Rc,
 };
 
-use contracts::{ids::StepId, plan::Finding};
+use contracts::{batch::item_id, ids::StepId, plan::Finding};
 use serde_json::{Map, Value, json};
 
 use crate::{
@@ -49,7 +49,7 @@ pub(super) fn expand(
             if let Some(items) = lists.get(compensated_id).cloned() {
                 lists.insert(step.id.clone(), items);
             }
-        } else if let Some(list) = &step.for_each {
+        } else if let (Some(list), None) = (&step.for_each, step.control.max_items) {
             let path = format!("{}/forEach", step.path);
             match items(forms, list) {
                 Ok(items) => {
@@ -76,7 +76,7 @@ pub(super) fn expand(
             )
         } else {
             let message = format!(
-                "the plan has {count} steps after expanding `forEach`; the limit is {STEPS_MAX}"
+                "the plan has {count} steps after expanding `forEach`; the limit is {STEPS_MAX}: add `maxItems` to run a long list as a batch"
             );
             ("TOO_MANY_STEPS", message)
         };
@@ -112,15 +112,15 @@ pub(super) fn expand(
 }
 
 /// Returns the items of a list, or an error message if they are not known at compile time.
-fn items(forms: BindingForms, list: &ForEach) -> Result<Vec<Value>, String> {
+pub(super) fn items(forms: BindingForms, list: &ForEach) -> Result<Vec<Value>, String> {
     let bound = binding::find_with_forms(forms, &list.items);
     for bound in &bound {
         match &bound.binding {
             Ok(binding) if binding.is_constant() => {}
             Ok(_) => {
                 return Err(
-                    "the items must be known before the plan starts, because each one is subject to \
-                     approval: list them in the draft or take them from a parameter"
+                    "the items must be listed in the draft or come from a parameter: to use a list that a step returns, set \
+                     `forEach` to one `$from` reference and add `maxItems`"
                         .to_owned(),
                 );
             }
@@ -149,9 +149,11 @@ struct Expansion<'a> {
 
 impl Expansion<'_> {
     fn expand_items(&mut self, step: &DraftStep, items: &[Value], expanded: &mut Vec<DraftStep>) {
-        let schema = Rc::new(match step.when {
-            Some(_) => infer_schema(&items.iter().collect::<Vec<_>>()),
-            None => Value::Bool(true),
+        let has_condition = step.when.is_some() || step.control.poll.is_some();
+        let schema = Rc::new(if has_condition {
+            infer_schema(&items.iter().collect::<Vec<_>>())
+        } else {
+            Value::Bool(true)
         });
         let max_parallel = step.for_each.as_ref().and_then(|list| list.max_parallel);
         for (index, value) in items.iter().enumerate() {
@@ -171,7 +173,7 @@ impl Expansion<'_> {
                 value: value.clone(),
                 schema: Rc::clone(&schema),
             };
-            let read_by_condition = step.when.as_ref().map_or(0, |_| json_size(value));
+            let read_by_condition = if has_condition { json_size(value) } else { 0 };
             self.consume_bytes(read_by_condition);
             let mut one = self.step(step, id, Some(item));
             // An item starts after the item `maxParallel` positions earlier has finished.
@@ -205,6 +207,7 @@ impl Expansion<'_> {
             match binding {
                 Binding::Value(reference) => self.value(&path, reference, item.as_ref()),
                 Binding::Text(text) => Some(self.text(&path, text, item.as_ref())),
+                Binding::First(_) => binding.redirect(|it| self.redirect(&path, it)),
                 Binding::Literal(_) | Binding::Secret(_) => None,
             }
         });
@@ -212,12 +215,21 @@ impl Expansion<'_> {
             .compensated
             .take()
             .map(|(_, compensated_id)| compensated_id);
+        let mut for_each = step.for_each.clone().filter(|_| item.is_none());
+        if let Some(list) = &mut for_each
+            && let Some(source) = crate::batch::source(&list.items)
+        {
+            list.items = self
+                .redirect(&format!("{}/forEach", step.path), &source)
+                .unwrap_or(source)
+                .input();
+        }
         DraftStep {
             id,
             compensates: compensated_id.or_else(|| step.compensates.clone()),
             needs: self.expand_ids(&step.needs),
             after: self.expand_ids(&step.after),
-            for_each: None,
+            for_each,
             item,
             with,
             ..step.clone()
@@ -256,22 +268,29 @@ impl Expansion<'_> {
                 self.consume_bytes(json_size(value));
                 (self.remaining_bytes > 0).then(|| escape_data(value))
             }
-            ReferenceTarget::Output { step, pointer }
-                if pointer.is_empty() && !self.is_compensated(step) =>
-            {
+            ReferenceTarget::Output {
+                step,
+                part,
+                pointer,
+            } if pointer.is_empty() && !self.is_compensated(step) => {
                 let items = self.lists.get(step)?;
                 self.consume_bytes(items.len() * REFERENCE_BYTES);
                 let ids = (0..items.len()).filter_map(|index| item_id(step, index));
-                let outputs = ids.map(|id| output(&id, "", reference.default.as_ref()));
+                let outputs = ids.map(|step| {
+                    let target = ReferenceTarget::Output {
+                        step,
+                        part: *part,
+                        pointer: String::new(),
+                    };
+                    Reference {
+                        target,
+                        default: reference.default.clone(),
+                    }
+                    .input()
+                });
                 (self.remaining_bytes > 0).then(|| Value::Array(outputs.collect()))
             }
-            ReferenceTarget::Output { .. } => {
-                let one = self.redirect(path, reference)?;
-                let ReferenceTarget::Output { step, pointer } = &one.target else {
-                    return None;
-                };
-                Some(output(step, pointer, one.default.as_ref()))
-            }
+            ReferenceTarget::Output { .. } => Some(self.redirect(path, reference)?.input()),
             ReferenceTarget::Param(_) => None,
         }
     }
@@ -323,7 +342,12 @@ impl Expansion<'_> {
 
     /// Redirects a reference to the item's step: `/steps/refund/output/0/id` becomes `/steps/refund-0/output/id`.
     fn redirect(&mut self, path: &str, reference: &Reference) -> Option<Reference> {
-        let ReferenceTarget::Output { step, pointer } = &reference.target else {
+        let ReferenceTarget::Output {
+            step,
+            part,
+            pointer,
+        } = &reference.target
+        else {
             return None;
         };
         if let Some((_, compensated_id)) =
@@ -332,6 +356,7 @@ impl Expansion<'_> {
             return Some(Reference {
                 target: ReferenceTarget::Output {
                     step: compensated_id.clone(),
+                    part: *part,
                     pointer: pointer.clone(),
                 },
                 default: reference.default.clone(),
@@ -340,7 +365,7 @@ impl Expansion<'_> {
         let count = self.lists.get(step)?.len();
         let mut tokens = pointer.splitn(3, '/').skip(1);
         let (index, rest) = (tokens.next(), tokens.next());
-        let index = index.and_then(|index| index.parse().ok());
+        let index = index.and_then(|index| index.parse::<usize>().ok());
         let Some(id) = index
             .filter(|index| *index < count)
             .and_then(|index| item_id(step, index))
@@ -355,6 +380,7 @@ impl Expansion<'_> {
         Some(Reference {
             target: ReferenceTarget::Output {
                 step: id,
+                part: *part,
                 pointer: rest.map_or_else(String::new, |rest| format!("/{rest}")),
             },
             default: reference.default.clone(),
@@ -375,25 +401,8 @@ impl Expansion<'_> {
     }
 }
 
-/// Returns the ID of an item's step, or `None` if it would be too long.
-fn item_id(list: &StepId, index: usize) -> Option<StepId> {
-    format!("{list}-{index}").parse().ok()
-}
-
-fn output(step: &StepId, pointer: &str, default: Option<&Value>) -> Value {
-    let mut fields = Map::new();
-    fields.insert(
-        "$from".to_owned(),
-        format!("/steps/{step}/output{pointer}").into(),
-    );
-    if let Some(default) = default {
-        fields.insert("default".to_owned(), default.clone());
-    }
-    Value::Object(fields)
-}
-
 /// Infers a schema from the given values.
-fn infer_schema(values: &[&Value]) -> Value {
+pub(super) fn infer_schema(values: &[&Value]) -> Value {
     let mut types = BTreeSet::new();
     let mut fields: BTreeMap<&str, Vec<&Value>> = BTreeMap::new();
     let mut items = Vec::new();

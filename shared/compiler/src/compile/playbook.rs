@@ -157,7 +157,9 @@ pub(super) fn expand<'a>(
 ) -> ExpandedPlaybook<'a> {
     let given = match forms {
         BindingForms::Legacy => params.clone(),
-        BindingForms::All => schema::with_defaults(&playbook.params, params),
+        BindingForms::OutputsOnly | BindingForms::All => {
+            schema::with_defaults(&playbook.params, params)
+        }
     };
     match schema::validate_instance(&playbook.params, &given) {
         Ok(violations) => {
@@ -175,10 +177,10 @@ pub(super) fn expand<'a>(
     };
     let draft = binding::substitute(forms, &playbook.draft, |path, binding| match binding {
         // Never substitute caller input into a condition. Conditions read parameters through `params`.
-        _ if forms == BindingForms::All && is_condition(path) => None,
+        _ if forms != BindingForms::Legacy && is_condition(path) => None,
         Binding::Value(reference) => substitution.param(path, reference),
         Binding::Text(text) => Some(substitution.text(path, text)),
-        Binding::Literal(_) | Binding::Secret(_) => None,
+        Binding::First(_) | Binding::Literal(_) | Binding::Secret(_) => None,
     });
     let reported = substitution.unresolved;
     let origin = PlanSource::Playbook {
@@ -201,7 +203,11 @@ pub(super) fn expand<'a>(
 /// Returns whether a path in a draft is at or below a step's condition.
 fn is_condition(path: &str) -> bool {
     let mut tokens = path.split('/').skip(1);
-    (tokens.next(), tokens.nth(1)) == (Some("steps"), Some("when"))
+    tokens.next() == Some("steps")
+        && matches!(
+            (tokens.nth(1), tokens.next()),
+            (Some("when"), _) | (Some("poll"), None | Some("until"))
+        )
 }
 
 /// State for substituting parameters into a draft.

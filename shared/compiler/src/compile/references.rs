@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 
 use super::ResolvedStep;
 use crate::{
-    binding::{Binding, Reference, ReferenceTarget, text},
+    binding::{Binding, Reference, ReferenceTarget, ResultPart, text},
     draft::{DraftStep, Findings},
     schema::{self, SchemaLookup},
 };
@@ -24,7 +24,7 @@ pub(super) fn check(
         Some(SchemaLookup::Open | SchemaLookup::Absent) | None => Vec::new(),
     };
     let consumer = match binding {
-        Binding::Value(_) => ValueConsumer::Input(types),
+        Binding::Value(_) | Binding::First(_) => ValueConsumer::Input(types),
         Binding::Text(_) if binding.is_constant() => return,
         Binding::Text(_) => {
             if !types.is_empty() && !types.contains(&"string") {
@@ -48,6 +48,7 @@ pub(super) fn check(
             ReferenceTarget::Output {
                 step: from,
                 pointer,
+                ..
             } if *from == step.id => findings.add(
                 path,
                 "SELF_DEPENDENCY",
@@ -55,11 +56,22 @@ pub(super) fn check(
             ),
             ReferenceTarget::Output {
                 step: from,
+                part,
                 pointer,
             } => {
-                check_output(path, from, pointer, &consumer, all, findings);
+                check_output(path, step, (from, *part, pointer), &consumer, all, findings);
+                if *part == ResultPart::Error
+                    && default.is_none()
+                    && step.when.is_none()
+                    && !matches!(binding, Binding::First(_))
+                {
+                    let message = format!(
+                        "step `{from}` has an error only if it fails: add a default, or a condition on its `status`"
+                    );
+                    findings.add(path, "BINDING_MAY_BE_ABSENT", message);
+                }
             }
-            // The list was invalid and has not been expanded, so its items are unknown.
+            // The list has not been expanded, because it is invalid or a batch.
             ReferenceTarget::Item(_) if step.for_each.is_some() => {}
             ReferenceTarget::Item(_) => findings.add(
                 path,
@@ -115,8 +127,8 @@ impl ValueConsumer<'_> {
 
 fn check_output(
     path: &str,
-    from: &StepId,
-    pointer: &str,
+    step: &DraftStep,
+    (from, part, pointer): (&StepId, ResultPart, &str),
     consumer: &ValueConsumer<'_>,
     all: &[ResolvedStep<'_>],
     findings: &mut Findings,
@@ -129,15 +141,24 @@ fn check_output(
         );
         return;
     };
-    let Some((_, action)) = producer.action else {
+    let Some(((_, action), output)) = producer.action.zip(producer.output.as_deref()) else {
         // The producing step's action is unknown, which is reported separately.
         return;
     };
-    match schema::subschema_at(&action.output, pointer) {
+    // The compensation of a batch reads the output of one item.
+    let output = if step.compensates.as_ref() == Some(from) {
+        &action.output
+    } else {
+        output
+    };
+    match schema::subschema_at(part.schema(output), pointer) {
         SchemaLookup::Absent => findings.add(
             path,
             "BINDING_UNKNOWN_OUTPUT",
-            format!("the output of step `{from}` has no value at `{pointer}`"),
+            format!(
+                "the {} of step `{from}` has no value at `{pointer}`",
+                part.as_str()
+            ),
         ),
         SchemaLookup::Found(schema) => {
             if let Some(accepted) = consumer.describe_mismatch(schema) {

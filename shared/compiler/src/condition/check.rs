@@ -17,6 +17,8 @@ pub struct Scope<'s, F> {
     pub params: Option<&'s Value>,
     /// The schema of the step's `forEach` item.
     pub item: Option<&'s Value>,
+    /// The schema of the step's own output.
+    pub polled: Option<&'s Value>,
 }
 
 /// Returns all errors in a condition that can be detected from the schemas.
@@ -160,9 +162,9 @@ impl<'s, F: Fn(&StepId) -> Option<&'s Value>> TypeChecker<'s, F> {
                 }
                 TypeInfo::of(TypeSet::LIST)
             }
-            Expression::Output(step) => {
-                (self.scope.output)(step).map_or(TypeInfo::ANY, TypeInfo::of_schema)
-            }
+            Expression::Output(step, part) => (self.scope.output)(step)
+                .map_or(TypeInfo::ANY, |it| TypeInfo::of_schema(part.schema(it))),
+            Expression::Polled => self.scope.polled.map_or(TypeInfo::ANY, TypeInfo::of_schema),
             Expression::Params => self.scope.params.map_or(TypeInfo::ANY, TypeInfo::of_schema),
             Expression::StepItem => self.scope.item.map_or(TypeInfo::ANY, TypeInfo::of_schema),
             Expression::Variable(index, _) => {
@@ -377,10 +379,11 @@ fn format_path(expression: &Expression) -> String {
     fn path(expression: &Expression) -> Option<String> {
         #[expect(clippy::wildcard_enum_match_arm, reason = "only these are paths")]
         match expression {
-            Expression::Output(step) if step.as_str().contains('-') => {
-                Some(format!("steps[\"{step}\"].output"))
+            Expression::Polled => Some("output".to_owned()),
+            Expression::Output(step, part) if step.as_str().contains('-') => {
+                Some(format!("steps[\"{step}\"].{}", part.as_str()))
             }
-            Expression::Output(step) => Some(format!("steps.{step}.output")),
+            Expression::Output(step, part) => Some(format!("steps.{step}.{}", part.as_str())),
             Expression::Params => Some("params".to_owned()),
             Expression::StepItem => Some("item".to_owned()),
             Expression::Variable(_, name) => Some(name.clone()),

@@ -25,7 +25,7 @@ use crate::binding::StepResult;
 /// The cost limit for one condition. Visiting a value costs one unit, and so does reading `BYTES_PER_COST_UNIT`
 /// bytes of a string. The limit is enough to visit each of the 250,000 numbers in the largest output. Evaluation
 /// reaches the limit in less than 100 ms.
-const COST_MAX: usize = 3_000_000;
+pub(super) const COST_MAX: usize = 3_000_000;
 
 /// The cost of allocating a list item, and the number of string bytes that cost one unit.
 const ITEM_COST: usize = 8;
@@ -33,12 +33,9 @@ const BYTES_PER_COST_UNIT: usize = 16;
 
 pub(super) fn evaluate<'a>(
     expression: &Expression,
-    Condition {
-        params,
-        item,
-        engine,
-        ..
-    }: &Condition,
+    Condition { params, engine, .. }: &Condition,
+    (item, polled): (&Value, &Value),
+    budget: &mut usize,
     is_exact: bool,
     result_of: impl Fn(&StepId) -> Option<StepResult<'a>>,
 ) -> Result<bool, String> {
@@ -46,12 +43,15 @@ pub(super) fn evaluate<'a>(
         step_result: result_of,
         is_exact,
         engine: *engine,
+        polled,
         params,
-        item: item.as_ref().unwrap_or(&Value::Null),
+        item,
         variables: Vec::new(),
-        cost: COST_MAX,
+        cost: *budget,
     };
-    evaluation.boolean(expression).map_err(|error| match error {
+    let result = evaluation.boolean(expression);
+    *budget = evaluation.cost;
+    result.map_err(|error| match error {
         EvaluationError::Invalid(reason) => reason,
         EvaluationError::CostExceeded => {
             format!(
@@ -82,6 +82,7 @@ struct Evaluator<'e, F> {
     params: &'e Map<String, Value>,
     /// The step's `forEach` item.
     item: &'e Value,
+    polled: &'e Value,
     /// The current values of the iteration variables, outermost first.
     variables: Vec<Val<'e>>,
     cost: usize,
@@ -111,10 +112,13 @@ impl<'e, 'a: 'e, F: Fn(&StepId) -> Option<StepResult<'a>>> Evaluator<'e, F> {
                 let items = items.iter().map(|item| self.value(item));
                 Ok(Val::OwnedList(items.collect::<Result<_>>()?))
             }
-            Expression::Output(step) => match (self.step_result)(step) {
-                Some(StepResult::Output(output)) => Ok(Val::of(output)),
-                Some(StepResult::Skipped) | None => invalid(format!("step `{step}` has no output")),
-            },
+            Expression::Output(step, part) => {
+                match (self.step_result)(step).and_then(|it| it.part(*part)) {
+                    Some(value) => Ok(Val::of(value)),
+                    None => invalid(format!("step `{step}` has no {}", part.as_str())),
+                }
+            }
+            Expression::Polled => Ok(Val::of(self.polled)),
             Expression::Params => Ok(Val::Object(self.params)),
             Expression::StepItem => Ok(Val::of(self.item)),
             Expression::Variable(index, name) => match self.variables.get(*index) {

@@ -13,6 +13,7 @@ use cel::{
 use contracts::ids::StepId;
 
 use super::{LENGTH_MAX, value::Type};
+use crate::binding::ResultPart;
 
 /// Maximum nesting depth of expressions, and of iteration macros such as `all` and `exists`.
 const DEPTH_MAX: usize = 40;
@@ -23,7 +24,11 @@ const COMPREHENSION_DEPTH_MAX: usize = 2;
 pub struct ParsedCondition {
     pub(super) expression: Expression,
     /// The steps whose outputs the condition reads.
-    pub steps: BTreeSet<StepId>,
+    pub outputs: BTreeSet<StepId>,
+    /// The steps whose status or error it reads. They do not have to complete.
+    pub outcomes: BTreeSet<StepId>,
+    /// Whether the condition reads the `output` of the step that polls.
+    pub reads_output: bool,
     /// The parameters that the condition reads.
     pub params: BTreeSet<String>,
     /// Whether the condition reads the step's `forEach` item.
@@ -39,8 +44,10 @@ pub struct MalformedCondition(String);
 pub(super) enum Expression {
     Literal(Literal),
     List(Vec<Expression>),
-    /// The output of a step.
-    Output(StepId),
+    /// The output of a step, or another part of its result.
+    Output(StepId, ResultPart),
+    /// The output of the current poll.
+    Polled,
     /// All parameters that the condition reads.
     Params,
     /// The step's `forEach` item.
@@ -141,7 +148,9 @@ impl ParsedCondition {
         let expression = converter.expression(&parsed, 0)?;
         Ok(Self {
             expression,
-            steps: converter.steps,
+            outputs: converter.outputs,
+            outcomes: converter.outcomes,
+            reads_output: converter.reads_output,
             params: converter.params,
             reads_item: converter.reads_item,
         })
@@ -154,7 +163,9 @@ fn malformed<T>(text: impl Into<String>) -> Result<T, MalformedCondition> {
 
 #[derive(Default)]
 struct Converter {
-    steps: BTreeSet<StepId>,
+    outcomes: BTreeSet<StepId>,
+    reads_output: bool,
+    outputs: BTreeSet<StepId>,
     params: BTreeSet<String>,
     reads_item: bool,
     /// The iteration variables in scope, outermost first.
@@ -201,24 +212,26 @@ impl Converter {
     ) -> Result<Expression, MalformedCondition> {
         if is_name(of, "steps") {
             return malformed(format!(
-                "only the `output` of `steps.{name}` can be read: use `steps.{name}.output`, or \
+                "only the `output`, `status` or `error` of `steps.{name}` can be read: use `steps.{name}.output`, or \
                  `steps[\"an-id\"].output` for an ID that contains `-`"
             ));
         }
         if let Some((steps, id)) = match_field_access(of)
             && is_name(steps, "steps")
         {
-            let id: StepId = match id.parse() {
-                Ok(id) if name == "output" => id,
-                Ok(_) => {
-                    return malformed(format!(
-                        "`steps.{id}` has no field `{name}`: a condition can only read its `output`"
-                    ));
-                }
-                Err(error) => return malformed(format!("{error}")),
+            let id: StepId = id.parse().or_else(|error| malformed(format!("{error}")))?;
+            let Some(part) = ResultPart::parse(name) else {
+                return malformed(format!(
+                    "`steps.{id}` has no field `{name}`: use `output`, `status` or `error`"
+                ));
             };
-            self.steps.insert(id.clone());
-            return Ok(Expression::Output(id));
+            let read = if part == ResultPart::Output {
+                &mut self.outputs
+            } else {
+                &mut self.outcomes
+            };
+            read.insert(id.clone());
+            return Ok(Expression::Output(id, part));
         }
         let of = if is_name(of, "params") {
             self.params.insert(name.to_owned());
@@ -237,6 +250,10 @@ impl Converter {
             "item" => {
                 self.reads_item = true;
                 Ok(Expression::StepItem)
+            }
+            "output" => {
+                self.reads_output = true;
+                Ok(Expression::Polled)
             }
             "steps" => malformed("`steps` cannot be used as a value: use `steps.<id>.output`"),
             "params" => malformed("`params` cannot be used as a value: use `params.<name>`"),
@@ -296,6 +313,7 @@ impl Converter {
             (None, [left, right]) => {
                 let left = Box::new(self.expression(left, depth)?);
                 let right = Box::new(self.expression(right, depth)?);
+                check_status(&left, &right).and(check_status(&right, &left))?;
                 operator(name, left, right)
             }
             _ => unknown(name),
@@ -397,6 +415,21 @@ fn function(name: &str, has_target: bool) -> Option<Function> {
         ("int", false) => Some(Function::Int),
         ("double", false) => Some(Function::Double),
         _ => None,
+    }
+}
+
+/// Rejects a comparison of a step's status with a string that is not a status.
+fn check_status(subject: &Expression, other: &Expression) -> Result<(), MalformedCondition> {
+    match (subject, other) {
+        (Expression::Output(_, ResultPart::Status), Expression::Literal(Literal::Text(text)))
+            if !ResultPart::STATUSES.contains(&text.as_str()) =>
+        {
+            malformed(format!(
+                "unknown status `{text}`: use `completed`, `failed` or `skipped`"
+            ))
+        }
+        (_, Expression::List(items)) => items.iter().try_for_each(|it| check_status(subject, it)),
+        _ => Ok(()),
     }
 }
 

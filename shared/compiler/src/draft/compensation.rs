@@ -53,6 +53,7 @@ pub(super) fn read(
         when: None,
         for_each: step.for_each.clone(),
         item: None,
+        control: super::control::Control::default(),
         with: read_with(fields),
         retry: read_retry(&path, fields, findings),
         timeout_ms: read_timeout(&path, fields, findings),

@@ -5,6 +5,8 @@ use std::{collections::BTreeMap, sync::Arc};
 use contracts::{
     canonical::{self, Digest},
     ids::{Pin, SkillKey},
+    time::{Timestamp, parse_date_or_timestamp},
+    wording::quote_value,
 };
 use serde_json::{Value, json};
 
@@ -12,6 +14,23 @@ use super::{Builtin, EntryPoint, InstalledSkill};
 
 /// The maximum duration of a `core.wait` or `core.signal` step: 30 days.
 pub const WAIT_MS_MAX: u64 = 30 * 24 * 60 * 60 * 1000;
+
+/// The maximum duration of a `core.date` step: 366 days.
+pub const DATE_MS_MAX: u64 = 366 * 24 * 60 * 60 * 1000;
+
+pub const DATE_SKILL: &str = "core.date";
+pub const FAIL_SKILL: &str = "core.fail";
+
+/// Reads the end of a `core.date` from its inputs.
+pub fn wait_until(inputs: &Value) -> Result<Timestamp, String> {
+    let text = inputs
+        .get("until")
+        .and_then(Value::as_str)
+        .unwrap_or_default();
+    parse_date_or_timestamp(text).ok_or_else(|| {
+        format!("invalid time {}: use a date such as 2027-01-31, or a timestamp with an offset such as 2027-01-31T09:00:00+01:00", quote_value(text))
+    })
+}
 
 /// Reads the duration of a `core.wait` from its inputs. Accepts `1000.0` as well as `1000`, because both have the
 /// same canonical form in a plan.
@@ -29,8 +48,7 @@ pub fn signal_ms(inputs: &Value) -> u64 {
     ms.unwrap_or(WAIT_MS_MAX)
 }
 
-/// Returns `core.echo`, `core.wait` and `core.signal`. They are compiled in, so they need no installation or
-/// trusted publisher.
+/// Returns the built-in skills. They need no installation or trusted publisher.
 pub fn builtins() -> BTreeMap<SkillKey, Arc<InstalledSkill>> {
     let echo = json!({ "actions": { "echo": {
         "description": "answers with its input",
@@ -70,7 +88,33 @@ pub fn builtins() -> BTreeMap<SkillKey, Arc<InstalledSkill>> {
         "effect": "read",
         "risk": "low",
     }}});
+    let date = json!({ "actions": { "wait": {
+        "description": "Waits until a date in UTC or an RFC 3339 timestamp",
+        "input": {
+            "type": "object",
+            "properties": { "until": { "type": "string", "maxLength": 64 } },
+            "required": ["until"],
+            "additionalProperties": false,
+        },
+        "output": wait.pointer("/actions/wait/output"),
+        "effect": "read",
+        "risk": "low",
+    }}});
+    let fail = json!({ "actions": { "fail": {
+        "description": "Fails the run with a message, which starts the rollback",
+        "input": {
+            "type": "object",
+            "properties": { "message": { "type": "string" } },
+            "required": ["message"],
+            "additionalProperties": false,
+        },
+        "output": { "type": "object", "additionalProperties": false },
+        "effect": "read",
+        "risk": "low",
+    }}});
     [
+        (DATE_SKILL, Builtin::Date, date),
+        (FAIL_SKILL, Builtin::Fail, fail),
         ("core.echo", Builtin::Echo, echo),
         ("core.signal", Builtin::Signal, signal),
         ("core.wait", Builtin::Wait, wait),

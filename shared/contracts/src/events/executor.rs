@@ -49,6 +49,9 @@ payload! {
         plan_hash: Digest,
         inputs_digest: Digest,
         approval: ApprovalRule,
+        /// The item whose verdict requires the approval, if the step is a batch that has already started.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        item: Option<StepId>,
         expires_at: Timestamp,
         catalogue: u64,
         #[serde(rename = "factsdigest")]
@@ -135,6 +138,9 @@ payload! {
         /// The hash of the completion token in the dispatched request.
         token_hash: Digest,
         timeout_at: Timestamp,
+        /// The approval request of the batch whose votes authorize this item.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        batch_approval: Option<BlockId>,
         catalogue: u64,
         #[serde(rename = "factsdigest")]
         facts_digest: Digest,
@@ -188,9 +194,36 @@ payload! {
         /// Present if the worker reported that its tool is temporarily unavailable.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         unavailable: Option<Unavailable>,
+        /// Present if the call succeeded, but its output does not satisfy the step's `poll` condition.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        polled: Option<Polled>,
         /// The tool's error in its own protocol. The control plane does not interpret it.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         native: Option<Value>,
+    }
+
+    /// Policy and approvers allow a batch to start. Each item then runs as a step named `<stepId>-<index>`.
+    BatchStarted {
+        execution_id: ExecutionId,
+        run_id: RunId,
+        step_id: StepId,
+        /// The length of the list.
+        items: u32,
+        /// The digest of the resolved inputs of all items.
+        inputs_digest: Digest,
+        started_at: Timestamp,
+        catalogue: u64,
+    }
+
+    /// All items of a batch have finished, and the run continues.
+    BatchFinished {
+        execution_id: ExecutionId,
+        run_id: RunId,
+        step_id: StepId,
+        completed: u32,
+        /// The number of failed items. It is 0 unless the step continues on failure.
+        failed: u32,
+        finished_at: Timestamp,
     }
 
     StepSkipped {
@@ -260,6 +293,12 @@ payload! {
         #[serde(rename = "factsdigest", default, skip_serializing_if = "Option::is_none")]
         facts_digest: Option<Digest>,
     }
+}
+
+/// The result of a poll that did not complete its step.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
+pub struct Polled {
+    pub output: Value,
 }
 
 /// The reason a step is re-evaluated before it starts.

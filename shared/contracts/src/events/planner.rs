@@ -32,6 +32,9 @@ payload! {
         pins: Vec<Pin>,
         source: PlanSource,
         compiler_version: u32,
+        /// Likely mistakes that do not prevent the plan from running.
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        warnings: Vec<Finding>,
         /// The log position of the catalog that the plan was compiled against.
         catalogue: u64,
         #[serde(rename = "factsdigest")]

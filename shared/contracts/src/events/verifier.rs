@@ -123,3 +123,12 @@ payload! {
         refused_at: Timestamp,
     }
 }
+
+impl PlanVerified {
+    /// Returns the initial verdict on a step. A batch item has the verdict of its batch.
+    pub fn step(&self, id: &StepId) -> Option<&StepVerdict> {
+        self.steps
+            .get(id)
+            .or_else(|| self.steps.get(self.facts.planned(id)?.0))
+    }
+}

@@ -113,6 +113,33 @@ impl fmt::Display for Deputy {
 }
 
 impl ApprovalRule {
+    /// Returns whether votes that satisfy this rule always satisfy `other` too.
+    pub fn implies(&self, other: &Self) -> bool {
+        let anyone = Eligible::Grant(crate::registry::Grant::ExecutionApprove.as_str().to_owned());
+        // Compare escalation delays as durations, because the same percentage of a shorter expiry elapses sooner.
+        let wait = |deputy: &Deputy, rule: &Self| {
+            let percent = u64::from(deputy.after_percent.unwrap_or(0));
+            rule.expires_after_ms.saturating_mul(percent)
+        };
+        let could_vote = |new: &Deputy| {
+            other.eligible.contains(&new.who)
+                || other.deputies.iter().any(|old| {
+                    old.who == new.who
+                        && old.from <= new.from
+                        && old
+                            .until
+                            .is_none_or(|end| new.until.is_some_and(|it| it <= end))
+                        && wait(old, other) <= wait(new, self)
+                })
+        };
+        self.quorum >= other.quorum
+            && (other.eligible.contains(&anyone)
+                || (self.eligible.is_subset(&other.eligible)
+                    && self.deputies.iter().all(could_vote)))
+            && self.expires_after_ms <= other.expires_after_ms
+            && self.plan_hash_required >= other.plan_hash_required
+    }
+
     /// Returns whether `voter` may vote at any time on a request by `requester` that has been pending since
     /// `opened`.
     pub fn is_ever_eligible(&self, voter: &Actor, requester: &Actor, opened: Timestamp) -> bool {

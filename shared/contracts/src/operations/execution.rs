@@ -32,8 +32,9 @@ use super::{
 };
 
 pub use record::{
-    CastVote, Comment, Corrected, Doubt, ExecutionRecord, ExecutionSummary, Failure, LaneState,
-    OpenApproval, Resolved, StepStatus, StepSummary, Vote, WaitingFor,
+    BatchProgress, CastVote, Comment, Corrected, Doubt, DroppedItem, ExecutionRecord,
+    ExecutionSummary, Failure, LaneState, OpenApproval, Resolved, StepStatus, StepSummary, Vote,
+    WaitingFor,
 };
 
 message! {

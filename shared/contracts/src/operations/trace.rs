@@ -140,6 +140,8 @@ impl Stage {
             | EventName::StepCorrected
             | EventName::StepReopened
             | EventName::StepQueued
+            | EventName::BatchStarted
+            | EventName::BatchFinished
             | EventName::StepOffered
             | EventName::StepClaimed
             | EventName::StepStarted

@@ -89,6 +89,8 @@ fn required_by_reference(event: EventName) -> Option<&'static [&'static str]> {
         | EventName::PrincipalRevoked
         | EventName::VoteLapsed
         | EventName::StepQueued
+        | EventName::BatchStarted
+        | EventName::BatchFinished
         | EventName::StepOffered
         | EventName::StepClaimed
         | EventName::SlotsUpdated

@@ -101,6 +101,13 @@ fn fields(event: EventName) -> Value {
             "tokenHash": "fcde2b2edba56bf408601fb721fe9b5c338d10ee429ea04fae5511b68fbf8fb9", "by": ada(),
             "claimedAt": AT, "expiresAt": AT,
         })),
+        EventName::BatchStarted => of_step(json!({
+            "items": 3, "inputsDigest": "fcde2b2edba56bf408601fb721fe9b5c338d10ee429ea04fae5511b68fbf8fb9",
+            "startedAt": AT, "catalogue": 17,
+        })),
+        EventName::BatchFinished => {
+            of_step(json!({ "completed": 2, "failed": 1, "finishedAt": AT }))
+        }
         EventName::StepQueued => of_step(json!({
             "limit": { "of": "support.desk", "max": 2 }, "queuedAt": AT, "catalogue": 17,
         })),
@@ -406,6 +413,7 @@ fn plans(event: EventName) -> Value {
             "planId": plan_id(),
             "compiledAt": AT,
             "stepCount": 2,
+            "warnings": [{ "path": "/steps/1", "code": "STEP_UNREACHABLE", "message": "the step can never run" }],
             "deterministicHash": digest(&plan()),
             "plan": plan(),
             "pins": [pin()],
@@ -445,6 +453,7 @@ fn plans(event: EventName) -> Value {
                 "facts": step_facts(),
                 "counts": ["refundsPerDay"],
                 "excludesStanding": true,
+                "excludesBatch": true,
                 "policyVersion": digest(&bundle()),
                 "engineVersion": "cedar-4.14.1",
                 "judgedAt": AT,
@@ -481,6 +490,7 @@ fn runs(event: EventName) -> Value {
         }))),
         EventName::StepBlocked => on_facts(of_step(json!({
             "blockedAt": AT,
+            "item": "refund-3",
             "reason": "moves money",
             "blockId": BLOCK,
             "planHash": digest(&plan()),
@@ -492,6 +502,7 @@ fn runs(event: EventName) -> Value {
             "startedAt": AT,
             "attempt": 2,
             "takeover": true,
+            "batchApproval": BLOCK,
             "owner": INCARNATION,
             "idempotencyKey": digest(&json!([EXECUTION, "refund", "run", 0, 0])),
             "pin": pin(),
@@ -519,6 +530,7 @@ fn runs(event: EventName) -> Value {
             "attempt": 2,
             "errorCode": "TIMEOUT",
             "errorMessage": "no answer within 30 s",
+            "polled": { "output": { "ready": false } },
             "retryable": true,
             "outcome": "unknown",
             "nextAttemptAt": LATER,

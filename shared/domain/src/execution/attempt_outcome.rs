@@ -235,6 +235,16 @@ impl Failure {
         Self::permanent("RESULT_TOO_LARGE", &message, EffectOutcome::Unknown)
     }
 
+    /// Creates the failure of a `core.fail` step with these inputs.
+    pub fn deliberate(inputs: &Value) -> Self {
+        let message = inputs.get("message").and_then(Value::as_str);
+        Self::permanent(
+            "FAILED_BY_PLAN",
+            message.unwrap_or_default(),
+            EffectOutcome::NotDone,
+        )
+    }
+
     /// Creates the failure for a timeout. The outcome is unknown.
     pub fn timed_out() -> Self {
         Self {
@@ -346,8 +356,18 @@ pub(super) fn finish_step_attempt(
     if number == 0 || number > current.attempts {
         return Err(DiscardReason::NeverStarted);
     }
-    if number <= current.reopened_after {
+    if number <= current.reopened_after || current.continued.is_some() {
         return Err(DiscardReason::AlreadyFinished);
+    }
+    if let Outcome::Completed(success) = outcome
+        && let Some(event) =
+            super::polling::unsatisfied(known, run, (plan_step, current), &success.output, now)
+    {
+        let is_current =
+            current.in_flight() && (number == current.attempts || current.report.is_some());
+        return is_current
+            .then(|| event.into())
+            .ok_or(DiscardReason::Superseded);
     }
     match (&current.state, outcome) {
         (StepState::Completed { .. } | StepState::Skipped { .. }, _)
@@ -453,7 +473,7 @@ pub(super) fn failed(
     let awaits_worker = failure.unsent && failure.unavailable.is_none();
     let unsent = (awaits_tool || awaits_worker) && known.rules.wait_for_workers();
     // Once the execution has reached its event limit, each compensation step gets only one attempt.
-    let is_full = step.undoes.is_some() && known.head.version >= known.rules.events_max();
+    let is_full = step.undoes.is_some() && known.head.version >= known.events_max();
     let next_attempt_at =
         if !known.may_progress(state) || !(failure.retryable || awaits_tool) || is_full {
             None
@@ -490,6 +510,7 @@ pub(super) fn failed(
         next_attempt_at,
         unsent,
         unavailable: failure.unavailable,
+        polled: None,
         native: failure.native.clone(),
         rules: RULES_VERSION,
     }

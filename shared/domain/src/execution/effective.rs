@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 
 use compiler::{
-    binding::{self, Binding, ReferenceTarget, ResolveError, StepResult, resolution},
+    binding::{self, ResolveError, StepResult, resolution, sources},
     rules::Rules,
 };
 use contracts::{
@@ -39,14 +39,15 @@ pub struct EffectiveStep<'a> {
 impl ExecutionState {
     /// Returns the step with this ID, if there is a plan that contains it.
     pub fn effective(&self, id: &StepId) -> Option<EffectiveStep<'_>> {
-        Some(self.effective_for(self.compiled()?.plan.step(id)?))
+        let retired = || self.retired_step(id).map(|(planned, _)| planned);
+        Some(self.effective_for(self.compiled()?.plan.step(id).or_else(retired)?))
     }
 
     pub fn effective_for<'a>(&'a self, planned: &'a PlanStep) -> EffectiveStep<'a> {
         EffectiveStep {
             known: self,
             planned,
-            state: self.steps().and_then(|steps| steps.get(&planned.id)),
+            state: self.step(&planned.id),
         }
     }
 
@@ -80,9 +81,13 @@ impl<'a> EffectiveStep<'a> {
         let earlier = reopened.and_then(|it| it.earlier_outputs.as_deref());
         let result_of = |id: &StepId| match earlier {
             Some(outputs) => outputs.get(id).map(|it| StepResult::Output(it)).or(absent),
-            None => self.known.steps()?.get(id)?.result().or(absent),
+            None => self.known.step(id)?.result().or(absent),
         };
-        resolution::resolve_with_rules(rules, &self.planned.with, result_of)
+        match &self.planned.batch {
+            Some(batch) => compiler::batch::resolve(rules, (self.planned, batch), result_of)
+                .map_err(|it| vec![it]),
+            None => resolution::resolve_with_rules(rules, &self.planned.with, result_of),
+        }
     }
 
     /// Returns the policy facts for the step's current inputs, or `None` if policy has not evaluated those inputs
@@ -94,7 +99,9 @@ impl<'a> EffectiveStep<'a> {
             return self.planned_facts().filter(|_| is_as_planned);
         };
         let is_current = is_as_planned
-            || self.state.is_some_and(|it| it.output().is_some())
+            || self
+                .state
+                .is_some_and(|it| it.output().is_some() || it.batch.is_some())
             || (self.inputs())
                 .is_ok_and(|inputs| is_digest_of(&evaluation.event.inputs_digest, &inputs));
         is_current.then_some(&evaluation.event.facts)
@@ -107,19 +114,26 @@ impl<'a> EffectiveStep<'a> {
             .evaluated_plan()?
             .verdict
             .facts
-            .steps
-            .get(&self.planned.id)
+            .step(&self.planned.id)
     }
 
     /// Returns the amount of money that the step moves with its current inputs, once policy has evaluated them.
-    pub fn amount(self) -> Option<&'a Amount> {
-        self.facts()?.amount.as_ref()
+    pub fn amount(self) -> Option<Amount> {
+        match self.state.and_then(|it| it.batch_total([])) {
+            Some(total) => total.amount,
+            None => self.facts()?.amount.clone(),
+        }
     }
 
     /// Returns the step's current idempotency key. The key changes each time the step is reopened.
     pub fn idempotency_key(self) -> Digest {
         let generation = self.state.map_or(0, |it| it.generation);
-        idempotency_key(self.known.id, &self.planned.id, generation)
+        let key = idempotency_key(self.known.id, &self.planned.id, generation);
+        match self.state.map_or(0, |it| it.polls) {
+            0 => key,
+            // A worker that remembers keys would otherwise return the same output for every poll.
+            polls => Digest::of_parts([key.bytes().as_slice(), &polls.to_be_bytes()]),
+        }
     }
 
     /// Builds the step's next budget reservation, for the amount in `share`.
@@ -162,8 +176,8 @@ impl<'a> EffectiveStep<'a> {
         EarlierEffect {
             status,
             at,
-            amount: amount.cloned(),
-            amount_text: amount.map(format_money),
+            amount_text: amount.as_ref().map(format_money),
+            amount,
         }
     }
 
@@ -238,19 +252,6 @@ impl<'a> EffectiveStep<'a> {
                 .iter()
                 .any(|it| it.shares_principal_with(actor))
     }
-}
-
-pub(super) fn sources(step: &PlanStep) -> BTreeSet<StepId> {
-    let bound = binding::find(&step.with);
-    let references = bound
-        .iter()
-        .flat_map(|it| &it.binding)
-        .flat_map(Binding::references);
-    let steps = references.filter_map(|reference| match &reference.target {
-        ReferenceTarget::Output { step, .. } => Some(step.clone()),
-        ReferenceTarget::Param(_) | ReferenceTarget::Item(_) => None,
-    });
-    steps.collect()
 }
 
 /// Returns the steps whose outputs feed the planned inputs of `step`, directly or transitively.

@@ -4,10 +4,14 @@
 //! * `legal`: shared legality checks
 //! * [`planning`]: drafts, plans and plan verdicts
 //! * [`steps`]: the steps of a run
+//! * [`failures`]: whether a failed step stops the run
+//! * [`batches`]: the start and end of a batch
 //! * [`offers`]: steps that wait for their caller
 //! * [`votes`]: approval requests and votes
 //! * [`interventions`]: resolutions, corrections and retries
 
+mod batches;
+mod failures;
 mod interventions;
 mod legal;
 mod offers;
@@ -82,6 +86,7 @@ fn apply_first(recorded: &RecordedEvent) -> Execution {
         intent: Arc::clone(intent),
         deadline_at: intent.deadline_at,
         stage: Stage::Received,
+        batches: Vec::new(),
         stop: None,
         signals: BTreeMap::new(),
         comments: VecDeque::new(),
@@ -101,6 +106,7 @@ fn apply_next(mut known: Box<ExecutionState>, recorded: &RecordedEvent) -> Execu
     }
     match apply(&mut known, recorded) {
         Ok(()) => {
+            super::batch::window::advance(&mut known);
             known.head = recorded.head();
             let position = recorded.event.catalogue_position().unwrap_or(0);
             known.catalogue = known.catalogue.max(position);
@@ -152,6 +158,8 @@ fn apply(known: &mut ExecutionState, recorded: &RecordedEvent) -> FoldResult {
         Event::ExecutionRejected(event) => votes::rejected(known, recorded, event),
         Event::VoteLapsed(event) => votes::vote_lapsed(known, event),
         Event::StepQueued(event) => steps::queued(known, event),
+        Event::BatchStarted(event) => batches::started(known, event),
+        Event::BatchFinished(event) => batches::finished(known, event),
         Event::StepOffered(event) => offers::offered(known, event),
         Event::StepClaimed(event) => offers::claimed(known, event),
         Event::StepStarted(event) => steps::started(known, recorded, event),

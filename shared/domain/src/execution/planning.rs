@@ -115,8 +115,10 @@ fn compiled(
             hash,
             pins,
             source,
+            warnings,
             facts_digest,
         }) => PlanCompiled {
+            warnings,
             execution_id: known.id,
             plan_id: PlanId::derive(known.id, &hash),
             compiled_at: now,

@@ -99,6 +99,7 @@ impl ExecutionState {
     pub fn compiled(&self) -> Option<&Arc<PlanCompiled>> {
         match &self.stage {
             Stage::Compiled { compiled } => Some(compiled),
+            Stage::Failed { run: Some(run), .. } => Some(&run.evaluated.compiled),
             Stage::Failed { compiled, .. } => compiled.as_ref(),
             Stage::Verified(_)
             | Stage::Running(_)
@@ -116,7 +117,7 @@ impl ExecutionState {
     pub fn evaluated_plan(&self) -> Option<&EvaluatedPlan> {
         match &self.stage {
             Stage::Verified(verified) => Some(&verified.evaluated),
-            Stage::Running(run) => Some(&run.evaluated),
+            Stage::Running(run) | Stage::Failed { run: Some(run), .. } => Some(&run.evaluated),
             Stage::Completed { evaluated, .. } => Some(evaluated),
             Stage::Rejected { evaluated, .. } | Stage::Failed { evaluated, .. } => {
                 evaluated.as_ref()

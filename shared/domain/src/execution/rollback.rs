@@ -3,7 +3,7 @@
 //! Each compensation is a step of the plan, so it is evaluated, approved, retried and displayed like any other.
 //! Compensation steps run only while the run is stopping, one at a time.
 
-use compiler::rules::Rules;
+use compiler::{binding::sources, rules::Rules};
 use contracts::{
     event::Event,
     events::{
@@ -12,13 +12,12 @@ use contracts::{
         intake::StepCorrected,
     },
     ids::StepId,
-    manifest::Effect,
     plan::PlanStep,
 };
 
 use super::{
     context::{CatalogueReadSet, Context, StopReason},
-    effective::{all_sources, sources},
+    effective::all_sources,
     held::StepsByHold,
     state::{ExecutionState, Run, Stage, Stop},
     step::{Rollback, Step, StepState},
@@ -163,10 +162,10 @@ impl Run {
         &'a self,
         except: [&'a StepId; 2],
     ) -> impl Iterator<Item = (&'a StepId, &'a Step)> {
-        let facts = &self.evaluated.verdict.facts.steps;
-        self.steps.iter().filter(move |(id, _)| {
-            !except.contains(id) && facts.get(*id).is_none_or(|it| it.effect != Effect::Read)
-        })
+        let facts = &self.evaluated.verdict.facts;
+        self.steps
+            .iter()
+            .filter(move |(id, _)| !except.contains(id) && !facts.is_read(id))
     }
 
     /// Withdraws the open proposals and approval requests of compensations that have not started. Called when an
@@ -299,7 +298,8 @@ impl Step {
 
     /// Returns whether the step has an effect to compensate: it completed, or may have.
     fn needs_compensation(&self) -> bool {
-        let is_done = matches!(self.state, StepState::Completed { .. });
+        // A batch has no effect of its own. Its items are compensated.
+        let is_done = matches!(self.state, StepState::Completed { .. }) && self.batch.is_none();
         !self.compensated
             && (is_done || !self.unknown_outcomes.is_empty() || self.has_only_earlier_effects())
     }
@@ -310,8 +310,8 @@ impl Step {
         had_effect && self.output().is_none() && self.unknown_outcomes.is_empty()
     }
 
-    /// Returns whether this compensation step has failed or was skipped.
-    pub(super) fn is_failed_or_skipped(&self) -> bool {
+    /// Returns whether the step has failed or was skipped.
+    pub(crate) fn is_failed_or_skipped(&self) -> bool {
         matches!(
             self.state,
             StepState::Failed { .. } | StepState::Skipped { .. }
@@ -346,7 +346,7 @@ pub(super) fn next_events(
         context,
     ) {
         Transition::Idle => Vec::new(),
-        Transition::Advance(event) | Transition::Failed(event) | Transition::Finished(event) => {
+        Transition::Advance(event) | Transition::Exclusive(event) | Transition::Finished(event) => {
             vec![event]
         }
         Transition::Held(hold) => {

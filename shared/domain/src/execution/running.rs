@@ -49,12 +49,12 @@ pub fn drive(state: &Execution, context: &Context<'_>) -> Vec<Event> {
         return vec![event];
     }
     let is_done = active_run(known).is_some_and(Run::is_done);
-    if known.head.version >= known.rules.events_max() && !is_done {
+    if known.head.version >= known.events_max() && !is_done {
         let message = format!(
             "the history has {} events and has reached the limit of {} for one execution: check which \
              steps completed, and resubmit only the others",
             known.head.version,
-            known.rules.events_max()
+            known.events_max()
         );
         let reason = StopReason::plan(FailureCode::HistoryFull, &message);
         return vec![stop(known, reason, context)];
@@ -124,7 +124,9 @@ fn start(known: &ExecutionState, verified: &VerifiedPlan, context: &Context<'_>)
         return Vec::new();
     };
     let compiled = &verified.evaluated.compiled;
-    if compiled.plan.hash().ok() != Some(compiled.deterministic_hash) {
+    // The plan of a retried run includes the items of its batches. Its hash was checked before the first run.
+    let has_items = verified.retried.is_some() && !known.batches.is_empty();
+    if !has_items && compiled.plan.hash().ok() != Some(compiled.deterministic_hash) {
         let reason = StopReason {
             stop: Stop {
                 code: FailureCode::PolicyBlocked,
@@ -198,7 +200,7 @@ fn drive_running(known: &ExecutionState, run: &Run, context: &Context<'_>) -> Ve
             Transition::Idle => {}
             // A failure may stop the run, so do not start other steps along with it.
             Transition::Stop(reason) => return vec![stop(known, reason, context)],
-            Transition::Failed(event) => return vec![event],
+            Transition::Exclusive(event) => return vec![event],
             Transition::Held(hold) => waiting.add(&step.id, hold),
             Transition::Finished(event) => finished = finished.or(Some(event)),
             Transition::Advance(event) => {
@@ -218,7 +220,7 @@ fn drive_running(known: &ExecutionState, run: &Run, context: &Context<'_>) -> Ve
         events.extend(finished.or_else(|| waiting.event_if_changed(known, run, context)));
     }
     // Do not let the batch exceed the execution's event limit, at which the run stops.
-    let remaining_events = known.rules.events_max().saturating_sub(known.head.version);
+    let remaining_events = known.events_max().saturating_sub(known.head.version);
     events.truncate(usize::try_from(remaining_events).unwrap_or(usize::MAX));
     events
 }

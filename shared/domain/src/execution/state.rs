@@ -25,7 +25,7 @@ use contracts::{
     time::Timestamp,
 };
 
-use super::step::{Step, StepState};
+use super::step::Step;
 
 /// The state of an execution after some of its events.
 #[derive(Debug, Clone, PartialEq)]
@@ -60,6 +60,8 @@ pub struct ExecutionState {
     pub traceparent: Option<String>,
     pub tracestate: Option<String>,
     pub stage: Stage,
+    /// The plan's batches.
+    pub batches: Vec<StepId>,
     /// Set by the event that stops the execution. No new work starts after that.
     pub stop: Option<Stop>,
     /// The signals received, by name.
@@ -303,18 +305,13 @@ impl Run {
         self.steps.values().any(Step::in_flight)
     }
 
-    /// Returns whether every step, excluding compensation steps, is completed or skipped.
+    /// Returns whether every step, excluding compensation steps, has a result.
     pub fn is_done(&self) -> bool {
         let mut steps = self
             .steps
             .values()
             .filter(|step| step.compensates.is_none());
-        steps.all(|step| {
-            matches!(
-                step.state,
-                StepState::Completed { .. } | StepState::Skipped { .. }
-            )
-        })
+        steps.all(|step| step.result().is_some())
     }
 
     /// Returns whether retrying a step with an unknown outcome requires confirmation. Plans from compiler version 1
@@ -332,26 +329,25 @@ impl Run {
             || (lacks_flag && rules.confirm_before_repeat() && is_unsafe_to_repeat())
     }
 
+    /// Returns whether the run continues after `failed`, which is `step` or one of its items. It never continues after a
+    /// write with an unknown outcome, because a fallback could then duplicate the effect.
+    pub(super) fn may_continue(&self, step: &PlanStep, failed: &Step) -> bool {
+        step.continues_on_failure
+            && (failed.unknown_outcomes.is_empty()
+                || self.evaluated.verdict.facts.is_read(&step.id))
+    }
+
     /// Returns the current policy verdict on a step: the verdict on its last proposal, or else the plan's verdict.
     pub fn verdict(&self, id: &StepId) -> Option<&StepVerdict> {
         let step_evaluation = self.steps.get(id).and_then(|step| step.evaluation.as_ref());
         step_evaluation
             .map(|evaluation| &evaluation.event.verdict)
-            .or_else(|| self.evaluated.verdict.steps.get(id))
+            .or_else(|| self.evaluated.verdict.step(id))
     }
 
     /// Estimates the memory used by the steps' values, in bytes.
     pub(super) fn memory_size(&self) -> usize {
-        let of_step = |step: &Step| match &step.state {
-            StepState::Completed { weight, .. } | StepState::Proposed { weight, .. } => *weight,
-            StepState::Pending
-            | StepState::Started(_)
-            | StepState::Accepted { .. }
-            | StepState::RetryWait { .. }
-            | StepState::Failed { .. }
-            | StepState::Skipped { .. } => 0,
-        };
-        self.steps.values().map(of_step).sum()
+        self.steps.values().map(Step::memory_size).sum()
     }
 
     /// Returns a finished step's result as seen by other steps.

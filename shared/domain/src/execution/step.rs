@@ -1,30 +1,32 @@
 //! The state of one step of a run.
 
+mod block;
+
 use std::{collections::BTreeMap, sync::Arc};
 
 use compiler::binding::StepResult;
-use compiler::rules::Rules;
+
 use contracts::{
     canonical::Digest,
     concurrency::Queued,
     events::{
-        executor::{EffectOutcome, StepBlocked, StepFailed, StepOffered, VoteLapsed},
+        executor::{EffectOutcome, StepFailed, StepOffered, VoteLapsed},
         intake::{
             ReportedOutcome, Resolution, StepClaimed, StepCorrected, StepReported, StepResolved,
         },
         verifier::StepJudged,
     },
-    facts::{Actor, ApprovalRule},
+    facts::ApprovalRule,
     hold::Hold,
-    ids::{EventId, ExecutionId, Incarnation, PrincipalId, RunId, StepId},
+    ids::{EventId, ExecutionId, Incarnation, RunId, StepId},
     operations::approval::EarlierEffect,
-    plan::{PlanStep, RiskTier},
-    task::StandingRequest,
+    plan::PlanStep,
     time::Timestamp,
     wording::sanitize_text,
 };
 use serde_json::Value;
 
+pub use self::block::{Block, CountedVote, PriorVote};
 use super::{influence::Influence, reservation::Reservations};
 
 /// The error code for an attempt that was not sent because a skill or policy changed while its `StepStarted` event
@@ -46,6 +48,13 @@ pub const ABANDONED: &str = "ABANDONED";
 #[derive(Debug, Clone, PartialEq)]
 pub struct Step {
     pub state: StepState,
+    /// Set if the step is a batch. It stays `Pending` while its items run.
+    pub batch: Option<Box<super::batch::BatchState>>,
+    /// The error that other steps see, if the step failed and the run continued. Such a result is final.
+    pub continued: Option<Arc<Value>>,
+    /// The number of outputs that did not satisfy the step's `poll` condition, across all runs and before this run.
+    pub polls: u32,
+    pub earlier_polls: u32,
     /// The step that this step compensates.
     pub compensates: Option<StepId>,
     /// Whether this step has been compensated.
@@ -221,59 +230,6 @@ pub struct StepEvaluation {
     pub until: Option<Timestamp>,
 }
 
-#[derive(Debug, Clone, PartialEq)]
-pub struct Block {
-    pub opened: Arc<StepBlocked>,
-    /// The risk tier of the verdict that required the approval.
-    pub tier: RiskTier,
-    /// Votes that count, by voter.
-    pub votes: BTreeMap<PrincipalId, CountedVote>,
-}
-
-#[derive(Debug, Clone, PartialEq)]
-pub struct CountedVote {
-    pub by: Actor,
-    pub at: Timestamp,
-    pub standing: Option<StandingRequest>,
-}
-
-/// A counted vote that prevents another one.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum PriorVote<'a> {
-    /// The approver has already approved.
-    Own,
-    /// The vote of this actor involves one of the same principals.
-    Overlapping(&'a Actor),
-}
-
-impl Block {
-    /// Returns the counted vote that prevents another one by `approver`. Each principal takes part in at most one
-    /// vote, either as the approver or by acting on an approver's behalf.
-    pub fn prior_vote(&self, approver: &Actor, rules: Rules) -> Option<PriorVote<'_>> {
-        if !rules.count_approvers_once() {
-            return self
-                .votes
-                .get(approver.acting_principal())
-                .map(|_| PriorVote::Own);
-        }
-        let shared = || {
-            let voters = self.votes.values().map(|vote| &vote.by);
-            voters.filter(|by| by.shares_principal_with(approver))
-        };
-        if shared().any(|by| by.id == approver.id && by.name_since >= approver.name_since) {
-            return Some(PriorVote::Own);
-        }
-        // A vote by an earlier principal with the same name is replaced.
-        let other = shared().find(|by| !by.names().eq(approver.names()));
-        other.map(PriorVote::Overlapping)
-    }
-
-    /// Returns whether the quorum has been reached.
-    pub fn has_quorum(&self) -> bool {
-        u32::try_from(self.votes.len()).unwrap_or(u32::MAX) >= self.opened.approval.quorum
-    }
-}
-
 impl Step {
     /// Returns whether the step's verdict relies on a declared step or a standing approval. These can end without an
     /// event in the execution, so the step needs a new verdict after a wait.
@@ -338,15 +294,33 @@ impl Step {
             | StepState::Proposed { .. }
             | StepState::Started(_)
             | StepState::Accepted { .. }
-            | StepState::RetryWait { .. }
-            | StepState::Failed { .. } => self.output().map(StepResult::Output),
+            | StepState::RetryWait { .. } => self.output().map(StepResult::Output),
+            StepState::Failed { .. } => self.continued.as_deref().map(StepResult::Failed),
         }
+    }
+
+    /// Estimates the memory used by the step's values, in bytes.
+    pub(super) fn memory_size(&self) -> usize {
+        let own = match &self.state {
+            StepState::Completed { weight, .. } | StepState::Proposed { weight, .. } => *weight,
+            StepState::Pending
+            | StepState::Started(_)
+            | StepState::Accepted { .. }
+            | StepState::RetryWait { .. }
+            | StepState::Failed { .. }
+            | StepState::Skipped { .. } => 0,
+        };
+        own + self.batch.as_ref().map_or(0, |it| it.memory_size())
     }
 
     pub(super) fn pending(planned: &PlanStep) -> Self {
         Self {
             state: StepState::Pending,
             compensates: planned.undoes.clone(),
+            batch: planned.batch.as_ref().map(|_| Box::default()),
+            continued: None,
+            polls: 0,
+            earlier_polls: 0,
             compensated: false,
             finished_version: 0,
             earlier_finished_version: 0,
@@ -446,7 +420,7 @@ impl Step {
             | StepState::RetryWait { .. }
             | StepState::Pending
             | StepState::Proposed { .. }
-            | StepState::Failed { .. } => true,
+            | StepState::Failed { .. } => self.continued.is_none(),
             StepState::Completed { .. } | StepState::Skipped { .. } => false,
         }
     }
@@ -517,7 +491,7 @@ impl Step {
     pub fn may_be_resolved(&self) -> bool {
         match self.state {
             StepState::Completed { .. } | StepState::Skipped { .. } => false,
-            StepState::Failed { .. } => true,
+            StepState::Failed { .. } => self.continued.is_none(),
             StepState::Pending
             | StepState::Proposed { .. }
             | StepState::Started(_)

@@ -1,6 +1,8 @@
 //! Decisions for one step of a run: when it may start, which events it waits for, and when it stops the run.
 //!
 //! * [`permission`]: whether policy and approvers allow the step to start
+//! * [`batches`]: when a batch starts and finishes
+//! * [`waiting`]: steps that only wait for a time or a signal
 //! * [`in_flight`]: what happens to an attempt that has started
 //! * [`lapsing`]: whether a vote no longer counts
 //! * [`offering`]: whether the step waits for its caller
@@ -8,12 +10,14 @@
 //! * [`skipping`]: whether the step is skipped
 //! * [`warnings`]: the warnings shown to its approvers
 
+mod batches;
 mod in_flight;
 mod lapsing;
 mod offering;
 mod permission;
 mod queueing;
 mod skipping;
+mod waiting;
 mod warnings;
 
 use std::sync::Arc;
@@ -21,27 +25,22 @@ use std::sync::Arc;
 use compiler::{
     binding::{self, Binding},
     compile,
-    skills::{
-        EntryPoint, InstalledSkill,
-        builtins::{signal_ms, wait_ms},
-    },
+    skills::InstalledSkill,
 };
 use contracts::{
+    batch::{item_id, item_inputs},
     canonical::Digest,
     event::Event,
     events::{
         RULES_VERSION,
-        executor::{
-            FailureCode, ProposalReason, StepBlocked, StepCompleted, StepProposed, StepStarted,
-        },
-        intake::ExecutionSignalled,
+        executor::{FailureCode, ProposalReason, StepBlocked, StepProposed, StepStarted},
     },
-    facts::value_digest,
+    facts::ApprovalRule,
     hold::Hold,
     ids::{BlockId, ExecutionId, StepId, uuid_v5},
     plan::PlanStep,
 };
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use self::{
     in_flight::drive_in_flight,
@@ -51,20 +50,22 @@ use self::{
 pub(super) use self::{
     in_flight::finish_while_stopping,
     offering::offer_due_at,
-    permission::{asks_people, leave},
+    permission::{asks_people, item_approval_rule, leave},
     skipping::missed,
+    waiting::is_ownerless,
 };
 pub use self::{
     lapsing::{lapsed_vote, unused_votes},
     permission::Authorizer,
+    waiting::{awaits_signal, is_wait_only, needs_no_call, wait_ends_at},
 };
 use super::{
     attempt_outcome::{self, Failure, Outcome},
     context::{CatalogueReadSet, Context, StopReason},
     state::{ExecutionState, Run},
-    step::{Attempt, Block, Step, StepState},
+    step::{Block, Step, StepState},
 };
-use crate::catalogue::Catalogue;
+
 pub use crate::execution::step::idempotency_key;
 
 /// The start of the reason for skipping a step because of its `when`.
@@ -78,8 +79,8 @@ pub(super) enum Transition {
     Advance(Event),
     /// The step is ready but must wait until the hold is lifted.
     Held(Arc<Hold>),
-    /// The attempt failed.
-    Failed(Event),
+    /// The event may prevent other steps from starting: an attempt failed, or a batch needs approval again.
+    Exclusive(Event),
     /// The step finishes without a new call: its wait has elapsed, a success was reported, or it is skipped.
     Finished(Event),
     Stop(StopReason),
@@ -96,7 +97,7 @@ pub(super) fn next_transition(
         && let Some(event) = finish_from_report(known, run, step, context)
     {
         return if matches!(event, Event::StepFailed(_)) {
-            Transition::Failed(event)
+            Transition::Exclusive(event)
         } else {
             Transition::Finished(event)
         };
@@ -104,7 +105,11 @@ pub(super) fn next_transition(
     if state.is_waiting_to_start()
         && let Some(event) = lapsing::lapse_event(known, run, &step.id, state, context)
     {
-        return Transition::Advance(event);
+        return if state.batch.is_some() {
+            Transition::Exclusive(event)
+        } else {
+            Transition::Advance(event)
+        };
     }
     if let Some(reason) = offering::check_expiry(step, state, context.now) {
         return Transition::Stop(reason);
@@ -118,7 +123,12 @@ pub(super) fn next_transition(
                 .map_or(Transition::Idle, Transition::Stop),
             // A compensation step starts even if the run is paused, and it has no dependencies to wait for.
             None if step.undoes.is_some() => try_start(known, run, step, state, context),
-            None if run.paused || !is_ready(run, step) => Transition::Idle,
+            None if state.is_started_batch() => {
+                batches::finish(known, run, step, context).unwrap_or(Transition::Idle)
+            }
+            None if run.paused || !is_ready(run, step) || run.waits_for_batch(step) => {
+                Transition::Idle
+            }
             None => match skip_reason(known.rules, run, step) {
                 Ok(None) => try_start(known, run, step, state, context),
                 Ok(Some(reason)) => {
@@ -173,21 +183,17 @@ fn timed_out(
 ) -> Transition {
     let failure = Failure::timed_out();
     let now = context.now;
-    Transition::Failed(attempt_outcome::failed(
+    Transition::Exclusive(attempt_outcome::failed(
         known, run, step, state, attempt, &failure, now,
     ))
 }
 
-/// Returns whether all dependencies of this step are completed or skipped.
+/// Returns whether all dependencies of this step have a result.
 pub(super) fn is_ready(run: &Run, step: &PlanStep) -> bool {
-    step.needs.iter().chain(&step.after).all(|id| {
-        run.steps.get(id).is_some_and(|need| {
-            matches!(
-                need.state,
-                StepState::Completed { .. } | StepState::Skipped { .. }
-            )
-        })
-    })
+    step.needs
+        .iter()
+        .chain(&step.after)
+        .all(|id| run.step_result(id).is_some())
 }
 
 fn check_approval_expiry(
@@ -237,6 +243,7 @@ fn try_start(
     if let Some(reason) = validate_inputs(step, skill, &inputs)
         .filter(|_| state.corrected.is_none())
         .or_else(|| offering::check_caller(known, step, context))
+        .or_else(|| waiting::check_date(step, &inputs, context.now))
     {
         let read = Some(read);
         return Transition::Stop(StopReason { read, ..reason });
@@ -268,6 +275,10 @@ fn try_start(
             rules: RULES_VERSION,
         }
         .into(),
+        // The new items precede other steps in the next decision.
+        Permission::Granted if step.batch.is_some() => {
+            return Transition::Exclusive(batches::started(known, run, step, &inputs, context));
+        }
         Permission::Granted => {
             return queueing::wait_for_slot(known, run, step, state, context)
                 .or_else(|| offering::wait_for_caller(known, run, step, state, context))
@@ -283,28 +294,23 @@ fn try_start(
                     ))
                 });
         }
-        Permission::NeedsApproval { rule, reason } => StepBlocked {
-            execution_id: known.id,
-            run_id,
-            step_id: step.id.clone(),
-            blocked_at: context.now,
-            reason: warnings::prepend_warnings(
+        Permission::NeedsApproval { rule, reason } => {
+            let reason = warnings::prepend_warnings(
                 reason,
                 run,
                 known.effective_for(step),
                 (&rule, skill),
                 &inputs,
-            ),
-            block_id: block_id(known.id, &step.id, state.blocks + 1),
-            plan_hash: run.evaluated.compiled.deterministic_hash,
-            inputs_digest,
-            expires_at: context.now.plus_ms(rule.expires_after_ms),
-            approval: rule,
-            catalogue: context.catalogue.sequence(),
-            facts_digest: read.digest(),
-            rules: RULES_VERSION,
+            );
+            return request_approval(
+                known,
+                run,
+                (step, state),
+                (rule, reason, inputs_digest),
+                &read,
+                context,
+            );
         }
-        .into(),
         Permission::Denied(reason) => {
             let message = format!("policy blocks step `{}`: {reason}", step.id);
             return Transition::Stop(StopReason {
@@ -314,6 +320,36 @@ fn try_start(
         }
     };
     Transition::Advance(event)
+}
+
+fn request_approval(
+    known: &ExecutionState,
+    run: &Run,
+    (step, state): (&PlanStep, &Step),
+    (rule, reason, inputs_digest): (ApprovalRule, String, Digest),
+    read: &CatalogueReadSet,
+    context: &Context<'_>,
+) -> Transition {
+    let request = StepBlocked {
+        execution_id: known.id,
+        run_id: run.id(known.id),
+        step_id: step.id.clone(),
+        blocked_at: context.now,
+        reason,
+        block_id: block_id(known.id, &step.id, state.blocks + 1),
+        plan_hash: run.evaluated.compiled.deterministic_hash,
+        inputs_digest,
+        expires_at: context.now.plus_ms(rule.expires_after_ms),
+        approval: rule,
+        item: None,
+        catalogue: context.catalogue.sequence(),
+        facts_digest: read.digest(),
+        rules: RULES_VERSION,
+    };
+    match batches::widen_request(run, step, state, &request) {
+        Some(request) => Transition::Exclusive(request.into()),
+        None => Transition::Advance(request.into()),
+    }
 }
 
 /// See [`permission::Basis::facts_changed_at`].
@@ -346,16 +382,24 @@ fn validate_inputs(step: &PlanStep, skill: &InstalledSkill, inputs: &Value) -> O
         Ok(_) | Err(_) => None,
     });
     let secrets: Vec<&str> = secrets.collect();
-    let violations = match compile::inputs::find_violations(&action.input, inputs, &secrets) {
-        Ok(violations) if violations.is_empty() => return None,
-        Ok(violations) => violations
+    let describe =
+        |inputs: &Value| match compile::inputs::find_violations(&action.input, inputs, &secrets) {
+            Ok(violations) => violations
+                .iter()
+                .map(|it| format!("{} {}", it.path, it.message))
+                .reduce(|all, it| format!("{all}; {it}")),
+            Err(error) => Some(error.to_string()),
+        };
+    let (id, violations) = if step.batch.is_some() {
+        let mut items = item_inputs(inputs)
             .iter()
-            .map(|violation| format!("{} {}", violation.path, violation.message))
-            .collect::<Vec<_>>()
-            .join("; "),
-        Err(error) => error.to_string(),
+            .enumerate()
+            .filter(|it| !it.1.is_null());
+        items.find_map(|(index, inputs)| item_id(&step.id, index).zip(describe(inputs)))?
+    } else {
+        (step.id.clone(), describe(inputs)?)
     };
-    let message = format!("the inputs of step `{}` are invalid: {violations}", step.id);
+    let message = format!("the inputs of step `{id}` are invalid: {violations}");
     Some(StopReason::of_step(
         FailureCode::StepFailed,
         &step.id,
@@ -386,6 +430,7 @@ fn started(
         started_at: context.now,
         attempt,
         takeover: false,
+        batch_approval: permission::used_batch_approval(run, step, state, inputs_digest),
         owner: context.owner,
         idempotency_key: known.effective_for(step).idempotency_key(),
         pin: step.uses.clone(),
@@ -400,99 +445,4 @@ fn started(
         rules: RULES_VERSION,
     }
     .into()
-}
-
-/// Returns the entry point of a step's skill, if the skill is known.
-fn entry_point<'a>(
-    known: &ExecutionState,
-    step: &PlanStep,
-    catalogue: &'a Catalogue,
-) -> Option<&'a EntryPoint> {
-    let skill = catalogue.skill(&known.workspace, &step.uses)?;
-    Some(&skill.entry_point)
-}
-
-/// Returns the time at which a started `core.wait` completes or a `core.signal` times out.
-pub fn wait_ends_at(
-    known: &ExecutionState,
-    step: &PlanStep,
-    attempt: &Attempt,
-) -> contracts::time::Timestamp {
-    let inputs = known.effective_for(step).inputs().ok();
-    let ms = if awaits_signal(step) {
-        inputs.map(|inputs| signal_ms(&inputs))
-    } else {
-        inputs.and_then(|inputs| wait_ms(&inputs))
-    };
-    attempt.started_at.plus_ms(ms.unwrap_or(0))
-}
-
-/// Returns whether a step only waits for a timer or a signal. No process owns such a step or takes it over.
-/// Comparing skill keys is enough, because the `core.wait` and `core.signal` keys are reserved.
-pub fn is_wait_only(step: &PlanStep) -> bool {
-    step.uses.key.as_str() == "core.wait" || awaits_signal(step)
-}
-
-/// Returns whether the executor sends no call for a step, so that no executor owns its attempts.
-pub fn needs_no_call(step: &PlanStep) -> bool {
-    is_wait_only(step) || step.runs_in_caller
-}
-
-pub fn awaits_signal(step: &PlanStep) -> bool {
-    step.uses.key.as_str() == "core.signal"
-}
-
-/// Finishes a waiting step once its time has elapsed or its signal has arrived.
-fn finish_wait(
-    known: &ExecutionState,
-    run: &Run,
-    step: &PlanStep,
-    attempt: &Attempt,
-    context: &Context<'_>,
-) -> Transition {
-    let ends_at = wait_ends_at(known, step, attempt);
-    let signal = awaits_signal(step).then(|| received_signal(known, step));
-    let output = match signal {
-        Some(Some(signal)) => json!({ "data": signal.data }),
-        Some(None) | None if context.now < ends_at => return Transition::Idle,
-        Some(None) => {
-            let Some(state) = run.steps.get(&step.id) else {
-                return Transition::Idle;
-            };
-            let failure = Failure::no_signal(ends_at.since_ms(attempt.started_at));
-            let (number, now) = (attempt.number, context.now);
-            return Transition::Failed(attempt_outcome::failed(
-                known, run, step, state, number, &failure, now,
-            ));
-        }
-        None => json!({ "waitedMs": ends_at.since_ms(attempt.started_at) }),
-    };
-    Transition::Finished(
-        StepCompleted {
-            execution_id: known.id,
-            run_id: run.id(known.id),
-            step_id: step.id.clone(),
-            completed_at: context.now,
-            attempt: attempt.number,
-            output_digest: value_digest(&output),
-            output,
-            native: None,
-            deviations: Vec::new(),
-            rules: RULES_VERSION,
-        }
-        .into(),
-    )
-}
-
-/// Returns the signal that a step is waiting for, if it has arrived.
-fn received_signal<'a>(
-    known: &'a ExecutionState,
-    step: &PlanStep,
-) -> Option<&'a ExecutionSignalled> {
-    let name = known.effective_for(step).signal_name()?;
-    known.signals.get(&name).map(AsRef::as_ref)
-}
-
-pub(super) fn is_ownerless(known: &ExecutionState, step: &PlanStep, catalogue: &Catalogue) -> bool {
-    is_wait_only(step) && entry_point(known, step, catalogue).is_some_and(EntryPoint::is_wait_only)
 }

@@ -120,8 +120,8 @@ pub fn pending_task(state: &Execution) -> VerifierTask<'_> {
                         version: *version,
                         inputs,
                         inputs_digest: *inputs_digest,
-                        provisional: run.evaluated.verdict.steps.get(id)?,
-                        planned: run.evaluated.verdict.facts.steps.get(id)?,
+                        provisional: run.evaluated.verdict.step(id)?,
+                        planned: run.evaluated.verdict.facts.step(id)?,
                     }),
                     StepState::Pending
                     | StepState::Started(_)

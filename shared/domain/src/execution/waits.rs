@@ -162,10 +162,14 @@ fn run_timers(known: &ExecutionState, run: &Run, catalogue: &Catalogue) -> Vec<W
         match &step.state {
             // A paused, held or queued step needs no retry timer, because whatever ends that wait triggers the
             // executor.
-            StepState::RetryWait { at } if !is_paused && !step.is_delayed() => waits.push(Wait {
-                due: *at,
-                kind: WaitKind::Retry(plan_step.id.clone()),
-            }),
+            StepState::RetryWait { at }
+                if !is_paused && !step.is_delayed() && !run.waits_for_batch(plan_step) =>
+            {
+                waits.push(Wait {
+                    due: *at,
+                    kind: WaitKind::Retry(plan_step.id.clone()),
+                });
+            }
             StepState::Accepted { expires_at, .. } => waits.push(Wait {
                 due: *expires_at,
                 kind: WaitKind::Accepted(plan_step.id.clone()),
@@ -220,7 +224,7 @@ pub fn vote_recheck_at(state: &Execution, now: Timestamp) -> Option<Timestamp> {
     };
     let steps = run.steps.values();
     let waiting = steps.filter(|step| known.may_progress(step) && step.is_waiting_to_start());
-    let blocks = waiting.filter_map(|step| step.block.as_ref());
+    let blocks = waiting.flat_map(Step::approval_requests);
     let voted = blocks.filter(|block| !block.votes.is_empty());
     let last = voted.map(|block| block.opened.expires_at).max();
     last.filter(|expires_at| *expires_at > now)

@@ -347,21 +347,7 @@ fn explain_step_wait(record: &ExecutionRecord, step: &StepSummary) -> Option<Exp
                 ..build_explanation(Standing::Worker, text)
             })
         }
-        StepStatus::RetryWait => {
-            let at = step.next_attempt_at?;
-            let code = step.error_code.as_deref().unwrap_or("FAILED");
-            let message = step.error_message.as_deref().map(trim_period);
-            let reason_text = message.map_or_else(String::new, |message| format!(": {message}"));
-            let text = format!(
-                "Step `{}` will be retried at {at} after failing with `{code}`{reason_text}.",
-                step.id
-            );
-            Some(Explained {
-                step_id: Some(step.id.clone()),
-                until: Some(at),
-                ..build_explanation(Standing::Retry, text)
-            })
-        }
+        StepStatus::RetryWait => explain_retry(step),
         StepStatus::Proposed => {
             let description = "is being evaluated with its resolved inputs";
             Some(explain_step(
@@ -380,6 +366,26 @@ fn explain_step_wait(record: &ExecutionRecord, step: &StepSummary) -> Option<Exp
         | StepStatus::Skipped
         | StepStatus::Compensated => None,
     }
+}
+
+fn explain_retry(step: &StepSummary) -> Option<Explained> {
+    let at = step.next_attempt_at?;
+    let code = step.error_code.as_deref().unwrap_or("FAILED");
+    let message = step.error_message.as_deref().map(trim_period);
+    let reason_text = message.map_or_else(String::new, |message| format!(": {message}"));
+    let text = if code == crate::execution::POLL_PENDING {
+        format!("Step `{}` will poll again at {at}{reason_text}.", step.id)
+    } else {
+        format!(
+            "Step `{}` will be retried at {at} after failing with `{code}`{reason_text}.",
+            step.id
+        )
+    };
+    Some(Explained {
+        step_id: Some(step.id.clone()),
+        until: Some(at),
+        ..build_explanation(Standing::Retry, text)
+    })
 }
 
 fn is_held(record: &ExecutionRecord, step: &StepSummary) -> bool {
@@ -413,7 +419,14 @@ fn explain_in_flight(step: &StepSummary) -> Option<Explained> {
             "Send the signal.",
             [OperationName::ExecutionSignal],
         )),
-        StepStatus::Started if step.uses.key.as_str() == "core.wait" => {
+        StepStatus::Started if let Some(batch) = &step.batch => Some(explain_step(
+            Standing::Working,
+            step,
+            &format!("is running {}", batch.describe()),
+            None,
+            None,
+        )),
+        StepStatus::Started if matches!(step.uses.key.as_str(), "core.wait" | "core.date") => {
             let description = "has been waiting on a timer";
             Some(explain_step(
                 Standing::Time,

@@ -69,6 +69,10 @@ impl Progress {
         }
         match event {
             Event::PlanCompiled(it) => self.steps = initial_timelines(&it.plan),
+            // Every item of a batch is proposed before it starts.
+            Event::StepProposed(it) => {
+                self.steps.entry(it.step_id.clone()).or_default();
+            }
             Event::StepBlocked(it) => {
                 if let Some(step) = self.steps.get_mut(&it.step_id) {
                     step.block = Some(it.block_id);
@@ -91,34 +95,19 @@ impl Progress {
                     step.votes.retain(|vote| vote.by != it.voter);
                 }
             }
-            Event::StepStarted(it) => {
-                if let Some(step) = self.steps.get_mut(&it.step_id) {
-                    step.started_at.get_or_insert(it.started_at);
-                }
-            }
-            Event::StepCompleted(it) => {
-                if let Some(step) = self.steps.get_mut(&it.step_id) {
-                    step.ended_at = Some(it.completed_at);
-                    step.is_finished = true;
-                }
-            }
+            Event::StepStarted(it) => self.start(&it.step_id, it.started_at),
+            Event::BatchStarted(it) => self.start(&it.step_id, it.started_at),
+            Event::BatchFinished(it) => self.finish(&it.step_id, it.finished_at),
+            Event::StepCompleted(it) => self.finish(&it.step_id, it.completed_at),
             Event::StepResolved(it) if it.resolution == Resolution::Done => {
-                if let Some(step) = self.steps.get_mut(&it.step_id) {
-                    step.ended_at = Some(it.resolved_at);
-                    step.is_finished = true;
-                }
+                self.finish(&it.step_id, it.resolved_at);
             }
             Event::StepFailed(it) if it.next_attempt_at.is_none() => {
                 if let Some(step) = self.steps.get_mut(&it.step_id) {
                     step.ended_at = Some(it.failed_at);
                 }
             }
-            Event::StepSkipped(it) => {
-                if let Some(step) = self.steps.get_mut(&it.step_id) {
-                    step.ended_at = Some(it.skipped_at);
-                    step.is_finished = true;
-                }
-            }
+            Event::StepSkipped(it) => self.finish(&it.step_id, it.skipped_at),
             Event::StepReopened(it) => {
                 if let Some(step) = self.steps.get_mut(&it.step_id) {
                     step.is_finished = false;
@@ -148,6 +137,10 @@ impl Progress {
             .clone()
             .filter(|_| record.status == Status::Paused);
         for step in record.steps.iter_mut().flatten() {
+            step.order = self
+                .steps
+                .get(step.item_of.as_ref().unwrap_or(&step.id))
+                .map(|it| it.order);
             let Some(timeline) = self.steps.get(&step.id) else {
                 continue;
             };
@@ -155,7 +148,7 @@ impl Progress {
             let timeline = earlier
                 .filter(|_| step.status == StepStatus::Failed)
                 .unwrap_or(timeline);
-            step.order = Some(timeline.order);
+
             step.needs = Some(timeline.needs.clone());
             step.blocked_at = timeline.blocked_at;
             step.started_at = timeline.started_at;
@@ -165,6 +158,18 @@ impl Progress {
                 .filter(|_| step.status == StepStatus::Failed);
             step.ended_at = timeline.ended_at.or(failed_at);
             step.votes = (!timeline.votes.is_empty()).then(|| timeline.votes.clone());
+        }
+    }
+
+    fn start(&mut self, id: &StepId, at: Timestamp) {
+        if let Some(step) = self.steps.get_mut(id) {
+            step.started_at.get_or_insert(at);
+        }
+    }
+
+    fn finish(&mut self, id: &StepId, at: Timestamp) {
+        if let Some(step) = self.steps.get_mut(id) {
+            (step.ended_at, step.is_finished) = (Some(at), true);
         }
     }
 

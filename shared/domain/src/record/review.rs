@@ -8,7 +8,7 @@ use contracts::{
     ids::StepId,
     operations::{
         approval::{EarlierEffect, InputChange},
-        execution::{Comment, OpenApproval, Vote},
+        execution::{BatchProgress, Comment, OpenApproval, Vote},
     },
     plan::PlanStep,
     time::Timestamp,
@@ -26,7 +26,7 @@ pub struct Review<'a> {
     pub step: &'a PlanStep,
     /// The resolved inputs, or `None` if they do not match the inputs digest of the approval request.
     pub inputs: Option<Value>,
-    pub amount: Option<&'a Amount>,
+    pub amount: Option<Amount>,
     pub changes: Vec<InputChange>,
     pub earlier_effects: Vec<EarlierEffect>,
     pub comments: Vec<Comment>,
@@ -104,6 +104,9 @@ pub fn approval(known: &ExecutionState, block: &Block) -> OpenApproval {
         deputies: (!deputies.is_empty()).then_some(deputies),
         excluded: excluded.filter(|it| !it.is_empty()),
         block_id: opened.block_id,
+        batch: known
+            .step(&opened.step_id)
+            .and_then(|it| batch_progress(known, it)),
         plan_hash: opened.plan_hash,
         inputs_digest: opened.inputs_digest,
         quorum: opened.approval.quorum,
@@ -120,4 +123,8 @@ pub fn approval(known: &ExecutionState, block: &Block) -> OpenApproval {
 pub fn approval_ends_at(known: &ExecutionState, blocked: &StepBlocked) -> Timestamp {
     let deadline = known.deadline_at.filter(|_| known.stop.is_none());
     deadline.map_or(blocked.expires_at, |it| it.min(blocked.expires_at))
+}
+
+pub(super) fn batch_progress(known: &ExecutionState, step: &Step) -> Option<BatchProgress> {
+    step.batch.as_ref()?.progress(known.steps()?)
 }

@@ -20,7 +20,10 @@ pub(super) fn steps_without_compensation(known: &ExecutionState) -> Option<Vec<S
     }
     let facts = &known.evaluated_plan()?.verdict.facts.steps;
     let has_side_effect = |id: &StepId| facts.get(id).is_none_or(|it| it.effect != Effect::Read);
-    let steps = plan.steps.iter().filter(|step| step.undoes.is_none());
+    let steps = plan
+        .steps
+        .iter()
+        .filter(|step| step.undoes.is_none() && step.item.is_none());
     let ids = steps.map(|step| &step.id);
     let uncompensated: Vec<_> = ids
         .filter(|id| !compensated.contains(id) && has_side_effect(id))

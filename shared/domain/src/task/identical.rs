@@ -158,7 +158,7 @@ pub fn inspect((execution_id, step_id): &StepRef, execution: &Execution) -> Iden
 
 /// Returns why an identical call needs a vote, if it does.
 pub fn outcome(known: &ExecutionState, id: &StepId) -> Option<RepeatedOutcome> {
-    if let Some(step) = known.steps().and_then(|it| it.get(id)) {
+    if let Some(step) = known.step(id) {
         if step.in_flight() {
             return (!step.was_reported).then_some(RepeatedOutcome::Pending);
         }

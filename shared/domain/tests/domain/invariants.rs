@@ -234,6 +234,9 @@ fn the_random_histories_reach_every_kind_of_state() {
         EventName::CallerReported,
         EventName::VoteLapsed,
         EventName::StepQueued,
+        // The replay tests and the simulation cover these.
+        EventName::BatchStarted,
+        EventName::BatchFinished,
         // The tests in `caller_steps` cover these.
         EventName::StepOffered,
         EventName::StepClaimed,

@@ -51,6 +51,7 @@ impl Engine {
         task_id: TaskId,
         catalogue: &Catalogue,
     ) -> Vec<PastCall> {
+        let execution = &*execution.with_all_items();
         let scope = Scope {
             engine: self,
             catalogue,
@@ -67,7 +68,8 @@ impl Engine {
 
 fn planned_call(scope: Scope<'_>, step: EffectiveStep<'_>) -> Option<PastCall> {
     let (facts, inputs) = (
-        step.planned_facts()?,
+        step.planned_facts()
+            .filter(|_| step.planned.item.is_none())?,
         binding::resolve_constants(BindingForms::All, &step.planned.with),
     );
     Some(PastCall {
@@ -80,7 +82,7 @@ fn planned_call(scope: Scope<'_>, step: EffectiveStep<'_>) -> Option<PastCall> {
 }
 
 fn evaluated_call(scope: Scope<'_>, step: EffectiveStep<'_>) -> Option<PastCall> {
-    let state = step.state?;
+    let state = step.state.filter(|it| it.batch.is_none())?;
     let verdict = &state.evaluation.as_ref()?.event;
     let call = scope.call(
         step.planned,

@@ -1,6 +1,9 @@
 //! Verdicts on plans and steps.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use compiler::binding::{self, BindingForms};
 use contracts::{
@@ -30,7 +33,9 @@ use domain::{
 };
 
 use super::{
-    PolicyEvaluator, forecast,
+    PolicyEvaluator,
+    batches::BatchEvaluation,
+    forecast,
     ledger::{self, Budgets, Ledger, MissingBudgets},
     payments,
     tasks::{TaskCitation, TaskLedger, evaluate_with_standing},
@@ -351,7 +356,13 @@ impl EvaluationContext<'_> {
         };
         let mut events = Vec::new();
         for proposed in proposed.iter().take(max_verdicts) {
-            let Some(event) = self.evaluate_step(proposed, record.step(proposed), ledgers) else {
+            let event = match self.batch_engine(proposed) {
+                Some(engine) => {
+                    self.evaluate_batch(&engine, proposed, record.step(proposed), ledgers)
+                }
+                None => self.evaluate_step(proposed, record.step(proposed), ledgers),
+            };
+            let Some(event) = event else {
                 if !events.is_empty() {
                     ledgers.budgets.defer_missing();
                 }
@@ -363,6 +374,53 @@ impl EvaluationContext<'_> {
             }
         }
         events
+    }
+
+    /// Returns the engine for a step that is a batch. Without an engine or the action, it is blocked like any other step.
+    fn batch_engine(&self, proposed: &ProposedStep<'_>) -> Option<Arc<Engine>> {
+        let (workspace, planned) = (&self.execution.workspace, proposed.planned);
+        self.execution.step(proposed.step)?.batch.as_ref()?;
+        self.catalogue
+            .action(workspace, &planned.uses, &planned.action)?;
+        self.evaluator.active_engine(workspace, self.catalogue)
+    }
+
+    fn evaluate_batch(
+        &self,
+        engine: &Engine,
+        proposed: &ProposedStep<'_>,
+        record: Option<&StepJudged>,
+        ledgers: &mut Ledgers<'_>,
+    ) -> Option<Event> {
+        let Self {
+            execution,
+            catalogue,
+            now,
+            ..
+        } = *self;
+        let evaluation = BatchEvaluation {
+            engine,
+            execution,
+            proposed,
+            catalogue,
+            now,
+        };
+        let (facts, verdict) =
+            evaluation.evaluate(record.map(|it| &it.facts), &mut ledgers.budgets)?;
+        let basis = basis(
+            &execution.workspace,
+            catalogue,
+            record.map(|it| it.engine_version.as_str()),
+        );
+        Some(verification::step_judged(
+            execution,
+            proposed,
+            facts,
+            verdict,
+            BTreeSet::new(),
+            &basis,
+            now,
+        ))
     }
 
     /// Evaluates one step. Returns `None` if a budget must be loaded first.
@@ -435,6 +493,11 @@ impl EvaluationContext<'_> {
         if known.rules.sum_current_amounts() && !facts.undoes {
             facts.other_payments = payments::other_payments_total(known, proposed.step, catalogue);
         }
+        facts.batch_size = step
+            .planned
+            .item
+            .as_ref()
+            .and_then(|it| known.effective(&it.batch)?.facts()?.batch_size);
         facts.requires_approval = proposed.requires_approval(known.rules);
         facts.lost_grants = catalogue.principals().lost_grants(&known.workspace, actor);
         let (verdict, authorizer) = self.decide_step(
@@ -578,5 +641,6 @@ fn blocked(reason: String) -> StepVerdict {
         approval: None,
         dynamic: false,
         excludes_standing: false,
+        excludes_batch: false,
     }
 }

@@ -21,7 +21,7 @@ use crate::{engine::Engine, evaluation};
 
 /// Predicted budget totals, which are never stored.
 #[derive(Default)]
-pub(crate) struct Forecast(BTreeMap<Digest, Tally>);
+pub(crate) struct Forecast(pub BTreeMap<Digest, Tally>);
 
 impl Forecast {
     /// Adds the time and the predicted totals to a step's facts. A total that the forecast has not changed keeps
@@ -118,8 +118,9 @@ pub(super) fn accumulate(
 /// Returns the steps that can start without waiting for a condition, timer or signal, in a valid start order. Steps
 /// that depend on other steps are included only if `includes_later` is set.
 fn predictable_steps(plan: &Plan, includes_later: bool) -> Vec<&PlanStep> {
-    let is_unconditional =
-        |step: &&PlanStep| step.when.is_none() && step.undoes.is_none() && !is_wait_only(step);
+    let is_unconditional = |step: &&PlanStep| {
+        step.batch.is_none() && step.when.is_none() && step.undoes.is_none() && !is_wait_only(step)
+    };
     let mut waiting: Vec<&PlanStep> = plan.steps.iter().filter(is_unconditional).collect();
     let (mut ordered, mut done) = (Vec::new(), BTreeSet::new());
     loop {

@@ -99,7 +99,8 @@ impl Ledger {
         }
     }
 
-    fn budget(&mut self, counter: &BudgetCounter) -> Option<&mut Budget> {
+    /// Returns a budget, or records that it must be loaded.
+    pub fn budget(&mut self, counter: &BudgetCounter) -> Option<&mut Budget> {
         let budget = self.budgets.get_mut(&counter.digest);
         if budget.is_none() {
             self.missing.0.insert(counter.clone());

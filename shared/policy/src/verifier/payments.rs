@@ -34,6 +34,13 @@ pub(super) fn other_payments_total(
             unsummed: effect.amount.is_none(),
             amount: effect.amount.clone(),
         });
+        if step.planned.batch.is_some() {
+            sum = sum.plus(&batch_share(execution, step, id));
+            continue;
+        }
+        if step.planned.item.is_some() && !is_counted_separately(step, id) {
+            continue;
+        }
         let is_other = step.planned.id != *id && !step.is_skipped();
         let times = u32::from(is_other) + step.state.map_or(0, |it| it.unknown_effects);
         let current = (0..times).map(|_| step_share(execution, step, catalogue));
@@ -42,6 +49,30 @@ pub(super) fn other_payments_total(
             .fold(sum, |sum, more| sum.plus(&more));
     }
     (sum != flow::other_steps_total(planned, id)).then_some(sum)
+}
+
+/// Returns whether a batch item is excluded from its batch's total, because it is being evaluated or has changed.
+fn is_counted_separately(item: EffectiveStep<'_>, evaluated: &StepId) -> bool {
+    item.planned.id == *evaluated || item.state.is_some_and(|it| !it.runs_as_planned())
+}
+
+/// Returns the total of a batch, or its upper bound while the list has not been evaluated.
+fn batch_share(execution: &ExecutionState, batch: EffectiveStep<'_>, evaluated: &StepId) -> Tally {
+    if batch.planned.id == *evaluated || batch.is_skipped() {
+        return Tally::default();
+    }
+    let separate = execution
+        .effective_steps()
+        .filter(|it| it.planned.undoes.is_none() && is_counted_separately(*it, evaluated));
+    let own = separate
+        .filter_map(|it| it.planned.item.as_ref())
+        .filter(|it| it.batch == batch.planned.id);
+    let current = batch
+        .state
+        .and_then(|it| it.batch_total(own.map(|it| it.index)));
+    current
+        .or_else(|| Some(batch.planned_facts()?.total()))
+        .unwrap_or_default()
 }
 
 fn step_share(execution: &ExecutionState, step: EffectiveStep<'_>, catalogue: &Catalogue) -> Tally {

@@ -179,6 +179,10 @@ pub fn plan(steps: &[(&str, &str, Value)]) -> Plan {
                 .resolve(&workspace(), &key.parse().unwrap(), None)
                 .unwrap();
             PlanStep {
+                batch: None,
+                item: None,
+                poll: None,
+                continues_on_failure: false,
                 after: Vec::new(),
                 when: None,
                 undoes: None,

@@ -70,6 +70,9 @@ async fn the_histories_contain_every_event_that_has_a_decider() {
         // These two have deciders. The simulation replays them.
         EventName::VoteLapsed,
         EventName::StepQueued,
+        // The tests in `batches` replay these.
+        EventName::BatchStarted,
+        EventName::BatchFinished,
         // The CLI's tests replay this one.
         EventName::StepOffered,
         EventName::StepAccepted,

@@ -81,7 +81,7 @@ impl Shop {
         shop
     }
 
-    async fn run(&mut self) {
+    pub async fn run(&mut self) {
         self.world.run(self.id, self.worker.clone()).await;
     }
 
@@ -128,7 +128,7 @@ impl Shop {
         Ok(())
     }
 
-    async fn ballot(&self, id: &str, by: &str) -> Ballot {
+    pub async fn ballot(&self, id: &str, by: &str) -> Ballot {
         Ballot {
             standing: None,
             step: step(id),
@@ -238,6 +238,22 @@ impl Shop {
     pub async fn assert_approval_reason(&self, id: &str, part: &str) {
         let reason = self.step(id).await.approval.unwrap().reason;
         assert!(reason.contains(part), "{reason}");
+    }
+
+    /// Returns the step of each attempt, in order.
+    pub async fn started(&self) -> Vec<String> {
+        let events = self.world.events(self.id).await.into_iter();
+        events
+            .filter_map(|it| match it {
+                contracts::event::Event::StepStarted(it) => Some(it.step_id.to_string()),
+                _ => None,
+            })
+            .collect()
+    }
+
+    pub async fn assert_failure(&self, part: &str) {
+        let message = self.record().await.failure.unwrap().message.unwrap();
+        assert!(message.contains(part), "{message}");
     }
 
     pub async fn assert_replays(&self) {

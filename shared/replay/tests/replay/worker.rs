@@ -55,7 +55,16 @@ impl Worker {
     }
 
     pub fn call(&mut self, step: &StepId) -> Option<Outcome> {
-        let answers = self.0.get_mut(step.as_str())?;
+        // The responses for a prefix such as `pay-` apply to each item that has none of its own.
+        let list = step
+            .as_str()
+            .trim_end_matches(|it: char| it.is_ascii_digit());
+        let key = if self.0.contains_key(step.as_str()) {
+            step.as_str()
+        } else {
+            list
+        };
+        let answers = self.0.get_mut(key)?;
         Some(if answers.len() > 1 {
             answers.remove(0)
         } else {

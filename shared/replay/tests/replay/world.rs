@@ -487,7 +487,10 @@ impl World {
                 EntryPoint::Builtin(Builtin::Echo) => {
                     Some(Outcome::completed(known.effective_for(step).inputs().ok()?))
                 }
-                EntryPoint::Builtin(Builtin::Wait | Builtin::Signal) | EntryPoint::Caller => None,
+                EntryPoint::Builtin(
+                    Builtin::Wait | Builtin::Signal | Builtin::Date | Builtin::Fail,
+                )
+                | EntryPoint::Caller => None,
                 EntryPoint::Nats(_) => worker.call(&step.id),
             };
             if let Some(outcome) = outcome {

@@ -244,6 +244,32 @@ class Amount(TypedDict):
     minor: int
 
 
+class DroppedItem(TypedDict):
+    """An item that an approver removed from a batch."""
+
+    by: str
+    reason: str
+    stepId: str
+
+
+class BatchProgress(TypedDict):
+    """The items of a batch, counted by state."""
+
+    compensated: int
+    # The items that completed and were not compensated.
+    completed: int
+    # The items that approvers rejected.
+    dropped: list[DroppedItem]
+    # The items that failed, including those with an unknown outcome.
+    failed: int
+    # The length of the list.
+    items: int
+    # The items that are running or have not started.
+    remaining: int
+    # The items whose condition is false.
+    skipped: int
+
+
 class Eligible1(TypedDict):
     """Any principal that has this grant."""
 
@@ -274,6 +300,8 @@ class Vote(TypedDict):
 class OpenApproval(TypedDict):
     """A pending approval, including the values that an approver specifies in a vote."""
 
+    # Present if the vote covers a batch. To drop one item, reject the step `<stepId>-<index>`.
+    batch: NotRequired[BatchProgress]
     blockId: str
     # Additional approvers, each eligible for a limited period.
     deputies: NotRequired[list[DeputyPeriod]]
@@ -1016,11 +1044,15 @@ class StepSummary(TypedDict):
     awaitsCaller: NotRequired[bool]
     # Present while the step is waiting for a tool that is unreachable or rate-limited.
     awaitsTool: NotRequired[bool]
+    # Present if the step is a batch whose list is known.
+    batch: NotRequired[BatchProgress]
     # The time the step most recently started waiting for approval. This field, `startedAt`, `endedAt` and `votes`
     # describe the current run, or the earlier run that completed the step.
     blockedAt: NotRequired[str]
     # Present if the step is a completed read, which has no side effects.
     completedRead: NotRequired[bool]
+    # Present if the step failed and the run continued, as its `onFailure` specifies.
+    continued: NotRequired[bool]
     # Present if a user replaced the inputs specified in the plan.
     corrected: NotRequired[Corrected]
     # The deadline of the current attempt, or the time at which a timed wait ends.
@@ -1035,6 +1067,8 @@ class StepSummary(TypedDict):
     errorMessage: NotRequired[str]
     id: str
     inputsDigest: NotRequired[str]
+    # The batch that the step belongs to, if it is an item or the compensation of one.
+    itemOf: NotRequired[str]
     # Present while the step's outcome is unknown.
     mayHaveBeenDone: NotRequired[Doubt]
     # Whether the step's outcome can be recorded with `execution.resolve`.
@@ -1121,7 +1155,7 @@ class ExecutionRecord(TypedDict):
     schedule: NotRequired[Occurrence]
     start: NotRequired[Start]
     status: Status
-    # The steps, ordered by ID.
+    # The steps, ordered by ID. The completed items of a batch are omitted, except for the latest ones.
     steps: NotRequired[list[StepSummary]]
     # The reason the execution is stopping. Present while steps in flight finish.
     stopping: NotRequired[Failure]
@@ -1137,6 +1171,8 @@ class ExecutionRecord(TypedDict):
     # The external conditions that the execution is waiting for. Work pending in the control plane's own services is not
     # listed.
     waitingFor: NotRequired[list[WaitingFor]]
+    # The compiler's warnings about the plan.
+    warnings: NotRequired[list[Finding]]
 
 # The state that an explanation describes. The values that most need attention are listed first.
 Standing = Literal[
@@ -2183,6 +2219,9 @@ class StepVerdict(TypedDict):
     # Whether the verdict is provisional. The step is re-evaluated before it starts, because its inputs depend on
     # outputs or its policies read the time or a budget.
     dynamic: bool
+    # Whether the step is a batch item that needs its own approval, because its task found a repeated call or a value of
+    # untrusted origin.
+    excludesBatch: NotRequired[bool]
     # Whether a standing approval can neither cover the step nor result from its votes, because a deciding policy reads
     # a budget or an input is unreadable. Set only for steps in a task.
     excludesStanding: NotRequired[bool]

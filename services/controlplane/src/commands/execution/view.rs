@@ -2,6 +2,7 @@
 
 use client::{failure::format_findings, votes::open_approvals};
 use contracts::{
+    batch::list_order,
     operations::{
         execution::{ExecutionRecord, StepStatus, StepSummary},
         trace::StepValues,
@@ -107,6 +108,9 @@ pub fn render_execution(screen: Screen, record: &ExecutionRecord) -> String {
     for finding in format_findings(record.findings.iter().flatten()) {
         add_line("finding", finding);
     }
+    for warning in format_findings(record.warnings.iter().flatten()) {
+        add_line("warning", screen.waiting(&warning));
+    }
     let steps = record.steps.as_deref().unwrap_or_default();
     if !steps.is_empty() {
         lines.extend(render_steps(screen, record, steps));
@@ -117,7 +121,11 @@ pub fn render_execution(screen: Screen, record: &ExecutionRecord) -> String {
 fn render_steps(screen: Screen, record: &ExecutionRecord, steps: &[StepSummary]) -> Vec<String> {
     let mut lines = vec![String::new(), steps_table(screen, steps)];
     let rules = steps.iter().filter_map(describe_condition);
-    let rules: Vec<String> = rules.chain(describe_compensation(record)).collect();
+    let rules: Vec<String> = rules
+        .chain(describe_compensation(record))
+        .chain(steps.iter().flat_map(|it| describe_batch(it, steps)))
+        .chain(steps.iter().filter_map(describe_tolerated_failure))
+        .collect();
     if !rules.is_empty() {
         lines.push(String::new());
         lines.extend(rules);
@@ -142,6 +150,8 @@ fn render_steps(screen: Screen, record: &ExecutionRecord, steps: &[StepSummary])
 }
 
 fn steps_table(screen: Screen, steps: &[StepSummary]) -> String {
+    let mut steps: Vec<_> = steps.iter().collect();
+    steps.sort_by_cached_key(|it| list_order(&it.id));
     let rows: Vec<_> = steps
         .iter()
         .filter(|step| is_displayed(step))
@@ -175,7 +185,7 @@ fn is_displayed(step: &StepSummary) -> bool {
 /// Describes which steps are compensated if the run fails, and which are not.
 fn describe_compensation(record: &ExecutionRecord) -> Vec<String> {
     let steps = record.steps.iter().flatten();
-    let steps = steps.filter(|step| step.status == StepStatus::Pending);
+    let steps = steps.filter(|step| step.status == StepStatus::Pending && step.item_of.is_none());
     let mut lines: Vec<String> = steps
         .filter_map(|step| {
             let action = format!("{}/{}", step.uses.key, step.action);
@@ -190,6 +200,46 @@ fn describe_compensation(record: &ExecutionRecord) -> Vec<String> {
         lines.push(format!("no compensation for {}", ids.join(", ")));
     }
     lines
+}
+
+/// Describes the items of a batch.
+fn describe_batch(step: &StepSummary, all: &[StepSummary]) -> Vec<String> {
+    let Some(batch) = &step.batch else {
+        return Vec::new();
+    };
+    let is_finished =
+        |it: &&StepSummary| matches!(it.status, StepStatus::Completed | StepStatus::Compensated);
+    let listed = all
+        .iter()
+        .filter(|it| it.item_of.as_ref() == Some(&step.id) && it.undoes.is_none())
+        .filter(is_finished)
+        .count();
+    let note = if listed < (batch.completed + batch.compensated) as usize {
+        "; only the latest are listed: use `trace` for all"
+    } else {
+        ""
+    };
+    let dropped = batch.dropped.iter().map(|it| {
+        format!(
+            "`{}` was dropped by {}: {}",
+            it.step_id,
+            it.by,
+            sanitize_text(&it.reason)
+        )
+    });
+    [format!("`{}` has {}{note}", step.id, batch.describe())]
+        .into_iter()
+        .chain(dropped)
+        .collect()
+}
+
+/// Describes the failure of a batch item, or of a step after which the run continued.
+fn describe_tolerated_failure(step: &StepSummary) -> Option<String> {
+    let message = step
+        .error_message
+        .as_deref()
+        .filter(|_| step.is_isolated_failure())?;
+    Some(format!("`{}` failed: {}", step.id, sanitize_text(message)))
 }
 
 /// Describes why a step was skipped, or else its condition.

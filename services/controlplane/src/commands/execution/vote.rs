@@ -12,31 +12,26 @@ use client::{
     },
 };
 use contracts::{
+    batch::list_order,
     ids::{ExecutionId, StepId},
-    operations::approval::{self, ApprovalSummary},
-    plan::Status,
+    operations::{
+        approval::{self, ApprovalSummary},
+        execution::StepStatus,
+    },
+    plan::{Status, Verdict},
     position::Positions,
     registry::OperationName,
     task::StandingRequest,
     wording::count,
 };
-use host::clock::{Ambient as _, System};
-use terminal::{
-    screen::{Screen, pretty_json, truncate_text},
-    session::{GlobalArgs, Session},
-};
+
+use terminal::session::{GlobalArgs, Session};
 
 use super::task_context;
 use crate::{
     arguments::{parse_lifetime_ms, parse_reason},
-    output::{
-        approval::{PAGE_SIZE, render_context},
-        execution::{describe_actor, describe_terms, effect_label},
-    },
+    output::{approval::PAGE_SIZE, ballot::render_ballot},
 };
-
-/// How many characters of a skill's pinned digest are shown: enough to distinguish builds of the skill.
-const PIN_CHARS: usize = 20;
 
 #[derive(Debug, clap::Args)]
 pub struct Approve {
@@ -90,7 +85,7 @@ impl Terms {
 pub struct Reject {
     /// Execution ID, as shown by `execution list --status blocked`
     execution: ExecutionId,
-    /// Step to reject; optional if only one step is pending
+    /// Step to reject, or batch item to drop (`pay-17`); optional if only one step is pending
     step: Option<StepId>,
     /// Reason for the rejection, recorded in the audit trail and shown to the requester
     #[arg(long, alias = "note", value_parser = parse_reason)]
@@ -105,7 +100,9 @@ pub async fn approve(approve: Approve, global: &GlobalArgs) -> Result<(), Failur
     if approve.all {
         return approve_all(approve, &session).await;
     }
-    let ballot = find(&session.api, approve.execution, approve.step.as_ref(), None).await?;
+    let ballot = find(&session.api, approve.execution, approve.step.as_ref(), None)
+        .await?
+        .require_whole_step()?;
     let standing = approve.standing.request();
     let listed =
         show_and_confirm(&session, &ballot, standing.as_ref(), "approve", approve.yes).await?;
@@ -161,7 +158,7 @@ async fn approve_all(approve: Approve, session: &Session) -> Result<(), Failure>
     let (api, screen) = (&session.api, session.screen);
     let mut waiting = fetch_approvals(api, approve.execution, None, false).await?;
     waiting.retain(|item| item.may_vote);
-    waiting.sort_by(|a, b| a.step_id.cmp(&b.step_id));
+    waiting.sort_by_cached_key(|it| list_order(&it.step_id));
     let steps: Vec<StepId> = waiting.iter().map(|item| item.step_id.clone()).collect();
     if steps.is_empty() {
         return Err(Failure::Unsuccessful(format!(
@@ -215,6 +212,15 @@ async fn approve_all(approve: Approve, session: &Session) -> Result<(), Failure>
             approve.execution
         ));
     }
+    let later = found.execution.steps.iter().flatten().filter(|it| {
+        it.status == StepStatus::Pending
+            && it.verdict == Some(Verdict::Assist)
+            && it.undoes.is_none()
+            && it.item_of.is_none()
+    });
+    if let later @ 1.. = later.count() {
+        screen.line(&screen.waiting(&format!("{} may require approval later; one vote covers a whole list only if its step sets `maxItems`", count(later as u64, "more step"))));
+    }
     if rejected > 0 {
         return Err(Failure::Unsuccessful(format!(
             "{rejected} of {} votes were not accepted",
@@ -231,6 +237,14 @@ pub async fn reject(reject: Reject, global: &GlobalArgs) -> Result<(), Failure> 
     let output = cast_rejection(&session.api, &ballot, reject.reason).await?;
     let screen = session.screen;
     screen.print_result(&output, || {
+        if ballot.item.is_some() {
+            return format!(
+                "{}  {}; `{}` is still waiting for approval",
+                screen.alert("dropped"),
+                ballot.step_id(),
+                ballot.step.id
+            );
+        }
         format!(
             "{}  execution {}",
             screen.alert("rejected"),
@@ -267,69 +281,6 @@ fn find_approval<'a>(
 ) -> Option<&'a ApprovalSummary> {
     let mut items = listed.iter();
     items.find(|item| item.approval.block_id == ballot.approval.block_id)
-}
-
-/// Formats the details of the step being voted on.
-fn render_ballot(screen: Screen, ballot: &Ballot, listed: Option<&ApprovalSummary>) -> String {
-    let Ballot {
-        record,
-        step,
-        approval,
-        position: _,
-        details: seen,
-    } = ballot;
-    let mut lines = Vec::new();
-    let mut add_line = |topic: &str, text: String| lines.push(screen.labeled(topic, &text));
-    add_line("request", record.text.clone().unwrap_or_default());
-    if let Some(actor) = &record.actor {
-        add_line("requester", describe_actor(actor));
-    }
-    add_line(
-        "step",
-        format!(
-            "{}: {}@{}/{}",
-            step.id, step.uses.key, step.uses.version, step.action
-        ),
-    );
-    if let Some(reversed) = &step.undoes {
-        add_line("rollback", format!("reverses step `{reversed}`"));
-    }
-    let pin = step.uses.digest.to_string();
-    add_line("manifest", truncate_text(&pin, PIN_CHARS));
-    if let Some(facts) = seen.as_ref().and_then(|seen| seen.facts.as_ref()) {
-        add_line("publisher", facts.publisher.clone());
-        add_line("effect", effect_label(facts.effect).to_owned());
-    }
-    add_line("reason", approval.reason.clone());
-    if let Some(tier) = step.tier {
-        add_line("risk", tier.as_str().to_owned());
-    }
-    add_line("plan hash", approval.plan_hash.to_string());
-    match seen {
-        Some(seen) => {
-            // Show the inputs in full, without wrapping.
-            let inputs = pretty_json(&seen.inputs, &" ".repeat(12));
-            lines.push(format!(
-                "{} {}",
-                screen.bold("inputs     "),
-                inputs.trim_start()
-            ));
-        }
-        None => add_line(
-            "inputs",
-            format!(
-                "hidden (requires the `trace.payloads` grant); digest {}",
-                approval.inputs_digest
-            ),
-        ),
-    }
-    lines.extend(
-        listed
-            .into_iter()
-            .flat_map(|it| render_context(screen, it, System.now())),
-    );
-    lines.push(screen.labeled("votes", describe_terms(approval).trim_start()));
-    lines.join("\n")
 }
 
 /// Returns the pending approval that was shown, if any.

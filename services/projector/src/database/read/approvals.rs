@@ -271,6 +271,7 @@ fn summary(row: &SqliteRow) -> Result<ApprovalSummary, ReadError> {
             quorum: u32::try_from(quorum).unwrap_or(u32::MAX),
             eligible: serde_json::from_str(&eligible)?,
             deputies: deputies.map(serde_json::from_str).transpose()?,
+            batch: subject.and_then(|it| it.batch.clone()),
             excluded: subject.and_then(|it| it.excluded.clone()),
             plan_hash_required: row.try_get("plan_hash_required")?,
             votes: serde_json::from_str(&votes)?,

@@ -107,11 +107,18 @@ fn steps_of(execution: &RecordedExecution, overlay: &Overlay) -> Vec<PastStep> {
         .and_then(|plan| CandidateFacts::derive(overlay, &events, verified, plan));
     let candidate = derived.unwrap_or_else(|| CandidateFacts::recorded(&events, verified));
     let plan = Arc::new(candidate.plan);
-    let steps = plan.steps.iter().filter_map(|(id, facts)| {
-        let first = verified.steps.get(id)?;
+    let items = candidate
+        .reevaluated
+        .iter()
+        .filter(|(id, _)| !plan.steps.contains_key(*id));
+    let calls = plan.steps.iter().chain(items);
+    let steps = calls.filter_map(|(id, facts)| {
+        let first = verified.step(id)?;
         let (facts, at, recorded) = match candidate.reevaluated.get(id).zip(reevaluated.get(id)) {
-            Some((facts, verdict)) => (facts, verdict.judged_at, &verdict.verdict),
-            None => (facts, verified.verified_at, first),
+            Some((facts, verdict)) if facts.batch.is_none() => {
+                (facts, verdict.judged_at, &verdict.verdict)
+            }
+            Some(_) | None => (facts, verified.verified_at, first),
         };
         let start = started.get(id).copied();
         Some(PastStep {

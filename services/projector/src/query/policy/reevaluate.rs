@@ -86,7 +86,12 @@ pub fn step(
         Err(unknown) => return unknown,
     };
     let (recorded, current) = if let Some(evaluation) = evaluation {
-        let Some(provisional) = verified.steps.get(id) else {
+        if evaluation.facts.batch.is_some() {
+            return unknown(
+                "the verdict on a batch combines those of its items: explain an item, or run `replay`",
+            );
+        }
+        let Some(provisional) = verified.step(id) else {
             return unknown("the step has no initial verdict");
         };
         let current = evaluate_step(engine, &verified.facts, id, &evaluation.facts, provisional);

@@ -7,7 +7,7 @@ use compiler::schema::findings::INVALID_VALUE;
 use contracts::{
     bundle::BundleFinding,
     canonical::Digest,
-    facts::{ApprovalRule, Deputy, FACTS_VERSION, StepFacts, StepVerdict},
+    facts::{FACTS_VERSION, StepFacts, StepVerdict},
     ids::{ExecutionId, StepId},
     operations::policy::{
         Change, ChangedStep, ChangedVerdict, NotJudged, Ruling, SimulateInput, SimulateOutput,
@@ -235,7 +235,9 @@ impl CandidateBundle<'_> {
                 "the recorded facts have a different version than this build uses",
             ));
         }
-        let (reevaluated, started) = (latest_reevaluations(events), step_start_times(events));
+        let (mut reevaluated, started) = (latest_reevaluations(events), step_start_times(events));
+        // A batch is compared by its initial verdict and by the verdicts on its items.
+        reevaluated.retain(|_, it| it.facts.batch.is_none());
         let Some(derived) = CandidateFacts::derive(self.engine.overlay(), events, verified, plan)
         else {
             return Some(Err("the inputs of a step are unreadable"));
@@ -250,7 +252,11 @@ impl CandidateBundle<'_> {
             ));
         };
         let mut last = BTreeMap::new();
-        for (id, first) in &mut facts.steps {
+        let items = later_facts
+            .iter()
+            .filter(|(id, _)| !facts.steps.contains_key(*id));
+        let mut items: BTreeMap<_, _> = items.map(|(id, it)| (id.clone(), it.clone())).collect();
+        for (id, first) in facts.steps.iter_mut().chain(&mut items) {
             let (step, at, policy) = match later_facts.get(id).zip(reevaluated.get(id)) {
                 Some((step, verdict)) => (step, verdict.judged_at, verdict.policy_version),
                 None => (&*first, verified.verified_at, verified.policy_version),
@@ -266,9 +272,16 @@ impl CandidateBundle<'_> {
             first.limits.clone_from(&step.limits);
             last.insert(id.clone(), step);
         }
-        let steps = evaluate_plan(Some(self.engine), &facts, plan).steps;
+        let mut steps = evaluate_plan(Some(self.engine), &facts, plan).steps;
+        for id in items.into_keys() {
+            let first = facts
+                .planned(&id)
+                .and_then(|(batch, _)| steps.get(batch))
+                .cloned();
+            steps.extend(first.map(|it| (id, it)));
+        }
         let steps = steps.into_iter().filter_map(|(id, first)| {
-            let recorded = verified.steps.get(&id)?;
+            let recorded = verified.step(&id)?;
             let reevaluated = reevaluated.get(&id);
             let was = reevaluated
                 .map_or(recorded, |reevaluated| &reevaluated.verdict)
@@ -331,36 +344,11 @@ fn classify_change(ChangedStep { was, now }: &ChangedStep) -> Option<Change> {
     };
     of(now.verdict.cmp(&was.verdict))
         .or_else(|| match (&was.approval, &now.approval) {
-            (Some(was), Some(now)) if was != now && !is_as_strict(now, was) => Some(Change::Looser),
+            (Some(was), Some(now)) if was != now && !now.implies(was) => Some(Change::Looser),
             (Some(was), Some(now)) if was != now => Some(Change::Stricter),
             (Some(_) | None, _) => None,
         })
         .or_else(|| of(now.tier.cmp(&was.tier)))
-}
-
-/// Returns true if every set of votes that satisfies the new rule would also have satisfied the old one.
-fn is_as_strict(now: &ApprovalRule, was: &ApprovalRule) -> bool {
-    // Compare escalation delays as durations, because the same percentage of a shorter expiry elapses sooner.
-    let wait = |deputy: &Deputy, rule: &ApprovalRule| {
-        let percent = u64::from(deputy.after_percent.unwrap_or(0));
-        rule.expires_after_ms.saturating_mul(percent)
-    };
-    let could_vote = |new: &Deputy| {
-        was.eligible.contains(&new.who)
-            || was.deputies.iter().any(|old| {
-                old.who == new.who
-                    && old.from <= new.from
-                    && old
-                        .until
-                        .is_none_or(|end| new.until.is_some_and(|it| it <= end))
-                    && wait(old, was) <= wait(new, now)
-            })
-    };
-    now.quorum >= was.quorum
-        && now.eligible.is_subset(&was.eligible)
-        && now.deputies.iter().all(could_vote)
-        && now.expires_after_ms <= was.expires_after_ms
-        && now.plan_hash_required >= was.plan_hash_required
 }
 
 fn strictest<'a>(steps: impl Iterator<Item = &'a StepVerdict>) -> Ruling {

@@ -53,7 +53,7 @@ message! {
         plan_hash: Digest,
         verdict: Verdict,
         policy_version: Digest,
-        /// The steps, ordered by ID.
+        /// The steps, ordered by ID. The completed items of a batch are omitted, except for the latest ones.
         steps: Vec<StepSummary>,
         /// The steps that have side effects but no compensation, in a plan that compensates other steps.
         not_undone: Vec<StepId>,
@@ -82,6 +82,8 @@ message! {
         failure: Failure,
         /// The reasons the plan was rejected.
         findings: Vec<Finding>,
+        /// The compiler's warnings about the plan.
+        warnings: Vec<Finding>,
         /// The number of events that this record is derived from.
         version: u64,
     }
@@ -192,6 +194,36 @@ message! {
         awaited_signal: SignalName,
         /// The effects of this step's earlier completions, before `execution.retry` ran it again, oldest first.
         earlier_effects: Vec<crate::operations::approval::EarlierEffect>,
+        /// Present if the step failed and the run continued, as its `onFailure` specifies.
+        continued: bool,
+        /// Present if the step is a batch whose list is known.
+        batch: BatchProgress,
+        /// The batch that the step belongs to, if it is an item or the compensation of one.
+        item_of: StepId,
+    }
+
+    /// The items of a batch, counted by state.
+    output BatchProgress {
+        /// The length of the list.
+        items: u32,
+        /// The items that completed and were not compensated.
+        completed: u32,
+        compensated: u32,
+        /// The items that failed, including those with an unknown outcome.
+        failed: u32,
+        /// The items whose condition is false.
+        skipped: u32,
+        /// The items that are running or have not started.
+        remaining: u32,
+        /// The items that approvers rejected.
+        dropped: Vec<DroppedItem>,
+    }
+
+    /// An item that an approver removed from a batch.
+    output DroppedItem {
+        step_id: StepId,
+        by: PrincipalId,
+        reason: String,
     }
 
     /// A record of who corrected a step's inputs, and why.
@@ -258,6 +290,8 @@ message! {
         deputies: Vec<DeputyPeriod>,
         /// The principals who cannot approve because they wrote or changed the inputs. The requester is not listed.
         excluded: BTreeSet<PrincipalId>,
+        /// Present if the vote covers a batch. To drop one item, reject the step `<stepId>-<index>`.
+        batch: BatchProgress,
     }
 
     output Vote {
@@ -385,6 +419,11 @@ impl StepStatus {
 }
 
 impl StepSummary {
+    /// Returns whether the step failed without necessarily stopping the run, so that the execution's `failure` may omit it.
+    pub fn is_isolated_failure(&self) -> bool {
+        self.status == StepStatus::Failed && (self.continued.is_some() || self.item_of.is_some())
+    }
+
     /// Returns whether a step with side effects completed after an attempt with an unknown outcome.
     pub fn is_repeated_write(&self) -> bool {
         self.repeated_after_unknown.is_some() && self.completed_read.is_none()
@@ -393,7 +432,36 @@ impl StepSummary {
     /// Returns whether the step had an effect that was not compensated, and that a new run would repeat.
     pub fn has_lasting_effect(&self) -> bool {
         let is_write = self.undoes.is_none() && self.completed_read.is_none();
-        self.earlier_effects.is_some() || (self.status == StepStatus::Completed && is_write)
+        let has_completed = self
+            .batch
+            .as_ref()
+            .map_or(self.status == StepStatus::Completed, |it| it.completed > 0);
+        self.earlier_effects.is_some() || (has_completed && is_write)
+    }
+}
+
+impl BatchProgress {
+    /// Describes the counts, as in "12 items: 9 completed, 1 dropped, 2 remaining".
+    pub fn describe(&self) -> String {
+        let counts = [
+            (self.completed as usize, "completed"),
+            (self.compensated as usize, "compensated"),
+            (self.failed as usize, "failed"),
+            (self.skipped as usize, "skipped"),
+            (self.dropped.len(), "dropped"),
+            (self.remaining as usize, "remaining"),
+        ];
+        let parts: Vec<_> = counts
+            .iter()
+            .filter(|it| it.0 > 0)
+            .map(|(count, state)| format!("{count} {state}"))
+            .collect();
+        let items = crate::wording::count(self.items.into(), "item");
+        if parts.is_empty() {
+            items
+        } else {
+            format!("{items}: {}", parts.join(", "))
+        }
     }
 }
 

@@ -25,6 +25,7 @@ use crate::execution::{
     influence::Influence,
     state::{ExecutionState, RetriedRun, Run, Stage, VerifiedPlan},
     step::{Rollback, Step, StepState},
+    steps::item_approval_rule,
 };
 
 /// Records an operator's resolution of a step. The rollback or the next run continues from the resulting step
@@ -80,7 +81,8 @@ fn resume_unless_compensated(known: &mut ExecutionState) {
     let (Stage::Running(run), Some(stop)) = (&mut known.stage, &known.stop) else {
         return;
     };
-    let has_failed = |step: &Step| matches!(step.state, StepState::Failed { .. });
+    let has_failed =
+        |step: &Step| matches!(step.state, StepState::Failed { .. }) && step.continued.is_none();
     if stop.code != FailureCode::StepFailed
         || run.has_compensated()
         || run.steps.values().any(has_failed)
@@ -109,6 +111,7 @@ pub(super) fn corrected(known: &mut ExecutionState, event: &Arc<StepCorrected>) 
     let is_compensation = known
         .run()
         .is_some_and(|run| run.is_unfinished_compensation(id));
+    let batch_rule = known.run().and_then(|run| item_approval_rule(run, id));
     let step = match (has_failed, is_compensation) {
         (true, true) => step_of_last_run(known, event.run_id, id)?,
         (true, false) => step_to_change(known, event.run_id, id)?,
@@ -126,6 +129,7 @@ pub(super) fn corrected(known: &mut ExecutionState, event: &Arc<StepCorrected>) 
     {
         step.retained_approval = Some(block.opened.approval.clone());
     }
+    step.retained_approval = step.retained_approval.take().or(batch_rule);
     step.corrected = Some(Arc::clone(event));
     step.correction_outdated_by = None;
     step.influences
@@ -165,6 +169,8 @@ pub(super) fn reopened(known: &mut ExecutionState, event: &StepReopened) -> Fold
         generation: step.generation + 1,
         reopened_after: step.attempts,
         tries: 0,
+        earlier_polls: step.polls,
+        continued: None,
         evaluation: None,
         block: None,
         retained_approval: kept_approval.or_else(|| step.retained_approval.clone()),
@@ -180,6 +186,14 @@ pub(super) fn reopened(known: &mut ExecutionState, event: &StepReopened) -> Fold
     step.reservations.consume();
     let run = last_run(known, event.run_id)?;
     require_new_verdicts(run, rules);
+    // The list of a batch that has not started may now change.
+    for step in run
+        .steps
+        .values_mut()
+        .filter(|it| it.batch.as_ref().is_some_and(|it| !it.is_list_fixed()))
+    {
+        step.evaluation = None;
+    }
     if rules.keep_approval_after_correction() {
         invalidate_corrections(run, &event.step_id);
     }
@@ -291,10 +305,13 @@ pub(super) fn retry_requested(
             step
         };
         let resolved_during = None;
+        // The votes on a batch cover one effect of each item.
+        let repeated_rule = item_approval_rule(run, id).filter(|_| event.confirmed.contains(id));
         (
             id.clone(),
             Step {
                 resolved_during,
+                retained_approval: step.retained_approval.clone().or(repeated_rule),
                 ..step
             },
         )
@@ -382,6 +399,8 @@ fn reset_for_retry(step: &Step, is_repeated: bool, keeps_reports: bool) -> Step 
     Step {
         state: StepState::Pending,
         tries: 0,
+        earlier_polls: step.polls,
+        continued: None,
         // Keep a success report: the effect has happened, although the completion is not stored yet.
         report: report.filter(|it| keeps_reports && it.outcome == ReportedOutcome::Completed),
         block: block.filter(|it| it.has_quorum() && keeps_votes),

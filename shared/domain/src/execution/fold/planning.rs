@@ -64,6 +64,8 @@ pub(super) fn compiled(known: &mut ExecutionState, event: &Arc<PlanCompiled>) ->
     check_not_stopping(known)?;
     match known.stage {
         Stage::Received | Stage::Drafted { .. } => {
+            let batches = event.plan.steps.iter().filter(|it| it.batch.is_some());
+            known.batches = batches.map(|it| it.id.clone()).collect();
             known.stage = Stage::Compiled {
                 compiled: Arc::clone(event),
             };

@@ -12,8 +12,8 @@ use contracts::{
     concurrency::Queued,
     events::{
         executor::{
-            EffectOutcome, ExecutionHeld, FailureCode, StepAccepted, StepCompensated,
-            StepCompleted, StepFailed, StepProposed, StepQueued, StepSkipped, StepStarted,
+            EffectOutcome, ExecutionHeld, StepAccepted, StepCompensated, StepCompleted, StepFailed,
+            StepProposed, StepQueued, StepSkipped, StepStarted,
         },
         intake::{ReportedOutcome, StepReported},
         verifier::StepJudged,
@@ -29,7 +29,7 @@ use contracts::{
 use super::legal::{FoldResult, active_run, last_run};
 use crate::execution::{
     influence::Influence,
-    state::{ExecutionState, Run, Stop},
+    state::{ExecutionState, Run},
     step::{
         Attempt, CALL_LOST, Step, StepEvaluation, StepState, UnknownOutcome, VERDICT_VALID_MS,
         is_unsent,
@@ -132,6 +132,9 @@ pub(super) fn proposed(
             let may_have_happened = !step.unknown_outcomes.is_empty();
             step.reservations
                 .replace_inputs(event.inputs_digest, may_have_happened);
+            if let Some(batch) = &mut step.batch {
+                batch.set_list(&event.inputs);
+            }
             step.state = StepState::Proposed {
                 version,
                 inputs: Arc::new(event.inputs.clone()),
@@ -184,7 +187,8 @@ pub(super) fn started(
     let compiled = Arc::clone(&run.evaluated.compiled);
     let plan_step = compiled.plan.step(&event.step_id);
     let may_start = |step: &PlanStep| {
-        step.undoes.is_some() || is_ready(run, step) && missed(run, step).is_none()
+        step.undoes.is_some()
+            || step.batch.is_none() && is_ready(run, step) && missed(run, step).is_none()
     };
     if !plan_step.is_some_and(may_start) {
         return Err("a required step has not completed".to_owned());
@@ -299,7 +303,9 @@ pub(super) fn completed(known: &mut ExecutionState, event: &StepCompleted) -> Fo
         | StepState::RetryWait { .. }
         | StepState::Pending
         | StepState::Proposed { .. }
-        | StepState::Failed { .. } => {
+        | StepState::Failed { .. }
+            if step.continued.is_none() =>
+        {
             // Prefer the time of the report, which is closer to the actual effect than the time at which the
             // executor processed the report.
             let report = step.report.take();
@@ -421,6 +427,10 @@ pub(super) fn failed(known: &mut ExecutionState, event: &Arc<StepFailed>) -> Fol
         };
         step.unknown_outcomes.insert(event.attempt, unknown_outcome);
     }
+    if event.polled.is_some() {
+        (step.polls, step.tries) = (step.polls + 1, 0);
+        step.unknown_outcomes.clear();
+    }
     if let Some(at) = event.next_attempt_at {
         if stopping && step.compensates.is_none() {
             return Err("a step cannot be retried while the execution is stopping".to_owned());
@@ -436,15 +446,10 @@ pub(super) fn failed(known: &mut ExecutionState, event: &Arc<StepFailed>) -> Fol
         outcome: event.outcome,
     };
     if !stopping {
-        let detail = event.error_message.as_deref().unwrap_or("no message");
-        known.stop = Some(Stop {
-            code: FailureCode::StepFailed,
-            step: Some(event.step_id.clone()),
-            message: format!(
-                "step `{}` failed with `{}`: {detail}",
-                event.step_id, event.error_code
-            ),
-        });
+        known.stop = super::failures::apply(active_run(known, event.run_id)?, event);
+        if known.stop.is_none() {
+            record_success_time(known, event.run_id, event.failed_at)?;
+        }
     }
     Ok(())
 }

@@ -22,13 +22,13 @@ use super::{
 };
 use crate::execution::{
     state::{ExecutionState, Stop},
-    step::{Block, CountedVote, StepState},
+    step::{Block, CountedVote, Step, StepState},
 };
 
 pub(super) fn blocked(known: &mut ExecutionState, event: &Arc<StepBlocked>) -> FoldResult {
-    let tier = active_run(known, event.run_id)?
-        .verdict(&event.step_id)
-        .map(|verdict| verdict.tier)
+    let (tier, policy_ids) = active_run(known, event.run_id)?
+        .verdict(event.item.as_ref().unwrap_or(&event.step_id))
+        .map(|verdict| (verdict.tier, verdict.policy_ids.clone()))
         .ok_or("the step has no verdict")?;
     let step = runnable_step(known, event.run_id, &event.step_id)?;
     match step.state {
@@ -38,7 +38,11 @@ pub(super) fn blocked(known: &mut ExecutionState, event: &Arc<StepBlocked>) -> F
             step.lapse = None;
             step.clear_delay();
             step.offer = None;
+            if let Some(batch) = &mut step.batch {
+                batch.earlier_approvals.extend(step.block.take());
+            }
             step.block = Some(Block {
+                policy_ids,
                 opened: Arc::clone(event),
                 tier,
                 votes: BTreeMap::new(),
@@ -110,6 +114,14 @@ pub(super) fn vote_lapsed(known: &mut ExecutionState, event: &Arc<VoteLapsed>) -
     let has_vote = |block: &&mut Block| {
         block.opened.block_id == event.block_id && block.votes.contains_key(&event.voter)
     };
+    let mut earlier = step
+        .batch
+        .iter_mut()
+        .flat_map(|it| it.earlier_approvals.extract_if(.., |it| has_vote(&it)));
+    if earlier.next().is_some() {
+        step.lapse = Some(Arc::clone(event));
+        return Ok(());
+    }
     let block = step.block.as_mut().filter(has_vote);
     let block = block.ok_or("the approval request has no vote by this approver")?;
     if block.has_quorum() {
@@ -125,10 +137,14 @@ pub(super) fn vote_lapsed(known: &mut ExecutionState, event: &Arc<VoteLapsed>) -
 pub(super) fn rejected(
     known: &mut ExecutionState,
     recorded: &RecordedEvent,
-    event: &ExecutionRejected,
+    event: &Arc<ExecutionRejected>,
 ) -> FoldResult {
     let requester = known.intent.actor.clone();
-    let step = runnable_step(known, event.run_id, &event.step_id)?;
+    let (item, voted_on) = (
+        known.item_ref(&event.step_id),
+        known.rejection_target(&event.step_id),
+    );
+    let step = runnable_step(known, event.run_id, &voted_on)?;
     let counts = step.block.as_ref().is_some_and(|block| {
         block.opened.block_id == event.block_id
             && !block.has_quorum()
@@ -140,12 +156,28 @@ pub(super) fn rejected(
                 recorded.time(),
             )
     });
-    if counts && step.compensates.is_some() {
-        let (by, why) = (&event.by.id, &event.reason);
+    let skip = |step: &mut Step| {
         step.is_rejected = true;
         step.state = StepState::Skipped {
-            reason: Arc::from(format!("rejected by `{by}`: {why}")),
+            reason: Arc::from(format!("rejected by `{}`: {}", event.by.id, event.reason)),
         };
+    };
+    if counts && step.compensates.is_some() {
+        skip(step);
+    } else if let Some(item) = item.filter(|it| counts && known.may_drop(it)) {
+        active_run(known, event.run_id)?
+            .steps
+            .entry(event.step_id.clone())
+            .and_modify(|step| {
+                skip(step);
+                step.release_unused_budgets();
+            });
+        let parent = runnable_step(known, event.run_id, &item.batch)?;
+        // The dropped item may have been the only one that required a further approval.
+        parent.needs_verdict = true;
+        if let Some(batch) = &mut parent.batch {
+            Arc::make_mut(&mut batch.dropped).insert(item.index, Arc::clone(event));
+        }
     } else if counts {
         known.stop = Some(Stop {
             code: FailureCode::ApprovalRejected,

@@ -208,7 +208,7 @@ pub fn retry_from(
             if resumes_plan && !stop.code.may_retry() {
                 return Err(Rejection::RetryNotPermitted(stop.code));
             }
-            if known.head.version >= known.rules.events_max() {
+            if known.head.version >= known.events_max() {
                 return Err(Rejection::RetryNotPermitted(FailureCode::HistoryFull));
             }
             if resumes_plan && last.as_ref().is_some_and(Run::has_compensated) {

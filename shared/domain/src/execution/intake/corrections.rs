@@ -15,7 +15,6 @@ use contracts::{
     },
     facts::{Actor, value_digest},
     ids::{RunId, StepId},
-    manifest::Effect,
     plan::{Finding, PlanStep},
     time::Timestamp,
 };
@@ -31,7 +30,6 @@ use crate::{
     execution::{
         effective::all_sources,
         state::{ExecutionState, Run, Stage},
-        step::StepState,
     },
 };
 
@@ -104,16 +102,17 @@ pub fn retry_with_changes(
         Some(from) if compensations.is_empty() => finished_steps_from(run, from)?,
         Some(_) | None => BTreeSet::new(),
     };
+    check_batches_unchanged(run, &rerun)?;
     if known.rules.keep_inputs_while_unknown() {
         check_inputs_stable(run, &rerun)?;
     }
-    let facts = &run.evaluated.verdict.facts.steps;
+    let facts = &run.evaluated.verdict.facts;
     let has_side_effect = |id: &&&StepId| {
         let is_done = run
             .steps
             .get(**id)
             .is_some_and(|step| step.output().is_some());
-        is_done && facts.get(**id).is_none_or(|it| it.effect != Effect::Read)
+        is_done && !facts.is_read(id)
     };
     let unconfirmed = rerun.iter().filter(|id| !request.confirm.contains(id));
     let unconfirmed: Vec<StepId> = (unconfirmed.filter(has_side_effect))
@@ -151,21 +150,36 @@ pub fn retry_with_changes(
     Ok(events)
 }
 
+/// Checks that no reopened step is a batch whose list is fixed, one of its items, or one of its dependencies.
+fn check_batches_unchanged(run: &Run, reopened: &BTreeSet<&StepId>) -> Result<(), Rejection> {
+    let changed = run.steps_with_state().find_map(|(step, state)| {
+        let batch = match (&step.item, &state.batch) {
+            (Some(item), _) => &item.batch,
+            (None, Some(batch)) if batch.is_list_fixed() => &step.id,
+            (None, _) => return None,
+        };
+        step.needs
+            .iter()
+            .chain(&step.after)
+            .chain([&step.id])
+            .any(|it| reopened.contains(it))
+            .then_some(batch)
+    });
+    changed.map_or(Ok(()), |batch| Err(Rejection::BatchIsFixed(batch.clone())))
+}
+
 /// Checks that no reopened step supplies inputs to a write with an unknown outcome, or to that write's
 /// compensation. Otherwise the write could be repeated with different inputs under the same idempotency key, and
 /// the compensation might not match what happened.
 fn check_inputs_stable(run: &Run, reopened: &BTreeSet<&StepId>) -> Result<(), Rejection> {
-    let (plan, facts) = (
-        &run.evaluated.compiled.plan,
-        &run.evaluated.verdict.facts.steps,
-    );
+    let (plan, facts) = (&run.evaluated.compiled.plan, &run.evaluated.verdict.facts);
     for step in &plan.steps {
         let id = step.undoes.as_ref().unwrap_or(&step.id);
         let is_unknown = run
             .steps
             .get(id)
             .is_some_and(|it| !it.unknown_outcomes.is_empty());
-        let is_write = facts.get(id).is_none_or(|it| it.effect != Effect::Read);
+        let is_write = !facts.is_read(id);
         let is_corrected = run
             .steps
             .get(&step.id)
@@ -238,13 +252,7 @@ fn finished_steps_from<'a>(run: &'a Run, from: &StepId) -> Result<BTreeSet<&'a S
             }
         }
         if found.len() == before {
-            found.retain(|id| {
-                let state = run.steps.get(*id).map(|step| &step.state);
-                matches!(
-                    state,
-                    Some(StepState::Completed { .. } | StepState::Skipped { .. })
-                )
-            });
+            found.retain(|id| run.step_result(id).is_some());
             return Ok(found);
         }
     }
@@ -257,6 +265,10 @@ fn validate_inputs(
     inputs: &Value,
     catalogue: &Catalogue,
 ) -> Result<(), Rejection> {
+    let target = step.undoes.as_ref().unwrap_or(&step.id);
+    if known.batches.contains(target) {
+        return Err(Rejection::BatchIsFixed(target.clone()));
+    }
     let base = join("/inputs", step.id.as_str());
     let finding = |path: &str, message: String| Finding {
         path: format!("{base}{path}"),

@@ -85,7 +85,7 @@ pub fn comment(known: &ExecutionState, text: &str, by: &Actor, now: Timestamp) -
         && known
             .run()
             .is_some_and(|run| run.next_compensation().is_some());
-    if !is_rolling_back || known.head.version >= known.rules.events_max() {
+    if !is_rolling_back || known.head.version >= known.events_max() {
         check_open(known)?;
     }
     Ok(vec![

@@ -126,6 +126,14 @@ pub enum Rejection {
     )]
     NotCorrectable(StepId),
     #[error(
+        "item `{0}` cannot be dropped: the list has no such item, its condition is false, or it may already have run"
+    )]
+    NotDroppable(StepId),
+    #[error(
+        "the list of batch `{0}` cannot be changed or repeated: reject single items, retry without `from` to run the failed and remaining items, or submit a new request"
+    )]
+    BatchIsFixed(StepId),
+    #[error(
         "step `{step}` has an unknown outcome, and repeating `{input}` could change its inputs or those of its \
          compensation: first resolve `{step}` without resuming (`--no-resume`)"
     )]
@@ -222,6 +230,8 @@ impl Rejection {
             Self::TooManySignals(_)
             | Self::SignalNotAwaited { .. }
             | Self::NotCorrectable(_)
+            | Self::NotDroppable(_)
+            | Self::BatchIsFixed(_)
             | Self::InputsInvalid(_)
             | Self::OutputInvalid(_) => "INVALID_INPUT",
             Self::NotEligibleToResolve(_) => "MAY_NOT_RESOLVE",
@@ -285,7 +295,7 @@ pub type Decision = Result<Vec<Event>, Rejection>;
 pub(super) fn check_open(known: &ExecutionState) -> Result<(), Rejection> {
     if known.is_finished() || known.stop.is_some() {
         Err(Rejection::Finished(known.status()))
-    } else if known.head.version >= known.rules.events_max() {
+    } else if known.head.version >= known.events_max() {
         // The execution has reached its event limit, so the executor will stop it on its next decision.
         Err(Rejection::Finished(Status::Stopping))
     } else {

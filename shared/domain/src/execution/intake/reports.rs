@@ -44,8 +44,8 @@ pub struct ReportedFailure {
 pub fn report(known: &ExecutionState, report: &Report, now: Timestamp) -> Decision {
     let run = match &known.stage {
         Stage::Running(run) | Stage::Failed { run: Some(run), .. } => run,
-        Stage::Completed { steps, .. } => {
-            return Err(reject_late_report(steps.get(&report.step), known, report));
+        Stage::Completed { .. } => {
+            return Err(reject_late_report(known.step(&report.step), known, report));
         }
         // A retry is about to start. Reject the report for now: the caller can resend it once the new run has
         // started.
@@ -66,9 +66,8 @@ pub fn report(known: &ExecutionState, report: &Report, now: Timestamp) -> Decisi
             return Err(Rejection::StepNotFound(report.step.clone()));
         }
     };
-    let step = run
-        .steps
-        .get(&report.step)
+    let step = known
+        .step(&report.step)
         .ok_or_else(|| Rejection::StepNotFound(report.step.clone()))?;
     let attempt = attempt_of(step, report)?;
     let event = StepReported {

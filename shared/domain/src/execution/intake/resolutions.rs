@@ -122,7 +122,7 @@ impl ExecutionState {
             (Stage::Running(run), Some(stop)) if rules.finish_rollbacks() => (run, stop),
             _ => return Err(Rejection::NotFailed(self.status())),
         };
-        if self.head.version >= rules.events_max() {
+        if self.head.version >= rules.events_max().max(self.events_max()) {
             return Err(Rejection::RetryNotPermitted(FailureCode::HistoryFull));
         }
         let step = run.steps.get(id).ok_or_else(nothing)?;
@@ -183,8 +183,16 @@ pub fn check_stays_stopped(known: &ExecutionState) -> Result<(), Rejection> {
 /// supply one.
 fn is_omitted(known: &ExecutionState, id: &StepId, output: &Value) -> bool {
     let may_read = |step: EffectiveStep<'_>| {
-        let is_conditional = step.planned.when.is_some() && step.planned.id != *id;
-        is_conditional || step.sources().contains(id)
+        let is_conditional = step.planned.when.is_some()
+            && step.planned.id != *id
+            && !step.state.is_some_and(Step::is_started_batch);
+        let sources = step.sources();
+        is_conditional
+            || sources.contains(id)
+            || (step.planned.undoes.is_none()
+                && known
+                    .item_ref(id)
+                    .is_some_and(|it| sources.contains(&it.batch)))
     };
     output.as_object().is_some_and(serde_json::Map::is_empty)
         && !known.effective_steps().any(may_read)

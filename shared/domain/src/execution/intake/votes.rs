@@ -150,7 +150,9 @@ fn standing_obstacle(known: &ExecutionState, run: &Run, block: &Block) -> Option
     let step = &block.opened.step_id;
     let facts = known.effective(step).and_then(EffectiveStep::facts);
     let has_rule = run.verdict(step).is_some_and(|it| it.approval.is_some());
-    if block.tier >= RiskTier::High {
+    if known.batches.contains(step) {
+        Some("a vote on a batch covers only its items")
+    } else if block.tier >= RiskTier::High {
         Some("each high-risk step needs its own approval")
     } else if facts.is_none_or(|it| it.task.is_none()) {
         Some("the step belongs to no task")
@@ -166,7 +168,7 @@ fn standing_obstacle(known: &ExecutionState, run: &Run, block: &Block) -> Option
     }
 }
 
-/// Rejects a step. An approver who has already approved can still reject until the quorum is reached.
+/// Rejects a step, or drops an item from its batch. An approver who has already approved can still reject until the quorum is reached.
 pub fn reject(known: &ExecutionState, ballot: &Ballot, reason: &str, now: Timestamp) -> Decision {
     let rejected = known
         .stop_with_code(FailureCode::ApprovalRejected)
@@ -174,7 +176,25 @@ pub fn reject(known: &ExecutionState, ballot: &Ballot, reason: &str, now: Timest
     if rejected && may_vote(known, ballot) {
         return Ok(Vec::new());
     }
-    let (run, block) = require_votable_block(known, ballot, now)?;
+    let target = Ballot {
+        step: known.rejection_target(&ballot.step),
+        ..ballot.clone()
+    };
+    let item = known
+        .item_ref(&ballot.step)
+        .filter(|it| it.batch == target.step);
+    let is_dropped = item.as_ref().is_some_and(|item| {
+        step(known, &item.batch)
+            .and_then(|it| it.batch.as_ref())
+            .is_some_and(|it| it.dropped.contains_key(&item.index))
+    });
+    if is_dropped && (may_vote(known, &target) || may_vote(known, ballot)) {
+        return Ok(Vec::new());
+    }
+    let (run, block) = require_votable_block(known, &target, now)?;
+    if item.is_some_and(|it| !known.may_drop(&it)) {
+        return Err(Rejection::NotDroppable(ballot.step.clone()));
+    }
     Ok(vec![
         ExecutionRejected {
             execution_id: known.id,

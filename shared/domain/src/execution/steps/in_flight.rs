@@ -11,7 +11,7 @@ use contracts::{
     time::Timestamp,
 };
 
-use super::{Transition, finish_from_report, finish_wait, is_ownerless, timed_out};
+use super::{Transition, finish_from_report, is_ownerless, timed_out, waiting::finish_wait};
 use crate::execution::{
     attempt_outcome::{self, Failure},
     context::{CatalogueReadSet, Context},
@@ -43,7 +43,7 @@ pub(super) fn drive_in_flight(
         // The lost call may have taken effect, so another call requires confirmation.
         let (failure, now) = (Failure::call_lost(), context.now);
         let number = attempt.number;
-        return Transition::Failed(attempt_outcome::failed(
+        return Transition::Exclusive(attempt_outcome::failed(
             known, run, step, state, number, &failure, now,
         ));
     }
@@ -90,6 +90,7 @@ fn take_over(
         started_at: context.now,
         attempt: number,
         takeover: true,
+        batch_approval: None,
         owner: context.owner,
         idempotency_key: known.effective_for(step).idempotency_key(),
         pin: step.uses.clone(),
@@ -179,6 +180,7 @@ fn abandoned(
         next_attempt_at: None,
         unsent: false,
         unavailable: None,
+        polled: None,
         native: None,
         rules: RULES_VERSION,
     }

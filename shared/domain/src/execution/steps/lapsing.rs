@@ -31,8 +31,9 @@ pub(super) fn lapse_event(
     state: &Step,
     context: &Context<'_>,
 ) -> Option<Event> {
-    let block = state.block.as_ref()?;
-    let (voter, cause) = lapsed_vote(known, block, context.catalogue)?;
+    let (block, (voter, cause)) = state
+        .approval_requests()
+        .find_map(|it| Some((it, lapsed_vote(known, it, context.catalogue)?)))?;
     let by = &block.votes.get(voter)?.by;
     let approver = by
         .on_behalf_of()
@@ -93,7 +94,7 @@ pub fn unused_votes<'a>(
     steps.into_iter().flatten().filter_map(move |(id, step)| {
         let is_waiting =
             step.is_waiting_to_start() || matches!(step.state, StepState::Proposed { .. });
-        let mut cast = step.block.as_ref()?.votes.values();
+        let mut cast = step.approval_requests().flat_map(|it| it.votes.values());
         let has_voted = cast.any(|vote| vote.by.names().any(|name| name == voter));
         (has_voted && is_waiting && known.may_progress(step)).then_some(id)
     })

@@ -9,7 +9,7 @@ use contracts::{
     canonical::Digest,
     events::executor::ProposalReason,
     facts::{ApprovalRule, Eligible, StepVerdict},
-    ids::StepId,
+    ids::{BlockId, StepId},
     plan::{Mode, PlanStep, RiskTier, Verdict},
     time::Timestamp,
 };
@@ -99,7 +99,7 @@ pub(super) fn evaluate(
         }
         Some(_) => Permission::Granted,
         None => Permission::NeedsApproval {
-            rule: approval_rule(state, verdict),
+            rule: unmet_batch_rule(state, verdict).unwrap_or_else(|| approval_rule(state, verdict)),
             reason: block_reason(run, step, state, verdict),
         },
     }
@@ -122,6 +122,18 @@ pub(in crate::execution) fn leave(
         {
             Some(Authorizer::Policy)
         }
+        Verdict::Autonomous | Verdict::Assist if state.batch.is_some() => {
+            unmet_batch_rule(state, verdict)
+                .is_none()
+                .then_some(Authorizer::Approvers)
+        }
+        Verdict::Autonomous | Verdict::Assist
+            if let Some(batch) = run.approving_batch(step, state, verdict) =>
+        {
+            batch
+                .find_batch_approval(&approval_rule(state, verdict), verdict)
+                .map(|_| Authorizer::Approvers)
+        }
         Verdict::Autonomous | Verdict::Assist => {
             let plan_hash = run.evaluated.compiled.deterministic_hash;
             let (rule, tier) = (approval_rule(state, verdict), verdict.tier);
@@ -132,6 +144,47 @@ pub(in crate::execution) fn leave(
                 })
                 .then_some(Authorizer::Approvers)
         }
+    }
+}
+
+/// Returns the first approval rule of a batch's items that its votes do not satisfy yet.
+fn unmet_batch_rule(state: &Step, verdict: &StepVerdict) -> Option<ApprovalRule> {
+    state.batch.as_ref()?;
+    let facts = state.evaluation.iter().flat_map(|it| &it.event.facts.batch);
+    let mut rules = [approval_rule(state, verdict)]
+        .into_iter()
+        .chain(facts.flat_map(|it| it.approvals.iter().cloned()));
+    rules.find(|rule| state.find_batch_approval(rule, verdict).is_none())
+}
+
+/// Returns the batch's approval request that authorizes an item, unless policy alone does.
+pub(super) fn used_batch_approval(
+    run: &Run,
+    step: &PlanStep,
+    state: &Step,
+    inputs_digest: Digest,
+) -> Option<BlockId> {
+    let verdict = run.verdict(&step.id)?;
+    let block = run
+        .approving_batch(step, state, verdict)?
+        .find_batch_approval(&approval_rule(state, verdict), verdict)?;
+    (leave(run, step, state, verdict, inputs_digest) == Some(Authorizer::Approvers))
+        .then_some(block.opened.block_id)
+}
+
+/// Returns the rule under which a batch item requires approval, if it does.
+pub(in crate::execution) fn item_approval_rule(run: &Run, id: &StepId) -> Option<ApprovalRule> {
+    let (parent, _) = run.batch_of(run.evaluated.compiled.plan.step(id)?)?;
+    let state = run.steps.get(id)?;
+    match &state.evaluation {
+        Some(evaluation) => {
+            asks_people(run, id).then(|| approval_rule(state, &evaluation.event.verdict))
+        }
+        None => parent
+            .approval_requests()
+            .next()
+            .map(|it| it.opened.approval.clone())
+            .or_else(|| parent.retained_approval.clone()),
     }
 }
 
@@ -164,7 +217,7 @@ fn proposal_reason(
         (evaluation.policy_version, evaluation.catalogue, same)
     } else {
         let plan = &run.evaluated.verdict;
-        let verdict = plan.steps.get(&step.id);
+        let verdict = plan.step(&step.id);
         (
             plan.policy_version,
             plan.catalogue,

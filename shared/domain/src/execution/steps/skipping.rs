@@ -1,6 +1,11 @@
-//! Decides whether a step is skipped: its condition is false, or a step that it needs was skipped.
+//! Decides whether a step is skipped: its condition is false, or a step that it needs did not complete.
 
-use compiler::{binding::StepResult, condition, rules::Rules};
+use compiler::{
+    batch,
+    binding::{self, Binding, Reference, ResultPart, StepResult},
+    condition,
+    rules::Rules,
+};
 use contracts::{
     event::Event,
     events::{
@@ -17,10 +22,23 @@ use crate::execution::{
     state::{ExecutionState, Run},
 };
 
-/// Returns the first step in `needs` that was skipped.
+/// Returns the first step in `needs` that was skipped or has failed.
 pub(in crate::execution) fn missed<'a>(run: &Run, step: &'a PlanStep) -> Option<&'a StepId> {
-    let is_skipped = |id: &&StepId| run.step_result(id) == Some(StepResult::Skipped);
-    step.needs.iter().find(is_skipped)
+    step.needs
+        .iter()
+        .find(|id| lacks_part(run, (id, ResultPart::Output)))
+}
+
+fn lacks_part(run: &Run, (id, part): (&StepId, ResultPart)) -> bool {
+    run.step_result(id)
+        .is_some_and(|it| it.part(part).is_none())
+}
+
+/// Returns whether the step has a `$first` without a default, and none of its branches completed.
+fn misses_all_branches(run: &Run, step: &PlanStep) -> bool {
+    let is_missing =
+        |it: &Reference| it.default.is_none() && it.step().is_some_and(|it| lacks_part(run, it));
+    !step.after.is_empty() && binding::find(&step.with).iter().any(|it| matches!(&it.binding, Ok(Binding::First(branches)) if branches.iter().all(is_missing)))
 }
 
 /// Returns the reason for skipping a ready step, if any. A condition that fails to evaluate is neither true nor
@@ -31,10 +49,17 @@ pub(super) fn skip_reason(
     step: &PlanStep,
 ) -> Result<Option<String>, StopReason> {
     if let Some(missed) = missed(run, step) {
-        let reason = format!("required step `{missed}` was skipped");
-        return Ok(Some(reason));
+        let cause = if run.step_result(missed) == Some(StepResult::Skipped) {
+            "was skipped"
+        } else {
+            "failed"
+        };
+        return Ok(Some(format!("required step `{missed}` {cause}")));
     }
-    let Some(when) = &step.when else {
+    if misses_all_branches(run, step) {
+        return Ok(Some("none of the steps in `$first` completed".to_owned()));
+    }
+    let Some(when) = step.when.as_ref().filter(|_| !batch::filters_items(step)) else {
         return Ok(None);
     };
     match condition::evaluate_with_rules(rules, when, |id| run.step_result(id)) {

@@ -29,6 +29,10 @@ pub(super) fn prepend_warnings(
     let compensated = step.planned.undoes.as_ref();
     let left = compensated.and_then(|id| run.steps.get(id)?.describe_earlier_effects(id));
     let action = skill.metadata.actions.get(&step.planned.action);
+    let inputs = contracts::batch::item_inputs(inputs)
+        .iter()
+        .find(|it| step.planned.batch.is_some() && !it.is_null())
+        .unwrap_or(inputs);
     let typos = action
         .into_iter()
         .flat_map(|it| misspelled::fields(&it.input, &Value::Null, inputs));

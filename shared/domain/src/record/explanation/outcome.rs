@@ -52,7 +52,8 @@ pub(super) fn explain_finished(record: &ExecutionRecord) -> Explained {
             ended(
                 Standing::Failed,
                 format!(
-                    "Failed with `{code}` at {at}{reason_text}.{}{}",
+                    "Failed with `{code}` at {at}{reason_text}.{}{}{}",
+                    describe_partial_results(record),
                     describe_compensated(record),
                     describe_uncompensated(record)
                 ),
@@ -70,8 +71,9 @@ pub(super) fn explain_finished(record: &ExecutionRecord) -> Explained {
         | Status::Completed => ended(
             Standing::Completed,
             format!(
-                "Completed at {at}{}.{}{}",
+                "Completed at {at}{}.{}{}{}",
                 describe_skipped(record),
+                describe_partial_results(record),
                 describe_repeated(record),
                 describe_earlier_effects(record)
             ),
@@ -79,10 +81,30 @@ pub(super) fn explain_finished(record: &ExecutionRecord) -> Explained {
     }
 }
 
+/// Describes each batch, and each failure after which the run continued.
+fn describe_partial_results(record: &ExecutionRecord) -> String {
+    let steps = record
+        .steps
+        .iter()
+        .flatten()
+        .filter(|it| it.item_of.is_none());
+    let sentences = steps.filter_map(|step| match &step.batch {
+        Some(batch) => Some(format!(" Batch `{}` has {}.", step.id, batch.describe())),
+        None => step.continued.and(step.error_code.as_ref()).map(|code| {
+            format!(
+                " Step `{}` failed with `{code}`, and the run continued.",
+                step.id
+            )
+        }),
+    });
+    sentences.collect()
+}
+
 /// Lists the steps that a failed execution has compensated.
 fn describe_compensated(record: &ExecutionRecord) -> String {
     let steps = record.steps.iter().flatten();
-    let compensated = steps.filter(|step| step.status == StepStatus::Compensated);
+    let compensated =
+        steps.filter(|step| step.status == StepStatus::Compensated && step.item_of.is_none());
     let compensated: Vec<String> = compensated.map(|step| format!("`{}`", step.id)).collect();
     if compensated.is_empty() {
         return String::new();
@@ -97,7 +119,12 @@ fn describe_uncompensated(record: &ExecutionRecord) -> String {
         let mut steps = record.steps.iter().flatten();
         steps.any(|it| it.undoes.as_ref() == Some(id) && it.may_have_been_done.is_some())
     };
-    let done = steps.filter(|step| step.has_lasting_effect() && !may_be_reversed(&step.id));
+    let done = steps.filter(|step| {
+        step.item_of.is_none()
+            && step.batch.is_none()
+            && step.has_lasting_effect()
+            && !may_be_reversed(&step.id)
+    });
     let name = |step: &StepSummary| {
         let is_earlier = step.status != StepStatus::Completed;
         let which = if is_earlier { "an earlier run of " } else { "" };

@@ -125,6 +125,7 @@ impl FakeVerifier {
             approval: verdict.approval,
             dynamic,
             excludes_standing: false,
+            excludes_batch: false,
         }
     }
 
@@ -170,6 +171,9 @@ fn facts(plan: &Plan) -> Facts {
 
 pub fn step_facts(step: &PlanStep, inputs_known: bool) -> StepFacts {
     StepFacts {
+        batch: None,
+        batch_size: None,
+        max_polls: None,
         task: None,
         other_payments: None,
         requires_approval: false,

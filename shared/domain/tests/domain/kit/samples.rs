@@ -349,6 +349,27 @@ pub fn sample(name: EventName, world: &World) -> Event {
             rules,
         }
         .into(),
+        EventName::BatchStarted => executor::BatchStarted {
+            execution_id,
+            run_id,
+            step_id,
+            items: 1,
+            inputs_digest: Digest::of(b""),
+            started_at: time,
+            catalogue: 0,
+            rules,
+        }
+        .into(),
+        EventName::BatchFinished => executor::BatchFinished {
+            execution_id,
+            run_id,
+            step_id,
+            completed: 1,
+            failed: 0,
+            finished_at: time,
+            rules,
+        }
+        .into(),
         EventName::StepQueued => executor::StepQueued {
             execution_id,
             run_id,
@@ -558,6 +579,7 @@ pub fn sample(name: EventName, world: &World) -> Event {
         }
         .into(),
         EventName::StepBlocked => executor::StepBlocked {
+            item: None,
             execution_id,
             run_id,
             step_id,
@@ -574,6 +596,7 @@ pub fn sample(name: EventName, world: &World) -> Event {
         }
         .into(),
         EventName::StepStarted => executor::StepStarted {
+            batch_approval: None,
             execution_id,
             run_id,
             idempotency_key: idempotency_key(execution_id, &step_id, 0),
@@ -615,6 +638,7 @@ pub fn sample(name: EventName, world: &World) -> Event {
         }
         .into(),
         EventName::StepFailed => executor::StepFailed {
+            polled: None,
             execution_id,
             run_id,
             step_id,

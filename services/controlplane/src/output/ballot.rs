@@ -1,0 +1,109 @@
+//! Formats the step that an approver is about to vote on.
+
+use client::votes::Ballot;
+use contracts::{
+    batch::{item_id, item_inputs},
+    operations::{approval::ApprovalSummary, execution::BatchProgress},
+};
+use host::clock::{Ambient as _, System};
+use serde_json::Value;
+use terminal::screen::{Screen, pretty_json, single_line_json, truncate_text};
+
+use super::{
+    approval::render_context,
+    execution::{describe_actor, describe_terms, effect_label},
+};
+
+/// How many characters of a skill's pinned digest are shown: enough to distinguish builds of the skill.
+const PIN_CHARS: usize = 20;
+
+/// Formats the details of the step being voted on.
+pub fn render_ballot(screen: Screen, ballot: &Ballot, listed: Option<&ApprovalSummary>) -> String {
+    let Ballot {
+        record,
+        step,
+        approval,
+        position: _,
+        item: _,
+        details: seen,
+    } = ballot;
+    let mut lines = Vec::new();
+    let mut add_line = |topic: &str, text: String| lines.push(screen.labeled(topic, &text));
+    add_line("request", record.text.clone().unwrap_or_default());
+    if let Some(actor) = &record.actor {
+        add_line("requester", describe_actor(actor));
+    }
+    add_line(
+        "step",
+        format!(
+            "{}: {}@{}/{}",
+            step.id, step.uses.key, step.uses.version, step.action
+        ),
+    );
+    if let Some(reversed) = &step.undoes {
+        add_line("rollback", format!("reverses step `{reversed}`"));
+    }
+    let pin = step.uses.digest.to_string();
+    add_line("manifest", truncate_text(&pin, PIN_CHARS));
+    if let Some(facts) = seen.as_ref().and_then(|seen| seen.facts.as_ref()) {
+        add_line("publisher", facts.publisher.clone());
+        add_line("effect", effect_label(facts.effect).to_owned());
+    }
+    add_line("reason", approval.reason.clone());
+    if let Some(tier) = step.tier {
+        add_line("risk", tier.as_str().to_owned());
+    }
+    add_line("plan hash", approval.plan_hash.to_string());
+    match seen {
+        Some(seen) if let Some(batch) = &approval.batch => {
+            lines.extend(item_lines(ballot, batch, &seen.inputs));
+        }
+        Some(seen) => {
+            // Show the inputs in full, without wrapping.
+            let inputs = pretty_json(&seen.inputs, &" ".repeat(12));
+            lines.push(format!(
+                "{} {}",
+                screen.bold("inputs     "),
+                inputs.trim_start()
+            ));
+        }
+        None => add_line(
+            "inputs",
+            format!(
+                "hidden (requires the `trace.payloads` grant); digest {}",
+                approval.inputs_digest
+            ),
+        ),
+    }
+    lines.extend(
+        listed
+            .into_iter()
+            .flat_map(|it| render_context(screen, it, System.now())),
+    );
+    lines.push(screen.labeled("votes", describe_terms(approval).trim_start()));
+    lines.join("\n")
+}
+
+/// Formats each item that the vote is about on one line.
+fn item_lines<'a>(
+    ballot: &'a Ballot,
+    batch: &'a BatchProgress,
+    inputs: &'a Value,
+) -> impl Iterator<Item = String> {
+    let items = (0..).zip(item_inputs(inputs)).filter(|(index, inputs)| {
+        !inputs.is_null() && ballot.item.as_ref().is_none_or(|it| it.index == *index)
+    });
+    items.filter_map(|(index, inputs)| {
+        let id = item_id(&ballot.step.id, index)?;
+        let mark = if batch.dropped.iter().any(|it| it.step_id == id) {
+            "(dropped) "
+        } else {
+            ""
+        };
+        Some(format!(
+            "{:<11} {mark}{}",
+            id.as_str(),
+            single_line_json(inputs)
+        ))
+    })
+}

@@ -1,0 +1,119 @@
+//! Warns about steps that can never run.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use contracts::{
+    ids::StepId,
+    plan::{Finding, Plan},
+};
+
+use super::{ResolvedStep, find};
+use crate::{condition::constraints::Constraint, draft::Findings, skills::builtins::FAIL_SKILL};
+
+/// The maximum number of constraints compared for one step. The comparison takes quadratic time.
+const CONSTRAINTS_MAX: usize = 64;
+
+/// A requirement for a step to run, and the step that it comes from.
+type Requirement<'a> = (Constraint, &'a StepId);
+
+pub(super) fn warnings(plan: &Plan, steps: &[ResolvedStep<'_>]) -> Vec<Finding> {
+    if plan
+        .steps
+        .iter()
+        .all(|it| it.when.is_none() && it.uses.key.as_str() != FAIL_SKILL)
+    {
+        return Vec::new();
+    }
+    let observed: BTreeSet<_> = steps
+        .iter()
+        .flat_map(|it| &it.condition)
+        .flat_map(|it| &it.outcomes)
+        .collect();
+    let mut requirements: BTreeMap<&StepId, Vec<Requirement<'_>>> = BTreeMap::new();
+    let mut warnings = Findings::default();
+    for step in plan.in_dependency_order() {
+        let Some(resolved) = find(steps, &step.id) else {
+            continue;
+        };
+        // `item` has a different value in each step, so such conditions cannot be compared.
+        let own = resolved
+            .condition
+            .iter()
+            .filter(|it| !it.reads_item)
+            .flat_map(|it| Constraint::all_of(it));
+        let completed = step
+            .needs
+            .iter()
+            .filter(|it| observed.contains(it))
+            .map(|it| (Constraint::status(it, "completed", true), it));
+        let inherited = step
+            .needs
+            .iter()
+            .filter_map(|it| requirements.get(it))
+            .flatten()
+            .cloned();
+        let all: Vec<_> = own
+            .map(|it| (it, &step.id))
+            .chain(completed)
+            .chain(inherited)
+            .take(CONSTRAINTS_MAX)
+            .collect();
+        let failing = step.needs.iter().find(|it| {
+            plan.step(it)
+                .is_some_and(|it| it.uses.key.as_str() == FAIL_SKILL)
+        });
+        let cause = failing
+            .map(|id| {
+                format!("it needs `{id}`, which never completes: list that step in `after` instead")
+            })
+            .or_else(|| find_fatal_failure(plan, resolved, &all))
+            .or_else(|| find_contradiction(&step.id, &all));
+        match cause {
+            Some(cause) if resolved.step.is_first() => {
+                warnings.add(
+                    &resolved.step.path,
+                    "STEP_UNREACHABLE",
+                    format!("step `{}` can never run, because {cause}", step.id),
+                );
+            }
+            Some(_) => {}
+            None => {
+                requirements.insert(&step.id, all);
+            }
+        }
+    }
+    warnings.into_sorted()
+}
+
+/// Finds a step that must have failed, although its failure stops the run.
+fn find_fatal_failure(
+    plan: &Plan,
+    step: &ResolvedStep<'_>,
+    all: &[Requirement<'_>],
+) -> Option<String> {
+    let id = step.condition.as_ref()?.outcomes.iter().find(|id| {
+        let has_not_failed = Constraint::status(id, "failed", false);
+        plan.step(id).is_some_and(|it| !it.continues_on_failure)
+            && all.iter().any(|it| it.0.contradicts(&has_not_failed))
+    })?;
+    Some(format!(
+        "a failure of `{id}` stops the run: set `\"onFailure\": \"continue\"` on that step"
+    ))
+}
+
+fn find_contradiction(id: &StepId, all: &[Requirement<'_>]) -> Option<String> {
+    let (one, other) = all
+        .iter()
+        .find_map(|one| Some((one.1, all.iter().find(|it| one.0.contradicts(&it.0))?.1)))?;
+    Some(if one == other {
+        "its condition is always false".to_owned()
+    } else if one == id {
+        format!(
+            "it needs `{other}`, and its condition is false whenever that step completes: use `after` or a default"
+        )
+    } else {
+        format!(
+            "it needs both `{one}` and `{other}`, which exclude each other: list them in `after`, and read their outputs with `$first`"
+        )
+    })
+}

@@ -1,0 +1,273 @@
+//! The state of a batch.
+//!
+//! Each item runs as an ordinary step, so budgets, holds, retries and compensation apply to it unchanged. Decisions
+//! iterate over the steps of a run, so the run contains only a bounded window of the items.
+//!
+//! * [`window`]: adds items to the run, and retires finished ones
+//! * [`retired`]: stores the retired items
+//! * [`approval`]: which items the votes on a batch cover
+
+mod approval;
+mod retired;
+pub(super) mod window;
+
+use std::{
+    borrow::Cow,
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use contracts::{
+    batch::{ItemRef, item_inputs},
+    events::intake::ExecutionRejected,
+    ids::StepId,
+    limit::Tally,
+    operations::execution::{BatchProgress, DroppedItem},
+    plan::PlanStep,
+};
+use serde_json::Value;
+
+use self::retired::{RetiredItem, RetiredItems};
+use super::{
+    state::{ExecutionState, Run},
+    step::{Block, Step, StepState},
+};
+
+/// The number of events that each item adds to an execution's limit. An item normally needs four, and its
+/// compensation five more.
+const EVENTS_PER_ITEM: u64 = 20;
+
+#[derive(Debug, Clone, Default, PartialEq)]
+pub struct BatchState {
+    /// The length of the list, once it is known.
+    pub size: Option<u32>,
+    /// The items whose condition is false.
+    skipped: Arc<BTreeSet<u32>>,
+    /// The items that approvers rejected.
+    pub dropped: Arc<BTreeMap<u32, Arc<ExecutionRejected>>>,
+    /// The requests that were approved before the step's last one was opened.
+    pub(super) earlier_approvals: Vec<Block>,
+    pub has_started: bool,
+    /// The index of the next item to add to the run.
+    next: u32,
+    /// The items that are steps of the run.
+    window: BTreeMap<u32, StepId>,
+    /// The first `maxParallel` unfinished items. After a retry, the window can contain more.
+    active: BTreeSet<u32>,
+    completed: RetiredItems,
+    compensated: RetiredItems,
+}
+
+impl BatchState {
+    /// Records the list from the batch's resolved inputs.
+    pub(super) fn set_list(&mut self, inputs: &Value) {
+        let items = item_inputs(inputs);
+        self.size = u32::try_from(items.len()).ok();
+        self.skipped = Arc::new(
+            (0..)
+                .zip(items)
+                .filter(|it| it.1.is_null())
+                .map(|it| it.0)
+                .collect(),
+        );
+    }
+
+    /// Returns whether the list has this item, and it was neither skipped nor dropped.
+    pub fn includes(&self, index: u32) -> bool {
+        Some(index) < self.size
+            && !self.skipped.contains(&index)
+            && !self.dropped.contains_key(&index)
+    }
+
+    /// Returns whether the list must not change any more, because items or rejections refer to its indexes.
+    pub(super) fn is_list_fixed(&self) -> bool {
+        self.has_started || !self.dropped.is_empty()
+    }
+
+    /// Returns whether every item has finished.
+    pub(super) fn is_drained(&self) -> bool {
+        self.active.is_empty() && Some(self.next) == self.size
+    }
+
+    pub(super) const fn memory_size(&self) -> usize {
+        self.completed.memory_size()
+    }
+
+    fn retired(&self, index: u32) -> Option<&RetiredItem> {
+        self.completed
+            .get(index)
+            .or_else(|| self.compensated.get(index))
+    }
+
+    /// Returns the state of an item that has been added to the run.
+    pub(super) fn item<'a>(
+        &'a self,
+        index: u32,
+        steps: &'a BTreeMap<StepId, Step>,
+    ) -> Option<&'a Step> {
+        match self.window.get(&index) {
+            Some(id) => steps.get(id),
+            None => self.retired(index)?.first().map(|(_, state)| state),
+        }
+    }
+
+    /// Returns the items in the window, in list order.
+    pub(super) fn items<'a>(
+        &'a self,
+        steps: &'a BTreeMap<StepId, Step>,
+    ) -> impl Iterator<Item = (&'a StepId, &'a Step)> {
+        self.window
+            .values()
+            .filter_map(|id| steps.get_key_value(id))
+    }
+
+    /// Returns the failed items. They are never retired.
+    pub(super) fn failed<'a>(
+        &'a self,
+        steps: &'a BTreeMap<StepId, Step>,
+    ) -> impl Iterator<Item = (&'a StepId, &'a Step)> {
+        self.items(steps)
+            .filter(|(_, it)| matches!(it.state, StepState::Failed { .. }))
+    }
+
+    /// Describes the failed items, and the error of the first one.
+    ///
+    /// INVARIANT: other steps can read this text as an input, so rewording it would break replay.
+    pub(super) fn describe_failures(&self, steps: &BTreeMap<StepId, Step>) -> Option<String> {
+        let (first, state) = self.failed(steps).next()?;
+        Some(format!(
+            "{} of {} items failed, the first (`{first}`) with {}",
+            self.failed(steps).count(),
+            self.size?,
+            state.failure_or_skip_reason()?
+        ))
+    }
+
+    /// Counts the items by state, if the list is known.
+    pub fn progress(&self, steps: &BTreeMap<StepId, Step>) -> Option<BatchProgress> {
+        let count = |retired: usize, is_counted: fn(&Step) -> bool| {
+            u32::try_from(retired + self.items(steps).filter(|it| is_counted(it.1)).count()).ok()
+        };
+        let completed = count(self.completed.len(), |it| {
+            it.output().is_some() && !it.compensated
+        })?;
+        let compensated = count(self.compensated.len(), |it| it.compensated)?;
+        let failed = count(0, |it| {
+            matches!(it.state, StepState::Failed { .. }) && !it.compensated
+        })?;
+        let (items, skipped) = (self.size?, u32::try_from(self.skipped.len()).ok()?);
+        let finished =
+            completed + compensated + failed + skipped + u32::try_from(self.dropped.len()).ok()?;
+        let dropped = self.dropped.values().map(|it| DroppedItem {
+            step_id: it.step_id.clone(),
+            by: it.by.id.clone(),
+            reason: it.reason.clone(),
+        });
+        Some(BatchProgress {
+            items,
+            completed,
+            compensated,
+            failed,
+            skipped,
+            remaining: items.saturating_sub(finished),
+            dropped: dropped.collect(),
+        })
+    }
+}
+
+impl Step {
+    pub fn is_started_batch(&self) -> bool {
+        self.batch.as_ref().is_some_and(|it| it.has_started)
+    }
+
+    /// Returns the evaluated total of a batch, without the dropped items and those in `except`.
+    pub fn batch_total(&self, except: impl IntoIterator<Item = u32>) -> Option<Tally> {
+        let facts = &self.evaluation.as_ref()?.event.facts;
+        let (amounts, mut total) = (&facts.batch.as_ref()?.amounts, facts.total());
+        let excluded: BTreeSet<_> = self
+            .batch
+            .as_ref()?
+            .dropped
+            .keys()
+            .copied()
+            .chain(except)
+            .collect();
+        if let Some(amount) = &mut total.amount {
+            amount.minor = excluded
+                .iter()
+                .filter_map(|it| amounts.get(*it as usize))
+                .fold(amount.minor, |sum, it| sum.saturating_sub(*it));
+        }
+        Some(total)
+    }
+}
+
+impl Run {
+    /// Returns the step and the state of the batch that `step` is an item of. A compensation is not an item.
+    pub(super) fn batch_of(&self, step: &PlanStep) -> Option<(&Step, &BatchState)> {
+        let parent = self
+            .steps
+            .get(&step.item.as_ref().filter(|_| step.undoes.is_none())?.batch)?;
+        Some((parent, parent.batch.as_ref()?))
+    }
+
+    /// Returns whether `step` is an item that must wait for other items, or for a vote on its batch.
+    pub(super) fn waits_for_batch(&self, step: &PlanStep) -> bool {
+        let batch = self.batch_of(step).zip(step.item.as_ref());
+        batch.is_some_and(|((parent, batch), item)| {
+            parent.open_block().is_some() || !batch.active.contains(&item.index)
+        })
+    }
+}
+
+impl ExecutionState {
+    /// Returns the number of events at which the run is stopped.
+    pub fn events_max(&self) -> u64 {
+        let batches = self
+            .batches
+            .iter()
+            .filter_map(|id| self.steps()?.get(id)?.batch.as_ref()?.size);
+        self.rules
+            .events_max()
+            .saturating_add(batches.map(u64::from).sum::<u64>() * EVENTS_PER_ITEM)
+    }
+
+    /// Returns the item that an ID names, even if it is not a step of the run.
+    pub fn item_ref(&self, id: &StepId) -> Option<ItemRef> {
+        self.batches.first()?;
+        ItemRef::parse(id).filter(|it| self.batches.contains(&it.batch))
+    }
+
+    /// Returns the state of a step, which may be a retired item.
+    pub fn step(&self, id: &StepId) -> Option<&Step> {
+        self.steps()?
+            .get(id)
+            .or_else(|| self.retired_step(id).map(|(_, state)| state))
+    }
+
+    pub(super) fn retired_step(&self, id: &StepId) -> Option<&(PlanStep, Step)> {
+        let (steps, item) = (self.steps()?, ItemRef::parse(id)?);
+        let batch = steps
+            .get(&item.batch)?
+            .compensates
+            .as_ref()
+            .unwrap_or(&item.batch);
+        steps
+            .get(batch)?
+            .batch
+            .as_ref()?
+            .retired(item.index)?
+            .iter()
+            .find(|it| it.0.id == *id)
+    }
+
+    /// Returns a view in which the retired items are steps again. It takes time proportional to their number, and must not
+    /// be used for decisions.
+    pub fn with_all_items(&self) -> Cow<'_, Self> {
+        let mut view = Cow::Borrowed(self);
+        if !self.batches.is_empty() {
+            window::restore_all(view.to_mut());
+        }
+        view
+    }
+}

@@ -1,0 +1,54 @@
+//! Determines whether a step's last failed attempt stops the run.
+
+use std::sync::Arc;
+
+use contracts::events::executor::{FailureCode, StepFailed};
+use serde_json::json;
+
+use crate::execution::{
+    state::{Run, Stop},
+    step::{Step, StepState},
+};
+
+/// Applies the step's `onFailure` or its batch's `maxFailures`, and returns why the run stops, if it does.
+pub(super) fn apply(run: &mut Run, event: &StepFailed) -> Option<Stop> {
+    let (plan, id) = (&run.evaluated.compiled.plan, &event.step_id);
+    let planned = plan.step(id)?;
+    let note = if let Some(((_, batch), item)) = run.batch_of(planned).zip(planned.item.as_ref()) {
+        let max = plan.step(&item.batch)?.batch.as_ref()?.max_failures;
+        if batch.failed(&run.steps).count() <= max as usize {
+            return None;
+        }
+        format!(
+            "batch `{}` exceeded its `maxFailures` of {max}: ",
+            item.batch
+        )
+    } else if run.may_continue(planned, run.steps.get(id)?) {
+        mark_continued(run.steps.get_mut(id)?);
+        return None;
+    } else if planned.continues_on_failure {
+        "`onFailure` does not apply while the outcome is unknown: ".to_owned()
+    } else {
+        String::new()
+    };
+    let detail = event.error_message.as_deref().unwrap_or("no message");
+    Some(Stop {
+        code: FailureCode::StepFailed,
+        step: Some(id.clone()),
+        message: format!(
+            "{note}step `{id}` failed with `{}`: {detail}",
+            event.error_code
+        ),
+    })
+}
+
+/// Makes a failure the step's result.
+pub(super) fn mark_continued(step: &mut Step) {
+    if let StepState::Failed { code, message, .. } = &step.state {
+        step.continued = Some(Arc::new(
+            json!({ "code": code, "message": message.as_deref().unwrap_or_default() }),
+        ));
+        // Only a read can have an unknown outcome here, and it has no effect to resolve.
+        step.unknown_outcomes.clear();
+    }
+}

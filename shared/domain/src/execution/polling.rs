@@ -1,0 +1,74 @@
+//! Steps that repeat a read until its output satisfies a condition.
+
+use compiler::condition;
+use contracts::{
+    events::{
+        RULES_VERSION,
+        executor::{EffectOutcome, Polled, StepFailed},
+    },
+    plan::PlanStep,
+    time::Timestamp,
+};
+use serde_json::Value;
+
+use super::{
+    state::{ExecutionState, Run},
+    step::Step,
+};
+
+/// The error code of a poll that is followed by another one.
+pub const POLL_PENDING: &str = "POLL_PENDING";
+
+/// Returns the event for an output that does not satisfy the step's condition, or `None` if the output completes the step.
+pub(super) fn unsatisfied(
+    known: &ExecutionState,
+    run: &Run,
+    (step, state): (&PlanStep, &Step),
+    output: &Value,
+    now: Timestamp,
+) -> Option<StepFailed> {
+    let poll = step.poll.as_ref()?;
+    let (number, max, until) = (
+        state.polls - state.earlier_polls + 1,
+        poll.max_polls,
+        &poll.until.cel,
+    );
+    let (code, message) = match condition::evaluate_poll(known.rules, &poll.until, output, |id| {
+        run.step_result(id)
+    }) {
+        Ok(true) => return None,
+        Ok(false) if number < max => (
+            POLL_PENDING,
+            format!("poll {number} of {max} did not satisfy `{until}`"),
+        ),
+        Ok(false) => (
+            "POLL_EXHAUSTED",
+            format!("the last poll ({number} of {max}) did not satisfy `{until}`"),
+        ),
+        Err(error) => (
+            "POLL_INVALID",
+            format!("cannot evaluate `{until}`: {error}"),
+        ),
+    };
+    let retryable = code == POLL_PENDING;
+    Some(StepFailed {
+        execution_id: known.id,
+        run_id: run.id(known.id),
+        step_id: step.id.clone(),
+        failed_at: now,
+        attempt: state.attempts,
+        error_code: code.to_owned(),
+        error_message: Some(message),
+        retryable,
+        outcome: EffectOutcome::NotDone,
+        next_attempt_at: (retryable && known.may_progress(state))
+            .then(|| now.plus_ms(poll.interval_ms)),
+        unsent: false,
+        unavailable: None,
+        polled: Some(Polled {
+            output: output.clone(),
+        }),
+        native: None,
+        rules: RULES_VERSION,
+    })
+}

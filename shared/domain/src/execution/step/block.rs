@@ -1,0 +1,64 @@
+//! An approval request and the votes that count toward it.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use compiler::rules::Rules;
+use contracts::{
+    events::executor::StepBlocked, facts::Actor, ids::PrincipalId, plan::RiskTier,
+    task::StandingRequest, time::Timestamp,
+};
+
+#[derive(Debug, Clone, PartialEq)]
+pub struct Block {
+    pub opened: Arc<StepBlocked>,
+    /// The risk tier of the verdict that required the approval.
+    pub tier: RiskTier,
+    /// The policies that determined that verdict.
+    pub policy_ids: Vec<String>,
+    /// Votes that count, by voter.
+    pub votes: BTreeMap<PrincipalId, CountedVote>,
+}
+
+#[derive(Debug, Clone, PartialEq)]
+pub struct CountedVote {
+    pub by: Actor,
+    pub at: Timestamp,
+    pub standing: Option<StandingRequest>,
+}
+
+/// A counted vote that prevents another one.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum PriorVote<'a> {
+    /// The approver has already approved.
+    Own,
+    /// The vote of this actor involves one of the same principals.
+    Overlapping(&'a Actor),
+}
+
+impl Block {
+    /// Returns the counted vote that prevents another one by `approver`. Each principal takes part in at most one
+    /// vote, either as the approver or by acting on an approver's behalf.
+    pub fn prior_vote(&self, approver: &Actor, rules: Rules) -> Option<PriorVote<'_>> {
+        if !rules.count_approvers_once() {
+            return self
+                .votes
+                .get(approver.acting_principal())
+                .map(|_| PriorVote::Own);
+        }
+        let shared = || {
+            let voters = self.votes.values().map(|vote| &vote.by);
+            voters.filter(|by| by.shares_principal_with(approver))
+        };
+        if shared().any(|by| by.id == approver.id && by.name_since >= approver.name_since) {
+            return Some(PriorVote::Own);
+        }
+        // A vote by an earlier principal with the same name is replaced.
+        let other = shared().find(|by| !by.names().eq(approver.names()));
+        other.map(PriorVote::Overlapping)
+    }
+
+    /// Returns whether the quorum has been reached.
+    pub fn has_quorum(&self) -> bool {
+        u32::try_from(self.votes.len()).unwrap_or(u32::MAX) >= self.opened.approval.quorum
+    }
+}
