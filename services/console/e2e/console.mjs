@@ -16,6 +16,7 @@ import { mkdirSync, readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { parseArgs } from 'node:util';
 import { chromium } from 'playwright-core';
+import { batchSteps } from './batches.mjs';
 import { identitySteps } from './identity.mjs';
 import { paymentSteps } from './payments.mjs';
 import { taskSteps } from './tasks.mjs';
@@ -486,6 +487,8 @@ const scenarios = {
     await page.getByRole('row', { name: text }).getByText('Awaiting approval').waitFor();
     await page.locator('.banner').waitFor({ state: 'hidden' });
   },
+
+  ...batchSteps({ page, base, run, submit, checkPage }),
 
   async 'sign out'() {
     await page.locator('.who summary').click();

@@ -26,6 +26,7 @@ export type Output<Name extends Operation> = Outputs[Name];
 
 export type ActionSummary = Parsed<Api.ActionSummary>;
 export type ApprovalSummary = Parsed<Api.ApprovalSummary>;
+export type BatchProgress = Parsed<Api.BatchProgress>;
 export type Bundle = Parsed<Api.Bundle>;
 export type BundleSummary = Parsed<Api.BundleSummary>;
 export type ChangedVerdict = Parsed<Api.ChangedVerdict>;

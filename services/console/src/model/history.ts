@@ -4,6 +4,7 @@
  */
 import { type Json, type JsonObject, printJson } from '../api/json';
 import type {
+  BatchProgress,
   ConcurrencyLimit,
   Eligible,
   ExecutionRecord,
@@ -20,6 +21,7 @@ import type {
   TraceEntry,
   Verdict,
 } from '../api/types';
+import { findStep, isRunningBatch, itemInputs, newProgress } from './batch';
 
 /** One stored event. */
 export interface HistoryEvent {
@@ -64,7 +66,7 @@ export interface StepResolution {
   reason?: string | undefined;
 }
 
-export type SpanKind = 'person' | 'run' | 'worker' | 'retry';
+export type SpanKind = 'person' | 'run' | 'worker' | 'retry' | 'poll';
 
 /** An interval that a step spent in one activity. `to` is absent while it is ongoing. */
 export interface Span {
@@ -114,6 +116,18 @@ export interface StepState {
   queuedFor?: ConcurrencyLimit | undefined;
   awaitsCaller?: boolean | undefined;
   resolved?: StepResolution | undefined;
+  isBatch?: boolean;
+  /** The counts of a batch, once its list is known. */
+  batch?: BatchProgress | undefined;
+  hasBatchStarted?: boolean;
+  /** The batch that this step is an item of, or whose item it compensates. */
+  itemOf?: string | undefined;
+  isDropped?: boolean;
+  continuesOnFailure?: boolean;
+  /** Whether the step failed and the run continued. */
+  continued?: boolean;
+  /** The result of the last attempt, if it did not satisfy the poll condition. */
+  lastPoll?: { message?: string | undefined; output?: Json | undefined } | undefined;
   /** The latest correction of the inputs. */
   corrected?: { by: string; at: number; reason?: string | undefined } | undefined;
 }
@@ -123,7 +137,10 @@ export interface State {
   at: number;
   createdAt: number;
   status: Status;
+  /** The planned steps, and the batch items that are in progress or failed. */
   steps: Map<string, StepState>;
+  /** All other batch items. There can be 20,000, so look them up by ID and do not iterate over them. */
+  finishedItems: Map<string, StepState>;
   reasons: string[];
   findings: Finding[];
   text?: string | undefined;
@@ -212,6 +229,13 @@ export function statusAfter(event: string, data: JsonObject, before: Status): St
   }
 }
 
+/** The error code of a poll that is followed by another one. It is not a failure. */
+export const POLL_PENDING = 'POLL_PENDING';
+
+/** Whether an event drops a batch item. Every other rejection leaves the run stopping. */
+export const isDrop = ({ event, status }: HistoryEvent) =>
+  event === 'execution.rejected' && status !== 'stopping' && !hasEnded(status);
+
 export const hasEnded = (status: Status) =>
   status === 'completed' || status === 'failed' || status === 'rejected' || status === 'corrupt';
 
@@ -231,30 +255,57 @@ export function stateAt(
   version = Number.POSITIVE_INFINITY,
   planned: readonly StepSummary[] = [],
 ): State {
-  const first = events[0];
-  const state: State = {
-    version: 0,
-    at: first?.at ?? 0,
-    createdAt: first?.at ?? 0,
-    status: 'received',
-    steps: new Map(),
-    reasons: [],
-    findings: [],
+  return createReplay(planned)(events, version);
+}
+
+/**
+ * Returns an incremental `stateAt` for a growing history. A call applies only the events after the previous
+ * call's version, and invalidates that call's result.
+ */
+export function createReplay(planned: readonly StepSummary[]) {
+  let state: State | undefined;
+  let next = 0;
+  return (events: readonly HistoryEvent[], version = Number.POSITIVE_INFINITY): State => {
+    if (!state || next === 0 || version < state.version) {
+      const at = events[0]?.at ?? 0;
+      state = {
+        version: 0,
+        at,
+        createdAt: at,
+        status: 'received',
+        steps: new Map(),
+        finishedItems: new Map(),
+        reasons: [],
+        findings: [],
+      };
+      next = 0;
+    }
+    for (let entry = events[next]; entry && entry.version <= version; entry = events[++next]) {
+      state.version = entry.version;
+      state.at = entry.at;
+      state.status = entry.status;
+      apply(state, entry, planned);
+    }
+    const isActive = state.status === 'running' || state.status === 'blocked';
+    countOpenItems(state);
+    return { ...state, status: isActive ? runningOrBlocked(state) : state.status };
   };
-  for (const entry of events) {
-    if (entry.version > version) break;
-    state.version = entry.version;
-    state.at = entry.at;
-    state.status = entry.status;
-    apply(state, entry, planned);
+}
+
+/** Updates the counts that `applyToItem` does not maintain. */
+function countOpenItems(state: State) {
+  const steps = [...state.steps.values()];
+  for (const { id, batch } of steps) {
+    if (!batch) continue;
+    batch.failed = steps.filter((one) => one.itemOf === id && !one.undoes && one.status === 'failed').length;
+    batch.remaining =
+      batch.items - batch.completed - batch.compensated - batch.failed - batch.skipped - batch.dropped.length;
   }
-  if (state.status === 'running' || state.status === 'blocked') state.status = runningOrBlocked(state);
-  return state;
 }
 
 /** A run is blocked if it cannot make progress without a vote. */
 function runningOrBlocked({ steps }: State): Status {
-  const all = [...steps.values()].map(({ status }) => status);
+  const all = [...steps.values()].filter((step) => !isRunningBatch(step)).map(({ status }) => status);
   const isBusy = all.some((status) => ['proposed', 'started', 'waiting', 'retry_wait'].includes(status));
   return !isBusy && all.includes('blocked') ? 'blocked' : 'running';
 }
@@ -283,6 +334,8 @@ function apply(state: State, entry: HistoryEvent, planned: readonly StepSummary[
         planned.when = text(asObject(item.when).cel);
         planned.undoes = text(item.undoes);
         planned.inputs = item.with;
+        planned.isBatch = item.batch !== undefined;
+        planned.continuesOnFailure = item.continuesOnFailure === true;
       }
       if (state.steps.size === 0) {
         for (const summary of planned) copyPlanFields(stepOf(state, summary.id), summary);
@@ -305,6 +358,7 @@ function apply(state: State, entry: HistoryEvent, planned: readonly StepSummary[
     case 'execution.started':
       state.runId = text(data.runId);
       state.startedAt = at;
+      for (const one of state.steps.values()) resumeBatch(one, at);
       state.mode = (text(data.mode) as Mode | undefined) ?? state.mode;
       state.failure = undefined;
       state.lastAction = undefined;
@@ -330,7 +384,7 @@ function apply(state: State, entry: HistoryEvent, planned: readonly StepSummary[
       }
       state.failure = undefined;
       for (const one of state.steps.values()) {
-        const isFinished = one.status === 'completed' || one.skippedBecause !== undefined;
+        const isFinished = one.status === 'completed' || one.continued || one.skippedBecause !== undefined;
         if (!isFinished || one.undoes) reset(one);
       }
       return;
@@ -350,20 +404,76 @@ function apply(state: State, entry: HistoryEvent, planned: readonly StepSummary[
       close(state, at, true);
       return;
   }
-  if (step) applyToStep(state, step, entry);
+  if (step?.itemOf) applyToItem(state, step, stepOf(state, step.itemOf), entry);
+  else if (step) {
+    applyToStep(state, step, entry);
+    resumeBatch(step, at);
+  }
+}
+
+/** A batch starts only once. After a further vote or a retry, it resumes without an event. */
+function resumeBatch(step: StepState, at: number) {
+  if (!step.isBatch || !['pending', 'proposed', 'permitted'].includes(step.status)) return;
+  if (step.block) step.status = 'blocked';
+  else if (step.hasBatchStarted) {
+    endSpan(step, at);
+    step.status = 'started';
+    step.spans.push({ kind: 'run', from: at });
+  }
+}
+
+/** Applies an event to an item or its compensation, and updates the batch in constant time. */
+function applyToItem(state: State, item: StepState, parent: StepState, entry: HistoryEvent) {
+  const batch = item.undoes ? undefined : parent.batch;
+  const count = (change: number) => {
+    if (batch && (item.status === 'completed' || item.status === 'compensated')) batch[item.status] += change;
+  };
+  count(-1);
+  applyToStep(state, item, entry);
+  count(1);
+  if (isDrop(entry)) {
+    item.status = 'skipped';
+    item.isDropped = true;
+    batch?.dropped.push({ stepId: item.id, by: entry.actorId ?? '', reason: text(entry.data.reason) ?? '' });
+  }
+  if (batch?.compensated && batch.completed === 0) parent.status = 'compensated';
+  const isFinished = ['completed', 'compensated', 'skipped'].includes(item.status);
+  (isFinished ? state.steps : state.finishedItems).delete(item.id);
+  (isFinished ? state.finishedItems : state.steps).set(item.id, item);
 }
 
 function applyToStep(state: State, step: StepState, entry: HistoryEvent) {
   const { data, at } = entry;
   switch (entry.event) {
-    case 'execution.step.proposed':
+    case 'execution.batch.started':
+      clearDelay(step);
+      step.status = 'permitted';
+      step.block = undefined;
+      step.isBatch = true;
+      step.hasBatchStarted = true;
+      step.batch ??= newProgress(Number(data.items));
+      return;
+    case 'execution.batch.finished':
+      step.block = undefined;
+      step.continued = Number(data.failed) > 0;
+      endSpan(step, at, step.continued);
+      step.status = step.continued ? 'failed' : 'completed';
+      for (const item of state.steps.values()) {
+        if (item.itemOf === step.id && item.status === 'failed') markContinued(item);
+      }
+      return;
+    case 'execution.step.proposed': {
       clearDelay(step);
       step.status = 'proposed';
       if (data.inputs !== undefined) {
         step.inputs = data.inputs;
         step.areInputsKnown = true;
       }
+      const isListFixed = step.hasBatchStarted || step.batch?.dropped.length;
+      const items = step.isBatch && !isListFixed && itemInputs(data.inputs);
+      if (items) step.batch = newProgress(items.length, items.filter((item) => item === null).length);
       return;
+    }
     case 'execution.step.judged':
       applyVerdict(step, data);
       if (step.corrected) state.tier = highestTier(state);
@@ -401,7 +511,8 @@ function applyToStep(state: State, step: StepState, entry: HistoryEvent) {
         planHash: text(data.planHash),
       });
       const approvers = new Set(step.castVotes.filter((vote) => vote.isApproval).map((vote) => vote.by));
-      if (!isApproval) state.lastAction = { by: entry.actorId ?? '', reason: text(data.reason) };
+      if (!isApproval && !isDrop(entry))
+        state.lastAction = { by: entry.actorId ?? '', reason: text(data.reason) };
       if (isApproval && approvers.size < (step.block?.quorum ?? 1)) return;
       endSpan(step, at);
       step.status = isApproval ? 'permitted' : 'failed';
@@ -443,6 +554,7 @@ function applyToStep(state: State, step: StepState, entry: HistoryEvent) {
       step.hasUnknownOutcome = false;
       if (data.output !== undefined) step.output = data.output;
       step.native = data.native;
+      step.lastPoll = undefined;
       step.deviations = deviationsOf(data.deviations);
       return;
     case 'execution.step.corrected':
@@ -477,15 +589,17 @@ function applyToStep(state: State, step: StepState, entry: HistoryEvent) {
     }
     case 'execution.step.failed': {
       clearDelay(step);
-      const last = step.spans.at(-1);
-      if (last && last.to === undefined) last.isFailed = true;
-      endSpan(step, at);
-      step.error = { code: String(data.errorCode), message: text(data.errorMessage) };
+      const isPoll = data.errorCode === POLL_PENDING;
+      const message = text(data.errorMessage);
+      endSpan(step, at, !isPoll);
+      step.error = isPoll ? undefined : { code: String(data.errorCode), message };
+      step.lastPoll = isPoll || data.polled ? { message, output: asObject(data.polled).output } : undefined;
       step.native = data.native;
       step.hasUnknownOutcome = data.outcome === 'unknown';
       step.nextAttemptAt = time(data.nextAttemptAt);
       step.status = step.nextAttemptAt === undefined ? 'failed' : 'retry_wait';
-      if (step.nextAttemptAt !== undefined) step.spans.push({ kind: 'retry', from: at });
+      if (step.nextAttemptAt !== undefined) step.spans.push({ kind: isPoll ? 'poll' : 'retry', from: at });
+      else if (step.continuesOnFailure && entry.status !== 'stopping') markContinued(step);
       return;
     }
     case 'execution.step.skipped':
@@ -499,6 +613,12 @@ function applyToStep(state: State, step: StepState, entry: HistoryEvent) {
   }
 }
 
+function markContinued(step: StepState) {
+  step.continued = true;
+  // Only a read continues after an unknown outcome, and it has no effect to resolve.
+  step.hasUnknownOutcome = false;
+}
+
 /** A compensation step is displayed only once the rollback reaches it. */
 export const isVisibleStep = (step: StepState) =>
   !step.undoes ||
@@ -508,7 +628,7 @@ export const isVisibleStep = (step: StepState) =>
   step.skippedBecause !== undefined;
 
 function stepOf(state: State, id: string): StepState {
-  let step = state.steps.get(id);
+  let step = findStep(state, id);
   if (!step) {
     step = {
       id,
@@ -521,15 +641,32 @@ function stepOf(state: State, id: string): StepState {
       castVotes: [],
       reasons: [],
       policyIds: [],
+      ...itemFields(state, id),
     };
     state.steps.set(id, step);
   }
   return step;
 }
 
+/** The stored plan has no items. `pay-17` derives its fields from `pay`, and `pay-undo-17` from `pay-undo`. */
+function itemFields({ steps }: State, id: string): Partial<StepState> {
+  const [, prefix = '', index] = /^(.+)-(\d+)$/.exec(id) ?? [];
+  const template = steps.get(prefix);
+  const parent = steps.get(template?.undoes ?? prefix);
+  if (!template || !parent?.isBatch) return {};
+  const fields = { uses: template.uses, action: template.action, itemOf: parent.id };
+  return template.undoes
+    ? { ...fields, undoes: `${parent.id}-${index}`, inputs: template.inputs }
+    : { ...fields, inputs: itemInputs(parent.inputs)?.[Number(index)], areInputsKnown: true };
+}
+
 /** Copies the fields that do not change while a plan runs. */
 function copyPlanFields(step: StepState, summary: StepSummary) {
   step.uses = summary.uses;
+  step.itemOf = summary.itemOf ?? undefined;
+  step.isBatch = Boolean(summary.batch);
+  if (summary.batch) step.batch = newProgress(summary.batch.items, summary.batch.skipped);
+  step.continuesOnFailure = summary.continued === true;
   step.action = summary.action;
   step.needs = [...(summary.needs ?? []), ...(summary.after ?? [])];
   step.when = summary.when ?? undefined;
@@ -570,12 +707,16 @@ function clearDelay(step: StepState) {
   step.awaitsCaller = undefined;
 }
 
-function endSpan(step: StepState, at: number) {
+function endSpan(step: StepState, at: number, isFailed = false) {
   const last = step.spans.at(-1);
-  if (last && last.to === undefined) last.to = at;
+  if (!last || last.to !== undefined) return;
+  last.to = at;
+  if (isFailed) last.isFailed = true;
 }
 
 function reset(step: StepState) {
+  step.continued = false;
+  step.lastPoll = undefined;
   clearDelay(step);
   step.status = 'pending';
   step.error = undefined;
@@ -586,15 +727,15 @@ function reset(step: StepState) {
 function close(state: State, at: number, isEnd: boolean) {
   for (const step of state.steps.values()) {
     const isRunning = step.status === 'started' || step.status === 'waiting';
-    if (isRunning && !isEnd) continue;
-    endSpan(step, at);
+    if (isRunning && !isEnd && !step.isBatch) continue;
+    endSpan(step, at, isRunningBatch(step));
     step.block = undefined;
     clearDelay(step);
     if (
-      (isEnd || step.status === 'blocked') &&
+      (isEnd || step.status === 'blocked' || step.hasBatchStarted) &&
       !['completed', 'failed', 'compensated'].includes(step.status)
     ) {
-      step.status = step.status === 'retry_wait' ? 'failed' : 'skipped';
+      step.status = step.status === 'retry_wait' || step.hasBatchStarted ? 'failed' : 'skipped';
     }
   }
 }
@@ -607,6 +748,7 @@ export function stateOfRecord(record: ExecutionRecord): State {
     createdAt: Date.parse(record.createdAt),
     status: record.status,
     steps: new Map(),
+    finishedItems: new Map(),
     reasons: [],
     findings: record.findings ?? [],
     text: record.text ?? undefined,
@@ -638,9 +780,15 @@ export function stateOfRecord(record: ExecutionRecord): State {
       attempts: summary.attempts,
       queuedFor: summary.queued?.limit,
       awaitsCaller: summary.awaitsCaller ?? undefined,
-      error: summary.errorCode
-        ? { code: summary.errorCode, message: summary.errorMessage ?? undefined }
-        : undefined,
+      batch: summary.batch ?? undefined,
+      continued: summary.continued === true,
+      hasUnknownOutcome: Boolean(summary.mayHaveBeenDone),
+      lastPoll:
+        summary.errorCode === POLL_PENDING ? { message: summary.errorMessage ?? undefined } : undefined,
+      error:
+        summary.errorCode && summary.errorCode !== POLL_PENDING
+          ? { code: summary.errorCode, message: summary.errorMessage ?? undefined }
+          : undefined,
     });
     const { resolved } = summary;
     if (resolved) step.resolved = { ...resolved, at: Date.parse(resolved.at) };

@@ -3,8 +3,16 @@
  */
 import type { Json, JsonObject } from '../api/json';
 import type { Eligible, ExecutionSummary, Resolution, RiskTier, StepStatus } from '../api/types';
+import { describeProgress, isRunningBatch, itemCount } from './batch';
 import { budgetChange } from './budget';
-import { type CastVote, type HistoryEvent, isVisibleStep, type State, type StepState } from './history';
+import {
+  type HistoryEvent,
+  isDrop,
+  isVisibleStep,
+  POLL_PENDING,
+  type State,
+  type StepState,
+} from './history';
 import { age, duration } from './time';
 
 export type Tone =
@@ -31,6 +39,8 @@ const FAILURE_LABELS: Record<string, StatusLabel> = {
 };
 
 const AWAITING_CALLER: StatusLabel = { tone: 'active', label: 'Awaiting caller' };
+const WAITING: StatusLabel = { tone: 'active', label: 'Waiting' };
+const POLLING: StatusLabel = { tone: 'active', label: 'Polling' };
 const QUEUED: StatusLabel = { tone: 'held', label: 'Queued' };
 
 export function statusLabel(
@@ -57,8 +67,10 @@ export function statusLabel(
       if (waitsFor.includes('capacity')) return QUEUED;
       if (waitsFor.includes('caller')) return AWAITING_CALLER;
       if (waitsFor.includes('signal')) return { tone: 'active', label: 'Awaiting signal' };
-      if (waitsFor.includes('retry')) return { tone: 'held', label: 'Retry scheduled' };
+      // The server reports the delay between two polls as `retry` too.
+      if (waitsFor.includes('retry')) return { tone: 'held', label: 'Attempt scheduled' };
       if (waitsFor.includes('completion')) return { tone: 'active', label: 'Awaiting worker' };
+      if (waitsFor.includes('time')) return WAITING;
       return { tone: 'active', label: 'Running' };
     case 'paused':
       return { tone: 'held', label: 'Paused' };
@@ -95,13 +107,13 @@ const STEPS: Record<StepStatus, StatusLabel> = {
   compensated: { tone: 'idle', label: 'Compensated' },
 };
 
-export function stepLabel(
-  step: Pick<StepState, 'status' | 'queuedFor' | 'awaitsCaller'> & {
-    skippedBecause?: string | null | undefined;
-    castVotes?: CastVote[];
-    awaitedSignal?: string | null | undefined;
-  },
-): StatusLabel {
+export const isTimer = ({ uses = '' }) => /^core\.(?:date|wait)@/.test(uses);
+
+export function stepLabel(step: Pick<StepState, 'status'> & Partial<StepState>): StatusLabel {
+  if (step.isDropped) return { tone: 'refused', label: 'Dropped' };
+  if (step.status === 'failed' && step.continued) return { tone: 'failed', label: 'Failed, continued' };
+  if (step.lastPoll && (step.status === 'retry_wait' || step.status === 'started')) return POLLING;
+  if (step.status === 'started' && isTimer(step)) return WAITING;
   if (step.queuedFor) return QUEUED;
   if (step.awaitsCaller) return AWAITING_CALLER;
   if (step.awaitedSignal && step.status === 'waiting') return { tone: 'active', label: 'Awaiting signal' };
@@ -114,14 +126,14 @@ export function stepLabel(
 
 /** Returns the status label of an execution at one point in its history. */
 export function stateLabel(state: State): StatusLabel {
-  const steps = [...state.steps.values()];
+  const steps = [...state.steps.values()].filter((step) => !isRunningBatch(step));
   const waitingFor: ExecutionSummary['waitingFor'] = [];
   if (steps.some((step) => step.status === 'blocked')) waitingFor.push('approval');
   else if (steps.some((step) => step.status === 'started')) waitingFor.length = 0;
   else if (steps.some((step) => step.hold)) waitingFor.push('hold');
   else if (steps.some((step) => step.queuedFor)) waitingFor.push('capacity');
   else if (steps.some((step) => step.awaitsCaller)) waitingFor.push('caller');
-  else if (steps.some((step) => step.status === 'retry_wait')) waitingFor.push('retry');
+  else if (steps.some((step) => step.status === 'retry_wait' && !step.lastPoll)) waitingFor.push('retry');
   else if (steps.some((step) => step.awaitedSignal)) waitingFor.push('signal');
   else if (steps.some((step) => step.status === 'waiting')) waitingFor.push('completion');
   if (state.status === 'verified' && state.start === 'manual' && !state.runId) waitingFor.push('start');
@@ -194,7 +206,7 @@ function describeState(state: State, now: number): string {
     case 'paused':
       return `Paused by ${state.lastAction?.by ?? 'a user'} ${age(now - state.at)} ago${reasonSuffix}`;
     case 'stopping':
-      if (steps.some((step) => step.undoes && isVisibleStep(step))) {
+      if (steps.some((step) => (step.undoes && isVisibleStep(step)) || step.batch?.compensated)) {
         return state.lastAction
           ? `Rolling back after ${state.lastAction.by} stopped it${reasonSuffix}`
           : 'Rolling back';
@@ -206,9 +218,13 @@ function describeState(state: State, now: number): string {
       if (state.isObserved) return `Evaluated but not run${because(state.reasons)}`;
       const took = duration(state.at - (state.startedAt ?? state.createdAt));
       const approvers = [...new Set(steps.flatMap((step) => step.castVotes.map((vote) => vote.by)))];
+      const failed = steps
+        .filter((step) => step.continued && !step.itemOf)
+        .map(({ id, batch }) => (batch ? `${itemCount(batch.failed)} of ${id}` : id));
+      const despite = failed.length > 0 ? `, although ${list(failed, 'and')} failed` : '';
       return approvers.length > 0
-        ? `Completed in ${took}, approved by ${list(approvers, 'and')}`
-        : `Completed automatically in ${took}${because(state.reasons)}`;
+        ? `Completed in ${took}${despite}, approved by ${list(approvers, 'and')}`
+        : `Completed automatically in ${took}${despite || because(state.reasons)}`;
     }
     case 'rejected':
       return state.findings.length > 0
@@ -237,7 +253,13 @@ function running(steps: StepState[], now: number, elapsed: (at: number, prefix?:
     const who = describeApprovers(block.eligible, Math.max(1, left));
     return `Waiting${elapsed(block.since)} for ${who} to review ${first.id}${others}${because([block.reason])}`;
   }
-  const busy = steps.filter((step) => step.status === 'started' || step.status === 'waiting');
+  const busy = steps.filter(
+    (step) => !step.batch && (step.status === 'started' || step.status === 'waiting'),
+  );
+  const parent = steps.find(isRunningBatch);
+  const progress = parent?.batch && `Running ${parent.id} with ${describeProgress(parent.batch)}`;
+  if (progress && busy.length > 0) return progress;
+  if (busy.length > 0 && busy.every(isTimer)) return `Waiting for the timer ${busy[0]?.id}`;
   const signals = busy.flatMap((step) => step.awaitedSignal ?? []);
   if (busy.length > 0 && signals.length === busy.length)
     return `Waiting for the signal ${list([...new Set(signals)], 'and')}`;
@@ -267,11 +289,12 @@ function running(steps: StepState[], now: number, elapsed: (at: number, prefix?:
   if (retry) {
     const soon =
       retry.nextAttemptAt && retry.nextAttemptAt > now ? ` in ${age(retry.nextAttemptAt - now)}` : '';
+    if (retry.lastPoll) return `Polling ${retry.id} again${soon}`;
     if (retry.error?.code === 'NO_WORKER')
       return `Waiting for a worker that can run ${actionName(retry.uses, retry.action) || retry.id}`;
     return `Retrying ${retry.id}${soon} after ${retry.error?.code ?? 'a failure'}`;
   }
-  return 'Continuing with the next step';
+  return progress ?? 'Continuing with the next step';
 }
 
 function failure(state: State, reasonSuffix: string): string {
@@ -338,7 +361,8 @@ function describeLimit(limit: Json | undefined): string {
 }
 
 /** Returns a short description of an event. The actor and the step are displayed next to it. */
-export function describeEvent({ event, data, actorId }: HistoryEvent): string {
+export function describeEvent(entry: HistoryEvent): string {
+  const { event, data, actorId } = entry;
   // Changes that come from the principals file have no actor.
   const byActor = (active: string, passive: string) => (actorId ? active : passive);
   const attempt = data.attempt ? `attempt ${data.attempt}` : 'an attempt';
@@ -382,7 +406,11 @@ export function describeEvent({ event, data, actorId }: HistoryEvent): string {
     case 'execution.approved':
       return 'approved';
     case 'execution.rejected':
-      return 'rejected';
+      return isDrop(entry) ? 'dropped the item' : 'rejected';
+    case 'execution.batch.started':
+      return `Batch started with ${itemCount(Number(data.items))}`;
+    case 'execution.batch.finished':
+      return `Batch finished: ${itemCount(Number(data.completed))} completed${data.failed ? `, ${data.failed} failed` : ''}`;
     case 'execution.vote.lapsed':
       return `A vote lapsed: ${String(data.approver ?? data.voter)} ${data.cause === 'revoked' ? 'was revoked' : 'is no longer eligible'}`;
     case 'execution.step.queued':
@@ -410,6 +438,7 @@ export function describeEvent({ event, data, actorId }: HistoryEvent): string {
     case 'execution.step.compensated':
       return 'Compensated';
     case 'execution.step.failed':
+      if (data.errorCode === POLL_PENDING) return 'Polled, condition not met yet';
       return `Failed with ${String(data.errorCode)}${data.nextAttemptAt ? ', retry scheduled' : ''}`;
     case 'execution.cancel.requested':
       return 'cancelled';
@@ -469,6 +498,9 @@ export function describeEvent({ event, data, actorId }: HistoryEvent): string {
 /** The tone of an event on the slider. */
 export function eventTone({ event, data }: HistoryEvent): Tone {
   if (event === 'execution.step.blocked') return 'person';
+  if (data.errorCode === POLL_PENDING) return 'idle';
+  if (event === 'execution.batch.started') return 'active';
+  if (event === 'execution.batch.finished') return data.failed ? 'failed' : 'done';
   if (
     event === 'execution.approved' ||
     event === 'execution.step.completed' ||

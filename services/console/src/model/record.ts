@@ -20,7 +20,7 @@ export function retryResumesPlan(record: ExecutionRecord): boolean {
   if (record.mayRetry === false) return false;
   if (!record.unfinishedCompensations?.length) return true;
   const hasCompensated = record.steps?.some(
-    (step) => step.status === 'compensated' || (step.undoes && step.attempts > 0),
+    (step) => step.status === 'compensated' || step.batch?.compensated || (step.undoes && step.attempts > 0),
   );
   return RESUMABLE.includes(record.failure?.code ?? '') && !hasCompensated;
 }

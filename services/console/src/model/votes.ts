@@ -49,6 +49,10 @@ export function vote(
   return outcome;
 }
 
+/** Drops one item of a batch. The approval stays open, so the user can still vote on it. */
+export const dropItem = (batch: ApprovalSummary, stepId: string, reason: string) =>
+  send({ ...batch, stepId }, 'reject', reason.trim());
+
 async function send(
   item: ApprovalSummary,
   choice: Choice,

@@ -172,14 +172,16 @@ export function Approvals() {
           </section>
         ))}
       </div>
-      {value?.nextCursor && count < PAGE_MAX && (
+      {value?.nextCursor && (
         <div class="more-rows">
           <span>
             {value.items.length} of {value.total}
           </span>
-          <button type="button" onClick={() => setCount(Math.min(PAGE_MAX, count + PAGE))}>
-            Show more
-          </button>
+          {count < PAGE_MAX && (
+            <button type="button" onClick={() => setCount(Math.min(PAGE_MAX, count + PAGE))}>
+              Show more
+            </button>
+          )}
         </div>
       )}
       {chosen.length > 0 && (

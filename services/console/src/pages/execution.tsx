@@ -1,8 +1,10 @@
 import { useCallback, useEffect, useMemo, useState } from 'preact/hooks';
 import { ApiError, download, get, may, me } from '../api/client';
 import { feedPosition } from '../api/shared-feed';
+import type { Finding } from '../api/types';
 import { inWorkspace } from '../api/workspace';
-import { type HistoryEvent, hasEnded, type State, stateAt, stateOfRecord } from '../model/history';
+import { compensationOf, findStep } from '../model/batch';
+import { createReplay, type HistoryEvent, hasEnded, type State, stateOfRecord } from '../model/history';
 import { describeEvent, sentence, stateLabel } from '../model/labels';
 import { withRecord } from '../model/record';
 import { taskLink } from '../model/task';
@@ -35,22 +37,25 @@ export function Execution({ id }: { id: string }) {
   const trace = useHistory(id, response.reload);
   const { events } = trace;
 
-  // The record is reloaded after each event, but its plan does not change.
-  const shape = (record.value?.steps ?? []).map(({ id }) => id).join();
-  const planned = useMemo(() => record.value?.steps ?? [], [shape]);
+  // The record is reloaded after each event, but the fields that a replay reads from it rarely change.
+  const planned = (record.value?.steps ?? []).filter((step) => !step.itemOf);
+  const shape = planned
+    .map(({ id, batch, continued }) => [id, batch?.items, batch?.skipped, continued])
+    .join();
+  const replay = useMemo(() => ({ latest: createReplay(planned), past: createReplay(planned) }), [shape]);
   // Long histories are paginated. Until the last page arrives, the state comes from the record.
   const hasHistory = trace.isComplete && events.length > 0;
   const replayed: State | undefined = useMemo(
-    () => (hasHistory ? stateAt(events, undefined, planned) : record.value && stateOfRecord(record.value)),
-    [events, hasHistory ? planned : record.value],
+    () => (hasHistory ? replay.latest(events) : record.value && stateOfRecord(record.value)),
+    [events, hasHistory ? replay : record.value],
   );
   const latest = useMemo(() => replayed && withRecord(replayed, record.value), [replayed, record.value]);
   const requestedVersion = Number(url.searchParams.get('version')) || undefined;
   const last = hasHistory ? (events.at(-1)?.version ?? 0) : 0;
   const version = requestedVersion === undefined ? last : Math.min(requestedVersion, last);
   const state = useMemo(
-    () => (version === last || !hasHistory ? latest : stateAt(events, version, planned)),
-    [events, latest, version, last, planned],
+    () => (version === last || !hasHistory ? latest : replay.past(events, version)),
+    [events, latest, version, last, replay],
   );
   const choose = useCallback(
     (next: number) => setQuery({ version: next >= last ? null : String(next) }),
@@ -85,7 +90,7 @@ export function Execution({ id }: { id: string }) {
   const { tone, label } = stateLabel(state);
   const end = hasEnded(latest.status) ? latest.at : now;
   const chosen = url.searchParams.get('step') ?? defaultStep(state);
-  const step = chosen === undefined ? undefined : state.steps.get(chosen);
+  const step = chosen === undefined ? undefined : findStep(state, chosen);
   const entry = events.find((one) => one.version === version);
   const explanation = response.value?.explanation;
   const unknownOutcomes = (record.value?.steps ?? []).flatMap((one) => one.mayHaveBeenDone?.message ?? []);
@@ -184,23 +189,9 @@ export function Execution({ id }: { id: string }) {
           </span>
         </div>
       )}
-      {latest.findings.length > 0 && (
-        <section class="findings" aria-label="Plan errors">
-          <h2>Why the plan was rejected</h2>
-          <ul>
-            {latest.findings.map((finding) => (
-              <li key={`${finding.path} ${finding.code}`}>
-                <code>{finding.path || '/'}</code>
-                <span>
-                  <Message text={finding.message} />
-                </span>
-                <small>{finding.code}</small>
-              </li>
-            ))}
-          </ul>
-        </section>
-      )}
-      {chosen !== undefined && !step && !isPast && (
+      <Findings label="Plan errors" title="Why the plan was rejected" findings={latest.findings} />
+      <Findings label="Plan warnings" title="Plan warnings" findings={record.value?.warnings ?? []} />
+      {chosen !== undefined && !step && !isPast && trace.isComplete && (
         <p class="notice" role="status">
           This execution has no step{' '}
           <b>
@@ -211,14 +202,18 @@ export function Execution({ id }: { id: string }) {
       )}
       <div class={step ? 'split' : undefined}>
         {latest.steps.size > 0 && (
-          <PlanTimeline {...{ state, latest, events, end, version, choose }} chosen={step?.id} />
+          <PlanTimeline
+            {...{ state, latest, events, end, version, choose }}
+            chosen={step?.itemOf ?? step?.id}
+          />
         )}
         {step && (
           <StepPanel
             key={step.id}
             id={id}
             step={step}
-            compensation={[...latest.steps.values()].find((other) => other.undoes === step.id)}
+            state={state}
+            compensation={compensationOf(latest, step)}
             isPast={isPast}
             policyVersion={latest.policyVersion}
             record={record.value}
@@ -234,12 +229,32 @@ export function Execution({ id }: { id: string }) {
   );
 }
 
+function Findings({ label, title, findings }: { label: string; title: string; findings: Finding[] }) {
+  if (findings.length === 0) return null;
+  return (
+    <section class="findings" aria-label={label}>
+      <h2>{title}</h2>
+      <ul>
+        {findings.map((finding) => (
+          <li key={`${finding.path} ${finding.code}`}>
+            <code>{finding.path || '/'}</code>
+            <span>
+              <Message text={finding.message} />
+            </span>
+            <small>{finding.code}</small>
+          </li>
+        ))}
+      </ul>
+    </section>
+  );
+}
+
 const eventSummary = (entry: HistoryEvent) =>
   [entry.stepId, entry.actorId, describeEvent(entry)].filter(Boolean).join(' · ');
 
 /** Returns the step that the user most likely wants to see. */
 function defaultStep(state: State): string | undefined {
-  const steps = [...state.steps.values()];
+  const steps = [...state.steps.values()].filter((step) => !step.itemOf || step.block);
   const first = (...names: string[]) => steps.find((step) => names.includes(step.status));
   const found = first('blocked') ?? first('failed') ?? first('started', 'waiting', 'retry_wait');
   return (found ?? steps.findLast((step) => step.status === 'completed') ?? steps[0])?.id;

@@ -37,7 +37,7 @@ const KINDS: Record<string, Kind> = {
       'execution.step.resolved',
     ],
   },
-  steps: { name: 'Steps', types: ['execution.step.*'] },
+  steps: { name: 'Steps', types: ['execution.step.*', 'execution.batch.*'] },
   ends: { name: 'Outcomes', types: ['execution.completed', 'execution.failed', 'plan.rejected'] },
   rules: { name: 'Skills and policies', types: ['skill.*', 'policy.*'], grant: 'skill.read' },
   principals: { name: 'Principals', types: ['principal.*'], grant: 'principal.read' },

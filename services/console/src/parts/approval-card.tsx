@@ -47,7 +47,7 @@ export function ApprovalCard({ item, outcome, onOutcome, isSelected, toggle, ref
         </h2>
         <Risk tier={item.riskTier} />
       </header>
-      <ApprovalDetails item={item}>
+      <ApprovalDetails item={item} refresh={outcome ? undefined : refresh}>
         {!outcome && canComment(me.value) && <CommentForm id={executionId} refresh={refresh} />}
       </ApprovalDetails>
       <footer>

@@ -3,6 +3,7 @@ import type { ApprovalSummary } from '../api/types';
 import { stepLink } from '../model/approval';
 import { ApprovalTask } from './approval-task';
 import { Changes, EarlierEffects, SimilarRequests } from './approval-warnings';
+import { BatchReview } from './batch';
 import { CommentList } from './comments';
 import { Disconnected } from './disconnected';
 import { Inputs } from './inputs';
@@ -11,12 +12,14 @@ import { Reasons, UntrustedText } from './untrusted-text';
 
 interface Props {
   item: ApprovalSummary;
+  /** Reloads the approval. Without it, the items of a batch cannot be dropped. */
+  refresh?: (() => void) | undefined;
   /** Displayed below the comments, such as a form that adds one. */
   children?: ComponentChildren;
 }
 
 /** Everything that an approver needs for a decision. Render it above every control that casts a vote. */
-export function ApprovalDetails({ item, children }: Props) {
+export function ApprovalDetails({ item, refresh, children }: Props) {
   const { approval, actorId } = item;
   const excluded = approval.excluded ?? [];
   return (
@@ -25,12 +28,18 @@ export function ApprovalDetails({ item, children }: Props) {
         <section>
           {item.amountText && (
             <>
-              <h3>Amount</h3>
+              <h3>{approval.batch ? 'Total' : 'Amount'}</h3>
               <b class="amount">{item.amountText}</b>
             </>
           )}
-          <h3>Current inputs</h3>
-          <Inputs item={item} />
+          {approval.batch ? (
+            <BatchReview item={item} batch={approval.batch} refresh={refresh} />
+          ) : (
+            <>
+              <h3>Current inputs</h3>
+              <Inputs item={item} />
+            </>
+          )}
           <Changes item={item} />
           <EarlierEffects effects={item.earlierEffects ?? []} />
           <SimilarRequests steps={item.alike ?? []} />

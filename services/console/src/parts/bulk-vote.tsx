@@ -38,7 +38,7 @@ export function BulkVote({ choice, items, onOutcome, close }: Props) {
       setOutcomes([...results]);
     }
   };
-  const amounts = snapshot.flatMap((item) => item.amountText ?? []);
+  const amounts = snapshot.flatMap((item) => (latest.get(item.approval.blockId) ?? item).amountText ?? []);
   const sums = totals(amounts);
   const counted = outcomes?.filter(({ kind }) => kind === 'counted').length ?? 0;
   const isFinished = outcomes?.length === snapshot.length;
@@ -58,6 +58,7 @@ export function BulkVote({ choice, items, onOutcome, close }: Props) {
         {!isApproval && !outcomes && (
           <p>
             Rejecting a step stops its entire execution, including other steps that are waiting for approval.
+            A single batch item that has not run is dropped instead.
           </p>
         )}
         <ul class="several" tabIndex={0} aria-label="Requests">

@@ -14,17 +14,19 @@ interface Props {
 /** The actions that the viewer can take on a pending approval: approve, reject and correct. */
 export function Decision({ item, onOutcome, refresh }: Props) {
   const { canApprove, canReject, isExcluded } = permissions(item, me.value);
+  const canCorrect = item.inputs !== undefined && !item.approval.batch;
   return (
     <>
       {isExcluded && (
         <p class="excluded">
           <b>You cannot approve this step because you wrote or changed its inputs.</b> Another approver must
-          review them.{canReject && ' You can still reject the step or correct its inputs.'}
+          review them.
+          {canReject && ` You can still reject the step${canCorrect ? ' or correct its inputs' : ''}.`}
         </p>
       )}
       {canReject && (
         <VoteForm {...{ item, canApprove, onOutcome, refresh }}>
-          {item.inputs !== undefined && <Correct item={item} refresh={refresh} />}
+          {canCorrect && <Correct item={item} refresh={refresh} />}
         </VoteForm>
       )}
     </>

@@ -7,7 +7,7 @@ import { StatusIcon } from './status-icon';
 import { Timestamp } from './time';
 import { Raw } from './value';
 
-/** The number of events displayed initially. */
+/** The number of events displayed initially, and added on each request. */
 const SHOWN = 300;
 
 interface Props {
@@ -49,8 +49,8 @@ export function Events({ events, version, choose }: Props) {
       </ol>
       {found.length === 0 && <p class="quiet">No matching events.</p>}
       {found.length > count && (
-        <button type="button" class="more" onClick={() => setCount(found.length)}>
-          Show all {found.length.toLocaleString('en')}
+        <button type="button" class="more" onClick={() => setCount(count + SHOWN)}>
+          Show more ({(found.length - count).toLocaleString('en')} remaining)
         </button>
       )}
     </section>

@@ -18,21 +18,27 @@ export async function fullInputs(item: ApprovalSummary): Promise<Json> {
   return inputs;
 }
 
-/** The inputs that a vote applies to. Truncated values are loaded in full on request. */
-export function Inputs({ item }: { item: ApprovalSummary }) {
+/** Loads the untruncated inputs of an approval on request. */
+export function useFullInputs(item: ApprovalSummary) {
   const [full, setFull] = useState<Json>();
   const [error, setError] = useState('');
-  if (item.inputs === undefined) return <p class="quiet">You do not have permission to view the inputs.</p>;
   const load = () => {
     setError('');
     fullInputs(item).then(setFull, (failure) => setError(errorMessage(failure)));
   };
+  return { full, error, load };
+}
+
+/** The inputs that a vote applies to. */
+export function Inputs({ item }: { item: ApprovalSummary }) {
+  const { full, error, load } = useFullInputs(item);
+  if (item.inputs === undefined) return <p class="quiet">You do not have permission to view the inputs.</p>;
   return (
     <>
       <Value value={full ?? item.inputs} />
       {item.inputsAreCut && full === undefined && (
         <p class="cut">
-          Long values are truncated.{' '}
+          Long values and lists are truncated.{' '}
           <button type="button" class="more" onClick={load}>
             {error ? 'Retry' : 'Show full inputs'}
           </button>

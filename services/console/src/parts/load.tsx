@@ -44,20 +44,20 @@ export function useLoad<T>(key: string, load: (signal: AbortSignal) => Promise<T
 
 /** Returns a function that schedules `run`, at most once per period. */
 export function useThrottled(run: () => void, period: number): () => void {
-  const latest = useRef(run);
-  latest.current = run;
+  const latest = useRef({ run, period });
+  latest.current = { run, period };
   const timer = useRef<ReturnType<typeof setTimeout>>(undefined);
   const last = useRef(0);
   useEffect(() => () => clearTimeout(timer.current), []);
   return useCallback(() => {
     if (timer.current !== undefined) return;
-    const wait = Math.max(30, last.current + period - Date.now());
+    const wait = Math.max(30, last.current + latest.current.period - Date.now());
     timer.current = setTimeout(() => {
       timer.current = undefined;
       last.current = Date.now();
-      latest.current();
+      latest.current.run();
     }, wait);
-  }, [period]);
+  }, []);
 }
 
 /** Whether the server was unreachable. Such requests are retried automatically. */

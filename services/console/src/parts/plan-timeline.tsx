@@ -1,6 +1,7 @@
 import { memo } from 'preact/compat';
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
 import { type Axis, axisOf } from '../model/axis';
+import { describeProgress, itemsNeedingAttention } from '../model/batch';
 import { type HistoryEvent, isVisibleStep, type Span, type State, type StepState } from '../model/history';
 import { actionName, describeEvent, eventTone, stepLabel, type Tone } from '../model/labels';
 import { layoutGraph, ordered, reduced, type Line as Track } from '../model/plan-graph';
@@ -39,7 +40,7 @@ interface Props {
 /** The plan graph, with a timeline for each step and the history slider above both. */
 export function PlanTimeline({ state, latest, events, end, version, choose, chosen }: Props) {
   const isPhone = useMedia('(max-width: 700px)');
-  const visible = [...latest.steps.values()].filter(isVisibleStep);
+  const visible = [...latest.steps.values()].filter((step) => !step.itemOf && isVisibleStep(step));
   const isLong = visible.length > LONG;
   const row = isPhone ? ROW_ON_PHONES : isLong ? ROW_OF_LONG : ROW;
   const shape = visible.map(({ id, needs }) => `${id}<${needs}`).join();
@@ -62,10 +63,12 @@ export function PlanTimeline({ state, latest, events, end, version, choose, chos
     events.findIndex((entry) => entry.version === version),
   );
   const head = version === events.at(-1)?.version ? 1 : (axis.places[index] ?? 1);
-  const toneOf = (id: string): Tone => {
-    const found = state.steps.get(id);
-    return found ? stepLabel(found).tone : 'idle';
+  const labelOf = (id: string) => {
+    const step = state.steps.get(id);
+    const blockedItem = step?.batch && itemsNeedingAttention(state, id).find((item) => item.block);
+    return stepLabel(blockedItem ?? step ?? { status: 'pending' });
   };
+  const toneOf = (id: string) => labelOf(id).tone;
   const lane = Math.min(LANE, (isPhone ? LANES_ON_PHONES : LANES) / tracks.lanes);
   const xOf = (at: number) => 15 + at * lane;
   const width = tracks.lanes * lane + 12;
@@ -95,6 +98,7 @@ export function PlanTimeline({ state, latest, events, end, version, choose, chos
         <ol>
           {steps.map(({ id, uses, action }) => {
             const step = latest.steps.get(id);
+            const batch = state.steps.get(id)?.batch;
             const spans = step?.spans ?? NONE;
             const isOngoing = spans.length > 0 && spans.at(-1)?.to === undefined;
             return (
@@ -102,7 +106,8 @@ export function PlanTimeline({ state, latest, events, end, version, choose, chos
                 key={id}
                 id={id}
                 uses={actionName(uses, action)}
-                {...stepLabel(state.steps.get(id) ?? { status: 'pending' })}
+                counts={batch && describeProgress(batch)}
+                {...labelOf(id)}
                 spans={spans}
                 axis={axis}
                 end={isOngoing ? end : 0}
@@ -144,6 +149,7 @@ const NodeIcon = memo(({ x, y, tone, size }: { x: number; y: number; tone: Tone;
 interface StepRowProps {
   id: string;
   uses: string;
+  counts: string | undefined;
   label: string;
   tone: Tone;
   spans: Span[];
@@ -153,7 +159,7 @@ interface StepRowProps {
 }
 
 /** A plan has up to 256 rows, so each row re-renders only when it changes. */
-const StepRow = memo(({ id, uses, label, tone, spans, axis, end, isChosen }: StepRowProps) => {
+const StepRow = memo(({ id, uses, counts, label, tone, spans, axis, end, isChosen }: StepRowProps) => {
   const choose = (event: MouseEvent) => {
     if (event.ctrlKey || event.metaKey || event.shiftKey) return;
     event.preventDefault();
@@ -170,7 +176,7 @@ const StepRow = memo(({ id, uses, label, tone, spans, axis, end, isChosen }: Ste
           <bdi>{id}</bdi>
         </b>
         <span class={`word-${tone}`}>{label}</span>
-        <small>{uses}</small>
+        <small class={counts && 'counts'}>{counts ?? uses}</small>
       </a>
       <div class="bars">
         {spans.map((span) => (
@@ -186,6 +192,7 @@ const KINDS: Record<Span['kind'], string> = {
   run: 'Run time',
   worker: 'Worker wait',
   retry: 'Retry delay',
+  poll: 'Poll interval',
 };
 
 function Bar({ span, axis, end }: { span: Span; axis: Axis; end: number }) {
@@ -231,9 +238,12 @@ function Slider({ axis, events, index, head, choose }: SliderProps) {
   };
   const ticks = useMemo(() => {
     const paths = new Map<Tone, string>();
+    const drawn = new Map<Tone, number>();
     events.forEach((entry, at) => {
       const tone = eventTone(entry);
-      const x = ((axis.places[at] ?? 0) * 1000).toFixed(1);
+      const x = Math.round((axis.places[at] ?? 0) * 1000);
+      if (drawn.get(tone) === x) return;
+      drawn.set(tone, x);
       paths.set(
         tone,
         `${paths.get(tone) ?? ''}M${x} ${tone === 'idle' ? 7 : 3}V${tone === 'idle' ? 13 : 17}`,

@@ -1,5 +1,6 @@
 import { get } from '../api/client';
 import type { ExecutionSummary } from '../api/types';
+import { describeProgress } from '../model/batch';
 import { stateOfRecord } from '../model/history';
 import { sentence, statusLabel, stepLabel } from '../model/labels';
 import { ordered } from '../model/plan-graph';
@@ -17,7 +18,8 @@ export function RowDetails({ row }: { row: ExecutionSummary }) {
   const { value, error } = useLoad(`${row.executionId} ${row.updatedAt}`, (signal) =>
     get<'execution.get'>(`/v1/executions/${row.executionId}`, {}, signal),
   );
-  const steps = ordered((value?.execution.steps ?? []).map((step) => ({ ...step, needs: step.needs ?? [] })));
+  const state = value && stateOfRecord(value.execution);
+  const steps = ordered([...(state?.steps.values() ?? [])].filter((step) => !step.itemOf));
   return (
     <div class="board-more" role="row">
       <div role="cell">
@@ -28,9 +30,9 @@ export function RowDetails({ row }: { row: ExecutionSummary }) {
             <p>…</p>
           ))}
         {value?.explanation && <ExplanationList items={value.explanation} end={statusLabel(row).tone} />}
-        {value && !value.explanation && (
+        {state && !value?.explanation && (
           <p>
-            <UntrustedText text={sentence(stateOfRecord(value.execution), serverNow())} />
+            <UntrustedText text={sentence(state, serverNow())} />
           </p>
         )}
         {steps.length > 0 && (
@@ -45,6 +47,7 @@ export function RowDetails({ row }: { row: ExecutionSummary }) {
                   >
                     <StatusIcon tone={tone} size={12} />
                     <bdi>{step.id}</bdi>
+                    {step.batch && ` (${describeProgress(step.batch)})`}
                     <span class="visually-hidden">: {label}</span>
                   </a>
                 </li>

@@ -40,7 +40,7 @@ export function StepApproval({ id, stepId, blockId, revision, refresh }: Props) 
   if (item === null) return result ?? <NotWaiting stepId={stepId} />;
   return (
     <>
-      <ApprovalDetails item={item} />
+      <ApprovalDetails item={item} refresh={outcome ? undefined : refresh} />
       {result ?? <Decision item={item} onOutcome={(_, next) => setOutcome(next)} refresh={refresh} />}
     </>
   );

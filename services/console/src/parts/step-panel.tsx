@@ -1,9 +1,10 @@
 import { get, may } from '../api/client';
 import type { ExecutionRecord } from '../api/types';
 import { stepLink } from '../model/approval';
-import type { CastVote, StepState } from '../model/history';
-import { actionName, describeApprovers, RESOLUTIONS, stepLabel } from '../model/labels';
+import type { CastVote, State, StepState } from '../model/history';
+import { actionName, describeApprovers, isTimer, RESOLUTIONS, stepLabel } from '../model/labels';
 import { duration } from '../model/time';
+import { BatchStatus, ItemsNeedingAttention } from './batch';
 import { Cedar } from './cedar';
 import { Deputies, useDeputyPeriodKey } from './deputies';
 import { useLoad } from './load';
@@ -17,6 +18,7 @@ import { Value } from './value';
 
 interface Props {
   id: string;
+  state: State;
   step: StepState;
   /** The step that compensates this step if the run fails. */
   compensation: StepState | undefined;
@@ -28,11 +30,11 @@ interface Props {
 }
 
 /** The details of one step at the selected point in the history. */
-export function StepPanel({ id, step, compensation, isPast, policyVersion, record, refresh }: Props) {
+export function StepPanel({ id, state, step, compensation, isPast, policyVersion, record, refresh }: Props) {
   const summary = isPast ? undefined : record?.steps?.find((one) => one.id === step.id);
   const periodKey = useDeputyPeriodKey(summary?.approval?.deputies ?? []);
   const label = stepLabel(step);
-  const attempts = step.spans.filter((span) => span.kind === 'run');
+  const attempts = step.spans.filter((span) => span.kind === 'run' && !step.batch);
   // `StepApproval` displays the current inputs, their corrections and the policy's reason.
   const pending = isPast || !may('execution.read') ? undefined : step.block;
   const hasWaited = step.spans.some((span) => span.kind === 'person');
@@ -46,6 +48,12 @@ export function StepPanel({ id, step, compensation, isPast, policyVersion, recor
         <code title={step.uses}>{actionName(step.uses, step.action)}</code>
         <Risk tier={step.tier} />
       </header>
+      {step.itemOf && (
+        <p>
+          Part of the batch <a href={stepLink(id, step.itemOf)}>{step.itemOf}</a>
+        </p>
+      )}
+      <ItemsNeedingAttention {...{ id, state, step }} />
       {step.block && (
         <div class="panel-vote">
           {!pending && (
@@ -87,10 +95,23 @@ export function StepPanel({ id, step, compensation, isPast, policyVersion, recor
           Waiting for the signal <code>{summary.awaitedSignal}</code>.
         </p>
       )}
+      {summary?.dueAt && isTimer(step) && (
+        <p class="notice">
+          Waiting until <Timestamp at={summary.dueAt} />.
+        </p>
+      )}
       {step.error && (
         <p class="note note-failed">
           <b>{step.error.code}</b> {step.error.message && <UntrustedText text={step.error.message} />}
         </p>
+      )}
+      {step.continued && <p>The run continued after this failure, as the plan specifies.</p>}
+      {step.lastPoll && (
+        <>
+          <h3>Last poll</h3>
+          {step.lastPoll.message && !step.error && <Reasons text={step.lastPoll.message} />}
+          {step.lastPoll.output !== undefined && <Value value={step.lastPoll.output} form="data" />}
+        </>
       )}
       {step.corrected && !pending && (
         <p class="note">
@@ -132,7 +153,12 @@ export function StepPanel({ id, step, compensation, isPast, policyVersion, recor
           Compensates <bdi>{step.undoes}</bdi>
         </p>
       )}
-      {compensation && (
+      {compensation && step.isBatch && (
+        <p>
+          Compensation for each item: <code>{actionName(compensation.uses, compensation.action)}</code>
+        </p>
+      )}
+      {compensation && !step.isBatch && (
         <p>
           {step.status === 'compensated' ? 'Compensated by' : 'If the run fails, this step is compensated by'}{' '}
           <a href={stepLink(id, compensation.id)}>
@@ -140,7 +166,8 @@ export function StepPanel({ id, step, compensation, isPast, policyVersion, recor
           </a>
         </p>
       )}
-      {!pending && (
+      {!pending && <BatchStatus {...{ id, state, step }} />}
+      {!pending && !step.batch && (
         <>
           <h3>Inputs</h3>
           {step.inputs === undefined ? (
@@ -150,7 +177,7 @@ export function StepPanel({ id, step, compensation, isPast, policyVersion, recor
           )}
         </>
       )}
-      {(step.status === 'completed' || step.status === 'compensated') && (
+      {!step.batch && (step.status === 'completed' || step.status === 'compensated') && (
         <>
           <h3>Output</h3>
           {Boolean(step.deviations?.length || summary?.outputDeviations) && (

@@ -5,7 +5,7 @@ import type { Output } from '../api/types';
 import { fromFeedEvent, fromTraceEntry, type HistoryEvent } from '../model/history';
 import { useThrottled } from './load';
 
-/** The number of events per request. An execution has at most 10,000. */
+/** The number of events per request. */
 const PAGE = 500;
 
 export interface History {
@@ -29,7 +29,9 @@ export function useHistory(id: string, changed: () => void): History {
   const isBehind = useRef(false);
   const hidesPayloads = useRef(false);
   const changedSoon = useThrottled(changed, 1000);
-  const rerender = useThrottled(() => show((before) => ({ ...before, events: [...known.current] })), 60);
+  // Drawing the time axis visits every event, so long histories are rendered less often.
+  const period = Math.min(1000, Math.max(60, shown.events.length));
+  const rerender = useThrottled(() => show((before) => ({ ...before, events: [...known.current] })), period);
 
   const page = async (after: number, signal: AbortSignal): Promise<Output<'trace.get'>> => {
     const path = `/v1/executions/${id}/trace`;
@@ -51,6 +53,7 @@ export function useHistory(id: string, changed: () => void): History {
     if (reading.current) return;
     const control = new AbortController();
     reading.current = control;
+    let wasComplete: boolean | undefined;
     try {
       while (isBehind.current) {
         isBehind.current = false;
@@ -59,7 +62,10 @@ export function useHistory(id: string, changed: () => void): History {
           const { entries, nextAfter } = await page(after, control.signal);
           if (control.signal.aborted) return;
           known.current.push(...entries.map(fromTraceEntry));
-          show({ events: [...known.current], isComplete: !nextAfter, error: undefined });
+          const isComplete: boolean = wasComplete || !nextAfter;
+          if (isComplete === wasComplete) rerender();
+          else show({ events: [...known.current], isComplete, error: undefined });
+          wasComplete = isComplete;
           after = nextAfter;
         }
       }
@@ -87,7 +93,9 @@ export function useHistory(id: string, changed: () => void): History {
         const last = known.current.at(-1);
         const version = Number(event.aggregateversion);
         if (version <= (last?.version ?? 0)) continue;
-        if (reading.current || version !== (last?.version ?? 0) + 1) {
+        // Only the server knows whether a rejection or a failure stops the run.
+        const needsStatus = !event.status && /\.(?:rejected|step\.failed)$/.test(event.type);
+        if (reading.current || needsStatus || version !== (last?.version ?? 0) + 1) {
           read();
           return;
         }

@@ -4,6 +4,8 @@ import { UntrustedText } from './untrusted-text';
 
 /** The number of list items or object fields displayed initially. */
 const ITEMS = 40;
+/** The maximum number that one click adds. */
+const MORE = 500;
 
 /**
  * Determines which references a value can contain: secrets and other steps' outputs in a plan, only secrets
@@ -88,8 +90,8 @@ function Items({ entries, form, isList }: { entries: [string, Json][]; form: For
         ))}
       </dl>
       {entries.length > count && (
-        <button type="button" class="more" onClick={() => setCount(entries.length)}>
-          Show all {entries.length.toLocaleString('en')}
+        <button type="button" class="more" onClick={() => setCount(count + MORE)}>
+          Show {entries.length > count + MORE ? 'more of' : 'all'} {entries.length.toLocaleString('en')}
         </button>
       )}
     </>

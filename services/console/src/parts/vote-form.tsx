@@ -2,6 +2,7 @@ import type { ComponentChildren } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { me } from '../api/client';
 import type { ApprovalSummary, StandingRequest } from '../api/types';
+import { itemCount } from '../model/batch';
 import { type Choice, type Outcome, vote } from '../model/votes';
 import { StandingTerms } from './standing-terms';
 
@@ -73,6 +74,10 @@ export function VoteForm({ item, canApprove, onOutcome, refresh, children }: Pro
     refresh();
   };
   const isApproval = choice === 'approve';
+  const { batch } = item.approval;
+  const approveLabel = batch ? `Approve ${itemCount(batch.remaining)}` : 'Confirm approval';
+  // Rejecting a batch item usually only drops it, and an approval does not report whether its step is an item.
+  const rejectLabel = !batch && /-\d+$/.test(item.stepId) ? 'Confirm rejection' : 'Reject and stop run';
   return (
     <form class="vote-form" onSubmit={send} onKeyDown={(event) => event.key === 'Escape' && back()}>
       {isApproval && item.standing && (
@@ -88,7 +93,7 @@ export function VoteForm({ item, canApprove, onOutcome, refresh, children }: Pro
         onInput={(event) => setNote(event.currentTarget.value)}
       />
       <button type="submit" class={choice} disabled={isBusy || (!isApproval && !note.trim())}>
-        {isBusy ? 'Submitting…' : isApproval ? 'Confirm approval' : 'Reject and stop run'}
+        {isBusy ? 'Submitting…' : isApproval ? approveLabel : rejectLabel}
       </button>
       <button type="button" class="plain" onClick={back}>
         Back

@@ -1,0 +1,228 @@
+/** The items of a batch, in a pending approval and in the step panel. */
+import type { ComponentChildren } from 'preact';
+import { useState } from 'preact/hooks';
+import { me } from '../api/client';
+import type { Json } from '../api/json';
+import type { ApprovalSummary, BatchProgress } from '../api/types';
+import { permissions, stepLink } from '../model/approval';
+import { describeProgress, findStep, itemCount, itemInputs, itemsNeedingAttention } from '../model/batch';
+import type { State, StepState } from '../model/history';
+import { stepLabel } from '../model/labels';
+import { dropItem } from '../model/votes';
+import { Dialog, FormFooter } from './dialog';
+import { useFullInputs } from './inputs';
+import { StatusBadge } from './plan-timeline';
+import { UntrustedText } from './untrusted-text';
+import { Value } from './value';
+
+const PAGE = 20;
+
+interface ListProps {
+  stepId: string;
+  batch: BatchProgress;
+  inputs: Json[] | undefined;
+  /** Renders the status or action of an item that was neither skipped nor dropped. */
+  children: (itemId: string, index: number) => ComponentChildren;
+}
+
+/** All items in list order, one page at a time. */
+function ItemList({ stepId, batch, inputs, children }: ListProps) {
+  const [requested, setPage] = useState(0);
+  if (batch.items === 0) return null;
+  const pages = Math.ceil(batch.items / PAGE);
+  const page = Math.min(requested, pages - 1);
+  const length = Math.min(PAGE, batch.items - page * PAGE);
+  return (
+    <>
+      <ol class="batch-items" aria-label="Items">
+        {Array.from({ length }, (_, row) => {
+          const index = page * PAGE + row;
+          const id = `${stepId}-${index}`;
+          const value = inputs?.[index];
+          const dropped = batch.dropped.find((one) => one.stepId === id);
+          return (
+            <li key={id} class={dropped && 'dropped'}>
+              <b>{id}</b>
+              {value === null ? <span class="quiet">Skipped</span> : !dropped && children(id, index)}
+              {dropped && (
+                <span>
+                  Dropped by {dropped.by}
+                  {dropped.reason && <UntrustedText text={`: ${dropped.reason}`} />}
+                </span>
+              )}
+              {value && <Value value={value} />}
+            </li>
+          );
+        })}
+      </ol>
+      {pages > 1 && (
+        <p class="batch-pages">
+          <button type="button" disabled={page === 0} onClick={() => setPage(page - 1)}>
+            Previous
+          </button>
+          <select
+            aria-label="Page"
+            value={page}
+            onChange={(event) => setPage(Number(event.currentTarget.value))}
+          >
+            {Array.from({ length: pages }, (_, index) => (
+              <option key={index} value={index}>{`Page ${index + 1} of ${pages}`}</option>
+            ))}
+          </select>
+          <button type="button" disabled={page === pages - 1} onClick={() => setPage(page + 1)}>
+            Next
+          </button>
+        </p>
+      )}
+    </>
+  );
+}
+
+interface ReviewProps {
+  item: ApprovalSummary;
+  batch: BatchProgress;
+  /** Called after an item was dropped. Without it, the list is read-only. */
+  refresh: (() => void) | undefined;
+}
+
+/** The items that a vote covers. A truncated list is never displayed, because it could appear complete. */
+export function BatchReview({ item, batch, refresh }: ReviewProps) {
+  const { full, error, load } = useFullInputs(item);
+  const [dropping, setDropping] = useState<number>();
+  const inputs = itemInputs(item.inputsAreCut ? full : item.inputs);
+  const canDrop = refresh && permissions(item, me.value).canReject;
+  return (
+    <>
+      <h3>Batch of {describeProgress(batch)}</h3>
+      <p>
+        <b>One vote covers {itemCount(batch.remaining)}.</b>
+        {item.amountText &&
+          batch.completed + batch.failed > 0 &&
+          ' The total also includes the items that have already run.'}
+      </p>
+      {inputs ? (
+        <ItemList stepId={item.stepId} batch={batch} inputs={inputs}>
+          {(id, index) =>
+            canDrop && (
+              <button type="button" aria-label={`Drop ${id}`} onClick={() => setDropping(index)}>
+                Drop…
+              </button>
+            )
+          }
+        </ItemList>
+      ) : item.inputs === undefined ? (
+        <p class="quiet">You do not have permission to view the items.</p>
+      ) : (
+        <p class="cut">
+          <button type="button" onClick={load}>
+            Review {itemCount(batch.items)}
+          </button>
+          {error && <span role="alert"> {error}</span>}
+        </p>
+      )}
+      {refresh && dropping !== undefined && (
+        <DropDialog
+          {...{ item, refresh }}
+          id={`${item.stepId}-${dropping}`}
+          inputs={inputs?.[dropping]}
+          close={() => setDropping(undefined)}
+        />
+      )}
+    </>
+  );
+}
+
+interface DropProps {
+  item: ApprovalSummary;
+  id: string;
+  inputs: Json | undefined;
+  refresh: () => void;
+  close: () => void;
+}
+
+function DropDialog({ item, id, inputs, refresh, close }: DropProps) {
+  const [reason, setReason] = useState('');
+  const [failure, setFailure] = useState('');
+  const [isBusy, setBusy] = useState(false);
+  const submit = async (event: Event) => {
+    event.preventDefault();
+    if (isBusy) return;
+    setBusy(true);
+    const outcome = await dropItem(item, id, reason);
+    setBusy(false);
+    if (outcome.kind !== 'counted') return setFailure(outcome.message);
+    refresh();
+    close();
+  };
+  return (
+    <Dialog title={`Drop ${id}?`} close={close}>
+      <form onSubmit={submit}>
+        <Value value={inputs} />
+        <p>This item will not run, and cannot be restored. The other items still require approval.</p>
+        <label class="field">
+          Reason
+          <input
+            value={reason}
+            maxLength={1000}
+            required
+            onInput={(event) => setReason(event.currentTarget.value)}
+          />
+        </label>
+        <FormFooter close={close} failure={failure} isDisabled={isBusy || !reason.trim()}>
+          Drop item
+        </FormFooter>
+      </form>
+    </Dialog>
+  );
+}
+
+interface StatusProps {
+  id: string;
+  state: State;
+  step: StepState;
+}
+
+/** The counts of a batch, and the status of each item with a link to its details. */
+export function BatchStatus({ id, state, step }: StatusProps) {
+  if (!step.batch) return null;
+  return (
+    <>
+      <h3>Batch of {describeProgress(step.batch)}</h3>
+      <ItemList
+        stepId={step.id}
+        batch={step.batch}
+        inputs={step.areInputsKnown ? itemInputs(step.inputs) : undefined}
+      >
+        {(itemId) => {
+          const item = findStep(state, itemId);
+          return (
+            item && (
+              <a href={stepLink(id, itemId)}>
+                <StatusBadge {...stepLabel(item)} />
+              </a>
+            )
+          );
+        }}
+      </ItemList>
+    </>
+  );
+}
+
+export function ItemsNeedingAttention({ id, state, step }: StatusProps) {
+  const items = itemsNeedingAttention(state, step.id);
+  if (items.length === 0) return null;
+  return (
+    <>
+      <h3>Items that need attention</h3>
+      <ul class="batch-items">
+        {items.map((item) => (
+          <li key={item.id}>
+            <a href={stepLink(id, item.id)}>{item.id}</a>
+            {item.hasUnknownOutcome ? 'Outcome unknown' : item.error?.code}
+            <StatusBadge {...stepLabel(item)} />
+          </li>
+        ))}
+      </ul>
+    </>
+  );
+}
