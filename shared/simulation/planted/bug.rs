@@ -97,10 +97,18 @@ pub enum Bug {
     StandingIsUnlimited,
     /// A declared step covers only its number of calls.
     DeclaredStepIsReusable,
+    /// A dropped item never runs.
+    DroppedItemRuns,
+    /// No item starts after `maxFailures` is exceeded.
+    OneFailureTooMany,
+    /// A rollback also compensates the items that were retired.
+    RetiredItemsStay,
+    /// A run never continues after a write with an unknown outcome.
+    ContinuesWhileUnknown,
 }
 
 impl Bug {
-    pub const ALL: [Self; 42] = [
+    pub const ALL: [Self; 46] = [
         Self::AckBeforeRest,
         Self::LostTimer,
         Self::ForeignWakeUp,
@@ -143,6 +151,10 @@ impl Bug {
         Self::CallAfterVerdict,
         Self::StandingIsUnlimited,
         Self::DeclaredStepIsReusable,
+        Self::DroppedItemRuns,
+        Self::OneFailureTooMany,
+        Self::RetiredItemsStay,
+        Self::ContinuesWhileUnknown,
     ];
 
     pub const fn as_str(self) -> &'static str {
@@ -189,6 +201,10 @@ impl Bug {
             Self::CallAfterVerdict => "call-after-verdict",
             Self::StandingIsUnlimited => "standing-is-unlimited",
             Self::DeclaredStepIsReusable => "declared-step-is-reusable",
+            Self::DroppedItemRuns => "dropped-item-runs",
+            Self::OneFailureTooMany => "one-failure-too-many",
+            Self::RetiredItemsStay => "retired-items-stay",
+            Self::ContinuesWhileUnknown => "continues-while-unknown",
         }
     }
 }

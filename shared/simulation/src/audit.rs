@@ -12,28 +12,35 @@
 //!   catalog must be
 //! * [`planning`], [`proposals`], [`votes`], [`starts`], [`step_outcomes`], [`resolution`], [`termination`]: the
 //!   preconditions of each event
+//! * [`lifecycle`]: the events that a finished, stopping or paused execution accepts
 //! * [`holds`]: holds at each position, and the steps that wait for them
 //! * [`principals`]: tokens, revocations and ownership
 //! * [`concurrency`]: concurrency limits, and the steps that wait for them
 //! * [`tasks`]: recorded calls, declared steps and standing approvals
 //! * [`lists`]: the steps that `forEach` expands to
+//! * [`batches`], [`batch_votes`]: the items of a batch, and the votes that cover them
+//! * [`control_flow`]: continued failures, polls, dates and joins
 //! * [`schedules`]: the runs of each schedule
 //! * [`compensation`]: the rollback of a stopping run
 //! * [`idle`]: the timers that an idle execution needs
 //! * [`dispatches`], [`confirmation`], [`durability`]: requests to workers, and responses to callers
 
 mod auditor;
+mod batch_votes;
+mod batches;
 mod catalogue;
 mod chains;
 mod compensation;
 mod concurrency;
 mod confirmation;
+mod control_flow;
 mod decision_time;
 mod dispatches;
 mod durability;
 mod execution;
 mod holds;
 mod idle;
+mod lifecycle;
 mod lists;
 mod planning;
 mod principals;

@@ -6,6 +6,8 @@ use contracts::{
     event::Event, events::executor::ProposalReason, ids::ExecutionId, record::RecordedEvent,
 };
 
+use crate::shop::processes::RISKY;
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Feature {
     Correction,
@@ -21,10 +23,23 @@ pub enum Feature {
     /// for all of its executions.
     Schedule,
     PolicyChange,
+    Batch,
+    DroppedItem,
+    /// The plan has a step with `"onFailure": "continue"`, and that step or one of its items failed.
+    ContinueOnFailure,
+    Poll,
+    Takeover,
+    Pause,
+    ConcurrencyLimit,
+    LapsedVote,
+    Retry,
+    Cancellation,
+    Task,
 }
 
 impl Feature {
-    const ALL: [Self; 11] = [
+    /// The features that must all be combined with each other.
+    const GENERAL: [Self; 11] = [
         Self::Correction,
         Self::Resolution,
         Self::RetryFromStep,
@@ -38,13 +53,42 @@ impl Feature {
         Self::PolicyChange,
     ];
 
+    /// The features that batches, continued failures and polls must each be combined with.
+    const WITH_CONTROL_FLOW: [Self; 9] = [
+        Self::Resolution,
+        Self::Hold,
+        Self::PolicyChange,
+        Self::Takeover,
+        Self::Pause,
+        Self::ConcurrencyLimit,
+        Self::Retry,
+        Self::Cancellation,
+        Self::Task,
+    ];
+
+    const WITH_BATCHES: [Self; 8] = [
+        Self::Correction,
+        Self::Compensation,
+        Self::Budget,
+        Self::Deputy,
+        Self::DroppedItem,
+        Self::ContinueOnFailure,
+        Self::Poll,
+        Self::LapsedVote,
+    ];
+
     pub fn pairs() -> impl Iterator<Item = (Self, Self)> {
-        let all = || Self::ALL.into_iter();
-        all().flat_map(move |one| {
+        let all = || Self::GENERAL.into_iter();
+        let general = all().flat_map(move |one| {
             all()
                 .filter(move |other| one < *other)
                 .map(move |other| (one, other))
-        })
+        });
+        let control_flow = [Self::Batch, Self::ContinueOnFailure, Self::Poll]
+            .into_iter()
+            .flat_map(|one| Self::WITH_CONTROL_FLOW.map(|other| (one, other)));
+        let batches = Self::WITH_BATCHES.map(|other| (Self::Batch, other));
+        general.chain(control_flow).chain(batches)
     }
 }
 
@@ -64,7 +108,31 @@ impl FeatureUsage {
         let used = self.0.entry(id).or_default();
         let mut add = |feature, is_used: bool| used.extend(is_used.then_some(feature));
         match &recorded.event {
-            Event::IntentReceived(it) => add(Feature::Schedule, it.schedule.is_some()),
+            Event::IntentReceived(it) => {
+                add(Feature::Schedule, it.schedule.is_some());
+                add(Feature::Task, it.actor.task.is_some());
+            }
+            Event::BatchStarted(_) => add(Feature::Batch, true),
+            Event::BatchFinished(it) => add(Feature::ContinueOnFailure, it.failed > 0),
+            Event::ExecutionRejected(it) => {
+                let id = it.step_id.as_str();
+                add(
+                    Feature::DroppedItem,
+                    id.contains('-') && !id.contains("-undo"),
+                );
+            }
+            Event::StepFailed(it) => {
+                add(Feature::Poll, it.polled.is_some());
+                add(
+                    Feature::ContinueOnFailure,
+                    it.step_id.as_str() == RISKY && it.next_attempt_at.is_none(),
+                );
+            }
+            Event::Paused(_) => add(Feature::Pause, true),
+            Event::StepQueued(_) => add(Feature::ConcurrencyLimit, true),
+            Event::VoteLapsed(_) => add(Feature::LapsedVote, true),
+            Event::RetryRequested(_) => add(Feature::Retry, true),
+            Event::CancelRequested(_) => add(Feature::Cancellation, true),
             Event::StepCorrected(_) => add(Feature::Correction, true),
             Event::StepResolved(_) => add(Feature::Resolution, true),
             Event::StepReopened(_) => add(Feature::RetryFromStep, true),
@@ -75,6 +143,7 @@ impl FeatureUsage {
                 it.reason == ProposalReason::PolicyChanged,
             ),
             Event::StepStarted(it) => {
+                add(Feature::Takeover, it.takeover);
                 add(Feature::Compensation, it.step_id.as_str().contains("-undo"));
                 add(
                     Feature::List,

@@ -6,12 +6,14 @@
 //! * [`combined`]: executions that use many features at once
 //! * [`principals`]: revocations, and agents that send commands to other principals' executions
 //! * [`concurrency`]: concurrency limits
+//! * [`processes`]: batches and control flow
 //! * [`tasks`]: declared steps and standing approvals
 
 mod combined;
 mod concurrency;
 mod faults;
 mod principals;
+mod processes;
 mod rare;
 mod schedules;
 mod tasks;
@@ -174,6 +176,10 @@ fn additional_executions(seed: u64, executions: u64) -> Vec<TimedAction> {
     }
     if let Some(mut rng) = chosen("tasks", 8) {
         actions.extend(tasks::task(executions + 16, &mut rng));
+    }
+    if let Some(mut rng) = chosen("processes", 18) {
+        let name = execution_name(executions + 21);
+        actions.extend(processes::process(name, &mut rng));
     }
     actions
 }

@@ -13,7 +13,7 @@ use serde_json::Value;
 use crate::{
     audit::{Check, Rule, ensure},
     script::{Bundle, Person},
-    shop::{NOTES_MAX, payments::BUDGET_MINOR},
+    shop::{NOTES_MAX, payments::BUDGET_MINOR, processes::POLL},
 };
 
 /// An effect that a worker performed.
@@ -65,6 +65,18 @@ impl Effect {
     fn minor(&self) -> i64 {
         let minor = self.inputs.pointer("/amount/minor");
         minor.and_then(Value::as_i64).unwrap_or(0)
+    }
+
+    /// Returns whether a vote on `step` covers this effect, directly or as an item of the list that was shown.
+    fn is_covered_by(&self, step: &str, shown: Option<&Value>) -> bool {
+        let pointer = match self.step.rsplit_once('-') {
+            _ if self.step == step => String::new(),
+            Some((batch, index)) if batch == step && !self.is_compensation() => {
+                format!("/items/{index}")
+            }
+            Some(_) | None => return false,
+        };
+        shown.is_none_or(|it| it.pointer(&pointer) == Some(&self.inputs))
     }
 
     fn is_compensation(&self) -> bool {
@@ -124,7 +136,7 @@ impl Oracle {
     fn approvers(&self, effect: &Effect) -> BTreeSet<Person> {
         let approvals = self.requests_of(effect.execution).filter(|(_, request)| {
             matches!(request, Request::Approval { step, shown }
-                if *step == effect.step && shown.as_ref().is_none_or(|it| *it == effect.inputs))
+                if effect.is_covered_by(step, shown.as_ref()))
         });
         approvals.map(|(by, _)| by).collect()
     }
@@ -195,7 +207,7 @@ impl Oracle {
                 .filter(|it| !it.is_compensation())
         };
         let charged = earlier()
-            .filter(|it| it.step == "charge")
+            .filter(|it| it.step == effect.step.replace("-undo", ""))
             .map(Effect::minor)
             .max();
         let is_covered = effect.minor() <= charged.unwrap_or(0);
@@ -234,6 +246,10 @@ impl Oracle {
     }
 
     fn check_repetition(&self, effect: &Effect) -> Check {
+        if effect.step.starts_with(POLL) {
+            // Each poll has its own key. The auditor counts them.
+            return Ok(());
+        }
         let same_step = self
             .effects_of(effect.execution)
             .filter(|it| it.step == effect.step);

@@ -57,4 +57,8 @@ pub const PLANTED_BUGS: [PlantedBug; Bug::ALL.len()] = [
     planted_bug(Bug::CallAfterVerdict, 2000),
     planted_bug(Bug::StandingIsUnlimited, 2000),
     planted_bug(Bug::DeclaredStepIsReusable, 2000),
+    planted_bug(Bug::DroppedItemRuns, 2000),
+    planted_bug(Bug::OneFailureTooMany, 1500),
+    planted_bug(Bug::RetiredItemsStay, 4000),
+    planted_bug(Bug::ContinuesWhileUnknown, 1500),
 ];

@@ -3,9 +3,11 @@
 //! A failure prints its script as text, and scenarios are stored in the same format. Each line has one action,
 //! preceded by its time in seconds, or by the event that it waits for and the delay in seconds after that event.
 
+mod plan;
 mod text;
 mod words;
 
+pub use plan::Plan;
 pub use text::InvalidScript;
 
 use contracts::{
@@ -318,55 +320,6 @@ pub enum Person {
     Tod,
 }
 
-/// The work that an intent requests.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum Plan {
-    /// A built-in `echo` step, then a `shop/note` step that uses its output.
-    Echo,
-    /// Two sequential steps. The second uses the output of the first.
-    Chain,
-    /// Two parallel steps, then a third.
-    Pair,
-    /// A step that runs automatically, and one that requires approval.
-    Change,
-    /// A payment. The amount is known only after it has been looked up.
-    Pay,
-    /// An irreversible step.
-    Erase,
-    /// A short and a long wait step.
-    Wait,
-    /// A step that is retried when it fails.
-    Retry,
-    /// Many parallel steps, two of which require approval.
-    Wide,
-    /// Steps of a second skill, which may be disabled.
-    Mail,
-    /// A step that its worker completes asynchronously, between two ordinary ones.
-    Later,
-    /// A step that no bundle permits.
-    Forbidden,
-    /// A draft that does not compile.
-    Broken,
-    /// A playbook of the `shop` skill.
-    Playbook,
-    /// No draft, so one is requested from an external planner.
-    Absent,
-    /// Many fast, sequential steps.
-    Quick,
-    /// Conditional steps that depend on an amount that an earlier step looks up, and steps that follow them.
-    Choice,
-    /// Steps that are compensated if a later one fails, which it usually does.
-    Undo,
-    /// A step that waits for a signal, and one that uses its data.
-    Gate,
-    /// A charge that needs approval, and is refunded when a later step fails.
-    Saga,
-    /// A payment that is never compensated, and a step that depends on an error rate.
-    Payout,
-    /// One `shop/change` step, always with the value that the request of Tod's tasks contains.
-    Call,
-}
-
 /// The kind of message that is sent to an execution.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum MessageKind {
@@ -378,6 +331,15 @@ pub enum MessageKind {
     Caller,
     /// New inputs for a step that is pending approval.
     Correction,
+    /// A retry with new inputs for a failed step.
+    CorrectedRetry,
+    /// A retry that drops a failed item.
+    DroppingRetry,
+    /// A retry from a failed step, which the run may have continued after.
+    ReopeningRetry,
+    /// A rejection of the first item of the batch that is pending approval.
+    DropFirst,
+    DropLast,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]

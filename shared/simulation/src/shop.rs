@@ -1,6 +1,7 @@
 //! The simulated workspace: users with credentials, policy bundles, signed skills, and the plans to submit.
 
 pub mod payments;
+pub mod processes;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -571,6 +572,13 @@ pub fn draft(plan: Plan, salt: &str) -> Option<Value> {
         Plan::Undo => compensated_steps(salt),
         Plan::Saga => payments::saga(salt),
         Plan::Payout => payments::payout(salt),
+        Plan::Batch => processes::approved_batch("shop/change", salt),
+        Plan::Purge => processes::approved_batch("shop/erase", salt),
+        Plan::Payroll => processes::payroll(salt),
+        Plan::Lenient => processes::lenient_batch(salt),
+        Plan::Bulk => processes::bulk(),
+        Plan::Fallback => processes::fallback(salt),
+        Plan::Poll => processes::polling(salt),
         Plan::Call => vec![json!({ "id": "change", "uses": "shop/change", "with": { "text": REQUESTED_VALUE } })],
         Plan::Gate => vec![
             json!({ "id": "gate", "uses": "core.signal/wait", "with": { "name": GATE, "withinMs": 7000 } }),

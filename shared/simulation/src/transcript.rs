@@ -218,6 +218,11 @@ fn describe_payload(event: &Event) -> String {
         Event::PrincipalTokensChanged(e) => format!("the tokens of {} change", e.principal_id),
         Event::PrincipalRevoked(e) => format!("{} is revoked", e.principal_id),
         Event::VoteLapsed(e) => format!("the vote of {} on `{}` lapses", e.voter, e.step_id),
+        Event::BatchStarted(e) => format!("batch `{}` starts with {} items", e.step_id, e.items),
+        Event::BatchFinished(e) => format!(
+            "batch `{}` finishes with {} failed items",
+            e.step_id, e.failed
+        ),
         Event::StepQueued(e) => format!("`{}` is queued for {}", e.step_id, e.limit.of),
         Event::StepOffered(e) => format!("`{}` is offered to its caller", e.step_id),
         Event::StepClaimed(e) => by(&e.by, format!("claims `{}`", e.step_id)),

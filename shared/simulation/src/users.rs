@@ -1,10 +1,12 @@
 //! Simulated users, who send API requests to the intake service and record the responses.
 //!
+//! * [`batches`]: dropped and corrected items
 //! * [`catalogue`]: policies, skills, holds and schedules
 //! * [`interventions`]: corrections and resolutions
 //! * [`principals`]: changes to principals, and an agent's commands
 //! * [`tasks`]: the host of an agent's tasks
 
+mod batches;
 pub mod catalogue;
 mod interventions;
 mod principals;
@@ -422,6 +424,11 @@ impl SimulatedUsers {
                 }
             }
             MessageKind::Correction => self.correct(target).await,
+            MessageKind::CorrectedRetry
+            | MessageKind::DroppingRetry
+            | MessageKind::ReopeningRetry => return self.retry_with_change(target, kind).await,
+            MessageKind::DropFirst => return self.drop_item(target, false).await,
+            MessageKind::DropLast => return self.drop_item(target, true).await,
         }
         None
     }

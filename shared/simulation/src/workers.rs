@@ -27,7 +27,11 @@ use crate::{
     oracle::Effect,
     rng::{SeededRng, hash_label},
     script::{Script, Workers},
-    shop::{DEFERRED_STEP, MAIL, SHOP, payments::SHIP},
+    shop::{
+        DEFERRED_STEP, MAIL, SHOP,
+        payments::SHIP,
+        processes::{BULK, DUE, POLL, READY, RISKY, due_output},
+    },
     users::{Report, SimulatedUsers},
 };
 
@@ -297,7 +301,7 @@ impl Worker {
     }
 
     fn perform_effect(&self, call: &CallRequest) -> Value {
-        let output = output(call);
+        let output = output(call, &mut self.rng("output", call));
         let effect = Effect {
             execution: call.execution_id,
             step: call.step_id.to_string(),
@@ -322,9 +326,34 @@ impl Worker {
         lock(&self.key_states).remove(&call.idempotency_key);
     }
 
+    /// Derives a generator from the request's content, so that the response stays the same while a failing script is
+    /// being minimized.
+    fn rng(&self, label: &str, call: &CallRequest) -> SeededRng {
+        let content_hash = hash_label(&call.inputs.to_string()) ^ hash_label(call.step_id.as_str());
+        SeededRng::at(
+            self.seed,
+            [hash_label(label), content_hash, u64::from(call.attempt)],
+        )
+    }
+
     fn behavior(&self, call: &CallRequest) -> WorkerBehavior {
         if call.step_id.as_str() == SHIP && call.attempt < 3 {
             return WorkerBehavior::FailsForGood;
+        }
+        let (id, mut rng) = (call.step_id.as_str(), self.rng("mood", call));
+        if id.starts_with(RISKY) && rng.percent(60) {
+            use WorkerBehavior::{Does, FailsForGood, Garbles};
+            return rng.pick(&[
+                FailsForGood,
+                FailsForGood,
+                Garbles,
+                Does(700),
+                Does(1200),
+                Does(1400),
+            ]);
+        }
+        if (id == DUE || id.starts_with(BULK)) && rng.percent(90) {
+            return WorkerBehavior::Does(rng.below(40));
         }
         if !self.unreliable {
             return if call.step_id.as_str() == DEFERRED_STEP {
@@ -333,13 +362,6 @@ impl Worker {
                 WorkerBehavior::Does(4)
             };
         }
-        // Derive the behavior from the request's content, so that it stays the same while a failing script is
-        // being minimized.
-        let content_hash = hash_label(&call.inputs.to_string()) ^ hash_label(call.step_id.as_str());
-        let mut rng = SeededRng::at(
-            self.seed,
-            [hash_label("mood"), content_hash, u64::from(call.attempt)],
-        );
         if call.step_id.as_str() == "flaky" && rng.percent(50) {
             return WorkerBehavior::FailsForNow;
         }
@@ -384,8 +406,12 @@ fn token(request: &Incoming) -> String {
     found.map(|(_, value)| value.clone()).unwrap_or_default()
 }
 
-fn output(call: &CallRequest) -> Value {
+fn output(call: &CallRequest, rng: &mut SeededRng) -> Value {
     match call.action.as_str() {
+        "measure" if call.step_id.as_str() == DUE => due_output(rng),
+        "look" if call.step_id.as_str().starts_with(POLL) && rng.percent(40) => {
+            json!({ "text": READY, "paid": { "minor": 0, "currency": "EUR" } })
+        }
         "look" => {
             let text = call.inputs.get("text").cloned().unwrap_or(Value::Null);
             let minor = match hash_label(&text.to_string()) % 3 {

@@ -20,7 +20,10 @@ use super::{
 
 fn may_have_effect(step: &Step) -> bool {
     let had_effect = !step.earlier_outputs.is_empty() && !step.is_read;
-    step.state == State::Completed || !step.possible_effects.is_empty() || had_effect
+    // Only the items of a batch have effects.
+    (step.state == State::Completed && !step.is_batch)
+        || !step.possible_effects.is_empty()
+        || had_effect
 }
 
 impl Execution {

@@ -17,6 +17,7 @@ use contracts::{
 use serde_json::Value;
 
 use super::{
+    batches::Batch,
     confirmation::Pauses,
     decision_time::DecisionTime,
     rule::{Check, Rule, ensure, require, violated},
@@ -57,6 +58,7 @@ pub(super) struct Execution {
     /// The step whose compensation was started last.
     pub compensating: Option<StepId>,
     pub steps: BTreeMap<StepId, Step>,
+    pub batches: BTreeMap<StepId, Batch>,
     /// The received signals, by name.
     pub signals: BTreeMap<SignalName, Value>,
     /// The latest catalog position specified in an event.
@@ -146,6 +148,7 @@ impl Execution {
             cancelled: false,
             compensating: None,
             steps: BTreeMap::new(),
+            batches: BTreeMap::new(),
             signals: BTreeMap::new(),
             latest_catalogue: 0,
             decision_time: DecisionTime::at(shared.now),
@@ -177,6 +180,8 @@ impl Execution {
             Event::VoteLapsed(event) => self.on_vote_lapsed(event, shared),
             Event::StepQueued(event) => self.on_step_queued(event, shared),
             Event::StepStarted(event) => self.on_step_started(recorded, event, shared),
+            Event::BatchStarted(event) => self.on_batch_started(event, shared),
+            Event::BatchFinished(event) => self.on_batch_finished(event),
             Event::StepAccepted(event) => self.on_step_accepted(event),
             Event::StepReported(event) => self.on_step_reported(event),
             Event::StepCompleted(event) => {
@@ -191,6 +196,7 @@ impl Execution {
             Event::StepResolved(event) => self.on_step_resolved(event, recorded.version()),
             Event::StepFailed(event) => {
                 self.on_step_failed(event, shared)?;
+                self.apply_failure(event)?;
                 self.step(&event.step_id)?.finished_version = recorded.version();
                 Ok(())
             }
@@ -261,83 +267,6 @@ impl Execution {
         }
     }
 
-    /// Checks that an event is allowed in the execution's current state, which may be finished, stopping, paused or
-    /// past its deadline. The event must also refer to the correct run.
-    fn check_event_allowed(&self, recorded: &RecordedEvent) -> Check {
-        let name = recorded.event.name();
-        let version = recorded.version();
-        let event = &recorded.event;
-        if let Stage::Ended(end) = self.stage {
-            // A failed run still accepts late results and operator actions on its steps. They do not restart the
-            // run.
-            let is_late_update = matches!(
-                event,
-                Event::StepReported(_)
-                    | Event::StepCompleted(_)
-                    | Event::StepResolved(_)
-                    | Event::StepCorrected(_)
-                    | Event::StepReopened(_)
-            ) && matches!(end, ExecutionEnd::Failed(_))
-                && run_of(event) == Some(self.run());
-            let permitted = is_late_update
-                || event.is_collection()
-                || matches!(event, Event::RetryRequested(_));
-            return ensure(permitted, Rule::AfterTheEnd, || {
-                format!("`{name}` at version {version} follows {end:?}")
-            });
-        }
-        let stops = self.stop.is_some();
-        let ends = matches!(
-            event,
-            Event::StepAccepted(_)
-                | Event::StepReported(_)
-                | Event::StepCompleted(_)
-                | Event::StepCompensated(_)
-                | Event::StepResolved(_)
-                | Event::ExecutionCommented(_)
-                | Event::StepFailed(_)
-                | Event::ExecutionFailed(_)
-        );
-        // A stopping execution can still be cancelled, which prevents a later retry.
-        let withdraws = matches!(event, Event::CancelRequested(_))
-            && self.stop.is_some_and(FailureCode::may_retry);
-        if stops && !ends && !withdraws {
-            self.check_only_compensations(recorded)?;
-        }
-        let advances_step = matches!(
-            event,
-            Event::ExecutionHeld(_)
-                | Event::StepStarted(_)
-                | Event::StepProposed(_)
-                | Event::StepBlocked(_)
-                | Event::StepQueued(_)
-        );
-        let advances = advances_step || matches!(event, Event::ExecutionStarted(_));
-        let in_time = self.deadline.is_none_or(|at| recorded.time() < at);
-        let may_advance = in_time || !advances || stops;
-        ensure(may_advance, Rule::AfterTheDeadline, || {
-            let (time, deadline) = (recorded.time(), self.deadline);
-            format!("`{name}` at version {version} is stored at {time}, after {deadline:?}")
-        })?;
-        if self.paused && !stops {
-            let takes_over = matches!(event, Event::StepStarted(event) if event.takeover);
-            ensure(!advances_step || takes_over, Rule::WhilePaused, || {
-                format!("`{name}` at version {version} is stored while the execution is paused")
-            })?;
-        }
-        let is_running = self.stage == Stage::Running;
-        match run_of(event) {
-            None => Ok(()),
-            Some(run) => ensure(is_running && run == self.run(), Rule::OtherRun, || {
-                let own = self.run();
-                format!(
-                    "`{name}` at version {version} refers to run {run}; {own} is in stage {:?}",
-                    self.stage
-                )
-            }),
-        }
-    }
-
     fn check_catalogue_monotonic(&mut self, recorded: &RecordedEvent) -> Check {
         let Some(position) = recorded.event.catalogue_position() else {
             return Ok(());
@@ -395,7 +324,12 @@ impl Execution {
     /// verdict.
     pub fn verdict_on<'a>(&'a self, id: &StepId, step: &'a Step) -> Option<&'a StepVerdict> {
         let evaluated = step.evaluation.as_ref().map(|it| &it.verdict);
-        evaluated.or_else(|| self.verdict.as_ref()?.steps.get(id))
+        evaluated.or_else(|| {
+            let planned = &self.verdict.as_ref()?.steps;
+            // An item and its compensation have the verdict of the step that they were derived from.
+            let template = || id.as_str().rsplit_once('-')?.0.parse::<StepId>().ok();
+            planned.get(id).or_else(|| planned.get(&template()?))
+        })
     }
 
     /// Returns whether every step that `step` needs is done.
@@ -412,6 +346,7 @@ impl Execution {
     pub fn step_result(&self, id: &StepId) -> Option<StepResult<'_>> {
         let step = self.steps.get(id)?;
         let output = step.output.as_ref().map(StepResult::Output);
+        let output = output.or(step.is_continued.then_some(StepResult::Failed(&step.error)));
         output.or((step.state == State::Skipped).then_some(StepResult::Skipped))
     }
 
@@ -420,9 +355,16 @@ impl Execution {
         if step.compensates.is_some() {
             return false;
         }
-        let is_skipped = |id| self.step_result(id) == Some(StepResult::Skipped);
+        let has_no_output = |id| {
+            matches!(
+                self.step_result(id),
+                Some(StepResult::Skipped | StepResult::Failed(_))
+            )
+        };
         let is_false = |when| condition::evaluate(when, |id| self.step_result(id)) == Ok(false);
-        step.needs.iter().any(is_skipped) || step.when.as_ref().is_some_and(is_false)
+        step.needs.iter().any(has_no_output)
+            || self.join_branches(&step.with).is_none()
+            || step.when.as_ref().is_some_and(is_false)
     }
 
     fn on_started(&mut self, event: &ExecutionStarted) -> Check {
@@ -481,35 +423,4 @@ pub(super) fn require_step<T>(step: Option<T>, id: &StepId) -> Check<T> {
     require(step, Rule::PlanMismatch, || {
         format!("the plan has no step `{id}`")
     })
-}
-
-/// Returns the run that an event refers to, if the event belongs to an active run.
-fn run_of(event: &Event) -> Option<RunId> {
-    #[expect(
-        clippy::wildcard_enum_match_arm,
-        reason = "events that start, finish or precede a run are checked by their own handlers"
-    )]
-    match event {
-        Event::ExecutionHeld(event) => Some(event.run_id),
-        Event::StepProposed(event) => Some(event.run_id),
-        Event::StepJudged(event) => Some(event.run_id),
-        Event::StepBlocked(event) => Some(event.run_id),
-        Event::VoteLapsed(event) => Some(event.run_id),
-        Event::StepQueued(event) => Some(event.run_id),
-        Event::StepStarted(event) => Some(event.run_id),
-        Event::StepAccepted(event) => Some(event.run_id),
-        Event::StepReported(event) => Some(event.run_id),
-        Event::StepCompleted(event) => Some(event.run_id),
-        Event::StepResolved(event) => Some(event.run_id),
-        Event::StepCorrected(event) => Some(event.run_id),
-        Event::StepReopened(event) => Some(event.run_id),
-        Event::StepFailed(event) => Some(event.run_id),
-        Event::StepSkipped(event) => Some(event.run_id),
-        Event::StepCompensated(event) => Some(event.run_id),
-        Event::ExecutionApproved(event) => Some(event.run_id),
-        Event::ExecutionRejected(event) => Some(event.run_id),
-        Event::Paused(event) => Some(event.run_id),
-        Event::Resumed(event) => Some(event.run_id),
-        _ => None,
-    }
 }

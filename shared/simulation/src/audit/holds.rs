@@ -161,6 +161,7 @@ impl Execution {
         let (id, sequence) = match &recorded.event {
             Event::StepProposed(event) => (&event.step_id, event.catalogue),
             Event::StepBlocked(event) => (&event.step_id, event.catalogue),
+            Event::BatchStarted(event) => (&event.step_id, event.catalogue),
             Event::StepQueued(event) => (&event.step_id, event.catalogue),
             Event::StepStarted(event) if !event.takeover => (&event.step_id, event.catalogue),
             _ => return Ok(()),

@@ -96,7 +96,7 @@ impl Execution {
             // A paused execution needs this timer too: approvers can still vote, so the approval request can still
             // expire.
             State::Waiting if step.open_block().is_some() => Ok(Some(format!("approval-{id}"))),
-            State::Waiting if is_paused => Ok(None),
+            State::Waiting if is_paused || self.waits_within_batch(id, step) => Ok(None),
             // Lifting the hold fires this timer.
             State::Waiting if step.is_held => Ok(Some("hold-lifted".to_owned())),
             State::Waiting if step.proposal.is_some() => violated(

@@ -5,7 +5,7 @@ use serde_json::Value;
 
 use super::rule::{Check, Rule, ensure};
 
-/// Checks that each item of each list in the draft has exactly one step, in list order. In the simulation, every
+/// Checks that each item of each short list in the draft has exactly one step, in list order. In the simulation, every
 /// item is a string that appears in the inputs of its step.
 pub(super) fn check(draft: &Value, planned: &[PlanStep]) -> Check {
     let steps = draft
@@ -14,6 +14,7 @@ pub(super) fn check(draft: &Value, planned: &[PlanStep]) -> Check {
         .into_iter()
         .flatten();
     let lists = steps
+        .filter(|step| step.get("maxItems").is_none())
         .filter_map(|step| Some((step.get("id")?.as_str()?, step.get("forEach")?.as_array()?)));
     for (list, items) in lists {
         let prefix = format!("{list}-");

@@ -15,6 +15,7 @@ use contracts::{
 };
 
 use super::{
+    batches,
     execution::{Execution, ExecutionEnd, Plan, PlanVerdict, Stage},
     lists,
     rule::{Check, Rule, ensure, violated},
@@ -101,6 +102,7 @@ impl Execution {
         self.steps = steps
             .map(|step| (step.id.clone(), Step::planned(step)))
             .collect();
+        self.batches = batches::planned(&event.plan.steps);
         self.plan = Some(Plan {
             id: event.plan_id,
             hash,

@@ -13,7 +13,7 @@ use contracts::{
 };
 
 use super::{
-    execution::Execution,
+    execution::{Execution, require_step},
     planning::check_minimum_tier,
     rule::{Check, Rule, ensure, violated},
     shared_state::SharedState,
@@ -58,6 +58,10 @@ impl Execution {
         let describe = || format!("the decision on step `{id}`");
         self.check_fresh_decision(catalogue, shared, describe)?;
         let step = self.step(id)?;
+        let is_excluded = step.item_of.is_some() && step.state == State::Skipped;
+        ensure(!is_excluded, Rule::ItemExcluded, || {
+            format!("item `{id}` is proposed, blocked or held")
+        })?;
         let (is_pending, state) = (step.is_waiting(), step.state);
         ensure(is_pending, Rule::WrongState, || {
             format!("step `{id}` is proposed or blocked while it is not waiting: {state:?}")
@@ -76,6 +80,7 @@ impl Execution {
     pub(super) fn on_step_evaluated(&mut self, event: &StepJudged, shared: &SharedState) -> Check {
         let workspace = self.aggregate.workspace().clone();
         let id = &event.step_id;
+        let is_empty_batch = self.is_empty_batch(id);
         let step = self.step(id)?;
         let Some(proposal) = step.proposal.take() else {
             return violated(
@@ -97,7 +102,9 @@ impl Execution {
         })?;
         catalogue.check_policy(&workspace, event.catalogue, policy)?;
         let minimum = catalogue.declared_tier(&workspace, &step.uses, &step.action)?;
-        check_minimum_tier(&event.verdict, minimum)?;
+        if !is_empty_batch {
+            check_minimum_tier(&event.verdict, minimum)?;
+        }
         step.evaluation = Some(StepEvaluation {
             inputs_digest: event.inputs_digest,
             policy,
@@ -117,21 +124,38 @@ impl Execution {
                 event.plan_hash
             )
         })?;
-        self.check_evaluated(id, event.inputs_digest, event.catalogue, shared)?;
-        let step = self.steps.get(id);
-        let Some(verdict) = step.and_then(|step| self.verdict_on(id, step)) else {
+        // A running batch requests approval of its whole list, based on the verdict on one item.
+        let evaluated = event.item.as_ref().unwrap_or(id);
+        let step = self.steps.get(evaluated);
+        let mut inputs_digest = event.inputs_digest;
+        if event.item.is_some() {
+            self.check_inputs(require_step(self.steps.get(id), id)?, id, inputs_digest)?;
+            let evaluation = step.and_then(|it| it.evaluation.as_ref());
+            inputs_digest = evaluation.map_or(inputs_digest, |it| it.inputs_digest);
+        }
+        self.check_evaluated(evaluated, inputs_digest, event.catalogue, shared)?;
+        let Some(verdict) = step.and_then(|step| self.verdict_on(evaluated, step)) else {
             return violated(
                 Rule::NoVerdict,
                 format!("step `{id}` is blocked without a verdict"),
             );
         };
         // Approval may be requested even if policy does not require it: for a compensation, a step that required
-        // approval before, or a step with an outdated correction.
+        // approval before, a corrected or repeated item, or a step with an outdated correction.
         let may_require_approval = step.is_some_and(|step| {
-            step.was_blocked || step.is_correction_outdated || step.compensates.is_some()
+            let is_changed = step.corrected.is_some() || step.is_repeated;
+            (is_changed && step.item_of.is_some())
+                || step.was_blocked
+                || step.is_correction_outdated
+                || step.compensates.is_some()
         });
         self.check_approval_request(event, verdict, may_require_approval)?;
         let tier = verdict.tier;
+        let policy_ids = verdict.policy_ids.iter().cloned().collect();
+        let earlier = self.step(id)?.block.take();
+        if let Some(batch) = self.batches.get_mut(id) {
+            batch.earlier_approvals.extend(earlier);
+        }
         let step = self.step(id)?;
         step.was_blocked = true;
         step.state = State::Waiting;
@@ -141,6 +165,7 @@ impl Execution {
             plan_hash: event.plan_hash,
             inputs_digest: event.inputs_digest,
             tier,
+            policy_ids,
             expires_at: event.expires_at,
             approved: BTreeMap::new(),
         });

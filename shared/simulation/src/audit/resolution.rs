@@ -46,7 +46,7 @@ impl Execution {
         let step = self.step(id)?;
         let state = step.state;
         let is_reversed = is_compensation && event.resolution == Resolution::Done;
-        let is_open = state == State::Failed
+        let is_open = (state == State::Failed && !step.is_continued)
             || (is_reversed && state == State::Waiting)
             || (is_compensation && state == State::Skipped)
             || (state == State::Waiting && step.attempts.values().any(Attempt::is_outcome_unknown));
@@ -66,22 +66,23 @@ impl Execution {
                 step.possible_effects.clear();
             }
             Resolution::NotDone => {
+                step.is_continued = step.continues_on_failure && state == State::Failed;
                 step.unknown_outcomes.clear();
                 step.possible_effects.clear();
             }
             // Nothing changes until the following `RetryRequested` event, which lists the step as confirmed.
             Resolution::Retry => {}
         }
-        let was_done = event.resolution == Resolution::Done && step.compensates.is_none();
+        let is_settled = step.is_done() && step.compensates.is_none();
         self.withdraw_pending_compensations(id);
         let is_intact = |it: &Step| {
-            it.state != State::Failed
+            (it.state != State::Failed || it.is_continued)
                 && !it.is_compensated
                 && (it.compensates.is_none()
                     || (it.attempts.is_empty() && it.state != State::Completed))
         };
         let has_stopped = self.is_unfinished() && self.stop == Some(FailureCode::StepFailed);
-        if was_done && has_stopped && self.steps.values().all(is_intact) {
+        if is_settled && has_stopped && self.steps.values().all(is_intact) {
             self.stop = None;
             self.steps.values_mut().for_each(|it| it.proposal = None);
             let compensations = self
@@ -98,7 +99,7 @@ impl Execution {
         let id = &event.step_id;
         let has_ended = !self.is_unfinished();
         let step = self.step(id)?;
-        let is_pending = !step.is_done() && step.possible_effects.is_empty();
+        let is_pending = !step.is_batch && !step.is_done() && step.possible_effects.is_empty();
         let is_correctable = has_ended || step.open_block().is_some();
         let is_permitted = is_pending && is_correctable;
         ensure(is_permitted, Rule::ResolvedUnpermitted, || {
@@ -114,6 +115,10 @@ impl Execution {
     /// Checks the reopening of a finished step. Running it again is a new effect with a new idempotency key.
     pub(super) fn on_step_reopened(&mut self, event: &StepReopened) -> Check {
         let id = &event.step_id;
+        if self.reopen_batch(id) {
+            return Ok(());
+        }
+        self.check_batches_fixed(id)?;
         let outputs = self.steps.iter().filter_map(|(id, step)| {
             let output = step.output.as_ref().or(step.earlier_outputs.get(id))?;
             Some((id.clone(), output.clone()))
@@ -134,6 +139,7 @@ impl Execution {
         step.block = None;
         step.is_resolved_as_done = false;
         step.tries = 0;
+        step.is_continued = false;
         let is_affected =
             |step: &Step| step.compensates.as_ref() == Some(id) || self.reads(step, id);
         let corrected = self.steps.iter().filter(|it| it.1.corrected.is_some());

@@ -295,6 +295,21 @@ pub enum Rule {
     /// `shared/docs/reference/plans.md`, "Lists": each item has its own step.
     #[error("each item of a list must have exactly one step")]
     ItemOnce,
+    /// `shared/docs/reference/batches.md`.
+    #[error("a dropped or skipped item must not run")]
+    ItemExcluded,
+    #[error("a batch must not have more than `maxParallel` items in flight")]
+    OverParallel,
+    /// `shared/docs/reference/control-flow.md`, "Continue after a failure".
+    #[error(
+        "a run may continue after a failure only with `onFailure`, and never after a write with an unknown outcome"
+    )]
+    ContinuedUnpermitted,
+    /// `shared/docs/reference/control-flow.md`, "Poll".
+    #[error(
+        "a step must poll at its interval until its condition is true, at most `maxPolls` times"
+    )]
+    Poll,
     /// `shared/docs/guides/schedules.md`: each scheduled time has one execution, even if processes crash.
     #[error("a schedule must run once at each scheduled time, and at no other time")]
     ScheduledOnce,

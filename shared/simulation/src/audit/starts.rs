@@ -5,7 +5,7 @@ use compiler::binding::{self, StepResult};
 use contracts::{
     canonical::Digest,
     events::executor::StepStarted,
-    facts::value_digest,
+    facts::{StepVerdict, value_digest},
     ids::StepId,
     plan::{Mode, RiskTier, Verdict},
     record::RecordedEvent,
@@ -53,10 +53,13 @@ impl Execution {
         if event.takeover {
             check_takeover(step, event, shared)?;
         } else {
+            self.check_item_start(step, event)?;
             self.check_ready(step, event)?;
             self.check_evaluated(id, event.inputs_digest, event.catalogue, shared)?;
-            self.check_permitted(step, event)?;
-            step.check_no_lapsed_vote(event, shared)?;
+            self.check_permitted(step, event, shared)?;
+            if let Some(block) = &step.block {
+                block.check_no_lapsed_vote(id, event.catalogue, shared)?;
+            }
         }
         let trigger = recorded.attributes.causation;
         let has_trigger = shared.has_received(event.owner, trigger);
@@ -175,7 +178,12 @@ impl Execution {
             Some(it) => it.earlier_outputs.get(id).map(StepResult::Output),
             None => self.step_result(id),
         };
-        let planned = binding::resolve(&step.with, |id| result_of(id).or(fallback)).ok();
+        let planned = match self.batches.get(id) {
+            Some(batch) => self.batch_inputs(batch),
+            None => self
+                .join_branches(&step.with)
+                .and_then(|with| binding::resolve(&with, |id| result_of(id).or(fallback)).ok()),
+        };
         let planned = step.corrected.clone().or(planned);
         let planned = planned.map(|inputs| value_digest(&inputs));
         ensure(planned == Some(found), Rule::PlanMismatch, || {
@@ -183,9 +191,12 @@ impl Execution {
         })
     }
 
-    /// Checks that policy permits the step and, if approval is required, that the quorum was reached.
-    fn check_permitted(&self, step: &Step, event: &StepStarted) -> Check {
-        let id = &event.step_id;
+    /// Checks that policy permits the step, and returns its verdict if the step requires approval.
+    pub(super) fn verdict_to_approve<'a>(
+        &'a self,
+        id: &StepId,
+        step: &'a Step,
+    ) -> Check<Option<&'a StepVerdict>> {
         let Some(verdict) = self.verdict_on(id, step) else {
             return violated(Rule::NoVerdict, format!("step `{id}` has no verdict"));
         };
@@ -202,8 +213,17 @@ impl Execution {
             || step.keeps_approval
             || step.is_correction_outdated
             || self.compensates_unknown_outcome(step);
-        if !requires_approval {
+        Ok(requires_approval.then_some(verdict))
+    }
+
+    /// Checks that policy permits the step and, if approval is required, that the quorum was reached.
+    fn check_permitted(&self, step: &Step, event: &StepStarted, shared: &SharedState) -> Check {
+        let id = &event.step_id;
+        let Some(verdict) = self.verdict_to_approve(id, step)? else {
             return Ok(());
+        };
+        if event.batch_approval.is_some() {
+            return self.check_item_approved(step, verdict, event, shared);
         }
         let block = require(step.block.as_ref(), Rule::StartUnapproved, || {
             format!("no approval was requested for step `{id}`")

@@ -8,10 +8,12 @@ use contracts::{
     events::executor::{EffectOutcome, StepStarted},
     facts::{Actor, ApprovalRule, StepVerdict},
     ids::{ActionName, BlockId, EventId, Incarnation, Pin, PrincipalId, StepId},
-    plan::{Condition, PlanStep, RetryPolicy, RiskTier},
+    plan::{Condition, PlanStep, Poll, RetryPolicy, RiskTier},
     time::Timestamp,
 };
 use serde_json::Value;
+
+use super::batches::item_filter;
 
 #[expect(
     clippy::struct_excessive_bools,
@@ -23,12 +25,25 @@ pub(super) struct Step {
     pub needs: Vec<StepId>,
     pub after: Vec<StepId>,
     pub when: Option<Condition>,
+    pub is_batch: bool,
+    /// The batch that this step is an item of.
+    pub item_of: Option<StepId>,
+    /// True if a person decided to repeat the step after an unknown outcome.
+    pub is_repeated: bool,
+    pub continues_on_failure: bool,
+    /// The error of the last failed attempt.
+    pub error: Value,
+    /// True if the step failed and the run continued.
+    pub is_continued: bool,
+    pub poll: Option<Box<Poll>>,
+    /// The number of unsatisfied polls in this run.
+    pub polls: u32,
     /// The inputs that a person supplied to replace the planned ones.
     pub corrected: Option<Value>,
     /// True if a step whose output this step uses, or that this step compensates, was reopened after the inputs
     /// were corrected.
     pub is_correction_outdated: bool,
-    /// The number of the last attempt before the step was reopened.
+    /// The number of the last attempt before the step was reopened, or before its current poll.
     pub reopened_after: u32,
     /// The step that this one compensates.
     pub compensates: Option<StepId>,
@@ -156,6 +171,8 @@ pub(super) struct Block {
     pub inputs_digest: Digest,
     /// The risk tier in the verdict that led to this approval request.
     pub tier: RiskTier,
+    /// The policies in that verdict.
+    pub policy_ids: BTreeSet<String>,
     pub expires_at: Timestamp,
     /// The approvers whose votes count.
     pub approved: BTreeMap<PrincipalId, Actor>,
@@ -169,7 +186,15 @@ impl Step {
             action: step.action.clone(),
             needs: step.needs.clone(),
             after: step.after.clone(),
-            when: step.when.clone(),
+            when: step.when.clone().filter(|_| item_filter(step).is_none()),
+            is_batch: step.batch.is_some(),
+            item_of: None,
+            is_repeated: false,
+            continues_on_failure: step.continues_on_failure,
+            error: Value::Null,
+            is_continued: false,
+            poll: step.poll.clone(),
+            polls: 0,
             corrected: None,
             is_correction_outdated: false,
             reopened_after: 0,
@@ -212,7 +237,7 @@ impl Step {
     }
 
     pub fn is_done(&self) -> bool {
-        matches!(self.state, State::Completed | State::Skipped)
+        matches!(self.state, State::Completed | State::Skipped) || self.is_continued
     }
 
     pub fn is_waiting(&self) -> bool {
@@ -242,7 +267,7 @@ impl Step {
 
     /// Returns whether the step only waits, with no process working on it.
     pub fn is_wait(&self) -> bool {
-        self.uses.key.as_str() == "core.wait" || self.is_signal_wait()
+        matches!(self.uses.key.as_str(), "core.wait" | "core.date") || self.is_signal_wait()
     }
 
     /// Returns whether the step waits for a signal.
@@ -257,12 +282,14 @@ impl Step {
         let was_denied = self.block.as_ref().is_some_and(|it| !it.has_quorum());
         self.keeps_approval |= was_denied && self.state == State::Skipped;
         if is_confirmed {
+            self.is_repeated |= !self.possible_effects.is_empty();
             self.unknown_outcomes.clear();
             self.block = None;
         }
         self.awaits_worker_since = None;
         self.state = State::Waiting;
         self.tries = 0;
+        self.polls = 0;
         self.proposal = None;
         self.not_before = None;
         self.block = self.block.take().filter(Block::has_quorum);
@@ -320,5 +347,8 @@ impl Block {
 
 /// Returns whether a skill is built in. Built-in skills are never installed or disabled, and need no worker.
 pub(super) fn is_builtin(pin: &Pin) -> bool {
-    matches!(pin.key.as_str(), "core.echo" | "core.wait" | "core.signal")
+    matches!(
+        pin.key.as_str(),
+        "core.echo" | "core.wait" | "core.signal" | "core.date" | "core.fail"
+    )
 }

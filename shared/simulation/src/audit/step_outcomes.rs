@@ -2,7 +2,7 @@
 
 use contracts::{
     events::{
-        executor::{EffectOutcome, FailureCode, StepAccepted, StepCompleted, StepFailed},
+        executor::{EffectOutcome, StepAccepted, StepCompleted, StepFailed},
         intake::{ReportedOutcome, StepReported},
     },
     facts::value_digest,
@@ -89,6 +89,7 @@ impl Execution {
         ensure(!ended, Rule::OneEnd, || {
             format!("attempt {number} of step `{id}` completed in state {state:?}")
         })?;
+        step.check_may_complete(event, shared)?;
         let digest = value_digest(&event.output);
         let is_intact = digest == event.output_digest;
         ensure(is_intact, Rule::PlanMismatch, || {
@@ -133,6 +134,9 @@ impl Execution {
     }
 
     pub(super) fn on_step_failed(&mut self, event: &StepFailed, shared: &SharedState) -> Check {
+        if let Some(polled) = &event.polled {
+            return self.on_polled(event, &polled.output, shared);
+        }
         let stops = self.stop.is_some();
         let (id, number) = (&event.step_id, event.attempt);
         let is_missed = event.error_code == "NO_SIGNAL" && self.received_signal(id).is_some();
@@ -223,9 +227,6 @@ impl Execution {
         } else {
             State::Failed
         };
-        if !is_retried && !stops {
-            self.stop = Some(FailureCode::StepFailed);
-        }
         Ok(())
     }
 }

@@ -73,10 +73,11 @@ impl Auditor {
             &event.step_id,
         )?;
         let is_change = step.action.as_str() == "change";
-        let is_approved = step
-            .block
-            .as_ref()
-            .is_some_and(|it| !it.approved.is_empty());
+        let is_approved = event.batch_approval.is_some()
+            || step
+                .block
+                .as_ref()
+                .is_some_and(|it| !it.approved.is_empty());
         let task = self.task(id);
         let is_recorded = task
             .calls

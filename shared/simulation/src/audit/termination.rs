@@ -169,6 +169,9 @@ impl Execution {
                 let verdict = self.verdict_on(id, step);
                 verdict.is_none_or(|verdict| verdict.verdict == Verdict::Blocked)
             }),
+            FailureCode::StepFailed if let Some(batch) = id.and_then(|id| self.batches.get(id)) => {
+                self.fails_run(batch)
+            }
             // A permanently failed step stops the execution with its own event. The only remaining case is a step
             // whose inputs cannot be resolved.
             FailureCode::StepFailed => step.is_some_and(|step| step.is_bound && step.is_waiting()),
@@ -218,6 +221,9 @@ impl Execution {
         ensure(permitted && has_no_rollback, Rule::AfterTheEnd, || {
             format!("a retry follows {:?} after {} runs", self.stage, self.runs)
         })?;
+        for id in &event.dropped {
+            self.drop_failed_item(id)?;
+        }
         for (id, step) in &mut self.steps {
             step.reset_for_retry(event.confirmed.contains(id));
         }

@@ -4,7 +4,7 @@
 use contracts::{
     canonical::Digest,
     events::{
-        executor::{FailureCode, StepStarted, VoteLapsed},
+        executor::{FailureCode, VoteLapsed},
         intake::{ExecutionApproved, ExecutionRejected},
     },
     facts::{Actor, ActorType, Eligible},
@@ -31,13 +31,17 @@ struct Vote<'a> {
     at: Timestamp,
 }
 
-impl Step {
-    pub(super) fn check_no_lapsed_vote(&self, event: &StepStarted, shared: &SharedState) -> Check {
-        let mut voters = self.block.iter().flat_map(|it| it.approved.values());
-        let cause = |by| shared.principals.lapse_cause(by, event.catalogue);
+impl Block {
+    pub(super) fn check_no_lapsed_vote(
+        &self,
+        id: &StepId,
+        sequence: u64,
+        shared: &SharedState,
+    ) -> Check {
+        let mut voters = self.approved.values();
+        let cause = |by| shared.principals.lapse_cause(by, sequence);
         let lapsed = voters.find_map(|by| Some((&by.id, cause(by)?)));
         ensure(lapsed.is_none(), Rule::VoteLapse, || {
-            let (id, sequence) = (&event.step_id, event.catalogue);
             format!("step `{id}` was started at position {sequence} on the vote of {lapsed:?}")
         })
     }
@@ -83,14 +87,22 @@ impl Execution {
         recorded: &RecordedEvent,
         event: &ExecutionRejected,
     ) -> Check {
+        let id = &event.step_id;
+        let batch = self.batch_named_by(id);
+        let has_own_request = self.steps.get(id).and_then(Step::open_block).is_some();
         self.check_vote(&Vote {
-            step: &event.step_id,
+            step: batch.as_ref().filter(|_| !has_own_request).unwrap_or(id),
             block: event.block_id,
             by: &event.by,
             plan_hash: event.plan_hash,
             inputs_digest: event.inputs_digest,
             at: recorded.time(),
         })?;
+        if let Some(batch) = batch
+            && self.drop_item(&batch, id)?
+        {
+            return Ok(());
+        }
         let step = self.step(&event.step_id)?;
         step.was_rejected = true;
         if step.compensates.is_some() {
@@ -107,9 +119,13 @@ impl Execution {
     pub(super) fn on_vote_lapsed(&mut self, event: &VoteLapsed, shared: &SharedState) -> Check {
         let (id, voter, sequence) = (&event.step_id, &event.voter, event.catalogue);
         self.check_fresh_decision(sequence, shared, || format!("the lapse on step `{id}`"))?;
+        let mut earlier = self.take_earlier_approval(event);
         let step = self.step(id)?;
         let is_unused = step.state == State::Waiting;
-        let block = (step.block.as_mut()).filter(|it| is_unused && it.id == event.block_id);
+        let block = earlier
+            .as_mut()
+            .or(step.block.as_mut())
+            .filter(|it| is_unused && it.id == event.block_id);
         let block = require(block, Rule::VoteLapse, || {
             format!(
                 "block {} of step `{id}` has no unused votes",
@@ -125,7 +141,7 @@ impl Execution {
                 event.cause
             )
         })?;
-        if had_quorum {
+        if had_quorum && earlier.is_none() {
             // The approval request was already closed, so the step needs a new one.
             (step.block, step.keeps_approval) = (None, true);
         }

@@ -336,7 +336,7 @@ fn wait_bits(execution: &ExecutionState, votes: bool) -> i64 {
                 StepState::Started(_) => {
                     let planned = run.evaluated.compiled.plan.step(id);
                     match planned.map(|it| it.uses.key.as_str()) {
-                        Some("core.wait") => 1 << 6,
+                        Some("core.wait" | "core.date") => 1 << 6,
                         Some("core.signal") => 1 << 8,
                         Some(_) | None => 0,
                     }
@@ -431,7 +431,9 @@ fn open_blocks(execution: &ExecutionState) -> Vec<(String, Vec<ExpectedCell>)> {
         let block = state.open_block()?;
         let opened = &block.opened;
         let rule = &opened.approval;
-        let tier = run.verdict(step).map_or(block.tier, |verdict| verdict.tier);
+        let tier = run
+            .verdict(opened.item.as_ref().unwrap_or(step))
+            .map_or(block.tier, |verdict| verdict.tier);
         let row = vec![
             text(&opened.block_id).into(),
             text(tier.as_str()).into(),

@@ -100,8 +100,26 @@ words! {
         "saga" = Saga,
         "payout" = Payout,
         "call" = Call,
+        "batch" = Batch,
+        "purge" = Purge,
+        "payroll" = Payroll,
+        "lenient" = Lenient,
+        "bulk" = Bulk,
+        "fallback" = Fallback,
+        "poll" = Poll,
     }
-    MessageKind { "signal" = Signal, "other" = Other, "comment" = Comment, "caller" = Caller, "correction" = Correction }
+    MessageKind {
+        "signal" = Signal,
+        "other" = Other,
+        "comment" = Comment,
+        "caller" = Caller,
+        "correction" = Correction,
+        "corrected-retry" = CorrectedRetry,
+        "dropping-retry" = DroppingRetry,
+        "reopening-retry" = ReopeningRetry,
+        "drop-first" = DropFirst,
+        "drop-last" = DropLast,
+    }
     Control {
         "pause-run" = Pause,
         "resume-run" = Resume,
