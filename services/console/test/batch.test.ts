@@ -134,3 +134,16 @@ test('core.date is a timer', () => {
   add('step.started', 'day');
   expect(sentence(state(), 0)).toBe('Waiting for the timer day.');
 });
+
+test('a retry of a continued batch resumes its failed items, except for dropped ones', () => {
+  const { add, start, step, label } = batch(2);
+  start();
+  for (const id of ['pay-0', 'pay-1']) add('step.failed', id);
+  add('batch.finished', 'pay', { failed: 2 });
+  add('failed');
+  add('step.reopened', 'pay');
+  add('retry.requested', undefined, { dropped: ['pay-0'] });
+  add('started');
+  expect(label('pay-0')).toBe('Dropped');
+  expect(step('pay').batch).toMatchObject({ failed: 0, remaining: 1 });
+});

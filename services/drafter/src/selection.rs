@@ -32,6 +32,8 @@ const FILLER_WORDS: [&str; 20] = [
 pub fn relevant(text: &str, mut actions: Vec<ActionSummary>, max: usize) -> Vec<ActionSummary> {
     // `core.echo` accepts any input and does nothing, so a model could use it to complete any request instead of declining.
     actions.retain(|it| it.skill_key.as_str() != "core.echo" || text.contains("core.echo"));
+    // `core.fail` guards only the steps that list it in `after`, which the reply's schema does not have.
+    actions.retain(|it| it.skill_key.as_str() != "core.fail");
     let positions: BTreeMap<_, _> = stems(text)
         .into_iter()
         .enumerate()

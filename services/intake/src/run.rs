@@ -96,7 +96,8 @@ pub(crate) async fn retry(call: &Call<'_>, input: RetryInput) -> Result<RetryOut
         reason,
     };
     let history = commit_on_run(call, run, |state, now| {
-        intake::retry_with_changes(state, &request, &changes, &catalogue, now)
+        let events = intake::retry_with_changes(state, &request, &changes, &catalogue, now)?;
+        intake::drop_failed_items(state, events, input.drop.as_deref().unwrap_or_default())
     })
     .await?;
     let retried_at = history.last(|event| {

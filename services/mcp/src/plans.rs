@@ -35,7 +35,9 @@ const PLAN_FORMAT: &str = "The plan as JSON: {\"steps\": [{\"id\": \"order\", \"
     part of an earlier output, and {\"$literal\": ...} for data whose field names begin with `$`. Optional \
     fields of a step: `needs` (ids of steps that must complete first), `when` (a CEL condition such as \
     `steps.order.output.amount > 100`), `forEach` (a list; {\"$item\": \"/<pointer>\"} reads the item), \
-    `maxItems` (lets `forEach` be a `$from` reference; one approval covers the list), `onFailure` (`continue`) and \
+    `maxItems` (lets `forEach` be a `$from` reference; one approval covers the list), `onFailure` (`continue`; a \
+    condition can then read `steps.<id>.status`), `after` (like `needs`, but also after a skip or failure), `poll` \
+    (`until`, such as `output.ready`, `intervalMs` and `maxPolls`) and \
     `compensate` (`uses` and `with` of a step that reverses it if the plan fails). Independent steps run \
     in parallel.";
 

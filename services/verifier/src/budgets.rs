@@ -37,6 +37,12 @@ use tokio::sync::OwnedMutexGuard;
 /// The maximum number of budgets cached between decisions.
 const CACHED_BUDGETS_MAX: usize = 1024;
 
+/// The number of budgets that are read at once. A batch can have a budget for each item.
+const CONCURRENT_READS_MAX: usize = 256;
+
+/// The size of a few hundred batch items in memory.
+const LARGE_INPUT_BYTES: usize = 256 * 1024;
+
 /// The maximum number of times a step is evaluated after write conflicts, before its message is retried later.
 const ATTEMPTS_MAX: u32 = 50;
 
@@ -78,6 +84,36 @@ impl BudgetEvaluator {
         locked
     }
 
+    /// Evaluates the next verdicts. Large inputs can take seconds, so they are evaluated on a separate thread. Otherwise the
+    /// broker connection could time out each time before the verdict is stored.
+    async fn evaluate(
+        &self,
+        (state, task, inspected): (&Execution, &Task, &Inspected),
+        catalogue: &Catalogue,
+        now: Timestamp,
+        budgets: Budgets,
+    ) -> Result<Result<Decision, MissingBudgets>, ProcessingError> {
+        if domain::execution::verification::pending_input_size(state) < LARGE_INPUT_BYTES {
+            return Ok(self.evaluator.decide_execution(
+                state,
+                catalogue,
+                now,
+                (&budgets, task, inspected),
+            ));
+        }
+        let (evaluator, catalogue) = (Arc::clone(&self.evaluator), catalogue.clone());
+        let (state, task, inspected) = (state.clone(), task.clone(), inspected.clone());
+        let evaluation = tokio::task::spawn_blocking(move || {
+            evaluator.decide_execution(&state, &catalogue, now, (&budgets, &task, &inspected))
+        });
+        evaluation
+            .await
+            .map_err(|error| match error.try_into_panic() {
+                Ok(panic) => std::panic::resume_unwind(panic),
+                Err(error) => ProcessingError::Transient(error.to_string()),
+            })
+    }
+
     /// Decides, and stores the budget events of the decision.
     pub async fn decide(
         &self,
@@ -86,12 +122,9 @@ impl BudgetEvaluator {
         catalogue: &Catalogue,
         now: Timestamp,
     ) -> Result<Decision, ProcessingError> {
-        let evaluate = |budgets: &_| {
-            self.evaluator
-                .decide_execution(state, catalogue, now, (budgets, task, inspected))
-        };
+        let evaluate = |budgets| self.evaluate((state, task, inspected), catalogue, now, budgets);
         let (MissingBudgets(counters), execution) =
-            match (evaluate(&Budgets::new()), state.valid_state()) {
+            match (evaluate(Budgets::new()).await?, state.valid_state()) {
                 (Ok(decision), _) => return Ok(decision),
                 (Err(_), None) => return Ok(Decision::default()),
                 (Err(missing), Some(execution)) => (missing, execution),
@@ -109,7 +142,7 @@ impl BudgetEvaluator {
                 .map(|(id, it)| (*id, it.tracked.state.clone()));
             let mut budgets: Budgets = states.collect();
             let mut updates = import(&mut budgets, &counters, &legacy, now);
-            let mut decision = evaluate(&budgets).map_err(|_| {
+            let mut decision = evaluate(budgets).await?.map_err(|_| {
                 ProcessingError::Transient(
                     "the step's budgets changed during evaluation".to_owned(),
                 )
@@ -132,13 +165,16 @@ async fn catch_up(
     host: &Host,
     locked: &mut BTreeMap<Digest, LockedBudget>,
 ) -> Result<(), ProcessingError> {
-    let reads = locked.values_mut().map(async |it| {
+    let mut reads = locked.values_mut().map(async |it| {
         let read = it.tracked.catch_up(host, &it.aggregate).await;
         read.map_err(|error| {
             ProcessingError::from(error).of_other_aggregate("restore the log from a backup")
         })
     });
-    try_join_all(reads).await.map(drop)
+    while reads.len() > 0 {
+        try_join_all(reads.by_ref().take(CONCURRENT_READS_MAX)).await?;
+    }
+    Ok(())
 }
 
 /// Reads the totals that an earlier release stored for these budgets.

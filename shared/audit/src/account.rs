@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 use compiler::binding::{self, StepResult};
 use contracts::{
+    batch::{ItemRef, item_inputs},
     canonical::Digest,
     event::Event,
     events::{
@@ -165,6 +166,9 @@ struct Vote {
     inputs_digest: Option<Digest>,
     #[serde(skip_serializing_if = "Option::is_none")]
     inputs: Option<Value>,
+    /// The items of the batch that had been dropped before the vote. `inputs` still lists them.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    dropped: Vec<StepId>,
     /// True if the voter's client specified the digest of the inputs that it displayed.
     names_inputs: bool,
     names_plan: bool,
@@ -332,6 +336,15 @@ impl<'a> ReportBuilder<'a> {
     fn vote(&self, step: &StepId, block: BlockId, by: &Actor, at: Timestamp) -> Vote {
         let block = self.blocks.get(&block);
         let digest = block.map(|block| block.inputs_digest);
+        let inputs = digest.and_then(|digest| self.inputs.get(&digest));
+        // The rejection of an item responds to the request of its batch.
+        let item =
+            ItemRef::parse(step).filter(|item| block.is_some_and(|it| it.step_id == item.batch));
+        let rejected = self
+            .votes
+            .iter()
+            .filter(|it| !it.approves)
+            .map(|it| &it.step_id);
         Vote {
             step_id: step.clone(),
             approves: true,
@@ -339,7 +352,13 @@ impl<'a> ReportBuilder<'a> {
             at,
             reason: block.map(|block| block.reason.clone()),
             inputs_digest: digest,
-            inputs: digest.and_then(|digest| self.inputs.get(&digest).cloned()),
+            inputs: item
+                .map_or(inputs, |item| item_inputs(inputs?).get(item.index as usize))
+                .cloned(),
+            dropped: rejected
+                .filter(|id| ItemRef::parse(id).is_some_and(|it| it.batch == *step))
+                .cloned()
+                .collect(),
             names_inputs: false,
             names_plan: false,
             note: None,
@@ -365,7 +384,10 @@ impl<'a> ReportBuilder<'a> {
                 inputs: digest.and_then(|digest| self.inputs.get(digest).cloned()),
                 output: match self.outputs.get(&summary.id) {
                     Some(StepResult::Output(output)) => Some((*output).clone()),
-                    Some(StepResult::Skipped | StepResult::Failed(_)) | None => None,
+                    Some(
+                        StepResult::Skipped | StepResult::Failed(_) | StepResult::Partial { .. },
+                    )
+                    | None => None,
                 },
                 summary,
             }

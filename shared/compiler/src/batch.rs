@@ -42,6 +42,22 @@ pub fn filters_items(step: &PlanStep) -> bool {
     when.is_some_and(|it| condition::parse(&it.cel).is_ok_and(|it| it.reads_item))
 }
 
+/// Returns the indexes of the items that will run, if they are known before the plan starts.
+pub fn listed_items(rules: Rules, step: &PlanStep) -> Option<Vec<u32>> {
+    let (filter, mut budget) = (
+        step.when.as_ref().filter(|_| filters_items(step)),
+        condition::Budget::default(),
+    );
+    let mut selected = Vec::new();
+    for (index, value) in (0..).zip(step.batch.as_ref()?.items.as_array()?) {
+        let is_selected = filter.map_or(Ok(true), |it| {
+            budget.evaluate(rules, it, (value, &Value::Null), |_| None)
+        });
+        selected.extend(is_selected.ok()?.then_some(index));
+    }
+    Some(selected)
+}
+
 /// Returns the items of a batch.
 pub fn list<'a: 'b, 'b>(
     batch: &'b Batch,
@@ -183,8 +199,14 @@ pub fn resolve<'a>(
     let (mut all, mut bytes, mut memory, sizes) = (Vec::new(), 0, 0, rules.sizes());
     let mut budget = condition::Budget::default();
     for (index, value) in (0..).zip(list(batch, &result_of).map_err(ResolveError::Batch)?) {
-        let invalid =
-            |cause: String| ResolveError::Batch(format!("item `{}-{index}`: {cause}", step.id));
+        let hint = if value.is_null() {
+            "; to skip such items, add the condition `item != null`"
+        } else {
+            ""
+        };
+        let invalid = |cause: String| {
+            ResolveError::Batch(format!("item `{}-{index}`: {cause}{hint}", step.id))
+        };
         if let Some(filter) = filter {
             let is_selected = budget.evaluate(rules, filter, (value, &Value::Null), &result_of);
             if !is_selected

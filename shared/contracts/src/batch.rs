@@ -68,13 +68,16 @@ pub fn item_inputs(inputs: &Value) -> &[Value] {
 pub struct BatchFacts {
     /// The number of items and their total amount. In a plan's verdict, these are upper bounds.
     pub total: Tally,
+    /// Whether a plan's verdict on the batch combines verdicts on its items, because the plan lists them.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_listed: bool,
     /// The amount of each item in minor units, if the total is known. It is 0 for an item that will not run.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub amounts: Vec<i64>,
     /// The approvals that the items require. There are several only if no single rule is strict enough for all items.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub approvals: Vec<ApprovalRule>,
-    /// The totals of the budgets before the first item, by budget ID.
+    /// The totals of the budgets before the first item, by budget ID. Most unused budgets are omitted.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub budgets: BTreeMap<Digest, Tally>,
 }

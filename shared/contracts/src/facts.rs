@@ -238,10 +238,11 @@ impl StepFacts {
 
     /// Returns whether some facts change over time, so that a verdict based on them quickly becomes stale.
     pub fn are_time_dependent(&self) -> bool {
-        self.time.is_some()
-            || !self.limits.is_empty()
-            || self.task.is_some()
-            || self.batch.as_ref().is_some_and(|it| !it.budgets.is_empty())
+        self.time.is_some() || self.reads_budgets() || self.task.is_some()
+    }
+
+    pub fn reads_budgets(&self) -> bool {
+        !self.limits.is_empty() || self.batch.as_ref().is_some_and(|it| !it.budgets.is_empty())
     }
 }
 

@@ -172,10 +172,14 @@ pub fn record(known: &ExecutionState) -> ExecutionRecord {
 fn strictest_verdict(known: &ExecutionState) -> Option<(Verdict, RiskTier)> {
     let evaluated = known.evaluated_plan()?;
     let verdicts = evaluated
-        .verdict
+        .compiled
+        .plan
         .steps
-        .keys()
-        .filter_map(|id| verdict(known, id));
+        .iter()
+        .filter(|it| {
+            it.item.is_none() || known.step(&it.id).is_some_and(|it| it.evaluation.is_some())
+        })
+        .filter_map(|it| verdict(known, &it.id));
     let (verdict, tier) = verdicts
         .map(|verdict| (verdict.verdict, verdict.tier))
         .reduce(|(verdict, tier), (other, other_tier)| (verdict.max(other), tier.max(other_tier)))

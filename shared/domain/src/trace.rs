@@ -165,7 +165,7 @@ const fn unmasked_fields(event: EventName) -> &'static [&'static str] {
         | EventName::Resumed
         | EventName::StepCorrected
         | EventName::StepReopened => &["runId"],
-        EventName::RetryRequested => &["runId", "from"],
+        EventName::RetryRequested => &["runId", "from", "dropped"],
         EventName::ExecutionSignalled => &["name"],
         EventName::CallerReported => &["state"],
         EventName::SkillInstallRequested => {

@@ -57,7 +57,8 @@ impl<A: Aggregate> AggregateCache<A> {
         let (used, entry) = by_id.entry(id.clone()).or_insert_with(unread);
         *used = *uses;
         let entry = Arc::clone(entry);
-        if by_id.len() > 2 * self.idle_max {
+        // Locked entries cannot be evicted, so scanning on every use would take quadratic time while many are locked.
+        if by_id.len() > 2 * self.idle_max && uses.is_multiple_of(self.idle_max as u64 / 8 + 1) {
             let oldest = uses.saturating_sub(self.idle_max as u64);
             by_id.retain(|_, (used, entry)| *used > oldest || Arc::strong_count(entry) > 1);
         }

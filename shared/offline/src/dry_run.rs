@@ -40,6 +40,15 @@ use crate::{
 /// The hash of every completion token. No call is sent, so none is checked.
 const TOKEN_HASH: Digest = Digest::from_bytes([0; 32]);
 
+/// The error codes with which the executor, a bridge or an SDK reports an unknown outcome.
+const UNKNOWN_OUTCOME_CODES: [&str; 5] = [
+    "CALL_LOST",
+    "HANDLER_ERROR",
+    "OUTPUT_INVALID",
+    "TIMEOUT",
+    "TOOL_FAILED",
+];
+
 /// A sequence of requests that share budgets and tasks.
 pub struct DryRun<'a> {
     workspace: &'a Workspace,
@@ -78,6 +87,22 @@ impl<'a> DryRun<'a> {
         }
         if let Some((known, engine)) = state.valid_state().zip(self.workspace.engine()) {
             report.finish(known, &engine);
+            for item in request
+                .outputs
+                .keys()
+                .chain(request.failures.keys())
+                .filter_map(|it| known.item_ref(it))
+            {
+                let size = known
+                    .step(&item.batch)
+                    .and_then(|it| it.batch.as_ref()?.size);
+                ensure!(
+                    size.is_none_or(|it| item.index < it),
+                    "there is a sample for `{}-{}`, but the list has no such item",
+                    item.batch,
+                    item.index
+                );
+            }
         }
         self.ledgers.earlier.insert(id, state);
         Ok(report)
@@ -173,7 +198,11 @@ impl<'a> DryRun<'a> {
             return Ok(Some(Outcome::Failed(Failure::permanent(
                 code,
                 "sample failure",
-                EffectOutcome::NotDone,
+                if UNKNOWN_OUTCOME_CODES.contains(&code.as_str()) {
+                    EffectOutcome::Unknown
+                } else {
+                    EffectOutcome::NotDone
+                },
             ))));
         }
         if step.uses.key.as_str() == FAIL_SKILL {

@@ -41,7 +41,7 @@ pub struct Request {
     /// The outputs of the steps of a draft or playbook, by step ID. The entry of a batch applies to each item without its own.
     #[serde(default)]
     pub outputs: BTreeMap<StepId, Value>,
-    /// The steps that fail without effect, each with its error code.
+    /// The steps that fail, each with its error code.
     #[serde(default)]
     pub failures: BTreeMap<StepId, String>,
     /// The intent's text.

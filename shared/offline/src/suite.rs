@@ -61,6 +61,8 @@ pub struct Case {
     steps: BTreeMap<StepId, String>,
     /// All steps that are expected to start.
     started: Option<BTreeSet<StepId>>,
+    /// Text that the error must contain. Specify it if the run is expected to fail for a reason other than policy.
+    fails: Option<String>,
 }
 
 #[derive(Debug, Deserialize, JsonSchema)]
@@ -153,7 +155,7 @@ impl Case {
             "a request in `before` has `at`, so the case needs it too"
         );
         let mut run = DryRun::new(workspace, times.next().unwrap_or(at));
-        let mut submit = |request: &Request| {
+        let mut submit = |request: &Request, fails: Option<&str>| {
             let request = Request {
                 actor: request.actor.clone().or_else(|| self.request.actor.clone()),
                 channel: request
@@ -163,11 +165,12 @@ impl Case {
                 at: request.at.or(Some(at)),
                 ..request.clone()
             };
-            run.submit(&request).and_then(require_conclusive)
+            run.submit(&request)
+                .and_then(|it| require_conclusive(it, fails))
         };
         for (number, earlier) in (1_usize..).zip(&self.before) {
             for _ in 0..earlier.times.unwrap_or(1) {
-                let report = submit(&earlier.request)
+                let report = submit(&earlier.request, None)
                     .with_context(|| format!("request {number} of `before`"))?;
                 if let Some(step) = report
                     .steps
@@ -181,7 +184,7 @@ impl Case {
                 }
             }
         }
-        submit(&self.request)
+        submit(&self.request, self.fails.as_deref())
     }
 
     fn compare(&self, report: &Report) -> Vec<String> {
@@ -231,6 +234,11 @@ impl Case {
         }
         for (id, expected) in &self.steps {
             let actual = match report.steps.iter().find(|it| it.id == *id) {
+                None if contracts::batch::ItemRef::parse(id)
+                    .is_some_and(|item| report.steps.iter().any(|it| it.id == item.batch)) =>
+                {
+                    "a batch item: expect a verdict for its batch, or use `started`"
+                }
                 None => "no such step",
                 Some(step) if step.provisional => "only a provisional verdict",
                 Some(step) => step.result(),
@@ -245,8 +253,8 @@ impl Case {
     }
 }
 
-/// Fails unless policy alone determined how the request ended.
-fn require_conclusive(report: Report) -> anyhow::Result<Report> {
+/// Fails unless policy alone determined how the request ended, or the run failed as expected.
+fn require_conclusive(report: Report, fails: Option<&str>) -> anyhow::Result<Report> {
     let findings: Vec<_> = report
         .findings
         .iter()
@@ -257,8 +265,14 @@ fn require_conclusive(report: Report) -> anyhow::Result<Report> {
         "the request does not compile: {}",
         findings.join("; ")
     );
-    if let Some(failure) = &report.failure {
-        bail!("the run fails: {failure}");
+    match (&report.failure, fails) {
+        (Some(failure), _) if fails.is_none_or(|it| !failure.contains(it)) => {
+            bail!("the run fails: {failure}")
+        }
+        (None, Some(expected)) if report.missing_outputs.is_empty() => {
+            bail!("the run does not fail with `{expected}`")
+        }
+        _ => {}
     }
     ensure!(
         report.missing_outputs.is_empty(),

@@ -160,7 +160,7 @@ pub(crate) fn initial_verdict(
     verdict
 }
 
-fn evaluate_cached(
+pub(crate) fn evaluate_cached(
     engine: Option<&Engine>,
     facts: &Facts,
     id: &StepId,

@@ -81,10 +81,7 @@ pub fn for_plan(
     let lost_grants = catalogue.principals().lost_grants(workspace, &intent.actor);
     let mut steps = BTreeMap::new();
     for step in &plan.steps {
-        // Unwrap literals, so that policy sees the data as the worker will, regardless of field names.
-        let inputs = binding::resolve_constants(BindingForms::All, &step.with);
-        let extract_amount = |pointer: &_| amount::extract_planned(pointer, &step.with);
-        let mut facts = step_facts(rules, step, &inputs, workspace, catalogue, extract_amount)?;
+        let mut facts = for_planned(rules, step, workspace, catalogue)?;
         facts.lost_grants.clone_from(&lost_grants);
         let original = step
             .undoes
@@ -133,6 +130,20 @@ pub fn for_plan(
         sightings,
         flow: flow::analyze(plan, &steps),
         steps,
+    })
+}
+
+/// Returns the facts of a step whose inputs may still contain bindings.
+pub(crate) fn for_planned(
+    rules: Rules,
+    step: &PlanStep,
+    workspace: &WorkspaceId,
+    catalogue: &Catalogue,
+) -> Result<StepFacts, UnknownPin> {
+    // Unwrap literals, so that policy sees the data as the worker will, regardless of field names.
+    let inputs = binding::resolve_constants(BindingForms::All, &step.with);
+    step_facts(rules, step, &inputs, workspace, catalogue, |it| {
+        amount::extract_planned(it, &step.with)
     })
 }
 

@@ -65,14 +65,19 @@ impl Overlay {
     pub fn apply_to_plan(&self, mut facts: Facts, plan: &Plan) -> Facts {
         for planned in &plan.steps {
             if let Some(step) = facts.steps.get_mut(&planned.id) {
-                step.bundle_inputs.clear();
-                if self.reads_inputs() {
-                    let inputs = binding::resolve_constants(BindingForms::All, &planned.with);
-                    step.bundle_inputs = self.read(step, &inputs, &pending_inputs(&planned.with));
-                }
+                self.read_planned(step, &planned.with);
             }
         }
         self.relabel_plan(facts, plan)
+    }
+
+    /// Reads the visible inputs of a step whose inputs may still contain bindings.
+    pub(crate) fn read_planned(&self, step: &mut StepFacts, with: &Value) {
+        step.bundle_inputs.clear();
+        if self.reads_inputs() {
+            let inputs = binding::resolve_constants(BindingForms::All, with);
+            step.bundle_inputs = self.read(step, &inputs, &pending_inputs(with));
+        }
     }
 
     /// Applies the overlay to the facts of a step whose inputs are all known. `planned` may come from another bundle.

@@ -92,7 +92,9 @@ pub fn derive(
                 by: &event.by,
                 reason,
             };
-            intake::retry_from(execution, &retry, event.from.as_ref(), event.requested_at)
+            let events =
+                intake::retry_from(execution, &retry, event.from.as_ref(), event.requested_at)?;
+            intake::drop_failed_items(execution, events, &event.dropped)
         }),
         Event::StepReopened(event) => derive_request(state, |execution| {
             let (run, at) = (event.run_id, event.reopened_at);

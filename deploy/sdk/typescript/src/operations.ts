@@ -219,7 +219,7 @@ export interface Amount {
   minor: number;
 }
 
-/** An item that an approver removed from a batch. */
+/** An item that was removed from a batch. */
 export interface DroppedItem {
   by: string;
   reason: string;
@@ -231,7 +231,7 @@ export interface BatchProgress {
   compensated: number;
   /** The items that completed and were not compensated. */
   completed: number;
-  /** The items that approvers rejected. */
+  /** The items that approvers rejected, or that a retry dropped. */
   dropped: DroppedItem[];
   /** The items that failed, including those with an unknown outcome. */
   failed: number;
@@ -1477,6 +1477,8 @@ export interface ExecutionRetryInput {
    * `MAY_HAVE_BEEN_DONE` error. Steps that required approval must be approved again.
    */
   confirm?: string[];
+  /** Failed batch items to drop instead of running them again. */
+  drop?: string[];
   /**
    * A completed step to run again, together with all steps that completed after it. Any of these steps that have side
    * effects must be listed in `confirm`.

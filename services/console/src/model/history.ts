@@ -383,6 +383,7 @@ function apply(state: State, entry: HistoryEvent, planned: readonly StepSummary[
         return;
       }
       state.failure = undefined;
+      for (const id of texts(data.dropped)) dropItem(state, stepOf(state, id), entry);
       for (const one of state.steps.values()) {
         const isFinished = one.status === 'completed' || one.continued || one.skippedBecause !== undefined;
         if (!isFinished || one.undoes) reset(one);
@@ -431,15 +432,20 @@ function applyToItem(state: State, item: StepState, parent: StepState, entry: Hi
   count(-1);
   applyToStep(state, item, entry);
   count(1);
-  if (isDrop(entry)) {
-    item.status = 'skipped';
-    item.isDropped = true;
-    batch?.dropped.push({ stepId: item.id, by: entry.actorId ?? '', reason: text(entry.data.reason) ?? '' });
-  }
+  if (isDrop(entry)) dropItem(state, item, entry);
   if (batch?.compensated && batch.completed === 0) parent.status = 'compensated';
   const isFinished = ['completed', 'compensated', 'skipped'].includes(item.status);
   (isFinished ? state.steps : state.finishedItems).delete(item.id);
   (isFinished ? state.finishedItems : state.steps).set(item.id, item);
+}
+
+function dropItem(state: State, item: StepState, { actorId, data }: HistoryEvent) {
+  Object.assign(item, { status: 'skipped', isDropped: true, continued: false });
+  state.steps
+    .get(item.itemOf ?? '')
+    ?.batch?.dropped.push({ stepId: item.id, by: actorId ?? '', reason: text(data.reason) ?? '' });
+  state.steps.delete(item.id);
+  state.finishedItems.set(item.id, item);
 }
 
 function applyToStep(state: State, step: StepState, entry: HistoryEvent) {
@@ -569,6 +575,7 @@ function applyToStep(state: State, step: StepState, entry: HistoryEvent) {
       }
       return;
     case 'execution.step.reopened':
+      for (const item of state.steps.values()) item.continued &&= item.itemOf !== step.id;
       reset(step);
       step.skippedBecause = undefined;
       step.native = undefined;
@@ -578,6 +585,8 @@ function applyToStep(state: State, step: StepState, entry: HistoryEvent) {
       const resolution = data.resolution as Resolution;
       step.resolved = { by: entry.actorId ?? '', at, resolution, reason: text(data.reason) };
       if (resolution !== 'retry') step.hasUnknownOutcome = false;
+      const continues = step.continuesOnFailure && !step.itemOf;
+      if (resolution === 'not_done' && continues && step.status === 'failed') markContinued(step);
       if (resolution === 'done') {
         clearDelay(step);
         step.status = 'completed';

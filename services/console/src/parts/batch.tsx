@@ -96,9 +96,6 @@ export function BatchReview({ item, batch, refresh }: ReviewProps) {
       <h3>Batch of {describeProgress(batch)}</h3>
       <p>
         <b>One vote covers {itemCount(batch.remaining)}.</b>
-        {item.amountText &&
-          batch.completed + batch.failed > 0 &&
-          ' The total also includes the items that have already run.'}
       </p>
       {inputs ? (
         <ItemList stepId={item.stepId} batch={batch} inputs={inputs}>

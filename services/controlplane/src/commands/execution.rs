@@ -61,7 +61,7 @@ pub enum Command {
     List(Box<list::Args>),
     /// Review and approve a pending step
     Approve(vote::Approve),
-    /// Review and reject a pending step, which ends the run
+    /// Review and reject a pending step, which ends the run, or drop one item of a batch
     Reject(vote::Reject),
     /// Start a verified execution that was submitted with `--start manual`
     Start {
@@ -106,6 +106,9 @@ pub enum Command {
         /// Run this completed step again, along with all steps that ran after it
         #[arg(long, value_name = "STEP")]
         from: Option<StepId>,
+        /// Drop this failed batch item instead of running it again; may be repeated
+        #[arg(long, value_name = "ITEM", value_delimiter = ',')]
+        drop: Vec<StepId>,
         /// New inputs for unfinished steps, as an object that maps each step ID to its complete inputs: a file, `-`
         /// for standard input, or inline JSON
         #[arg(long, value_name = "FILE|JSON")]
@@ -174,22 +177,22 @@ pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
             which: selection,
             reason,
             confirm,
-            from,
+            from, drop,
             inputs,
         } => match selection.single_execution() {
             Some(execution) => {
                 let changes = run::Changes {
                     confirm,
-                    from,
+                    from, drop,
                     inputs,
                 };
                 run::retry(global, execution, reason, changes).await
             }
-            None if confirm.is_empty() && from.is_none() && inputs.is_none() => {
+            None if confirm.is_empty() && drop.is_empty() && from.is_none() && inputs.is_none() => {
                 bulk::run(BulkOperation::Retry, *selection, reason, global).await
             }
             None => Err(Failure::Usage(
-                "`--confirm`, `--from` and `--inputs` apply to a single execution: specify one execution ID"
+                "`--confirm`, `--drop`, `--from` and `--inputs` apply to a single execution: specify one execution ID"
                     .to_owned(),
             )),
         },

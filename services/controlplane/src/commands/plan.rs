@@ -71,7 +71,7 @@ pub struct Args {
     /// Time of the submission: a date, a timestamp, or a duration from now [default: now]
     #[arg(long, value_name = "WHEN", value_parser = parse_future_time)]
     at: Option<Timestamp>,
-    /// Step that fails without effect, optionally with its error code; may be repeated
+    /// Step that fails, optionally with its error code; may be repeated
     #[arg(long = "fail", value_name = "STEP[=CODE]", value_parser = parse_failure)]
     failures: Vec<(StepId, String)>,
     /// Print only the diagram, as a Mermaid flowchart
@@ -110,7 +110,12 @@ pub fn run(command: Command, screen: Screen) -> Result<(), Failure> {
     }
     match report.failure {
         Some(failure) => Err(Failure::Unsuccessful(format!(
-            "the run would fail: {failure}"
+            "the run would fail: {failure}\nonly these steps would start: {}",
+            if report.started.is_empty() {
+                "none".to_owned()
+            } else {
+                join_ids(&report.started)
+            }
         ))),
         None if report.verdict == Some(Verdict::Blocked) => {
             Err(Failure::Unsuccessful(match report.started.as_slice() {

@@ -1,9 +1,14 @@
 //! Formats the step that an approver is about to vote on.
 
+use std::collections::BTreeMap;
+
 use client::votes::Ballot;
 use contracts::{
-    batch::{item_id, item_inputs},
-    operations::{approval::ApprovalSummary, execution::BatchProgress},
+    batch::{ItemRef, item_id, item_inputs},
+    operations::{
+        approval::ApprovalSummary,
+        execution::{BatchProgress, StepStatus},
+    },
 };
 use host::clock::{Ambient as _, System};
 use serde_json::Value;
@@ -77,6 +82,7 @@ pub fn render_ballot(screen: Screen, ballot: &Ballot, listed: Option<&ApprovalSu
     }
     lines.extend(
         listed
+            .filter(|_| ballot.item.is_none())
             .into_iter()
             .flat_map(|it| render_context(screen, it, System.now())),
     );
@@ -93,12 +99,29 @@ fn item_lines<'a>(
     let items = (0..).zip(item_inputs(inputs)).filter(|(index, inputs)| {
         !inputs.is_null() && ballot.item.as_ref().is_none_or(|it| it.index == *index)
     });
-    items.filter_map(|(index, inputs)| {
+    let listed = ballot
+        .record
+        .steps
+        .iter()
+        .flatten()
+        .filter(|it| it.item_of.as_ref() == Some(&ballot.step.id) && it.undoes.is_none());
+    let statuses: BTreeMap<_, _> = listed
+        .filter_map(|it| Some((ItemRef::parse(&it.id)?.index, it.status)))
+        .collect();
+    items.filter_map(move |(index, inputs)| {
         let id = item_id(&ballot.step.id, index)?;
         let mark = if batch.dropped.iter().any(|it| it.step_id == id) {
             "(dropped) "
         } else {
-            ""
+            match statuses.range(index..).next() {
+                // An item that is not listed has completed if a later one is listed.
+                Some((next, status)) if *next > index || *status == StepStatus::Completed => {
+                    "(completed) "
+                }
+                Some((_, StepStatus::Failed)) => "(failed) ",
+                Some((_, StepStatus::Started | StepStatus::Waiting)) => "(running) ",
+                Some(_) | None => "",
+            }
         };
         Some(format!(
             "{:<11} {mark}{}",

@@ -33,6 +33,18 @@ impl AuditReport {
         }
         for step in &self.steps {
             step.render(&mut add_line);
+            if let Some(batch) = &step.summary.batch {
+                add_line("", format!("batch of {}", batch.describe()));
+                for item in &batch.dropped {
+                    add_line(
+                        "",
+                        format!(
+                            "`{}` was dropped by {}: {}",
+                            item.step_id, item.by, item.reason
+                        ),
+                    );
+                }
+            }
             let planned = self.verdict.as_ref().map(|it| &it.policy);
             if planned.is_some_and(|it| *it != step.policy) {
                 add_line("  policy", step.policy.describe());
@@ -40,6 +52,9 @@ impl AuditReport {
         }
         for vote in &self.votes {
             vote.render(&mut add_line);
+            for item in &vote.dropped {
+                add_line("", format!("except `{item}`, which was dropped"));
+            }
         }
         if let Some(status) = self.status {
             add_line("status", status.to_owned());

@@ -55,6 +55,16 @@ impl RowSource for Interventions {
         let execution = recorded.subject.aggregate.id().to_owned();
         let mut cells = vec![recorded.event.name().to_string(), execution, cell(step)];
         cells.extend(actor_cells(Some(by)));
+        let items = if let Event::RetryRequested(it) = &recorded.event {
+            it.dropped.as_slice()
+        } else {
+            &[]
+        };
+        let reason = reason
+            .cloned()
+            .into_iter()
+            .chain(items.iter().map(|it| format!("dropped `{it}`")))
+            .reduce(|all, it| format!("{all}; {it}"));
         cells.extend([cell(resolution), cell(reason)]);
         vec![cells]
     }

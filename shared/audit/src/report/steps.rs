@@ -94,7 +94,6 @@ struct Step {
 }
 
 /// A step's latest verdict.
-#[derive(Clone)]
 struct Evaluation {
     /// The amount of each item, if the step is a batch.
     item_amounts: Vec<i64>,
@@ -187,7 +186,7 @@ impl Execution {
                     .insert(voter, it.by.clone());
             }
             Event::ExecutionRejected(it) => {
-                self.drop_item(&it.step_id);
+                self.split_item(&it.step_id);
             }
             Event::StepResolved(it) => self.step(&it.step_id).has_started = false,
             Event::RetryRequested(_) => {
@@ -196,6 +195,7 @@ impl Execution {
                 }
             }
             Event::StepStarted(it) => {
+                self.split_item(&it.step_id);
                 let allowed = self
                     .step(&it.step_id)
                     .start(it.inputs_digest)
@@ -207,16 +207,15 @@ impl Execution {
         decisions
     }
 
-    /// Moves a rejected item's amount from its batch to the item. Does nothing for other steps.
-    fn drop_item(&mut self, id: &StepId) -> Option<()> {
+    /// Moves the amount of a rejected or started item from its batch to the item. Does nothing for other steps.
+    fn split_item(&mut self, id: &StepId) -> Option<()> {
         let item = contracts::batch::ItemRef::parse(id)?;
         let batch = self.steps.get_mut(&item.batch)?;
         let evaluation = batch.evaluation.as_mut().filter(|it| it.is_batch)?;
         let minor = evaluation
             .item_amounts
-            .get(item.index as usize)
-            .copied()
-            .unwrap_or(0);
+            .get_mut(item.index as usize)
+            .map_or(0, std::mem::take);
         let amount = evaluation.amount.as_mut().map(|total| {
             total.minor -= minor;
             Amount {
@@ -229,7 +228,9 @@ impl Execution {
                 amount,
                 item_amounts: Vec::new(),
                 is_batch: false,
-                ..evaluation.clone()
+                action: evaluation.action.clone(),
+                verdict: evaluation.verdict.clone(),
+                policy_version: evaluation.policy_version,
             },
             batch.block.clone(),
         );

@@ -80,18 +80,34 @@ pub enum StepResult<'a> {
     Skipped,
     /// The step failed with this error, and the run continued.
     Failed(&'a Value),
+    /// Like `Failed`, for a batch. Its output contains the items that completed.
+    Partial {
+        error: &'a Value,
+        output: &'a Value,
+    },
 }
 
 impl<'a> StepResult<'a> {
+    /// Returns the result without a partial output, which satisfies neither `needs` nor `$first`.
+    #[must_use]
+    pub const fn whole(self) -> Self {
+        match self {
+            Self::Partial { error, .. } => Self::Failed(error),
+            Self::Output(_) | Self::Skipped | Self::Failed(_) => self,
+        }
+    }
+
     pub fn part(self, part: ResultPart) -> Option<&'a Value> {
         static STATUSES: LazyLock<[Value; 3]> =
             LazyLock::new(|| ResultPart::STATUSES.map(Value::from));
         let [completed, failed, skipped] = &*STATUSES;
         match (part, self) {
-            (ResultPart::Output, Self::Output(value))
-            | (ResultPart::Error, Self::Failed(value)) => Some(value),
+            (ResultPart::Output, Self::Output(value) | Self::Partial { output: value, .. })
+            | (ResultPart::Error, Self::Failed(value) | Self::Partial { error: value, .. }) => {
+                Some(value)
+            }
             (ResultPart::Status, Self::Output(_)) => Some(completed),
-            (ResultPart::Status, Self::Failed(_)) => Some(failed),
+            (ResultPart::Status, Self::Failed(_) | Self::Partial { .. }) => Some(failed),
             (ResultPart::Status, Self::Skipped) => Some(skipped),
             (ResultPart::Output | ResultPart::Error, _) => None,
         }
@@ -165,8 +181,12 @@ impl<'a, F: Fn(&StepId) -> Option<StepResult<'a>>> Resolver<F> {
             else {
                 return false;
             };
-            (self.step_result)(step)
-                .is_none_or(|it| it.part(*part).and_then(|it| it.pointer(pointer)).is_some())
+            (self.step_result)(step).is_none_or(|it| {
+                it.whole()
+                    .part(*part)
+                    .and_then(|it| it.pointer(pointer))
+                    .is_some()
+            })
         };
         let chosen = references.iter().find(decides).or(references.last())?;
         self.value(path, chosen)

@@ -29,6 +29,10 @@ const INVALID_ITEMS_MAX: usize = 10;
 pub(super) fn read(step: &DraftStep, findings: &mut Findings) -> Option<Batch> {
     let (list, control) = (step.for_each.as_ref()?, &step.control);
     let max_items = control.max_items?;
+    // A parameter that was not substituted has its own finding, unless the draft is not a playbook.
+    if list.items.get("$param").is_some() && !findings.is_empty() {
+        return None;
+    }
     let items = match source(&list.items) {
         Some(source) if source.default.as_ref().is_none_or(|it| *it == json!([])) => {
             Ok(list.items.clone())

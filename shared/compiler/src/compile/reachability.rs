@@ -1,4 +1,4 @@
-//! Warns about steps that can never run.
+//! Warns about steps that can never run, and guards that a failure disables.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -31,6 +31,7 @@ pub(super) fn warnings(plan: &Plan, steps: &[ResolvedStep<'_>]) -> Vec<Finding> 
         .collect();
     let mut requirements: BTreeMap<&StepId, Vec<Requirement<'_>>> = BTreeMap::new();
     let mut warnings = Findings::default();
+    check_guards(plan, steps, &mut warnings);
     for step in plan.in_dependency_order() {
         let Some(resolved) = find(steps, &step.id) else {
             continue;
@@ -116,4 +117,28 @@ fn find_contradiction(id: &StepId, all: &[Requirement<'_>]) -> Option<String> {
             "it needs both `{one}` and `{other}`, which exclude each other: list them in `after`, and read their outputs with `$first`"
         )
     })
+}
+
+/// Finds each `core.fail` step that is skipped if another step fails and the run continues.
+fn check_guards(plan: &Plan, steps: &[ResolvedStep<'_>], warnings: &mut Findings) {
+    let mut skipped_by: BTreeMap<&StepId, &StepId> = BTreeMap::new();
+    for step in plan.in_dependency_order() {
+        let continues = |id: &&StepId| plan.step(id).is_some_and(|it| it.continues_on_failure);
+        let cause = step
+            .needs
+            .iter()
+            .find(continues)
+            .or_else(|| step.needs.iter().find_map(|it| skipped_by.get(it).copied()));
+        let Some(cause) = cause else { continue };
+        skipped_by.insert(&step.id, cause);
+        if let Some(guard) = find(steps, &step.id)
+            .filter(|it| step.uses.key.as_str() == FAIL_SKILL && it.step.is_first())
+        {
+            let message = format!(
+                "step `{}` is skipped if `{cause}` fails, and the steps after it then run: check the `status` of `{cause}` in its condition, and read outputs with defaults",
+                step.id
+            );
+            warnings.add(&guard.step.path, "GUARD_SKIPPED", message);
+        }
+    }
 }

@@ -198,6 +198,9 @@ payload! {
         /// The compensation steps to run again. Present if the retry resumes the rollback instead of the plan.
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
         compensations: Vec<StepId>,
+        /// The failed batch items that are dropped instead of run again.
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        dropped: Vec<StepId>,
         requested_at: Timestamp,
     }
 

@@ -184,6 +184,8 @@ message! {
         /// each step.
         #[schemars(extend("x-pii" = true))]
         inputs: BTreeMap<StepId, Map<String, Value>>,
+        /// Failed batch items to drop instead of running them again.
+        drop: Vec<StepId>,
     }
 
     output RetryOutput {

@@ -287,6 +287,7 @@ fn requests(event: EventName) -> Value {
             "reason": "the bank is back",
             "from": "refund",
             "confirmed": ["refund"],
+            "dropped": ["refund-3"],
             "compensations": ["refund-undo"],
             "requestedAt": AT,
         })),

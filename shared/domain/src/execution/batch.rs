@@ -19,7 +19,6 @@ use std::{
 
 use contracts::{
     batch::{ItemRef, item_inputs},
-    events::intake::ExecutionRejected,
     ids::StepId,
     limit::Tally,
     operations::execution::{BatchProgress, DroppedItem},
@@ -43,8 +42,10 @@ pub struct BatchState {
     pub size: Option<u32>,
     /// The items whose condition is false.
     skipped: Arc<BTreeSet<u32>>,
-    /// The items that approvers rejected.
-    pub dropped: Arc<BTreeMap<u32, Arc<ExecutionRejected>>>,
+    /// The items that approvers rejected, or that a retry dropped.
+    pub dropped: Arc<BTreeMap<u32, DroppedItem>>,
+    /// The outputs of the items, if the run continued after some of them failed.
+    pub(super) partial_output: Option<Arc<Value>>,
     /// The requests that were approved before the step's last one was opened.
     pub(super) earlier_approvals: Vec<Block>,
     pub has_started: bool,
@@ -121,6 +122,14 @@ impl BatchState {
             .filter_map(|id| steps.get_key_value(id))
     }
 
+    /// Returns the indexes of the items that have, or may have, taken effect.
+    pub(super) fn used_items(&self, steps: &BTreeMap<StepId, Step>) -> impl Iterator<Item = u32> {
+        (0..self.next).filter(|it| {
+            self.item(*it, steps)
+                .is_some_and(Step::may_have_taken_effect)
+        })
+    }
+
     /// Returns the failed items. They are never retired.
     pub(super) fn failed<'a>(
         &'a self,
@@ -158,11 +167,6 @@ impl BatchState {
         let (items, skipped) = (self.size?, u32::try_from(self.skipped.len()).ok()?);
         let finished =
             completed + compensated + failed + skipped + u32::try_from(self.dropped.len()).ok()?;
-        let dropped = self.dropped.values().map(|it| DroppedItem {
-            step_id: it.step_id.clone(),
-            by: it.by.id.clone(),
-            reason: it.reason.clone(),
-        });
         Some(BatchProgress {
             items,
             completed,
@@ -170,7 +174,7 @@ impl BatchState {
             failed,
             skipped,
             remaining: items.saturating_sub(finished),
-            dropped: dropped.collect(),
+            dropped: self.dropped.values().cloned().collect(),
         })
     }
 }
@@ -203,6 +207,27 @@ impl Step {
 }
 
 impl Run {
+    /// Removes an item from its batch.
+    pub(super) fn drop_item(&mut self, item: &ItemRef, dropped: DroppedItem) {
+        if let Some(step) = self.steps.get_mut(&dropped.step_id) {
+            (step.is_rejected, step.continued) = (true, None);
+            step.state = StepState::Skipped {
+                reason: Arc::from(format!("dropped by `{}`: {}", dropped.by, dropped.reason)),
+            };
+            step.release_unused_budgets();
+        }
+        if let Some(Step {
+            batch: Some(batch),
+            needs_verdict,
+            ..
+        }) = self.steps.get_mut(&item.batch)
+        {
+            Arc::make_mut(&mut batch.dropped).insert(item.index, dropped);
+            // The item may have been the only one that required a further approval.
+            *needs_verdict = true;
+        }
+    }
+
     /// Returns the step and the state of the batch that `step` is an item of. A compensation is not an item.
     pub(super) fn batch_of(&self, step: &PlanStep) -> Option<(&Step, &BatchState)> {
         let parent = self

@@ -117,9 +117,17 @@ impl<'a> EffectiveStep<'a> {
             .step(&self.planned.id)
     }
 
-    /// Returns the amount of money that the step moves with its current inputs, once policy has evaluated them.
+    /// Returns the amount of money that the step moves with its current inputs, once policy has evaluated them. For a
+    /// batch, returns the total of the items that can still run.
     pub fn amount(self) -> Option<Amount> {
-        match self.state.and_then(|it| it.batch_total([])) {
+        let batch = self
+            .state
+            .and_then(|it| it.batch.as_ref())
+            .zip(self.known.steps());
+        let started = batch
+            .into_iter()
+            .flat_map(|(batch, steps)| batch.used_items(steps));
+        match self.state.and_then(|it| it.batch_total(started)) {
             Some(total) => total.amount,
             None => self.facts()?.amount.clone(),
         }

@@ -13,6 +13,7 @@
 //! * `votes`: approving and rejecting a blocked step
 //! * `rejection`: the reasons for rejecting a request
 
+mod batches;
 mod caller;
 mod calls;
 mod control;
@@ -39,6 +40,7 @@ use contracts::{
 use self::rejection::check_open;
 pub(crate) use self::submission::derive_uuid;
 pub use self::{
+    batches::drop_failed_items,
     caller::{
         JOIN_WINDOW_MS, check_requester, is_joinable, overlapped_call, repeated_call,
         repetition_id, report_caller,

@@ -295,7 +295,19 @@ impl Step {
             | StepState::Started(_)
             | StepState::Accepted { .. }
             | StepState::RetryWait { .. } => self.output().map(StepResult::Output),
-            StepState::Failed { .. } => self.continued.as_deref().map(StepResult::Failed),
+            StepState::Failed { .. } => {
+                let error = self.continued.as_deref()?;
+                let output = self
+                    .batch
+                    .as_ref()
+                    .and_then(|it| it.partial_output.as_deref());
+                Some(
+                    output.map_or(StepResult::Failed(error), |output| StepResult::Partial {
+                        error,
+                        output,
+                    }),
+                )
+            }
         }
     }
 

@@ -6,7 +6,7 @@ use std::{
     sync::Arc,
 };
 
-use compiler::rules::Rules;
+use compiler::{binding::memory_size, rules::Rules};
 use contracts::{
     canonical::Digest,
     event::Event,
@@ -281,4 +281,20 @@ pub fn step_judged(
         rules: RULES_VERSION,
     }
     .into()
+}
+
+/// Estimates the memory size of the inputs that await a verdict, in bytes.
+pub fn pending_input_size(state: &Execution) -> usize {
+    match pending_task(state) {
+        VerifierTask::Plan(compiled) => {
+            let steps = || compiled.plan.steps.iter();
+            steps()
+                .map(|it| &it.with)
+                .chain(steps().flat_map(|it| &it.batch).map(|it| &*it.items))
+                .map(memory_size)
+                .sum()
+        }
+        VerifierTask::Steps(steps) => steps.iter().map(|it| memory_size(it.inputs)).sum(),
+        VerifierTask::Reject(_) | VerifierTask::Idle => 0,
+    }
 }

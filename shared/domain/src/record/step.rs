@@ -177,6 +177,9 @@ fn add_batch(known: &ExecutionState, step: &Step, summary: &mut StepSummary) {
         .evaluated_plan()
         .is_some_and(|it| it.verdict.facts.is_read(&summary.id));
     summary.completed_read = is_read.then_some(true);
+    summary.verdict = summary
+        .verdict
+        .max(step.block.as_ref().map(|_| Verdict::Assist));
     if progress.compensated > 0 && progress.completed == 0 {
         summary.status = StepStatus::Compensated;
     } else if step.result().is_none() && summary.approval.is_none() {

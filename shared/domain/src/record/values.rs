@@ -8,7 +8,7 @@ use contracts::{
 };
 use serde_json::Value;
 
-use crate::execution::{ExecutionState, Step};
+use crate::execution::ExecutionState;
 
 /// Returns the inputs and outputs of each step in the plan. `execution` is the fold of `events`.
 pub fn of(execution: &ExecutionState, events: &[RecordedEvent]) -> Vec<StepValues> {
@@ -18,7 +18,10 @@ pub fn of(execution: &ExecutionState, events: &[RecordedEvent]) -> Vec<StepValue
         StepValues {
             step_id: step.planned.id.clone(),
             inputs: step.inputs().ok(),
-            output: step.state.and_then(Step::output).cloned(),
+            output: step
+                .state
+                .and_then(|it| it.result()?.part(compiler::binding::ResultPart::Output))
+                .cloned(),
             native: native.cloned(),
             deviations: (!deviations.is_empty()).then(|| deviations.to_vec()),
         }

@@ -129,13 +129,13 @@ fn a_condition_can_only_reference_existing_values() {
     check_findings(
         "steps.a.total > 1",
         &expect![
-            "WHEN_INVALID /steps/1/when: `steps.a` has no field `total`: a condition can only read its `output`"
+            "WHEN_INVALID /steps/1/when: `steps.a` has no field `total`: use `output`, `status` or `error`"
         ],
     );
     check_findings(
         "steps.a > 1",
         &expect![[
-            r#"WHEN_INVALID /steps/1/when: only the `output` of `steps.a` can be read: use `steps.a.output`, or `steps["an-id"].output` for an ID that contains `-`"#
+            r#"WHEN_INVALID /steps/1/when: only the `output`, `status` or `error` of `steps.a` can be read: use `steps.a.output`, or `steps["an-id"].output` for an ID that contains `-`"#
         ]],
     );
     check_findings(

@@ -174,19 +174,19 @@ fn invalid_lists_are_rejected() {
         (
             from,
             expect![
-                "FOR_EACH_INVALID /steps/0/forEach: the items must be known before the plan starts, because each one is subject to approval: list them in the draft or take them from a parameter"
+                "FOR_EACH_INVALID /steps/0/forEach: the items must be listed in the draft or come from a parameter: to use a list that a step returns, set `forEach` to one `$from` reference and add `maxItems`"
             ],
         ),
         (
             json!([{ "$secret": "bank" }]),
             expect![
-                "FOR_EACH_INVALID /steps/0/forEach: the items must be known before the plan starts, because each one is subject to approval: list them in the draft or take them from a parameter"
+                "FOR_EACH_INVALID /steps/0/forEach: the items must be listed in the draft or come from a parameter: to use a list that a step returns, set `forEach` to one `$from` reference and add `maxItems`"
             ],
         ),
         (
             json!((0..300).collect::<Vec<_>>()),
             expect![
-                "TOO_MANY_STEPS /steps: the plan has 301 steps after expanding `forEach`; the limit is 256"
+                "TOO_MANY_STEPS /steps: the plan has 301 steps after expanding `forEach`; the limit is 256: add `maxItems` to run a long list as a batch"
             ],
         ),
         (

@@ -162,7 +162,7 @@ fn errors_in_templates_literals_and_defaults_are_reported() {
             "j": { "$from": "/steps/a/output/total", "default": { "$secret": "bank" } },
             "k": { "$gte": 21 },
         }),
-        &expect![[r#"
+        &expect![[r"
             BINDING_TYPE /steps/1/with/a: the output has type array, but `$text` accepts only strings, numbers and booleans
             BINDING_UNKNOWN_OUTPUT /steps/1/with/b: the output of step `a` has no value at `/none`
             BINDING_UNKNOWN_STEP /steps/1/with/c: unknown step `z`
@@ -173,7 +173,7 @@ fn errors_in_templates_literals_and_defaults_are_reported() {
             BINDING_INVALID /steps/1/with/h: `$text` must be a string
             BINDING_INVALID /steps/1/with/i: plain data cannot contain a `$secret` field: the worker would replace it with a secret
             BINDING_INVALID /steps/1/with/j: a default must be plain data: its field names cannot start with `$`
-            BINDING_INVALID /steps/1/with/k: unknown binding `$gte`: use `$from`, `$first`, `$param`, `$item`, `$text` or `$secret`, or wrap plain data in `$literal`"#]],
+            BINDING_INVALID /steps/1/with/k: unknown binding `$gte`: use `$from`, `$first`, `$param`, `$item`, `$text` or `$secret`, or wrap plain data in `$literal`"]],
     );
 }
 

@@ -1,103 +1,177 @@
-//! The verdict on a whole batch, once its list is known. It combines a predicted verdict for each item, so that approvers
-//! vote once and a denied item is found before any effect.
+//! Verdicts on whole batches. They combine a predicted verdict for each item and its compensation, so that approvers
+//! vote once and a denied item is found before any effect. A list in the plan is evaluated with the plan too.
 //!
-//! This verdict reserves nothing. Each item is evaluated again, with its real budgets and task, when it is about to start.
+//! These verdicts reserve nothing. Each item is evaluated again, with its real budgets and task, when it is about to start.
 
-use std::collections::{BTreeMap, BTreeSet};
+mod summary;
 
+use std::collections::BTreeMap;
+
+use compiler::batch;
 use contracts::{
-    batch::{BatchFacts, item_inputs},
+    batch::{BatchFacts, ItemRef, item_inputs},
     canonical::Digest,
-    facts::{ApprovalRule, StepFacts, StepVerdict},
+    facts::{ApprovalRule, Facts, StepFacts, StepVerdict},
     ids::StepId,
     limit::Tally,
-    plan::{RiskTier, Verdict},
+    plan::{Mode, Plan, PlanStep, Verdict},
     task::TaskFacts,
     time::Timestamp,
-    wording::count,
 };
 use domain::{
     catalogue::Catalogue,
     execution::{ExecutionState, steps::Authorizer, verification::ProposedStep},
 };
+use serde_json::Value;
 
+use self::summary::{Group, combine, describe_currencies};
 use super::{forecast::Forecast, ledger::Ledger, payments};
 use crate::{engine::Engine, evaluation, facts, flow};
-
-/// The number of budget totals that the prediction reads. Further ones, such as those of individual payees, are assumed
-/// to be zero.
-const BUDGETS_MAX: usize = 256;
-
-/// The number of items that a reason names.
-const NAMED_ITEMS_MAX: usize = 5;
 
 pub(super) struct BatchEvaluation<'a> {
     pub engine: &'a Engine,
     pub execution: &'a ExecutionState,
-    pub proposed: &'a ProposedStep<'a>,
+    pub plan: &'a Plan,
     pub catalogue: &'a Catalogue,
     pub now: Timestamp,
 }
 
+/// The index and the facts of each item that will run.
 type Items = Vec<(u32, StepFacts)>;
 
+/// What the items of one prediction have in common.
+struct Prediction<'a> {
+    plan: &'a Facts,
+    id: &'a StepId,
+    /// The facts of the batch, or of its compensation.
+    shared: &'a StepFacts,
+    /// The payments of the plan's other steps.
+    others: Tally,
+    budgets: BTreeMap<Digest, Tally>,
+    /// Whether an item's budget totals include the items before it.
+    accumulates: bool,
+    is_provisional: bool,
+}
+
 impl BatchEvaluation<'_> {
-    /// Returns the batch's facts and verdict, or `None` if a budget must be loaded first.
+    /// Returns the facts and the verdict for a batch with resolved inputs, or `None` if a budget must be loaded first.
     pub fn evaluate(
         &self,
+        proposed: &ProposedStep<'_>,
         recorded: Option<&StepFacts>,
         ledger: &mut Ledger,
     ) -> Option<(StepFacts, StepVerdict)> {
-        let items = self.item_facts()?;
-        let budgets = match recorded.and_then(|it| it.batch.as_ref()) {
-            Some(recorded) => recorded.budgets.clone(),
-            None => self.read_budgets(&items, ledger)?,
-        };
-        let total = items
-            .iter()
-            .fold(Tally::default(), |sum, (_, it)| sum.plus(&it.share()));
+        let (id, plan) = (proposed.step, &proposed.run.evaluated.verdict.facts);
+        let items = self.resolved_items(proposed)?;
+        let (budgets, total) = (
+            self.read_budgets(&items, recorded, ledger)?,
+            total_of(&items),
+        );
         let mut amounts = Vec::new();
         for (index, item) in items.iter().filter(|_| total.amount.is_some()) {
             amounts.resize(*index as usize, 0);
             amounts.push(item.amount.as_ref().map_or(0, |it| it.minor));
         }
-        let time = recorded.map_or_else(
-            || self.engine.local_time_for(self.proposed.planned, self.now),
-            |it| it.time,
-        );
         let mut facts = StepFacts {
             inputs_known: true,
             amount: total.amount.clone(),
             batch_size: Some(total.count),
-            time,
+            time: recorded.map_or_else(
+                || self.engine.local_time_for(proposed.planned, self.now),
+                |it| it.time,
+            ),
             limits: BTreeMap::new(),
-            task: None,
-            ..self.proposed.planned.clone()
+            ..proposed.planned.clone()
         };
-        let groups = self.predict(items, (&facts, &total), Forecast(budgets.clone()));
-        let (verdict, approvals) = combine(self.proposed.step, &groups, total.count);
-        facts.batch = Some(Box::new(BatchFacts {
-            total,
-            amounts,
-            approvals,
-            budgets,
-        }));
+        let others = payments::other_payments_total(self.execution, id, self.catalogue);
+        let others = others.unwrap_or_else(|| flow::other_steps_total(plan, id));
+        let prediction = Prediction {
+            plan,
+            id,
+            shared: &facts,
+            others,
+            budgets: budgets.clone(),
+            accumulates: true,
+            is_provisional: false,
+        };
+        let (verdict, approvals) = self.predict(prediction, items);
+        (facts.task, facts.batch) = (
+            None,
+            Some(Box::new(BatchFacts {
+                total,
+                is_listed: false,
+                amounts,
+                approvals,
+                budgets,
+            })),
+        );
         Some((facts, verdict))
     }
 
-    /// Returns the facts of the items that will run.
-    fn item_facts(&self) -> Option<Items> {
+    /// Returns the verdicts on the batches whose items the plan lists, and updates their totals in `plan`.
+    pub fn evaluate_listed(
+        &self,
+        plan: &mut Facts,
+        recorded: Option<&Facts>,
+        ledger: &mut Ledger,
+    ) -> BTreeMap<StepId, StepVerdict> {
+        let steps = self.plan.steps.iter().filter(|it| it.batch.is_some());
+        let verdicts = steps.filter_map(|step| {
+            let (id, indexes) = (&step.id, batch::listed_items(self.execution.rules, step)?);
+            let items = self.planned_items(step, &step.batch.as_ref()?.items, &indexes)?;
+            let budgets =
+                self.read_budgets(&items, recorded.and_then(|it| it.steps.get(id)), ledger)?;
+            let batch = BatchFacts {
+                total: total_of(&items),
+                is_listed: true,
+                budgets: budgets.clone(),
+                ..BatchFacts::default()
+            };
+            plan.steps.get_mut(id)?.batch = Some(Box::new(batch));
+            // As for other steps, a batch that starts later may fall into another window.
+            let starts_now =
+                plan.mode == Mode::Observe || (step.needs.is_empty() && step.after.is_empty());
+            let accumulates = starts_now && (step.when.is_none() || batch::filters_items(step));
+            let (shared, others) = (plan.steps.get(id)?, flow::other_steps_total(plan, id));
+            let (verdict, _) = self.predict(
+                Prediction {
+                    plan,
+                    id,
+                    shared,
+                    others,
+                    budgets,
+                    accumulates,
+                    is_provisional: true,
+                },
+                items,
+            );
+            // The prediction assumes that a task trusts all values, so it must not promise that no approval is needed.
+            let general = evaluation::initial_verdict(Some(self.engine), plan, step);
+            let is_optimistic = shared.task.is_some()
+                && (verdict.verdict, general.verdict) == (Verdict::Autonomous, Verdict::Assist);
+            Some((
+                id.clone(),
+                if is_optimistic {
+                    general
+                } else {
+                    StepVerdict {
+                        dynamic: true,
+                        ..verdict
+                    }
+                },
+            ))
+        });
+        verdicts.collect()
+    }
+
+    fn resolved_items(&self, proposed: &ProposedStep<'_>) -> Option<Items> {
         let Self {
             engine,
             execution,
-            proposed,
+            plan,
             catalogue,
             ..
         } = *self;
-        let (plan, planned) = (
-            &proposed.run.evaluated.compiled.plan,
-            &proposed.run.evaluated.verdict.facts,
-        );
         let batch = execution.step(proposed.step)?.batch.as_ref()?;
         let included = (0..)
             .zip(item_inputs(proposed.inputs))
@@ -114,21 +188,59 @@ impl BatchEvaluation<'_> {
             .ok()?;
             Some((
                 index,
-                engine.overlay.apply_to_step(facts, inputs, (plan, planned)),
+                engine.overlay.apply_to_step(
+                    facts,
+                    inputs,
+                    (plan, &proposed.run.evaluated.verdict.facts),
+                ),
             ))
         });
         items.collect()
     }
 
-    fn read_budgets(&self, items: &Items, ledger: &mut Ledger) -> Option<BTreeMap<Digest, Tally>> {
+    /// Returns the facts of `template` for items of the literal `list`. Inputs from other steps remain unknown.
+    fn planned_items(&self, template: &PlanStep, list: &Value, indexes: &[u32]) -> Option<Items> {
+        let mut step = PlanStep {
+            batch: None,
+            ..template.clone()
+        };
+        let items = indexes.iter().map(|&index| {
+            step.with = batch::bind(
+                &template.with,
+                list,
+                &ItemRef {
+                    batch: template.id.clone(),
+                    index,
+                },
+            );
+            let mut facts = facts::for_planned(
+                self.execution.rules,
+                &step,
+                &self.execution.workspace,
+                self.catalogue,
+            )
+            .ok()?;
+            self.engine.overlay.relabel(&mut facts);
+            self.engine.overlay.read_planned(&mut facts, &step.with);
+            Some((index, facts))
+        });
+        items.collect()
+    }
+
+    fn read_budgets(
+        &self,
+        items: &Items,
+        recorded: Option<&StepFacts>,
+        ledger: &mut Ledger,
+    ) -> Option<BTreeMap<Digest, Tally>> {
+        if let Some(recorded) = recorded.and_then(|it| it.batch.as_ref()) {
+            return Some(recorded.budgets.clone());
+        }
         let (actor, mut totals) = (self.execution.requester(), BTreeMap::new());
         for (counter, _) in items
             .iter()
             .flat_map(|(_, it)| self.engine.counters(actor, it, self.now))
         {
-            if totals.len() == BUDGETS_MAX {
-                break;
-            }
             totals.entry(counter.digest).or_insert_with(|| {
                 ledger
                     .budget(&counter)
@@ -136,38 +248,83 @@ impl BatchEvaluation<'_> {
                     .unwrap_or_default()
             });
         }
+        // A missing total is zero. One is always recorded, which marks the verdict as dependent on budgets.
+        let first = totals.keys().next().copied();
+        totals.retain(|id, total| total.count > 0 || Some(*id) == first);
         ledger.is_complete().then_some(totals)
+    }
+
+    /// Returns the verdict that denies the compensation of an item, if there is one.
+    fn denied_compensation(&self, plan: &Facts, id: &StepId, items: &Items) -> Option<StepVerdict> {
+        let template = self
+            .plan
+            .steps
+            .iter()
+            .find(|it| it.undoes.as_ref() == Some(id))?;
+        let list = batch::list(self.plan.step(id)?.batch.as_ref()?, |it| {
+            self.execution.step(it)?.result()
+        })
+        .ok()?;
+        let indexes: Vec<_> = items.iter().map(|it| it.0).collect();
+        let planned = plan.steps.get(&template.id)?;
+        let shared = &StepFacts {
+            time: planned
+                .time
+                .or_else(|| self.engine.local_time_for(planned, self.now)),
+            ..planned.clone()
+        };
+        let prediction = Prediction {
+            plan,
+            id: &template.id,
+            shared,
+            others: Tally::default(),
+            budgets: BTreeMap::new(),
+            accumulates: false,
+            is_provisional: true,
+        };
+        let (verdict, _) = self.predict(
+            prediction,
+            self.planned_items(template, &Value::from(list), &indexes)?,
+        );
+        (verdict.verdict == Verdict::Blocked).then_some(verdict)
     }
 
     /// Evaluates the items in order, assuming that each one starts unless it is denied.
     fn predict(
         &self,
+        prediction: Prediction<'_>,
         items: Items,
-        (batch, total): (&StepFacts, &Tally),
-        mut forecast: Forecast,
-    ) -> Vec<Group> {
+    ) -> (StepVerdict, Vec<ApprovalRule>) {
         let Self {
             engine,
             execution,
-            proposed,
             catalogue,
             now,
+            ..
         } = *self;
-        let (planned, actor) = (&proposed.run.evaluated.verdict.facts, execution.requester());
-        let others = payments::other_payments_total(execution, proposed.step, catalogue);
-        let others = others.unwrap_or_else(|| flow::other_steps_total(planned, proposed.step));
+        let Prediction {
+            plan, id, shared, ..
+        } = prediction;
+        if let Some(denial) = self.denied_compensation(plan, id, &items) {
+            return (denial, Vec::new());
+        }
+        let (actor, total, currencies) = (
+            execution.requester(),
+            total_of(&items),
+            describe_currencies(&items),
+        );
         let lost_grants = catalogue
             .principals()
             .lost_grants(&execution.workspace, actor);
         // The origins of an item's values are determined when it is about to start.
-        let task = proposed.planned.task.as_deref().map(|it| {
+        let task = shared.task.as_deref().map(|it| {
             Box::new(TaskFacts {
                 origins: it.origins.as_ref().map(|_| Vec::new()),
                 standing: None,
                 ..it.clone()
             })
         });
-        let mut groups: Vec<Group> = Vec::new();
+        let (mut forecast, mut groups) = (Forecast(prediction.budgets), Vec::new());
         for (index, item) in items {
             let siblings = if item.moves_money() {
                 total.minus(&item.share())
@@ -175,114 +332,39 @@ impl BatchEvaluation<'_> {
                 Tally::default()
             };
             let item = StepFacts {
-                other_payments: Some(others.plus(&siblings)),
-                batch_size: batch.batch_size,
-                time: batch.time,
+                other_payments: Some(prediction.others.plus(&siblings)),
+                batch_size: Some(total.count),
+                time: shared.time,
                 lost_grants: lost_grants.clone(),
                 task: task.clone(),
                 ..forecast.predict(engine, actor, item, now)
             };
-            let verdict = evaluation::evaluate_step(
+            let verdict = evaluation::evaluate_cached(
                 Some(engine),
-                planned,
-                proposed.step,
+                plan,
+                id,
                 &item,
-                proposed.provisional,
+                prediction.is_provisional,
             );
-            match verdict.verdict {
-                Verdict::Autonomous => {
-                    forecast.assume_started(engine, actor, &item, now, Authorizer::Policy);
-                }
-                Verdict::Assist => {
-                    forecast.assume_started(engine, actor, &item, now, Authorizer::Approvers);
-                }
-                Verdict::Blocked => {}
+            let is_countable = item.inputs_known || !item.share().unsummed;
+            if prediction.accumulates && is_countable && verdict.verdict != Verdict::Blocked {
+                let authorizer = if verdict.verdict == Verdict::Assist {
+                    Authorizer::Approvers
+                } else {
+                    Authorizer::Policy
+                };
+                forecast.assume_started(engine, actor, &item, now, authorizer);
             }
-            match groups
-                .iter_mut()
-                .find(|it| it.verdict.is_same_decision(&verdict))
-            {
-                Some(group) => group.items.push(index),
-                None => groups.push(Group {
-                    verdict,
-                    items: vec![index],
-                }),
-            }
+            Group::add(&mut groups, index, verdict);
         }
-        groups
+        let (mut verdict, approvals) = combine(id, &groups, total.count);
+        verdict.reasons.extend(currencies);
+        (verdict, approvals)
     }
 }
 
-/// The items for which the same policies reach the same decision, with the verdict on the first of them.
-struct Group {
-    verdict: StepVerdict,
-    items: Vec<u32>,
-}
-
-impl Group {
-    fn describe(&self, batch: &StepId, size: u32) -> String {
-        let named: Vec<_> = self
-            .items
-            .iter()
-            .take(NAMED_ITEMS_MAX)
-            .map(|it| format!("`{batch}-{it}`"))
-            .collect();
-        let items = match self.items.len() {
-            1 => named.concat(),
-            all if all == size as usize => format!("all {all} items, as for the first"),
-            few @ ..=NAMED_ITEMS_MAX => {
-                format!("{few} items ({}), as for the first", named.join(", "))
-            }
-            many => format!(
-                "{} ({}, …), as for the first",
-                count(many as u64, "item"),
-                named.join(", ")
-            ),
-        };
-        format!("{items}: {}", self.verdict.reasons.join("; "))
-    }
-}
-
-/// Returns the strictest verdict, and the fewest approval rules that satisfy those of all items.
-fn combine(batch: &StepId, groups: &[Group], size: u32) -> (StepVerdict, Vec<ApprovalRule>) {
-    let verdict = groups
+fn total_of(items: &Items) -> Tally {
+    items
         .iter()
-        .map(|it| it.verdict.verdict)
-        .max()
-        .unwrap_or(Verdict::Autonomous);
-    let deciding = || groups.iter().filter(|it| it.verdict.verdict == verdict);
-    let mut rules: Vec<ApprovalRule> = Vec::new();
-    for rule in deciding().flat_map(|it| &it.verdict.approval) {
-        if !rules.iter().any(|it| it.implies(rule)) {
-            rules.retain(|it| !rule.implies(it));
-            rules.push(rule.clone());
-        }
-    }
-    let policies: BTreeSet<_> = deciding()
-        .flat_map(|it| it.verdict.policy_ids.iter().cloned())
-        .collect();
-    let rounds = (rules.len() > 1).then(|| {
-        format!(
-            "the items have {} different approval rules, which are requested one after another",
-            rules.len()
-        )
-    });
-    let combined = StepVerdict {
-        verdict,
-        tier: groups
-            .iter()
-            .map(|it| it.verdict.tier)
-            .max()
-            .unwrap_or(RiskTier::Low),
-        reasons: deciding()
-            .map(|it| it.describe(batch, size))
-            .chain(rounds)
-            .collect(),
-        policy_ids: policies.into_iter().collect(),
-        approval: rules.first().cloned(),
-        dynamic: false,
-        excludes_standing: false,
-        excludes_batch: false,
-    };
-    (combined, rules)
+        .fold(Tally::default(), |sum, (_, it)| sum.plus(&it.share()))
 }

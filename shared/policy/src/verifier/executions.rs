@@ -1,21 +1,16 @@
-//! Verdicts on plans and steps.
+//! Determines the next verdict on an execution, and evaluates its steps. [`plans`] evaluates whole plans.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+mod plans;
 
-use compiler::binding::{self, BindingForms};
+use std::{collections::BTreeSet, sync::Arc};
+
 use contracts::{
     canonical::Digest,
     event::Event,
-    events::{
-        planner::PlanCompiled,
-        verifier::{PlanVerified, StepJudged},
-    },
-    facts::{FACTS_VERSION, Facts, PlanFlow, StepFacts, StepVerdict},
+    events::verifier::{PlanVerified, StepJudged},
+    facts::{StepFacts, StepVerdict},
     ids::{TaskId, WorkspaceId},
-    plan::{Mode, Plan, RiskTier, Verdict},
+    plan::{RiskTier, Verdict},
     time::Timestamp,
 };
 use domain::{
@@ -23,11 +18,10 @@ use domain::{
     execution::{
         Execution, ExecutionState,
         steps::Authorizer,
-        verification::{self, Basis, PlanEvaluation, ProposedStep, VerifierTask},
+        verification::{self, Basis, ProposedStep, VerifierTask},
     },
     task::{
-        Task,
-        call::{self, UsesForecast},
+        Task, call,
         identical::{Inspected, StepRef},
     },
 };
@@ -35,7 +29,6 @@ use domain::{
 use super::{
     PolicyEvaluator,
     batches::BatchEvaluation,
-    forecast,
     ledger::{self, Budgets, Ledger, MissingBudgets},
     payments,
     tasks::{TaskCitation, TaskLedger, evaluate_with_standing},
@@ -224,122 +217,6 @@ impl EvaluationContext<'_> {
         })
     }
 
-    /// Adds to each step of a plan the task facts that it would have if it started next. A preview also counts the uses
-    /// of the steps that are certain to start earlier, and of a full rollback.
-    fn add_task_facts(
-        &self,
-        engine: &Engine,
-        (plan, facts): (&Plan, &mut Facts),
-        record: Option<&PlanVerified>,
-        ledger: &mut TaskLedger<'_>,
-    ) {
-        let Some(scope) = self.task_scope(engine) else {
-            return;
-        };
-        let certain = if facts.mode == Mode::Observe {
-            forecast::steps_with_rollback(plan)
-        } else {
-            Vec::new()
-        };
-        let others = plan
-            .steps
-            .iter()
-            .filter(|step| certain.iter().all(|it| it.id != step.id));
-        let (mut calls, mut uses) = (Vec::new(), UsesForecast::default());
-        for (index, planned) in certain.iter().copied().chain(others).enumerate() {
-            if let Some(step) = facts.steps.get_mut(&planned.id) {
-                let inputs = binding::resolve_constants(BindingForms::All, &planned.with);
-                let mut call = scope.call(planned, step, &inputs, None);
-                if index < certain.len() {
-                    call.forecast = uses.clone();
-                }
-                let recorded = record.and_then(|it| it.facts.steps.get(&planned.id));
-                let task = ledger.assess(&scope, &mut call, recorded, self.now);
-                uses.add(&task);
-                ledger.cite(call.clone(), &task, None, self.now);
-                calls.push(call);
-                step.task = Some(task);
-            }
-        }
-        ledger.record_attempt(&calls, self.now);
-    }
-
-    fn evaluate_plan(
-        &self,
-        compiled: &PlanCompiled,
-        record: Option<&PlanVerified>,
-        ledgers: &mut Ledgers<'_>,
-    ) -> Vec<Event> {
-        let Self {
-            evaluator,
-            execution: known,
-            catalogue,
-            now,
-        } = *self;
-        let engine_version = record.map(|event| event.engine_version.as_str());
-        let basis = basis(&known.workspace, catalogue, engine_version);
-        // An earlier engine version may have derived different facts from the same text, so reuse the facts that
-        // it recorded.
-        let legacy_record = record.filter(|event| event.engine_version != ENGINE_VERSION);
-        let as_recorded = |facts| match legacy_record {
-            Some(event) => facts::with_recorded(facts, &event.facts),
-            None => facts,
-        };
-        let intact = compiled.plan.hash().ok() == Some(compiled.deterministic_hash);
-        let result = if intact {
-            match facts::for_plan(
-                known.rules,
-                &known.intent,
-                &compiled.plan,
-                &known.workspace,
-                catalogue,
-            ) {
-                Ok(facts) => {
-                    let engine = evaluator.active_engine(&known.workspace, catalogue);
-                    let (mut facts, mut verdicts) = (as_recorded(facts), BTreeMap::new());
-                    if let Some(engine) = &engine {
-                        facts = engine.overlay.apply_to_plan(facts, &compiled.plan);
-                        self.add_task_facts(
-                            engine,
-                            (&compiled.plan, &mut facts),
-                            record,
-                            &mut ledgers.task,
-                        );
-                        facts = with_budgets(engine, facts, record, &mut ledgers.budgets, now);
-                        if !ledgers.budgets.is_complete() {
-                            return Vec::new();
-                        }
-                        if record.is_none() {
-                            verdicts =
-                                forecast::accumulate(engine, &compiled.plan, &mut facts, now);
-                        }
-                    }
-                    let evaluation = evaluation::evaluate_remaining(
-                        engine.as_deref(),
-                        &facts,
-                        &compiled.plan,
-                        verdicts,
-                    );
-                    PlanEvaluation {
-                        facts,
-                        verdict: evaluation.verdict,
-                        requires_approval: evaluation.requires_approval,
-                        risk_tier: evaluation.risk_tier,
-                        steps: evaluation.steps,
-                    }
-                }
-                Err(unknown) => blocked_plan(known, compiled, &unknown.to_string()),
-            }
-        } else {
-            blocked_plan(known, compiled, "the plan does not match its recorded hash")
-        };
-        let result = PlanEvaluation {
-            facts: as_recorded(result.facts),
-            ..result
-        };
-        verification::plan_verified(known, compiled, result, &basis, now)
-    }
-
     /// Evaluates a batch of proposed steps, in order. The batch ends after a verdict that changes a budget or a task, because
     /// its reservation would be wasted if the preceding verdicts could not be stored. It also ends before a step
     /// that needs a budget that is not loaded.
@@ -401,12 +278,12 @@ impl EvaluationContext<'_> {
         let evaluation = BatchEvaluation {
             engine,
             execution,
-            proposed,
+            plan: &proposed.run.evaluated.compiled.plan,
             catalogue,
             now,
         };
         let (facts, verdict) =
-            evaluation.evaluate(record.map(|it| &it.facts), &mut ledgers.budgets)?;
+            evaluation.evaluate(proposed, record.map(|it| &it.facts), &mut ledgers.budgets)?;
         let basis = basis(
             &execution.workspace,
             catalogue,
@@ -572,24 +449,6 @@ impl EvaluationContext<'_> {
     }
 }
 
-/// Adds to each step of a plan the budget totals that would result if it started next.
-fn with_budgets(
-    engine: &Engine,
-    mut facts: Facts,
-    record: Option<&PlanVerified>,
-    ledger: &mut Ledger,
-    now: Timestamp,
-) -> Facts {
-    for (id, step) in std::mem::take(&mut facts.steps) {
-        let step = match record.and_then(|event| event.facts.steps.get(&id)) {
-            Some(recorded) => ledger::with_recorded_totals(engine, step, recorded),
-            None => ledger.add_totals((engine, &facts.actor), step, None, now),
-        };
-        facts.steps.insert(id, step);
-    }
-    facts
-}
-
 fn basis<'a>(
     workspace: &WorkspaceId,
     catalogue: &Catalogue,
@@ -599,36 +458,6 @@ fn basis<'a>(
         policy_version: catalogue.policy_version(workspace),
         engine_version: engine_version.unwrap_or(ENGINE_VERSION),
         catalogue: catalogue.sequence(),
-    }
-}
-
-/// Returns the result for a plan that cannot be evaluated: it is blocked with the given reason.
-fn blocked_plan(
-    execution: &ExecutionState,
-    compiled: &PlanCompiled,
-    reason: &str,
-) -> PlanEvaluation {
-    let sightings = crate::signals::in_text(&execution.intent.text);
-    PlanEvaluation {
-        facts: Facts {
-            version: FACTS_VERSION,
-            actor: execution.intent.actor.clone(),
-            channel: execution.intent.channel_key.clone(),
-            mode: execution.intent.mode,
-            signals: crate::signals::distinct_signals(&sightings),
-            sightings,
-            flow: PlanFlow::default(),
-            steps: BTreeMap::new(),
-        },
-        verdict: Verdict::Blocked,
-        requires_approval: false,
-        risk_tier: RiskTier::Blocked,
-        steps: compiled
-            .plan
-            .steps
-            .iter()
-            .map(|step| (step.id.clone(), blocked(reason.to_owned())))
-            .collect(),
     }
 }
 

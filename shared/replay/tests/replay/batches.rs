@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use crate::{
     documents::bundle_with,
-    shop::{CHARGES_APPROVED, OPEN, Shop, completing, eur, first_review},
+    shop::{CHARGES_APPROVED, OPEN, Shop, completing, eur, first_review, user},
     worker::Worker,
 };
 
@@ -106,12 +106,12 @@ async fn no_item_starts_if_policy_denies_one_or_the_total() {
         (
             "when { context has planAmount && context.planAmount.minor == 70 }",
             json!({}),
-            "all 3 items",
+            "every item",
         ),
         (
             "when { context has batchSize && context.batchSize == 3 }",
             json!({}),
-            "all 3 items",
+            "every item",
         ),
         (
             "unless { context has limits.charges.amount && context.limits.charges.amount.minor < 70 }",
@@ -214,6 +214,7 @@ async fn a_hold_pauses_the_items_and_a_new_policy_needs_one_new_vote() {
     shop.assert_approval_reason("pay", "covers its remaining items")
         .await;
     shop.reject("pay-2", "grace").await;
+    assert_eq!(first_review(&shop.state().await).amount.unwrap().minor, 6);
     shop.approve("pay", "grace").await.unwrap();
     assert_eq!(progress(&shop).await, "9 items: 8 completed, 1 dropped");
     shop.assert_replays().await;
@@ -361,4 +362,114 @@ async fn resolving_an_item_during_the_rollback_resumes_the_batch() {
     shop.resolve("pay-25", Resolution::Done).await.unwrap();
     assert_eq!(progress(&shop).await, "30 items: 30 completed");
     shop.assert_replays().await;
+}
+
+#[tokio::test]
+async fn a_retry_can_drop_a_failed_item() {
+    let mut shop = Shop::open(
+        CHARGES_APPROVED,
+        plan(&json!({ "maxParallel": 1 })),
+        paying(&[1; 3]).fails("pay-1", "CLOSED", false),
+    )
+    .await;
+    shop.approve("pay", "grace").await.unwrap();
+    for (item, by, is_accepted) in [
+        ("pay-0", "olga", false),
+        ("pay-2", "olga", false),
+        ("pay-1", "ada", false),
+        ("pay-1", "olga", true),
+    ] {
+        let retried = shop.store(|it, now| {
+            let events = intake::retry(it, it.run_id().unwrap(), &[], &user(by), None, now)?;
+            intake::drop_failed_items(it, events, &[item.parse().unwrap()])
+        });
+        assert_eq!(retried.await.is_ok(), is_accepted, "{item} by {by}");
+    }
+    shop.run().await;
+    assert_eq!(
+        shop.started().await,
+        ["look", "pay-0", "pay-1", "pay-2", "report"]
+    );
+    shop.assert_replays().await;
+}
+
+#[tokio::test]
+async fn a_continued_batch_has_a_partial_output_and_can_be_reopened() {
+    let worker = completing(&["pay-"])
+        .answers("look", json!({ "amounts": [1, 2] }))
+        .fails("pay-0", "CLOSED", false)
+        .fails("report", "GONE", false);
+    let mut shop = Shop::open(OPEN, plan(&json!({ "onFailure": "continue" })), worker).await;
+
+    let inputs = shop
+        .state()
+        .await
+        .effective(&"report".parse().unwrap())
+        .unwrap()
+        .inputs()
+        .unwrap();
+    assert_eq!(inputs, json!({ "all": [null, { "minor": 500 }] }));
+    shop.worker = paying(&[]);
+    shop.retry(Some("pay")).await.unwrap();
+    assert_eq!(
+        shop.started().await,
+        ["look", "pay-0", "pay-1", "report", "pay-0", "report"]
+    );
+    shop.assert_replays().await;
+}
+
+#[tokio::test]
+async fn listed_items_are_evaluated_with_the_plan() {
+    let limits = json!({ "charges": { "of": ["shop/charge"], "per": "month" } });
+    let policy = forbidding(
+        "action",
+        "unless { context has limits.charges.amount && context.limits.charges.amount.minor < 70 }",
+    );
+    for (list, status) in [
+        (json!([1, 70]), "rejected"),
+        (json!([40, 30]), "rejected"),
+        (json!([69, 100]), "completed"),
+        (json!([]), "completed"),
+    ] {
+        let shop = Shop::with_limits(
+            &policy,
+            limits.clone(),
+            plan(&json!({ "forEach": list, "when": "item < 100" })),
+            paying(&[]),
+        )
+        .await;
+        assert_eq!(shop.statuses(&[]).await, status, "{list}");
+        shop.assert_replays().await;
+    }
+}
+
+#[tokio::test]
+async fn no_item_starts_if_policy_denies_a_compensation() {
+    let policy = forbidding(
+        "action",
+        "when { context has amount && context.amount.minor == 2 }",
+    )
+    .replace("charge", "refund");
+    let mut fields =
+        json!({ "compensate": { "uses": "shop/refund", "with": eur(json!({ "$item": "" })) } });
+    for started in [1, 0] {
+        let shop = Shop::open(&policy, plan(&fields), paying(&[1, 2])).await;
+        shop.assert_failure("`pay-undo-1`").await;
+        assert_eq!(shop.started().await.len(), started);
+        shop.assert_replays().await;
+        fields["forEach"] = json!([1, 2]);
+    }
+}
+
+#[tokio::test]
+async fn an_item_that_is_resolved_as_not_done_runs_again() {
+    let mut shop = Shop::open(
+        OPEN,
+        plan(&json!({ "onFailure": "continue" })),
+        paying(&[1]).times_out("pay-0"),
+    )
+    .await;
+    shop.worker = paying(&[]);
+    shop.resolve("pay-0", Resolution::NotDone).await.unwrap();
+    assert_eq!(progress(&shop).await, "1 item: 1 completed");
 }

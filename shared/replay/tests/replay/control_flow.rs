@@ -60,8 +60,13 @@ async fn a_plan_branches_on_a_failure_and_joins() {
 
 #[tokio::test]
 async fn no_fallback_follows_an_unknown_outcome_or_a_rejection() {
-    let shop = Shop::open(OPEN, fallback(), Worker::idle().times_out("card")).await;
+    let mut shop = Shop::open(OPEN, fallback(), Worker::idle().times_out("card")).await;
     shop.assert_failure("`onFailure` does not apply").await;
+    shop.resolve("card", contracts::events::intake::Resolution::NotDone)
+        .await
+        .unwrap();
+    assert_eq!(shop.statuses(&["card"]).await, "completed failed");
+    shop.assert_replays().await;
     let mut shop = Shop::open(CHARGES_APPROVED, fallback(), Worker::idle()).await;
     shop.reject("card", "grace").await;
     assert_eq!(shop.statuses(&["invoice"]).await, "failed skipped");
@@ -265,6 +270,29 @@ async fn the_compiler_reports_invalid_control_flow() {
         assert!(
             findings.iter().map(|it| it.code.as_str()).eq([expected]),
             "{fields}: {findings:?}"
+        );
+    }
+}
+
+#[tokio::test]
+async fn the_compiler_warns_about_a_guard_that_a_failure_skips() {
+    for (when, warnings) in [
+        ("steps.a.output.bad", 1),
+        ("steps.a.status == 'failed' || steps.a.output.bad", 0),
+    ] {
+        let steps = json!([
+            { "id": "a", "uses": "shop/look", "onFailure": "continue" },
+            { "id": "guard", "uses": "core.fail/fail", "when": when, "with": { "message": "bad" } },
+        ]);
+        let record = Shop::open(OPEN, steps, Worker::idle()).await.record().await;
+        assert_eq!(
+            record
+                .warnings
+                .iter()
+                .flatten()
+                .filter(|it| it.code == "GUARD_SKIPPED")
+                .count(),
+            warnings
         );
     }
 }

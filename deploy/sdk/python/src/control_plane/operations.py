@@ -245,7 +245,7 @@ class Amount(TypedDict):
 
 
 class DroppedItem(TypedDict):
-    """An item that an approver removed from a batch."""
+    """An item that was removed from a batch."""
 
     by: str
     reason: str
@@ -258,7 +258,7 @@ class BatchProgress(TypedDict):
     compensated: int
     # The items that completed and were not compensated.
     completed: int
-    # The items that approvers rejected.
+    # The items that approvers rejected, or that a retry dropped.
     dropped: list[DroppedItem]
     # The items that failed, including those with an unknown outcome.
     failed: int
@@ -1449,6 +1449,7 @@ class ExecutionResumeManyOutput(TypedDict):
 
 ExecutionRetryInput = TypedDict("ExecutionRetryInput", {
     "confirm": "NotRequired[list[str]]",
+    "drop": "NotRequired[list[str]]",
     "from": "NotRequired[str]",
     "inputs": "NotRequired[dict[str, dict[str, Any]]]",
     "reason": "NotRequired[str]",

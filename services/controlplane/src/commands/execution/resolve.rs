@@ -40,7 +40,7 @@ struct ResolutionArgs {
     #[arg(long)]
     done: bool,
     /// The step did not take effect and the tool has stopped: run it again, unless a rollback is running or an
-    /// agent has received a definite failure
+    /// agent has received a definite failure. A step with `onFailure: continue` stays failed, and the plan continues
     #[arg(long)]
     not_done: bool,
     /// Run the step again even though it may already have taken effect

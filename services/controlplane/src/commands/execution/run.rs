@@ -80,6 +80,7 @@ pub async fn resume(global: &GlobalArgs, execution: ExecutionId) -> Result<(), F
 pub struct Changes {
     pub confirm: Vec<StepId>,
     pub from: Option<StepId>,
+    pub drop: Vec<StepId>,
     pub inputs: Option<String>,
 }
 
@@ -89,6 +90,7 @@ pub async fn retry(
     reason: Option<String>,
     Changes {
         confirm,
+        drop,
         from,
         inputs,
     }: Changes,
@@ -132,6 +134,7 @@ pub async fn retry(
         retried_by: api.principal.clone(),
         reason,
         confirm: (!confirm.is_empty()).then_some(confirm),
+        drop: (!drop.is_empty()).then_some(drop),
         from,
         inputs,
     };

@@ -16,6 +16,19 @@ use policy::{
     evaluation::{evaluate_plan, evaluate_step},
 };
 
+const COMBINED: &str =
+    "the verdict on a batch combines those of its items: run `replay` to verify it";
+
+/// Returns the batches whose initial verdict cannot be derived from the recorded facts alone.
+pub fn listed_batches(verified: &PlanVerified) -> impl Iterator<Item = &StepId> {
+    verified
+        .facts
+        .steps
+        .iter()
+        .filter(|(_, it)| it.batch.as_ref().is_some_and(|it| it.is_listed))
+        .map(|(id, _)| id)
+}
+
 /// The bundle that a verdict was based on.
 pub enum Basis<'a> {
     /// No policy was active, which denies everything.
@@ -54,6 +67,9 @@ pub fn plan(basis: &Basis<'_>, plan: Option<&Plan>, verified: &PlanVerified) -> 
     let Some(plan) = plan_with_facts(plan, verified) else {
         return unknown("the plan was rejected before policy evaluation");
     };
+    if listed_batches(verified).next().is_some() {
+        return unknown(COMBINED);
+    }
     let current = evaluate_plan(engine, &verified.facts, plan);
     let differs = |id: &&StepId| !is_same(verified.steps.get(*id), current.steps.get(*id));
     let all = current.steps.keys().chain(verified.steps.keys());
@@ -87,9 +103,7 @@ pub fn step(
     };
     let (recorded, current) = if let Some(evaluation) = evaluation {
         if evaluation.facts.batch.is_some() {
-            return unknown(
-                "the verdict on a batch combines those of its items: explain an item, or run `replay`",
-            );
+            return unknown(COMBINED);
         }
         let Some(provisional) = verified.step(id) else {
             return unknown("the step has no initial verdict");
@@ -100,6 +114,9 @@ pub fn step(
         let Some(plan) = plan_with_facts(compiled, verified) else {
             return unknown("the plan was rejected before policy evaluation");
         };
+        if listed_batches(verified).any(|it| it == id) {
+            return unknown(COMBINED);
+        }
         let mut current = evaluate_plan(engine, &verified.facts, plan);
         (verified.steps.get(id), current.steps.remove(id))
     };

@@ -1,6 +1,11 @@
 //! `controlPlane.policy.simulate`: reevaluates recorded verdicts with a candidate bundle, without activating it.
 
-use std::{cmp::Ordering, collections::BTreeMap, sync::Arc, time::Duration};
+use std::{
+    cmp::Ordering,
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
 
 use auth::principals::Principal;
 use compiler::schema::findings::INVALID_VALUE;
@@ -236,7 +241,25 @@ impl CandidateBundle<'_> {
             ));
         }
         let (mut reevaluated, started) = (latest_reevaluations(events), step_start_times(events));
-        // A batch is compared by its initial verdict and by the verdicts on its items.
+        // A batch is compared by the verdicts on its items.
+        let items = reevaluated
+            .keys()
+            .filter(|it| !verified.steps.contains_key(**it));
+        let with_items: BTreeSet<_> = items
+            .filter_map(|it| Some(verified.facts.planned(it)?.0))
+            .collect();
+        if reevaluate::listed_batches(verified).any(|it| !with_items.contains(it))
+            || reevaluated.values().any(|it| {
+                it.facts.batch.is_some()
+                    && it.facts.batch_size > Some(0)
+                    && !with_items.contains(&it.step_id)
+            })
+        {
+            return Some(Err(
+                "a batch has not started, so its items have no recorded facts: check its list with `plan check`",
+            ));
+        }
+
         reevaluated.retain(|_, it| it.facts.batch.is_none());
         let Some(derived) = CandidateFacts::derive(self.engine.overlay(), events, verified, plan)
         else {
@@ -280,6 +303,7 @@ impl CandidateBundle<'_> {
                 .cloned();
             steps.extend(first.map(|it| (id, it)));
         }
+        steps.retain(|id, it| !with_items.contains(id) || it.verdict == Verdict::Blocked);
         let steps = steps.into_iter().filter_map(|(id, first)| {
             let recorded = verified.step(&id)?;
             let reevaluated = reevaluated.get(&id);

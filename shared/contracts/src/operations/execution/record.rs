@@ -215,11 +215,11 @@ message! {
         skipped: u32,
         /// The items that are running or have not started.
         remaining: u32,
-        /// The items that approvers rejected.
+        /// The items that approvers rejected, or that a retry dropped.
         dropped: Vec<DroppedItem>,
     }
 
-    /// An item that an approver removed from a batch.
+    /// An item that was removed from a batch.
     output DroppedItem {
         step_id: StepId,
         by: PrincipalId,

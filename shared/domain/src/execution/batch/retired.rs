@@ -7,14 +7,19 @@ use contracts::plan::PlanStep;
 
 use crate::execution::step::Step;
 
-const CHUNK_ITEMS: u32 = 128;
+const CHUNK_KEYS: u64 = 256;
 
 /// An item's step, followed by its compensation if it has one.
 pub(super) type RetiredItem = Arc<[(PlanStep, Step)]>;
 
+/// A map whose keys are grouped into shared chunks.
+type Chunks<V> = BTreeMap<u64, Arc<BTreeMap<u64, V>>>;
+
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(super) struct RetiredItems {
-    chunks: BTreeMap<u32, Arc<BTreeMap<u32, RetiredItem>>>,
+    by_index: Chunks<RetiredItem>,
+    /// The index of each item, by the version at which it finished.
+    by_version: Chunks<u32>,
     len: usize,
     memory_size: usize,
 }
@@ -30,26 +35,54 @@ impl RetiredItems {
     }
 
     pub fn get(&self, index: u32) -> Option<&RetiredItem> {
-        self.chunks.get(&(index / CHUNK_ITEMS))?.get(&index)
+        self.by_index
+            .get(&(u64::from(index) / CHUNK_KEYS))?
+            .get(&index.into())
     }
 
     pub fn insert(&mut self, index: u32, item: RetiredItem) {
         self.len += 1;
         self.memory_size += memory_size(&item);
-        Arc::make_mut(self.chunks.entry(index / CHUNK_ITEMS).or_default()).insert(index, item);
+        insert(
+            &mut self.by_version,
+            item.first().map_or(0, |it| it.1.finished_version),
+            index,
+        );
+        insert(&mut self.by_index, index.into(), item);
     }
 
-    /// Removes the item with the highest index.
+    /// Returns the version at which the last item finished.
+    pub fn last_version(&self) -> Option<u64> {
+        self.by_version
+            .values()
+            .next_back()?
+            .keys()
+            .next_back()
+            .copied()
+    }
+
+    /// Removes the item that finished last.
     pub fn pop(&mut self) -> Option<(u32, RetiredItem)> {
-        let mut chunk = self.chunks.last_entry()?;
-        let (index, item) = Arc::make_mut(chunk.get_mut()).pop_last()?;
-        if chunk.get().is_empty() {
-            chunk.remove();
-        }
+        let version = self.last_version()?;
+        let index = remove(&mut self.by_version, version)?;
+        let item = remove(&mut self.by_index, index.into())?;
         self.len -= 1;
         self.memory_size -= memory_size(&item);
         Some((index, item))
     }
+}
+
+fn insert<V: Clone>(chunks: &mut Chunks<V>, key: u64, value: V) {
+    Arc::make_mut(chunks.entry(key / CHUNK_KEYS).or_default()).insert(key, value);
+}
+
+fn remove<V: Clone>(chunks: &mut Chunks<V>, key: u64) -> Option<V> {
+    let chunk = Arc::make_mut(chunks.get_mut(&(key / CHUNK_KEYS))?);
+    let value = chunk.remove(&key);
+    if chunk.is_empty() {
+        chunks.remove(&(key / CHUNK_KEYS));
+    }
+    value
 }
 
 fn memory_size(item: &RetiredItem) -> usize {

@@ -187,7 +187,7 @@ impl Window<'_> {
         removed.collect()
     }
 
-    /// Retires the earliest completed items. Corrected and repeated items stay, because they change the plan's total.
+    /// Retires the completed items with the lowest indexes. Corrected and repeated items stay, because they change the plan's total.
     fn retire_completed(&mut self) {
         let completed = self.select(|it| it.output().is_some() && it.runs_as_planned());
         for index in completed.into_iter().rev().skip(FINISHED_KEPT) {
@@ -210,13 +210,22 @@ impl Window<'_> {
             let item = self.remove(index);
             self.batch.compensated.insert(index, item);
         }
-        let uncompensated = self.select(|it| it.output().is_some() && !it.compensated);
-        let mut compensations = uncompensated
-            .iter()
-            .filter_map(|index| self.steps.get(&item_id(&template, index)?));
-        if uncompensated.len() < FAILURES_MAX as usize
-            && compensations.all(Step::is_failed_or_skipped)
-        {
+        let (mut failed, mut latest) = (0, None);
+        for index in self.select(|it| it.output().is_some() && !it.compensated) {
+            if item_id(&template, index)
+                .and_then(|id| self.steps.get(&id))
+                .is_some_and(Step::is_failed_or_skipped)
+            {
+                failed += 1;
+            } else {
+                latest = latest.max(
+                    self.batch
+                        .item(index, self.steps)
+                        .map(|it| it.finished_version),
+                );
+            }
+        }
+        if failed < FAILURES_MAX && self.batch.completed.last_version() > latest {
             let next = self.batch.completed.pop();
             self.add(Vec::from_iter(next));
         }

@@ -1,19 +1,26 @@
-//! The events that start and finish a batch.
+//! The events that start, finish and reopen a batch.
 
 use std::sync::Arc;
 
 use compiler::binding::memory_size;
-use contracts::events::executor::{BatchFinished, BatchStarted, EffectOutcome};
+use contracts::{
+    events::{
+        executor::{BatchFinished, BatchStarted, EffectOutcome},
+        intake::RetryRequested,
+    },
+    ids::StepId,
+    operations::execution::DroppedItem,
+};
 use serde_json::Value;
 
 use super::{
     failures::mark_continued,
-    legal::{FoldResult, active_run},
+    legal::{FoldResult, active_run, last_run},
     steps::runnable_step,
 };
 use crate::execution::{
     influence::Influence,
-    state::ExecutionState,
+    state::{ExecutionState, Run},
     step::{Step, StepState},
 };
 
@@ -54,6 +61,10 @@ pub(super) fn finished(known: &mut ExecutionState, event: &BatchFinished) -> Fol
             step.influences.push(Arc::clone(influence));
         }
     }
+    let output: Value = items()
+        .map(|it| it.and_then(Step::output).cloned().unwrap_or_default())
+        .collect();
+    let output = Arc::new(output);
     step.state = if let Some(message) = batch.describe_failures(&run.steps) {
         StepState::Failed {
             code: "ITEMS_FAILED".to_owned(),
@@ -61,20 +72,60 @@ pub(super) fn finished(known: &mut ExecutionState, event: &BatchFinished) -> Fol
             outcome: EffectOutcome::NotDone,
         }
     } else {
-        let output: Value = items()
-            .map(|it| it.and_then(Step::output).cloned().unwrap_or_default())
-            .collect();
         StepState::Completed {
             weight: memory_size(&output),
-            output: Arc::new(output),
+            output: Arc::clone(&output),
             deviations: 0,
             was_repeated: false,
         }
     };
     let failed: Vec<_> = batch.failed(&run.steps).map(|it| it.0.clone()).collect();
+    if let Some(batch) = step.batch.as_mut().filter(|_| !failed.is_empty()) {
+        batch.partial_output = Some(output);
+    }
     run.steps.insert(event.step_id.clone(), step);
     for id in failed.iter().chain([&event.step_id]) {
         run.steps.entry(id.clone()).and_modify(mark_continued);
+    }
+    Ok(())
+}
+
+/// Reopens a batch that continued after failed items, so that the next run retries them.
+pub(super) fn reopen(run: &mut Run, id: &StepId) -> FoldResult {
+    let step = run.steps.get(id).filter(|it| it.continued.is_some());
+    let batch = step
+        .and_then(|it| it.batch.as_ref())
+        .ok_or("the batch has no failed items")?;
+    let ids: Vec<_> = batch
+        .failed(&run.steps)
+        .map(|it| it.0)
+        .chain([id])
+        .cloned()
+        .collect();
+    for id in ids {
+        run.steps.entry(id).and_modify(|it| it.continued = None);
+    }
+    run.steps
+        .entry(id.clone())
+        .and_modify(|it| it.state = StepState::Pending);
+    Ok(())
+}
+
+pub(super) fn drop_items(known: &mut ExecutionState, event: &RetryRequested) -> FoldResult {
+    for id in &event.dropped {
+        let item = known
+            .item_ref(id)
+            .filter(|it| known.may_drop(it))
+            .ok_or_else(|| format!("`{id}` cannot be dropped"))?;
+        let reason = event.reason.as_deref().unwrap_or("it failed").to_owned();
+        last_run(known, event.run_id)?.drop_item(
+            &item,
+            DroppedItem {
+                step_id: id.clone(),
+                by: event.by.id.clone(),
+                reason,
+            },
+        );
     }
     Ok(())
 }

@@ -2,7 +2,10 @@
 
 use std::sync::Arc;
 
-use contracts::events::executor::{FailureCode, StepFailed};
+use contracts::{
+    events::executor::{FailureCode, StepFailed},
+    ids::StepId,
+};
 use serde_json::json;
 
 use crate::execution::{
@@ -39,6 +42,19 @@ pub(super) fn apply(run: &mut Run, event: &StepFailed) -> Option<Stop> {
             "{note}step `{id}` failed with `{}`: {detail}",
             event.error_code
         ),
+    })
+}
+
+/// Applies `onFailure` after an operator has confirmed that a failed step had no effect. Returns whether the run continues.
+pub(super) fn confirm(run: &mut Run, id: &StepId) -> bool {
+    let planned = run.evaluated.compiled.plan.step(id);
+    let step = run
+        .steps
+        .get_mut(id)
+        .filter(|_| planned.is_some_and(|it| it.continues_on_failure));
+    step.is_some_and(|step| {
+        mark_continued(step);
+        step.continued.is_some()
     })
 }
 

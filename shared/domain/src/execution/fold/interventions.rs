@@ -17,6 +17,7 @@ use contracts::{
 };
 
 use super::{
+    batches, failures,
     legal::{FoldResult, last_run},
     steps::{outcome_became_known, runnable_step, step_of_last_run},
 };
@@ -70,7 +71,9 @@ pub(super) fn resolved(known: &mut ExecutionState, event: &Arc<StepResolved>) ->
     step.resolved_during = is_rolling_back.then_some(Rollback::Current);
     let was_done = event.resolution == Resolution::Done && step.compensates.is_none();
     outcome_became_known(known, event.run_id, id, event.rules)?;
-    if was_done && is_rolling_back {
+    let continues = event.resolution == Resolution::NotDone
+        && failures::confirm(last_run(known, event.run_id)?, id);
+    if (was_done || continues) && is_rolling_back {
         resume_unless_compensated(known);
     }
     Ok(())
@@ -140,6 +143,9 @@ pub(super) fn corrected(known: &mut ExecutionState, event: &Arc<StepCorrected>) 
 
 /// Resets a finished step so that it runs again with a new idempotency key and a new budget reservation.
 pub(super) fn reopened(known: &mut ExecutionState, event: &StepReopened) -> FoldResult {
+    if step_to_change(known, event.run_id, &event.step_id)?.is_started_batch() {
+        return batches::reopen(last_run(known, event.run_id)?, &event.step_id);
+    }
     let effect = known.effective(&event.step_id).and_then(|step| {
         let is_write = step
             .planned_facts()
@@ -267,6 +273,7 @@ pub(super) fn retry_requested(
     recorded: &RecordedEvent,
     event: &RetryRequested,
 ) -> FoldResult {
+    batches::drop_items(known, event)?;
     let Stage::Failed {
         stop,
         run: Some(run),

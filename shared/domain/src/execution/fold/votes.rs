@@ -13,6 +13,7 @@ use contracts::{
         executor::{FailureCode, StepBlocked, VoteLapsed},
         intake::{ExecutionApproved, ExecutionRejected},
     },
+    operations::execution::DroppedItem,
     record::RecordedEvent,
 };
 
@@ -22,7 +23,7 @@ use super::{
 };
 use crate::execution::{
     state::{ExecutionState, Stop},
-    step::{Block, CountedVote, Step, StepState},
+    step::{Block, CountedVote, StepState},
 };
 
 pub(super) fn blocked(known: &mut ExecutionState, event: &Arc<StepBlocked>) -> FoldResult {
@@ -137,7 +138,7 @@ pub(super) fn vote_lapsed(known: &mut ExecutionState, event: &Arc<VoteLapsed>) -
 pub(super) fn rejected(
     known: &mut ExecutionState,
     recorded: &RecordedEvent,
-    event: &Arc<ExecutionRejected>,
+    event: &ExecutionRejected,
 ) -> FoldResult {
     let requester = known.intent.actor.clone();
     let (item, voted_on) = (
@@ -156,28 +157,19 @@ pub(super) fn rejected(
                 recorded.time(),
             )
     });
-    let skip = |step: &mut Step| {
+    if counts && step.compensates.is_some() {
+        let (by, why) = (&event.by.id, &event.reason);
         step.is_rejected = true;
         step.state = StepState::Skipped {
-            reason: Arc::from(format!("rejected by `{}`: {}", event.by.id, event.reason)),
+            reason: Arc::from(format!("rejected by `{by}`: {why}")),
         };
-    };
-    if counts && step.compensates.is_some() {
-        skip(step);
     } else if let Some(item) = item.filter(|it| counts && known.may_drop(it)) {
-        active_run(known, event.run_id)?
-            .steps
-            .entry(event.step_id.clone())
-            .and_modify(|step| {
-                skip(step);
-                step.release_unused_budgets();
-            });
-        let parent = runnable_step(known, event.run_id, &item.batch)?;
-        // The dropped item may have been the only one that required a further approval.
-        parent.needs_verdict = true;
-        if let Some(batch) = &mut parent.batch {
-            Arc::make_mut(&mut batch.dropped).insert(item.index, Arc::clone(event));
-        }
+        let dropped = DroppedItem {
+            step_id: event.step_id.clone(),
+            by: event.by.id.clone(),
+            reason: event.reason.clone(),
+        };
+        active_run(known, event.run_id)?.drop_item(&item, dropped);
     } else if counts {
         known.stop = Some(Stop {
             code: FailureCode::ApprovalRejected,

@@ -236,6 +236,7 @@ pub fn retry_from(
                     from: from.or(failed_step).cloned(),
                     confirmed,
                     compensations,
+                    dropped: Vec::new(),
                     requested_at: now,
                     rules: RULES_VERSION,
                 }

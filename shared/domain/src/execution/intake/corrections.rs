@@ -102,7 +102,7 @@ pub fn retry_with_changes(
         Some(from) if compensations.is_empty() => finished_steps_from(run, from)?,
         Some(_) | None => BTreeSet::new(),
     };
-    check_batches_unchanged(run, &rerun)?;
+    super::batches::check_lists_unchanged(run, &rerun)?;
     if known.rules.keep_inputs_while_unknown() {
         check_inputs_stable(run, &rerun)?;
     }
@@ -128,7 +128,13 @@ pub fn retry_with_changes(
         let step = find_plan_step(run, id)?;
         let state = run.steps.get(id);
         let is_finished = if compensations.is_empty() {
-            state.is_some_and(|state| state.result().is_some()) && !rerun.contains(id)
+            // Reopening a batch reopens its failed items.
+            let batch = step
+                .item
+                .as_ref()
+                .filter(|_| state.is_some_and(|it| it.continued.is_some()));
+            state.is_some_and(|state| state.result().is_some())
+                && !rerun.contains(batch.map_or(id, |it| &it.batch))
         } else {
             !compensations.contains(id)
         };
@@ -148,24 +154,6 @@ pub fn retry_with_changes(
     }
     events.append(&mut requested);
     Ok(events)
-}
-
-/// Checks that no reopened step is a batch whose list is fixed, one of its items, or one of its dependencies.
-fn check_batches_unchanged(run: &Run, reopened: &BTreeSet<&StepId>) -> Result<(), Rejection> {
-    let changed = run.steps_with_state().find_map(|(step, state)| {
-        let batch = match (&step.item, &state.batch) {
-            (Some(item), _) => &item.batch,
-            (None, Some(batch)) if batch.is_list_fixed() => &step.id,
-            (None, _) => return None,
-        };
-        step.needs
-            .iter()
-            .chain(&step.after)
-            .chain([&step.id])
-            .any(|it| reopened.contains(it))
-            .then_some(batch)
-    });
-    changed.map_or(Ok(()), |batch| Err(Rejection::BatchIsFixed(batch.clone())))
 }
 
 /// Checks that no reopened step supplies inputs to a write with an unknown outcome, or to that write's

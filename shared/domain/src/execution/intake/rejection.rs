@@ -130,7 +130,19 @@ pub enum Rejection {
     )]
     NotDroppable(StepId),
     #[error(
-        "the list of batch `{0}` cannot be changed or repeated: reject single items, retry without `from` to run the failed and remaining items, or submit a new request"
+        "the run has already continued after the failure of `{0}`, so the step cannot be resolved"
+    )]
+    AlreadyContinued(StepId),
+    #[error(
+        "a single item can be dropped, but not approved or corrected: reject the item, or approve its batch `{0}`"
+    )]
+    VoteOnBatch(StepId),
+    #[error(
+        "`{0}` cannot be dropped: specify a failed item of a batch that this retry resumes, and resolve an unknown outcome first"
+    )]
+    NotFailedItem(StepId),
+    #[error(
+        "this would change or repeat the list of batch `{0}`, which is not possible: only its failed items can be retried or dropped, so submit any other work as a new request"
     )]
     BatchIsFixed(StepId),
     #[error(
@@ -231,6 +243,9 @@ impl Rejection {
             | Self::SignalNotAwaited { .. }
             | Self::NotCorrectable(_)
             | Self::NotDroppable(_)
+            | Self::AlreadyContinued(_)
+            | Self::VoteOnBatch(_)
+            | Self::NotFailedItem(_)
             | Self::BatchIsFixed(_)
             | Self::InputsInvalid(_)
             | Self::OutputInvalid(_) => "INVALID_INPUT",

@@ -87,14 +87,7 @@ pub fn resolve(
         }
     }
     let run = checked?;
-    let is_requester = request.by.shares_principal_with(known.requester())
-        || known
-            .effective_for(step)
-            .is_author(&request.by, known.rules);
-    let is_agent = request.by.kind == ActorType::Agent;
-    if is_agent || (is_requester && asks_people(run, &request.step)) {
-        return Err(Rejection::NotEligibleToResolve(request.by.id.clone()));
-    }
+    check_may_resolve(known, run, &request.step, &request.by)?;
     if let Some(output) = request
         .output
         .as_ref()
@@ -106,6 +99,22 @@ pub fn resolve(
         }
     }
     Ok(vec![resolved(known, run, request, now)])
+}
+
+pub(super) fn check_may_resolve(
+    known: &ExecutionState,
+    run: &Run,
+    step: &StepId,
+    by: &Actor,
+) -> Result<(), Rejection> {
+    let is_requester = by.shares_principal_with(known.requester())
+        || known
+            .effective(step)
+            .is_some_and(|it| it.is_author(by, known.rules));
+    if by.kind == ActorType::Agent || (is_requester && asks_people(run, step)) {
+        return Err(Rejection::NotEligibleToResolve(by.id.clone()));
+    }
+    Ok(())
 }
 
 impl ExecutionState {
@@ -126,6 +135,9 @@ impl ExecutionState {
             return Err(Rejection::RetryNotPermitted(FailureCode::HistoryFull));
         }
         let step = run.steps.get(id).ok_or_else(nothing)?;
+        if step.continued.is_some() {
+            return Err(Rejection::AlreadyContinued(id.clone()));
+        }
         let is_unknown = !step.unknown_outcomes.is_empty();
         let is_unfinished = rules.finish_rollbacks() && run.is_unfinished_compensation(id);
         let target = step.compensates.as_ref().and_then(|it| run.steps.get(it));

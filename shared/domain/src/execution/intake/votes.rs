@@ -246,6 +246,12 @@ pub(super) fn require_votable_block<'a>(
         check_open(known)?;
     }
     let Some((run, block)) = open_block(known, &ballot.step) else {
+        if let Some(item) = known
+            .item_ref(&ballot.step)
+            .filter(|it| open_block(known, &it.batch).is_some())
+        {
+            return Err(Rejection::VoteOnBatch(item.batch));
+        }
         let known_step = known
             .compiled()
             .is_some_and(|compiled| compiled.plan.step(&ballot.step).is_some());

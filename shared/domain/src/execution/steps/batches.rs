@@ -84,8 +84,13 @@ pub(super) fn finish(
         .failed(&run.steps)
         .any(|(_, item)| !run.may_continue(step, item))
     {
+        let note = if step.continues_on_failure {
+            "`onFailure` does not apply while an outcome is unknown: "
+        } else {
+            ""
+        };
         let message = format!(
-            "in batch `{}`, {}",
+            "{note}in batch `{}`, {}",
             step.id,
             batch.describe_failures(&run.steps)?
         );

@@ -302,7 +302,7 @@ fn policy_reason(run: &Run, step: &PlanStep, state: &Step, verdict: &StepVerdict
     // The reasons of an autonomous verdict explain why no approval is needed, so they would mislead the approver.
     if verdict.verdict != Verdict::Autonomous && !verdict.reasons.is_empty() {
         let evaluation = state.evaluation.as_ref();
-        let note = if evaluation.is_some_and(|it| !it.event.facts.limits.is_empty()) {
+        let note = if evaluation.is_some_and(|it| it.event.facts.reads_budgets()) {
             "; totals are as of this request, exclude other pending approvals, and are checked again after approval"
         } else {
             ""

@@ -31,7 +31,7 @@ pub(in crate::execution) fn missed<'a>(run: &Run, step: &'a PlanStep) -> Option<
 
 fn lacks_part(run: &Run, (id, part): (&StepId, ResultPart)) -> bool {
     run.step_result(id)
-        .is_some_and(|it| it.part(part).is_none())
+        .is_some_and(|it| it.whole().part(part).is_none())
 }
 
 /// Returns whether the step has a `$first` without a default, and none of its branches completed.

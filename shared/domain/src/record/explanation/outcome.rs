@@ -200,8 +200,22 @@ fn may_resume(record: &ExecutionRecord) -> bool {
 }
 
 fn explain_failed(record: &ExecutionRecord, failed: Explained) -> Explained {
+    let cause = record.failure.as_ref().and_then(|it| it.step_id.as_ref());
+    let step = record
+        .steps
+        .iter()
+        .flatten()
+        .find(|it| Some(&it.id) == cause);
+    let is_batch = step.is_some_and(|it| {
+        it.batch.as_ref().is_some_and(|it| it.failed > 0) || it.item_of.is_some()
+    });
+    let unknown_item = record
+        .may_have_been_done
+        .iter()
+        .flatten()
+        .find(|_| is_batch);
     let failed = Explained {
-        step_id: record.failure.as_ref().and_then(|it| it.step_id.clone()),
+        step_id: unknown_item.or(cause).cloned(),
         ..failed
     };
     if record.unfinished_compensations.is_some() {
@@ -245,7 +259,15 @@ fn explain_failed(record: &ExecutionRecord, failed: Explained) -> Explained {
         ),
         Some(true) => with_next_action(
             failed,
-            "Fix the cause, then retry the execution. Completed steps are not repeated.",
+            if is_batch {
+                "Fix the cause, then retry the execution. Only the failed and remaining items run. To give up on a failed item, add `--drop`."
+            } else if step
+                .is_some_and(|it| it.uses.key.as_str() == compiler::skills::builtins::FAIL_SKILL)
+            {
+                "The plan failed deliberately. Fix the cause, then retry with `--from` and the step whose result must change."
+            } else {
+                "Fix the cause, then retry the execution. Completed steps are not repeated."
+            },
             [OperationName::ExecutionRetry],
         ),
         Some(false) | None if record.may_have_been_done.is_some() => with_next_action(
@@ -254,12 +276,21 @@ fn explain_failed(record: &ExecutionRecord, failed: Explained) -> Explained {
              result. Then submit only the remaining work.",
             [OperationName::ExecutionResolve, OperationName::IntentSubmit],
         ),
-        Some(false) | None if !describe_uncompensated(record).is_empty() => with_next_action(
-            failed,
-            "The execution cannot be retried. A new intent would repeat the completed steps, so submit only \
+        Some(false) | None
+            if !describe_uncompensated(record).is_empty()
+                || record
+                    .steps
+                    .iter()
+                    .flatten()
+                    .any(|it| it.batch.is_some() && it.has_lasting_effect()) =>
+        {
+            with_next_action(
+                failed,
+                "The execution cannot be retried. A new intent would repeat the completed steps, so submit only \
              the remaining work, or reverse them manually.",
-            [OperationName::IntentSubmit],
-        ),
+                [OperationName::IntentSubmit],
+            )
+        }
         Some(false) | None if record.steps.iter().flatten().any(was_repeated) => with_next_action(
             failed,
             "The execution cannot be retried. A compensated step had several attempts, so check that none \

@@ -61,6 +61,7 @@ pub fn resumed(mut world: World) -> World {
 
 pub fn retry_event(world: &World) -> RetryRequested {
     RetryRequested {
+        dropped: Vec::new(),
         compensations: Vec::new(),
         execution_id: execution_id(),
         run_id: run_id(world),

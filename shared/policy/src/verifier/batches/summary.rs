@@ -1,0 +1,125 @@
+//! Combines the verdicts on a batch's items into one.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use contracts::{
+    facts::{ApprovalRule, StepVerdict},
+    ids::StepId,
+    limit::Tally,
+    plan::{RiskTier, Verdict},
+    wording::format_money,
+};
+
+use super::Items;
+
+/// The number of items that a reason names.
+const NAMED_ITEMS_MAX: usize = 5;
+
+/// The items for which the same policies reach the same decision.
+pub(super) struct Group {
+    verdict: StepVerdict,
+    items: Vec<u32>,
+    /// The item that `verdict` describes: the first denied item, or else the last that differs, whose budget totals include the others.
+    example: u32,
+}
+
+impl Group {
+    pub fn add(groups: &mut Vec<Self>, index: u32, verdict: StepVerdict) {
+        let Some(group) = groups
+            .iter_mut()
+            .find(|it| it.verdict.is_same_decision(&verdict))
+        else {
+            return groups.push(Self {
+                verdict,
+                items: vec![index],
+                example: index,
+            });
+        };
+        group.items.push(index);
+        if verdict.verdict != Verdict::Blocked && verdict.reasons != group.verdict.reasons {
+            (group.verdict, group.example) = (verdict, index);
+        }
+    }
+
+    fn describe(&self, batch: &StepId, size: u32) -> String {
+        let named: Vec<_> = self
+            .items
+            .iter()
+            .take(NAMED_ITEMS_MAX)
+            .map(|it| format!("`{batch}-{it}`"))
+            .collect();
+        let reasons = self.verdict.reasons.join("; ");
+        let items = match self.items.len() {
+            1 => return format!("for {}, {reasons}", named.concat()),
+            all if all == size as usize => "every item".to_owned(),
+            ..=NAMED_ITEMS_MAX => named.join(", "),
+            many => format!("{} and {} more", named.join(", "), many - NAMED_ITEMS_MAX),
+        };
+        format!(
+            "for {items}, {reasons} (details are for `{batch}-{}`)",
+            self.example
+        )
+    }
+}
+
+/// Returns the strictest verdict, and the fewest approval rules that satisfy those of all items.
+pub(super) fn combine(
+    batch: &StepId,
+    groups: &[Group],
+    size: u32,
+) -> (StepVerdict, Vec<ApprovalRule>) {
+    let verdict = groups
+        .iter()
+        .map(|it| it.verdict.verdict)
+        .max()
+        .unwrap_or(Verdict::Autonomous);
+    let deciding = || groups.iter().filter(|it| it.verdict.verdict == verdict);
+    let mut rules: Vec<ApprovalRule> = Vec::new();
+    for rule in deciding().flat_map(|it| &it.verdict.approval) {
+        if !rules.iter().any(|it| it.implies(rule)) {
+            rules.retain(|it| !rule.implies(it));
+            rules.push(rule.clone());
+        }
+    }
+    let policies: BTreeSet<_> = deciding()
+        .flat_map(|it| it.verdict.policy_ids.iter().cloned())
+        .collect();
+    let rounds = (rules.len() > 1).then(|| {
+        format!(
+            "the items have {} different approval rules, which are requested one after another",
+            rules.len()
+        )
+    });
+    let combined = StepVerdict {
+        verdict,
+        tier: groups
+            .iter()
+            .map(|it| it.verdict.tier)
+            .max()
+            .unwrap_or(RiskTier::Low),
+        reasons: deciding()
+            .map(|it| it.describe(batch, size))
+            .chain(rounds)
+            .collect(),
+        policy_ids: policies.into_iter().collect(),
+        approval: rules.first().cloned(),
+        dynamic: false,
+        excludes_standing: false,
+        excludes_batch: false,
+    };
+    (combined, rules)
+}
+
+/// Describes the total of each currency, if there are several.
+pub(super) fn describe_currencies(items: &Items) -> Option<String> {
+    let mut totals: BTreeMap<&str, Tally> = BTreeMap::new();
+    for (_, item) in items {
+        let total = totals.entry(&item.amount.as_ref()?.currency).or_default();
+        *total = total.plus(&item.share());
+    }
+    let totals: Vec<_> = totals
+        .values()
+        .map(|it| it.amount.as_ref().map(format_money))
+        .collect::<Option<_>>()?;
+    (totals.len() > 1).then(|| format!("the list totals {}", totals.join(" and ")))
+}
