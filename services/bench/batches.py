@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Measures how the cost of a batch grows with its size. Requires Linux.
 
-Each size runs the payout example on a new control plane, under one budget and one vote. The CPU time and the peak memory
+Each size runs the payout example on a new control plane, under one budget and one vote. CPU time and peak memory
 cover the services and the broker, but not the worker or the CLI.
 """
 
