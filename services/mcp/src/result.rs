@@ -32,6 +32,11 @@ const CORRECTION_CHARS_MAX: usize = 4000;
 const PARTIAL: &str = "Do NOT submit this plan again, which would repeat its completed steps. Submit only the missing steps, \
  including any that were rolled back.";
 
+const STOPPED: &str = "Do NOT submit this plan or its missing steps again, because they were stopped deliberately. Tell the user \
+ which steps have completed.";
+
+const UNRESOLVED: &str = "Do NOT submit this plan again: tell the user that an operator must resolve the unknown outcome first.";
+
 const INCOMPLETE_ROLLBACK: &str = "The rollback is INCOMPLETE. Do NOT submit this plan again: tell the user that an \
  operator must finish the rollback first.";
 
@@ -392,8 +397,14 @@ pub fn is_partial(output: &GetOutput) -> bool {
 
 /// Returns what an agent should do about a plan that failed after completing some steps.
 fn partial_advice(output: &GetOutput) -> &'static str {
+    let code = output.execution.failure.as_ref().map(|it| it.code.as_str());
+    let is_stopped = [FailureCode::ApprovalRejected, FailureCode::Cancelled]
+        .iter()
+        .any(|it| code == Some(it.as_str()));
     match output.execution.unfinished_compensations {
         Some(_) => INCOMPLETE_ROLLBACK,
+        None if is_stopped => STOPPED,
+        None if is_outcome_unknown(output) => UNRESOLVED,
         None => PARTIAL,
     }
 }

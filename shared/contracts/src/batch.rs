@@ -80,4 +80,7 @@ pub struct BatchFacts {
     /// The totals of the budgets before the first item, by budget ID. Most unused budgets are omitted.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub budgets: BTreeMap<Digest, Tally>,
+    /// The totals of the plan's other batches that had a known list, but no verdict on it yet.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub later_batches: BTreeMap<StepId, Tally>,
 }

@@ -312,6 +312,8 @@ pub enum IgnoredSource {
 pub enum RepeatedOutcome {
     /// An approver rejected it.
     Rejected,
+    /// It was an item of a batch that an approver rejected as a whole.
+    BatchRejected,
     /// Someone other than the requester cancelled it.
     Cancelled,
     /// It has, or may have, moved money.
@@ -353,6 +355,13 @@ impl StandingEnd {
     }
 }
 
+impl RepeatedOutcome {
+    /// Returns whether the call was stopped together with others, without an effect or a decision on the call itself.
+    pub const fn was_only_stopped(self) -> bool {
+        matches!(self, Self::BatchRejected | Self::Cancelled)
+    }
+}
+
 impl RepeatedCall {
     pub const fn new(execution_id: ExecutionId, outcome: RepeatedOutcome) -> Self {
         Self {
@@ -376,6 +385,7 @@ impl RepeatedCall {
         };
         let outcome = match self.outcome {
             RepeatedOutcome::Rejected => "was rejected",
+            RepeatedOutcome::BatchRejected => "was rejected with its batch",
             RepeatedOutcome::Cancelled => "was cancelled",
             RepeatedOutcome::Paid => "was already allowed to make the same payment",
             RepeatedOutcome::Pending => "had not finished when this one was made",

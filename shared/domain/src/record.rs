@@ -235,6 +235,7 @@ fn failure(known: &ExecutionState) -> Option<Failure> {
                     unknown,
                     rollback::describe_failed_compensation(known),
                     Some(stop.message.clone()),
+                    describe_late_successes(known),
                 ];
                 Some(parts.into_iter().flatten().collect::<Vec<_>>().join("; "))
             },
@@ -260,6 +261,17 @@ fn failure(known: &ExecutionState) -> Option<Failure> {
         | Stage::Running(_)
         | Stage::Completed { .. } => None,
     }
+}
+
+/// Lists the steps whose success became known after the run had failed, which its failure message does not reflect.
+fn describe_late_successes(known: &ExecutionState) -> Option<String> {
+    let late = known
+        .steps()?
+        .iter()
+        .filter(|(_, it)| it.completed_after_run && it.output().is_some() && !it.compensated);
+    let late: Vec<_> = late.map(|(id, _)| format!("`{id}`")).collect();
+    (!late.is_empty())
+        .then(|| format!("a late report confirmed the success of {}", late.join(", ")))
 }
 
 /// Returns the holds that block steps. None are reported while the run is paused.

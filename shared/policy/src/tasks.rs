@@ -63,14 +63,15 @@ pub(crate) fn changes_task(step: &StepFacts) -> bool {
 }
 
 /// Returns whether a batch item has a risk that its task finds only when the item is about to start. The approvers of the
-/// batch have not seen it.
+/// batch have not seen it. A list that was only stopped before needs one new vote, not one for each item.
 pub(crate) fn needs_item_review(step: &StepFacts) -> bool {
     let task = step
         .task
         .as_ref()
         .filter(|it| step.batch_size.is_some() && !it.id.is_implicit());
     task.is_some_and(|task| {
-        task.repeats.is_some()
+        task.repeats
+            .is_some_and(|it| !it.outcome.was_only_stopped())
             || task
                 .origins
                 .iter()

@@ -3,23 +3,26 @@
 //! A task and its executions may be replayed by different threads, so each thread collects task events and verdicts,
 //! and the comparison runs after all threads finish. This takes about 3 kB per call of a task.
 
+mod outcomes;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use contracts::{
     event::Event,
     events::task::TaskResultRecorded,
-    ids::{BlockId, ExecutionId, PrincipalId, StepId, TaskId},
+    ids::{BlockId, PrincipalId, TaskId},
     record::RecordedEvent,
     subject::{AggregateId, AggregateKind},
-    task::{IdenticalStep, RepeatedOutcome, StandingApproval, TrustedValue},
+    task::{StandingApproval, TrustedValue},
     time::Timestamp,
 };
 use domain::{
     execution::{EffectiveStep, Execution},
-    task::{Task, identical, requests, values},
+    task::{Task, requests, values},
 };
 use policy::verifier::TaskCitation;
 
+use self::outcomes::Outcomes;
 use crate::{
     budgets::IN_FLIGHT_MS,
     diff,
@@ -29,16 +32,12 @@ use crate::{
 /// A message's index among all messages, and its location.
 pub type Place = (u64, EventLocation);
 
-/// The outcomes that a step has had, each with the version of its execution from which it applied.
-type OutcomeChanges = Vec<(u64, Option<RepeatedOutcome>)>;
-
 #[derive(Default)]
 pub struct Tasks {
     by_id: BTreeMap<AggregateId, Collected>,
     /// The votes that requested a standing approval.
     votes: BTreeSet<(BlockId, PrincipalId)>,
-    /// The outcomes of the steps in opened tasks.
-    outcomes: BTreeMap<ExecutionId, BTreeMap<StepId, OutcomeChanges>>,
+    outcomes: Outcomes,
     newest: Option<Timestamp>,
 }
 
@@ -66,7 +65,7 @@ impl Tasks {
                 .is_some_and(|it| it.requester().task.is_some())
         };
         if let Some(execution) = execution.filter(has_task) {
-            self.add_outcomes(&execution.clone().evolve(recorded));
+            self.outcomes.observe(execution, recorded);
         }
         let aggregate = &recorded.subject.aggregate;
         if aggregate.kind() == AggregateKind::Task {
@@ -86,34 +85,6 @@ impl Tasks {
             let outputs = &mut self.task(aggregate, facts.id).outputs;
             outputs.entry(call).or_default().extend(values.trusted);
         }
-    }
-
-    fn add_outcomes(&mut self, execution: &Execution) {
-        let Some(known) = execution.valid_state() else {
-            return;
-        };
-        // A rejected plan is no longer in the state, so the steps that are already known are updated too.
-        let steps = self.outcomes.entry(known.id).or_default();
-        for planned in known.compiled().iter().flat_map(|it| &it.plan.steps) {
-            steps.entry(planned.id.clone()).or_default();
-        }
-        for (id, changes) in steps {
-            let outcome = identical::outcome(known, id);
-            if changes.last().is_none_or(|(_, last)| *last != outcome) {
-                changes.push((known.head.version, outcome));
-            }
-        }
-    }
-
-    /// Returns whether a step had the cited outcome at the cited version of its execution.
-    fn had_outcome(&self, cited: &IdenticalStep) -> bool {
-        let changes = self
-            .outcomes
-            .get(&cited.execution_id)
-            .and_then(|it| it.get(&cited.step_id));
-        let latest =
-            changes.and_then(|it| it.iter().rfind(|(version, _)| *version <= cited.version));
-        cited.outcome == latest.map_or(Some(RepeatedOutcome::Unknown), |(_, it)| *it)
     }
 
     /// Adds what a verdict of `execution` states about its task.
@@ -142,7 +113,7 @@ impl Tasks {
             own.verdicts.append(&mut collected.verdicts);
             own.outputs.append(&mut collected.outputs);
         }
-        self.outcomes.append(&mut other.outcomes);
+        self.outcomes.merge(other.outcomes);
         self.votes.append(&mut other.votes);
         self.newest = self.newest.max(other.newest);
     }
@@ -241,7 +212,7 @@ impl Tasks {
                 "the votes behind the standing approval are missing",
             ));
         }
-        if self.is_settled(*at) && !facts.identical.iter().all(|it| self.had_outcome(it)) {
+        if self.is_settled(*at) && !facts.identical.iter().all(|it| self.outcomes.confirms(it)) {
             return Err(mismatch(
                 "an identical step had another outcome than the verdict states",
             ));

@@ -499,6 +499,9 @@ pub(super) fn failed(
         attempt,
         error_code: failure.code.clone(),
         error_message: match failure.message.as_deref() {
+            Some(TIMED_OUT) if let StepState::Accepted { expires_at, .. } = state.state => Some(
+                format!("the worker accepted the step, but reported no result by {expires_at}"),
+            ),
             Some(TIMED_OUT) => Some(format!(
                 "{TIMED_OUT}: the limit (`timeoutMs`) is {} ms",
                 step.timeout_ms

@@ -19,6 +19,7 @@ use std::{
 
 use contracts::{
     batch::{ItemRef, item_inputs},
+    events::executor::FailureCode,
     ids::StepId,
     limit::Tally,
     operations::execution::{BatchProgress, DroppedItem},
@@ -28,7 +29,7 @@ use serde_json::Value;
 
 use self::retired::{RetiredItem, RetiredItems};
 use super::{
-    state::{ExecutionState, Run},
+    state::{ExecutionState, Run, Stop},
     step::{Block, Step, StepState},
 };
 
@@ -78,6 +79,11 @@ impl BatchState {
         Some(index) < self.size
             && !self.skipped.contains(&index)
             && !self.dropped.contains_key(&index)
+    }
+
+    /// Returns a value that changes whenever [`Self::includes`] does. Comparing it takes constant time while it is unchanged.
+    pub fn selection(&self) -> impl PartialEq + use<> {
+        (self.size, Arc::clone(&self.skipped), self.dropped.len())
     }
 
     /// Returns whether the list must not change any more, because items or rejections refer to its indexes.
@@ -210,7 +216,7 @@ impl Run {
     /// Removes an item from its batch.
     pub(super) fn drop_item(&mut self, item: &ItemRef, dropped: DroppedItem) {
         if let Some(step) = self.steps.get_mut(&dropped.step_id) {
-            (step.is_rejected, step.continued) = (true, None);
+            (step.is_rejected, step.continued, step.report) = (true, None, None);
             step.state = StepState::Skipped {
                 reason: Arc::from(format!("dropped by `{}`: {}", dropped.by, dropped.reason)),
             };
@@ -246,6 +252,21 @@ impl Run {
 }
 
 impl ExecutionState {
+    /// Returns whether a stopping run waits for the report on this step. Without the report, one failed item would leave
+    /// all concurrent ones with an unknown outcome, and without the outputs that their compensations need.
+    pub(crate) fn awaits_item_report(&self, planned: &PlanStep, step: &Step) -> bool {
+        let is_patient = |stop: &Stop| {
+            !matches!(
+                stop.code,
+                FailureCode::Cancelled | FailureCode::DeadlineExceeded | FailureCode::HistoryFull
+            )
+        };
+        planned.item.is_some()
+            && planned.undoes.is_none()
+            && matches!(step.state, StepState::Accepted { .. })
+            && self.stop.as_ref().is_some_and(is_patient)
+    }
+
     /// Returns the number of events at which the run is stopped.
     pub fn events_max(&self) -> u64 {
         let batches = self

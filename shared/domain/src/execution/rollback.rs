@@ -30,9 +30,15 @@ impl ExecutionState {
         self.stop.is_some() == step.compensates.is_some()
     }
 
-    /// Returns whether a stopping execution can still be cancelled. It can if resolving an unknown outcome could
-    /// resume the plan, which a cancellation prevents.
+    /// Returns whether a stopping execution can still be cancelled, which prevents a resume and ends the wait for reports.
     pub(crate) fn may_cancel_stopping(&self, rules: Rules) -> bool {
+        let mut steps = self.run().into_iter().flat_map(Run::steps_with_state);
+        self.may_resume_stopping(rules)
+            || steps.any(|(planned, step)| self.awaits_item_report(planned, step))
+    }
+
+    /// Returns whether resolving an unknown outcome could resume the plan of a stopping execution.
+    pub(crate) fn may_resume_stopping(&self, rules: Rules) -> bool {
         let (Stage::Running(run), Some(stop)) = (&self.stage, &self.stop) else {
             return false;
         };

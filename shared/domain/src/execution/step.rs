@@ -50,6 +50,8 @@ pub struct Step {
     pub state: StepState,
     /// Set if the step is a batch. It stays `Pending` while its items run.
     pub batch: Option<Box<super::batch::BatchState>>,
+    /// Whether the success was reported after a run had failed.
+    pub completed_after_run: bool,
     /// The error that other steps see, if the step failed and the run continued. Such a result is final.
     pub continued: Option<Arc<Value>>,
     /// The number of outputs that did not satisfy the step's `poll` condition, across all runs and before this run.
@@ -330,6 +332,7 @@ impl Step {
             state: StepState::Pending,
             compensates: planned.undoes.clone(),
             batch: planned.batch.as_ref().map(|_| Box::default()),
+            completed_after_run: false,
             continued: None,
             polls: 0,
             earlier_polls: 0,

@@ -145,10 +145,9 @@ fn run_timers(known: &ExecutionState, run: &Run, catalogue: &Catalogue) -> Vec<W
     });
     let mut waits: Vec<Wait> = reports.collect();
     let is_paused = run.paused && known.stop.is_none();
-    for (plan_step, step) in run
-        .steps_with_state()
-        .filter(|(_, step)| known.may_progress(step))
-    {
+    for (plan_step, step) in run.steps_with_state().filter(|(planned, step)| {
+        known.may_progress(step) || known.awaits_item_report(planned, step)
+    }) {
         waits.extend(steps::offer_due_at(run, step).map(|due| Wait {
             due,
             kind: WaitKind::Claim(plan_step.id.clone()),

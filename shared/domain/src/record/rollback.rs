@@ -52,6 +52,15 @@ pub(super) fn describe_failed_compensation(known: &ExecutionState) -> Option<Str
         if !step.unknown_outcomes.is_empty() {
             return None;
         }
+        if was_done
+            && compensated.completed_after_run
+            && step.attempts == 0
+            && step.evaluation.is_none()
+        {
+            return Some(format!(
+                "step `{id}` completed too late for the rollback and was not compensated"
+            ));
+        }
         if was_done {
             return Some(format!(
                 "step `{id}` completed and was not compensated: {}",

@@ -62,7 +62,14 @@ fn summarize_planned_step(
         continued: None,
         batch: None,
         item_of: plan_step.item.as_ref().map(|it| it.batch.clone()),
+        provisional: is_provisional(known, plan_step).then_some(true),
     }
+}
+
+fn is_provisional(known: &ExecutionState, step: &PlanStep) -> bool {
+    super::mode(known) == contracts::plan::Mode::Observe
+        && step.undoes.is_none()
+        && !compiler::binding::sources(step).is_empty()
 }
 
 pub(super) fn summarize_step(known: &ExecutionState, plan_step: &PlanStep) -> StepSummary {

@@ -49,7 +49,9 @@ fn run_waiting_for(known: &ExecutionState, run: &Run) -> BTreeSet<WaitingFor> {
     }
     let plan = run.evaluated.compiled.plan.steps.iter();
     let steps = plan.filter_map(|it| Some((it, run.steps.get(&it.id)?)));
-    for (planned, step) in steps.filter(|(_, step)| known.may_progress(step)) {
+    for (planned, step) in steps.filter(|(planned, step)| {
+        known.may_progress(step) || known.awaits_item_report(planned, step)
+    }) {
         if step.awaited_slot().is_some() && !is_paused {
             waits.insert(WaitingFor::Capacity);
         }

@@ -27,12 +27,15 @@ impl Task {
         // A write counts from its plan's verdict, because an operator can stop it before it has a verdict of its own.
         let tracked = calls
             .iter()
-            .filter(|it| it.key.is_some() || (it.is_intended && !it.is_repeatable))
+            .filter(|it| {
+                it.key.is_some()
+                    || (it.is_intended && !it.is_repeatable && !self.identities.was_tracked(it))
+            })
             .filter(|it| !self.identities.is_full() && !self.identities.contains(it));
         let event = TaskValuesAttempted {
             task_id: opened.task_id,
             execution_id: calls.first()?.execution_id,
-            values,
+            values: values.into_iter().take(ATTEMPTED_MAX).collect(),
             steps: tracked
                 .filter_map(|it| Some((it.step_id.clone(), it.identity.clone()?)))
                 .collect(),

@@ -191,11 +191,17 @@ impl Task {
                 .unwrap_or_else(|| identical::inspect(step, &Execution::NeverReceived))
         };
         let identical: Vec<_> = self.steps_to_inspect(call).map(state_of).collect();
-        let obstacle = self
-            .identities
-            .obstacle(call, &identical)
-            .or_else(|| self.unresolved_payment(call));
-        let repeats = self.earlier_payment(call).or(obstacle).or(call.repeats);
+        let obstacle = self.identities.obstacle(call, &identical);
+        let found = [
+            self.earlier_payment(call),
+            obstacle,
+            self.unresolved_payment(call),
+            call.repeats,
+        ];
+        let repeats = found
+            .into_iter()
+            .flatten()
+            .min_by_key(|it| it.outcome.was_only_stopped());
         let may_cover = !has_ended && repeats.is_none() && !self.identities.is_full();
         let standing = self.standing_approval(call, now);
         let mut reads = self.remembered_reads(call, now);

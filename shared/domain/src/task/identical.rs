@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 
 use contracts::{
+    batch::ItemRef,
     events::executor::FailureCode,
     ids::{ExecutionId, Fingerprint, StepId},
     plan::Status,
@@ -61,9 +62,12 @@ impl IdentityIndex {
 
     /// Returns whether an identical call would find this one.
     pub fn contains(&self, call: &Call) -> bool {
-        let step = call.step();
-        self.identities.get(&step) == call.identity.as_ref()
-            && self.identical_to(call).contains(&step)
+        self.was_tracked(call) && self.identical_to(call).contains(&call.step())
+    }
+
+    /// Returns whether the step was tracked with these inputs, even if an identical step has replaced it since.
+    pub fn was_tracked(&self, call: &Call) -> bool {
+        self.identities.get(&call.step()) == call.identity.as_ref()
     }
 
     fn identical_to(&self, call: &Call) -> &[StepRef] {
@@ -83,13 +87,13 @@ impl IdentityIndex {
         self.others(call).take(INSPECTED_MAX)
     }
 
-    /// Returns the first identical step that only a vote can allow again.
+    /// Returns the first identical step that only a vote can allow again. Steps that were only stopped come last.
     pub fn obstacle(&self, call: &Call, inspected: &[IdenticalStep]) -> Option<RepeatedCall> {
         let steps = self.identical_to(call).iter();
         let earlier = steps
             .take_while(|(execution, _)| *execution != call.execution_id)
             .count();
-        let found = self.others(call).enumerate().find_map(|(index, step)| {
+        let found = self.others(call).enumerate().filter_map(|(index, step)| {
             let outcome = if self.identities.get(step) == call.identity.as_ref() {
                 inspected
                     .get(index)
@@ -102,6 +106,7 @@ impl IdentityIndex {
                 RepeatedOutcome::Pending => index < earlier && !call.is_repeatable,
                 RepeatedOutcome::Unknown | RepeatedOutcome::TookEffect => !call.is_repeatable,
                 RepeatedOutcome::Rejected
+                | RepeatedOutcome::BatchRejected
                 | RepeatedOutcome::Cancelled
                 | RepeatedOutcome::Changed
                 | RepeatedOutcome::NotAllowed
@@ -112,16 +117,17 @@ impl IdentityIndex {
             };
             applies.then_some(RepeatedCall::new(step.0, outcome))
         });
-        found.or_else(|| self.allowed_since(call))
+        found
+            .chain(self.allowed_since(call))
+            .min_by_key(|it| it.outcome.was_only_stopped())
     }
 
     /// Returns the identical step that was allowed after this one was tracked, and so replaced it.
     fn allowed_since(&self, call: &Call) -> Option<RepeatedCall> {
-        let was_tracked = self.identities.get(&call.step()) == call.identity.as_ref();
         let (execution, _) = self
             .others(call)
             .next()
-            .filter(|_| was_tracked && !call.is_repeatable && !self.contains(call))?;
+            .filter(|_| self.was_tracked(call) && !call.is_repeatable && !self.contains(call))?;
         Some(RepeatedCall::new(*execution, RepeatedOutcome::AllowedSince))
     }
 }
@@ -158,6 +164,13 @@ pub fn inspect((execution_id, step_id): &StepRef, execution: &Execution) -> Iden
 
 /// Returns why an identical call needs a vote, if it does.
 pub fn outcome(known: &ExecutionState, id: &StepId) -> Option<RepeatedOutcome> {
+    if let Some(item) = known.item_ref(id)
+        && known
+            .step(id)
+            .is_none_or(|it| it.attempts == 0 && it.blocks == 0 && !it.is_rejected)
+    {
+        return unstarted_item_outcome(known, &item);
+    }
     if let Some(step) = known.step(id) {
         if step.in_flight() {
             return (!step.was_reported).then_some(RepeatedOutcome::Pending);
@@ -189,4 +202,23 @@ pub fn outcome(known: &ExecutionState, id: &StepId) -> Option<RepeatedOutcome> {
         return Some(RepeatedOutcome::Cancelled);
     }
     (!known.is_finished()).then_some(RepeatedOutcome::Pending)
+}
+
+/// An item that has not started shares the outcome of its batch, unless it was dropped.
+fn unstarted_item_outcome(known: &ExecutionState, item: &ItemRef) -> Option<RepeatedOutcome> {
+    let batch = known.step(&item.batch).and_then(|it| it.batch.as_ref());
+    if batch.is_some_and(|it| it.dropped.contains_key(&item.index)) {
+        return Some(RepeatedOutcome::Rejected);
+    }
+    // A retry can replace the list with one that lacks the item.
+    if batch.is_some_and(|it| it.size.is_some() && !it.includes(item.index)) {
+        return None;
+    }
+    outcome(known, &item.batch).map(|it| {
+        if it == RepeatedOutcome::Rejected {
+            RepeatedOutcome::BatchRejected
+        } else {
+            it
+        }
+    })
 }

@@ -7,6 +7,7 @@ use std::{
 
 use compiler::schema::omitted_defaults;
 use contracts::{
+    batch::{item_id, item_inputs},
     facts::StepFacts,
     ids::{Fingerprint, TaskId, ValueKind},
     manifest::{ActionDefinition, Effect},
@@ -118,6 +119,32 @@ impl Scope<'_> {
             },
             trusted_outputs,
         }
+    }
+
+    /// Describes the items of a batch with resolved `inputs`, so that an opened task can track those that never start.
+    pub fn item_calls(&self, batch: &PlanStep, facts: &StepFacts, inputs: &Value) -> Vec<Call> {
+        if self.task_id.is_implicit() {
+            return Vec::new();
+        }
+        let facts = StepFacts {
+            amount: None,
+            batch: None,
+            ..facts.clone()
+        };
+        let mut planned = PlanStep {
+            batch: None,
+            with: Value::Null,
+            ..batch.clone()
+        };
+        let selected = item_inputs(inputs)
+            .iter()
+            .enumerate()
+            .filter(|it| !it.1.is_null());
+        let calls = selected.filter_map(|(index, inputs)| {
+            planned.id = item_id(&batch.id, index)?;
+            Some(self.call(&planned, &facts, inputs, None))
+        });
+        calls.collect()
     }
 
     /// Returns whether an in-process call was authorized with `repeat`, which its program sets and its model cannot.

@@ -3,6 +3,7 @@
 //!
 //! These verdicts reserve nothing. Each item is evaluated again, with its real budgets and task, when it is about to start.
 
+pub(super) mod listed;
 mod summary;
 
 use std::collections::BTreeMap;
@@ -14,7 +15,7 @@ use contracts::{
     facts::{ApprovalRule, Facts, StepFacts, StepVerdict},
     ids::StepId,
     limit::Tally,
-    plan::{Mode, Plan, PlanStep, Verdict},
+    plan::{Plan, PlanStep, Verdict},
     task::TaskFacts,
     time::Timestamp,
 };
@@ -47,7 +48,7 @@ struct Prediction<'a> {
     shared: &'a StepFacts,
     /// The payments of the plan's other steps.
     others: Tally,
-    budgets: BTreeMap<Digest, Tally>,
+    budgets: &'a mut Forecast,
     /// Whether an item's budget totals include the items before it.
     accumulates: bool,
     is_provisional: bool,
@@ -83,14 +84,16 @@ impl BatchEvaluation<'_> {
             limits: BTreeMap::new(),
             ..proposed.planned.clone()
         };
-        let others = payments::other_payments_total(self.execution, id, self.catalogue);
+        let later_batches = payments::later_batches(self.execution, id, self.catalogue);
+        let others =
+            payments::other_payments_total(self.execution, id, &later_batches, self.catalogue);
         let others = others.unwrap_or_else(|| flow::other_steps_total(plan, id));
         let prediction = Prediction {
             plan,
             id,
             shared: &facts,
             others,
-            budgets: budgets.clone(),
+            budgets: &mut Forecast(budgets.clone()),
             accumulates: true,
             is_provisional: false,
         };
@@ -103,65 +106,10 @@ impl BatchEvaluation<'_> {
                 amounts,
                 approvals,
                 budgets,
+                later_batches,
             })),
         );
         Some((facts, verdict))
-    }
-
-    /// Returns the verdicts on the batches whose items the plan lists, and updates their totals in `plan`.
-    pub fn evaluate_listed(
-        &self,
-        plan: &mut Facts,
-        recorded: Option<&Facts>,
-        ledger: &mut Ledger,
-    ) -> BTreeMap<StepId, StepVerdict> {
-        let steps = self.plan.steps.iter().filter(|it| it.batch.is_some());
-        let verdicts = steps.filter_map(|step| {
-            let (id, indexes) = (&step.id, batch::listed_items(self.execution.rules, step)?);
-            let items = self.planned_items(step, &step.batch.as_ref()?.items, &indexes)?;
-            let budgets =
-                self.read_budgets(&items, recorded.and_then(|it| it.steps.get(id)), ledger)?;
-            let batch = BatchFacts {
-                total: total_of(&items),
-                is_listed: true,
-                budgets: budgets.clone(),
-                ..BatchFacts::default()
-            };
-            plan.steps.get_mut(id)?.batch = Some(Box::new(batch));
-            // As for other steps, a batch that starts later may fall into another window.
-            let starts_now =
-                plan.mode == Mode::Observe || (step.needs.is_empty() && step.after.is_empty());
-            let accumulates = starts_now && (step.when.is_none() || batch::filters_items(step));
-            let (shared, others) = (plan.steps.get(id)?, flow::other_steps_total(plan, id));
-            let (verdict, _) = self.predict(
-                Prediction {
-                    plan,
-                    id,
-                    shared,
-                    others,
-                    budgets,
-                    accumulates,
-                    is_provisional: true,
-                },
-                items,
-            );
-            // The prediction assumes that a task trusts all values, so it must not promise that no approval is needed.
-            let general = evaluation::initial_verdict(Some(self.engine), plan, step);
-            let is_optimistic = shared.task.is_some()
-                && (verdict.verdict, general.verdict) == (Verdict::Autonomous, Verdict::Assist);
-            Some((
-                id.clone(),
-                if is_optimistic {
-                    general
-                } else {
-                    StepVerdict {
-                        dynamic: true,
-                        ..verdict
-                    }
-                },
-            ))
-        });
-        verdicts.collect()
     }
 
     fn resolved_items(&self, proposed: &ProposedStep<'_>) -> Option<Items> {
@@ -278,7 +226,7 @@ impl BatchEvaluation<'_> {
             id: &template.id,
             shared,
             others: Tally::default(),
-            budgets: BTreeMap::new(),
+            budgets: &mut Forecast::default(),
             accumulates: false,
             is_provisional: true,
         };
@@ -324,7 +272,7 @@ impl BatchEvaluation<'_> {
                 ..it.clone()
             })
         });
-        let (mut forecast, mut groups) = (Forecast(prediction.budgets), Vec::new());
+        let (forecast, mut groups) = (prediction.budgets, Vec::new());
         for (index, item) in items {
             let siblings = if item.moves_money() {
                 total.minus(&item.share())

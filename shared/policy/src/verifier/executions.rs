@@ -246,7 +246,12 @@ impl EvaluationContext<'_> {
                 break;
             };
             events.push(event);
-            if ledgers.budgets.has_updates() || ledgers.task.update.is_some() {
+            // The verdict on a batch changes the total that later verdicts read.
+            let is_batch = self
+                .execution
+                .step(proposed.step)
+                .is_some_and(|it| it.batch.is_some());
+            if is_batch || ledgers.budgets.has_updates() || ledgers.task.update.is_some() {
                 break;
             }
         }
@@ -284,6 +289,14 @@ impl EvaluationContext<'_> {
         };
         let (facts, verdict) =
             evaluation.evaluate(proposed, record.map(|it| &it.facts), &mut ledgers.budgets)?;
+        if let Some(scope) = self.task_scope(engine).filter(|_| record.is_none()) {
+            let calls = scope.item_calls(
+                evaluation.plan.step(proposed.step)?,
+                proposed.planned,
+                proposed.inputs,
+            );
+            ledgers.task.record_attempt(&calls, now);
+        }
         let basis = basis(
             &execution.workspace,
             catalogue,
@@ -368,7 +381,9 @@ impl EvaluationContext<'_> {
             return None;
         }
         if known.rules.sum_current_amounts() && !facts.undoes {
-            facts.other_payments = payments::other_payments_total(known, proposed.step, catalogue);
+            let later = payments::later_batches(known, proposed.step, catalogue);
+            facts.other_payments =
+                payments::other_payments_total(known, proposed.step, &later, catalogue);
         }
         facts.batch_size = step
             .planned

@@ -6,6 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use compiler::batch::filters_items;
 use contracts::{
     canonical::Digest,
     facts::{Actor, Facts, StepFacts, StepVerdict},
@@ -16,7 +17,7 @@ use contracts::{
 };
 use domain::execution::steps::{Authorizer, is_wait_only};
 
-use super::ledger::counts_toward;
+use super::{batches::listed::ListedBatches, ledger::counts_toward};
 use crate::{engine::Engine, evaluation};
 
 /// Predicted budget totals, which are never stored.
@@ -81,6 +82,7 @@ pub(super) fn accumulate(
     engine: &Engine,
     plan: &Plan,
     facts: &mut Facts,
+    listed: &mut ListedBatches<'_>,
     now: Timestamp,
 ) -> BTreeMap<StepId, StepVerdict> {
     let mut verdicts = BTreeMap::new();
@@ -88,13 +90,22 @@ pub(super) fn accumulate(
     let mut steps = predictable_steps(plan, is_preview);
     steps.retain(|it| {
         let step = facts.steps.get(&it.id);
-        step.is_some_and(|step| !step.limits.is_empty() && !step.share().unsummed)
+        it.batch.is_some()
+            || step.is_some_and(|step| !step.limits.is_empty() && !step.share().unsummed)
     });
     if steps.len() < 2 {
         return verdicts;
     }
     let mut forecast = Forecast::default();
     for planned in steps {
+        if planned.batch.is_some() {
+            verdicts.extend(
+                listed
+                    .evaluate(planned, facts, &mut forecast)
+                    .map(|it| (planned.id.clone(), it)),
+            );
+            continue;
+        }
         let Some(step) = facts.steps.get(&planned.id).cloned() else {
             continue;
         };
@@ -119,7 +130,7 @@ pub(super) fn accumulate(
 /// that depend on other steps are included only if `includes_later` is set.
 fn predictable_steps(plan: &Plan, includes_later: bool) -> Vec<&PlanStep> {
     let is_unconditional = |step: &&PlanStep| {
-        step.batch.is_none() && step.when.is_none() && step.undoes.is_none() && !is_wait_only(step)
+        (step.when.is_none() || filters_items(step)) && step.undoes.is_none() && !is_wait_only(step)
     };
     let mut waiting: Vec<&PlanStep> = plan.steps.iter().filter(is_unconditional).collect();
     let (mut ordered, mut done) = (Vec::new(), BTreeSet::new());
@@ -138,9 +149,10 @@ fn predictable_steps(plan: &Plan, includes_later: bool) -> Vec<&PlanStep> {
     }
 }
 
-/// Returns all predictable steps, followed by their compensations in the order of a rollback.
+/// Returns all predictable steps except batches, followed by their compensations in the order of a rollback.
 pub(super) fn steps_with_rollback(plan: &Plan) -> Vec<&PlanStep> {
-    let steps = predictable_steps(plan, true);
+    let mut steps = predictable_steps(plan, true);
+    steps.retain(|it| it.batch.is_none());
     let compensations: BTreeMap<_, _> = plan
         .steps
         .iter()

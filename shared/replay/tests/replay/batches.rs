@@ -1,5 +1,10 @@
 //! Batches in combination with approvals, budgets, retries, holds and compensation.
 
+#[path = "batches/asynchronous.rs"]
+mod asynchronous;
+#[path = "batches/totals.rs"]
+mod totals;
+
 use contracts::events::intake::Resolution;
 use domain::execution::intake::{self, Rejection};
 use serde_json::{Value, json};

@@ -171,6 +171,33 @@ impl Shop {
             .await
     }
 
+    /// Reports the result of an accepted step.
+    pub async fn report(&mut self, id: &str, succeeded: bool) {
+        let failure = intake::ReportedFailure {
+            code: Some("CLOSED".to_owned()),
+            message: None,
+            retryable: false,
+            may_have_been_done: false,
+        };
+        let report = intake::Report {
+            step: step(id),
+            token_hash: *self
+                .state()
+                .await
+                .step(&step(id))
+                .unwrap()
+                .tokens
+                .values()
+                .next_back()
+                .unwrap(),
+            by: user("bank"),
+            result: succeeded.then(|| json!({ "minor": 500 })).ok_or(failure),
+        };
+        self.request(|state, now| intake::report(state, &report, now))
+            .await
+            .unwrap();
+    }
+
     /// Resolves a step as `olga`.
     pub async fn resolve(&mut self, id: &str, resolution: Resolution) -> Result<(), Rejection> {
         let run = self.record().await.run_id.unwrap();

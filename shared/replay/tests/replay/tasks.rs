@@ -1,5 +1,8 @@
 //! Tasks together with plans, and replay's checks of what verdicts state about them.
 
+#[path = "tasks/batches.rs"]
+mod batches;
+
 use contracts::{
     event::EventName,
     facts::{Actor, StepFacts, facts_digest},

@@ -32,6 +32,11 @@ impl Worker {
         self.responds(step, Outcome::Failed(failure))
     }
 
+    /// Accepts the step for asynchronous completion.
+    pub fn accepts(self, step: &str) -> Self {
+        self.responds(step, Outcome::Accepted { within_ms: 60_000 })
+    }
+
     fn responds(mut self, step: &str, outcome: Outcome) -> Self {
         self.0.entry(step.to_owned()).or_default().push(outcome);
         self

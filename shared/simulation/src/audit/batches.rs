@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use compiler::{binding, condition};
 use contracts::{
-    events::executor::{BatchFinished, BatchStarted, StepStarted},
+    events::executor::{BatchFinished, BatchStarted, FailureCode, StepStarted},
     ids::StepId,
     plan::{Condition, PlanStep},
 };
@@ -219,6 +219,16 @@ impl Execution {
             Rule::OverParallel,
             || format!("item `{id}` was started while {running} items are in flight"),
         )
+    }
+
+    /// Returns whether only a report or its deadline may finish this step.
+    pub(super) fn awaits_item_report(&self, step: &Step) -> bool {
+        step.item_of.is_some()
+            && matches!(step.state, State::Accepted(_))
+            && !matches!(
+                self.stop,
+                Some(FailureCode::Cancelled | FailureCode::DeadlineExceeded)
+            )
     }
 
     /// Reopens the failed items of a batch that the run continued after. Returns false if `id` is not such a batch.

@@ -45,9 +45,10 @@ impl Execution {
                 | Event::StepFailed(_)
                 | Event::ExecutionFailed(_)
         );
-        // A stopping execution can still be cancelled, which prevents a later retry.
+        // A stopping execution can still be cancelled, which prevents a later retry and ends the wait for reports.
         let withdraws = matches!(event, Event::CancelRequested(_))
-            && self.stop.is_some_and(FailureCode::may_retry);
+            && (self.stop.is_some_and(FailureCode::may_retry)
+                || self.steps.values().any(|it| self.awaits_item_report(it)));
         if stops && !ends && !withdraws {
             self.check_only_compensations(recorded)?;
         }

@@ -66,7 +66,8 @@ impl Execution {
                 step.possible_effects.clear();
             }
             Resolution::NotDone => {
-                step.is_continued = step.continues_on_failure && state == State::Failed;
+                step.is_continued =
+                    step.continues_on_failure && step.item_of.is_none() && state == State::Failed;
                 step.unknown_outcomes.clear();
                 step.possible_effects.clear();
             }

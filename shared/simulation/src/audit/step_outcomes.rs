@@ -139,6 +139,16 @@ impl Execution {
         }
         let stops = self.stop.is_some();
         let (id, number) = (&event.step_id, event.attempt);
+        let is_awaited = self
+            .steps
+            .get(id)
+            .is_some_and(|it| self.awaits_item_report(it) && !it.is_reported);
+        let is_abandoned = self.stop.is_some_and(|it| it.as_str() == event.error_code);
+        ensure(
+            !(is_awaited && is_abandoned),
+            Rule::FinishedInFlight,
+            || format!("item `{id}` was abandoned before its report"),
+        )?;
         let is_missed = event.error_code == "NO_SIGNAL" && self.received_signal(id).is_some();
         ensure(!is_missed, Rule::Signal, || {
             format!("step `{id}` missed a signal that was received")

@@ -4,7 +4,7 @@ use client::{calls, failure::Failure};
 use contracts::{
     events::intake::Resolution,
     ids::{ExecutionId, StepId},
-    operations::execution::{ResolveInput, ResolveOutput},
+    operations::execution::{ResolveInput, ResolveOutput, StepStatus},
     plan::Status,
     registry::OperationName,
 };
@@ -84,10 +84,22 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
     let is_compensation = steps.any(|it| it.id == output.step_id && it.undoes.is_some());
     let left = execution.unfinished_compensations.iter().flatten();
     let left = left.filter(|id| **id != output.step_id).count();
+    let others = execution.steps.iter().flatten().filter(|it| {
+        it.status == StepStatus::Failed
+            && it.id != output.step_id
+            && it.batch.is_none()
+            && it.continued.is_none()
+            && it.undoes.is_none()
+            && !is_compensation
+    });
+    let others: Vec<_> = others.map(|it| format!("`{}`", it.id)).collect();
     screen.print_result(&output, || {
         let step = &output.step_id;
         let status = screen.state(output.status.as_str());
         match (&output.run_id, output.unresolved.as_deref()) {
+            (Some(run), _) if !others.is_empty() => {
+                format!("recorded  the execution continues as run {run}, which also retries {}", others.join(", "))
+            }
             (Some(run), _) => format!("recorded  the execution continues as run {run}, with status {status}"),
             (None, _) if is_compensation && output.resolution != Resolution::Done => format!(
                 "recorded  `{step}` has not run again: use `execution retry --from {step}` once the \

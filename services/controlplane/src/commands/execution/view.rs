@@ -5,10 +5,12 @@ use contracts::{
     batch::list_order,
     operations::{
         execution::{ExecutionRecord, StepStatus, StepSummary},
+        explanation::Standing,
         trace::StepValues,
     },
     schedule::Occurrence,
 };
+use domain::record::explanation::explain_execution;
 use terminal::screen::{Screen, count, pretty_json, sanitize_text};
 
 use crate::output::execution::{describe_terms, unknown_outcome_warnings};
@@ -44,6 +46,12 @@ pub fn render_execution(screen: Screen, record: &ExecutionRecord) -> String {
         add_line("warning", screen.alert(&warning));
     }
     add_line("status", screen.state(record.status.as_str()));
+    for preview in explain_execution(record)
+        .iter()
+        .filter(|it| it.kind == Standing::Observed)
+    {
+        add_line("preview", preview.text.clone());
+    }
     add_line(
         "request",
         record

@@ -200,6 +200,8 @@ message! {
         batch: BatchProgress,
         /// The batch that the step belongs to, if it is an item or the compensation of one.
         item_of: StepId,
+        /// True in a preview if the verdict may change once the outputs of other steps are known.
+        provisional: bool,
     }
 
     /// The items of a batch, counted by state.

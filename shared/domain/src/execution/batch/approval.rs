@@ -5,6 +5,7 @@
 
 use contracts::{
     batch::ItemRef,
+    events::intake::ReportedOutcome,
     facts::{ApprovalRule, StepVerdict},
     ids::StepId,
     plan::{PlanStep, Verdict},
@@ -88,9 +89,13 @@ impl ExecutionState {
         let batch = self.step(&item.batch).and_then(|it| it.batch.as_ref());
         batch.zip(self.steps()).is_some_and(|(batch, steps)| {
             batch.includes(item.index)
-                && batch
-                    .item(item.index, steps)
-                    .is_none_or(|it| !it.may_have_taken_effect() && it.report.is_none())
+                && batch.item(item.index, steps).is_none_or(|it| {
+                    !it.may_have_taken_effect()
+                        && it
+                            .report
+                            .iter()
+                            .all(|it| it.outcome == ReportedOutcome::Failed)
+                })
         })
     }
 }

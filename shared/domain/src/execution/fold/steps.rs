@@ -291,7 +291,7 @@ pub(super) fn reported(known: &mut ExecutionState, event: &Arc<StepReported>) ->
 /// later attempt has since failed or the run has finished.
 pub(super) fn completed(known: &mut ExecutionState, event: &StepCompleted) -> FoldResult {
     let version = known.head.version + 1;
-    let supplier = output_supplier(known, event);
+    let (supplier, is_finished) = (output_supplier(known, event), known.is_finished());
     let step = step_of_last_run(known, event.run_id, &event.step_id)?;
     let is_late = !step.in_flight();
     if event.attempt <= step.reopened_after || event.attempt > step.attempts {
@@ -322,6 +322,7 @@ pub(super) fn completed(known: &mut ExecutionState, event: &StepCompleted) -> Fo
             step.awaits_worker_since = None;
             step.finished_version = version;
             step.completed_at = Some(at);
+            step.completed_after_run = is_finished;
             step.influences.extend(supplier.map(Arc::new));
             if is_late {
                 outcome_became_known(known, event.run_id, &event.step_id, event.rules)?;

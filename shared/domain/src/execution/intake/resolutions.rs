@@ -185,7 +185,7 @@ impl ExecutionState {
 /// Checks that recording a resolution will not resume the plan. A resolution during a rollback can resume the plan,
 /// so the execution must be cancelled first.
 pub fn check_stays_stopped(known: &ExecutionState) -> Result<(), Rejection> {
-    if known.may_cancel_stopping(known.rules) {
+    if known.may_resume_stopping(known.rules) {
         return Err(Rejection::MayResume);
     }
     Ok(())

@@ -138,6 +138,20 @@ pub(in crate::execution) fn finish_while_stopping(
             EffectOutcome::Unknown,
             context.now,
         )),
+        StepState::Accepted {
+            attempt,
+            expires_at,
+        } if known.awaits_item_report(step, state) => (context.now >= *expires_at).then(|| {
+            attempt_outcome::failed(
+                known,
+                run,
+                step,
+                state,
+                *attempt,
+                &Failure::timed_out(),
+                context.now,
+            )
+        }),
         StepState::Accepted { attempt, .. } => Some(abandoned(
             known,
             run,

@@ -29,7 +29,10 @@ pub(super) fn explain_finished(record: &ExecutionRecord) -> Explained {
     match record.status {
         Status::Completed if record.mode == Some(Mode::Observe) => ended(
             Standing::Observed,
-            format!("The plan was evaluated at {at}. No steps run in mode `observe`."),
+            format!(
+                "The plan was evaluated at {at}. No steps run in mode `observe`.{}",
+                describe_provisional(record)
+            ),
         ),
         Status::Corrupt => with_next_action(
             ended(
@@ -79,6 +82,23 @@ pub(super) fn explain_finished(record: &ExecutionRecord) -> Explained {
             ),
         ),
     }
+}
+
+/// Lists the steps whose inputs a preview could not evaluate.
+fn describe_provisional(record: &ExecutionRecord) -> String {
+    let steps = record
+        .steps
+        .iter()
+        .flatten()
+        .filter(|it| it.provisional.is_some());
+    let steps: Vec<_> = steps.map(|it| format!("`{}`", it.id)).collect();
+    if steps.is_empty() {
+        return String::new();
+    }
+    format!(
+        " The result is provisional, because the inputs of {} depend on other steps.",
+        steps.join(", ")
+    )
 }
 
 /// Describes each batch, and each failure after which the run continued.

@@ -2,7 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use compiler::binding::{self, BindingForms};
+use compiler::{
+    batch,
+    binding::{self, BindingForms},
+};
 use contracts::{
     event::Event,
     events::{planner::PlanCompiled, verifier::PlanVerified},
@@ -24,7 +27,7 @@ use crate::{
     engine::Engine,
     evaluation, facts,
     verifier::{
-        batches::BatchEvaluation,
+        batches::{BatchEvaluation, listed::ListedBatches},
         forecast,
         ledger::{self, Ledger},
         tasks::TaskLedger,
@@ -66,6 +69,15 @@ impl EvaluationContext<'_> {
                 uses.add(&task);
                 ledger.cite(call.clone(), &task, None, self.now);
                 calls.push(call);
+                let listed = planned
+                    .batch
+                    .as_ref()
+                    .filter(|_| record.is_none() && !scope.task_id.is_implicit());
+                if let Some(Ok(inputs)) =
+                    listed.map(|it| batch::resolve(self.execution.rules, (planned, it), |_| None))
+                {
+                    calls.extend(scope.item_calls(planned, step, &inputs));
+                }
                 step.task = Some(task);
             }
         }
@@ -121,7 +133,8 @@ impl EvaluationContext<'_> {
                             catalogue,
                             now,
                         };
-                        verdicts = batches.evaluate_listed(
+                        let mut listed = ListedBatches::new(
+                            batches,
                             &mut facts,
                             record.map(|it| &it.facts),
                             &mut ledgers.budgets,
@@ -134,9 +147,11 @@ impl EvaluationContext<'_> {
                                 engine,
                                 &compiled.plan,
                                 &mut facts,
+                                &mut listed,
                                 now,
                             ));
                         }
+                        verdicts.extend(listed.evaluate_remaining(&mut facts));
                     }
                     let evaluation = evaluation::evaluate_remaining(
                         engine.as_deref(),

@@ -1,0 +1,67 @@
+//! Batches whose worker accepts the items and reports their results later.
+
+use domain::execution::intake;
+use serde_json::{Value, json};
+
+use super::{plan, progress, refunded};
+use crate::shop::{OPEN, Shop, completing, user};
+
+/// Returns a batch of three whose first item has failed while the second one is accepted.
+async fn stopping(fields: &Value) -> Shop {
+    let worker = completing(&["pay-undo-", "report"])
+        .answers("look", json!({ "amounts": [1, 2, 3] }))
+        .accepts("pay-");
+    let mut shop = Shop::open(OPEN, plan(fields), worker).await;
+    shop.report("pay-0", false).await;
+    assert_eq!(shop.statuses(&["pay-1"]).await, "stopping waiting");
+    shop
+}
+
+#[tokio::test]
+async fn the_rollback_waits_for_accepted_items() {
+    let mut shop = stopping(&refunded()).await;
+    shop.report("pay-1", true).await;
+    assert_eq!(shop.statuses(&["pay-1"]).await, "failed compensated");
+    shop.assert_replays().await;
+}
+
+#[tokio::test]
+async fn the_deadline_of_the_report_or_a_cancellation_ends_the_wait() {
+    for cancels in [false, true] {
+        let mut shop = stopping(&refunded()).await;
+        if cancels {
+            shop.cancel().await.unwrap();
+        } else {
+            shop.world.wait(shop.id).await;
+            shop.run().await;
+            assert!(
+                shop.step("pay-1")
+                    .await
+                    .error_message
+                    .unwrap()
+                    .contains("reported no result")
+            );
+        }
+        shop.assert_failure("`pay-1` may already have taken effect")
+            .await;
+        shop.report("pay-1", true).await;
+        shop.assert_failure("`pay-1` completed too late for the rollback")
+            .await;
+        shop.assert_replays().await;
+    }
+}
+
+#[tokio::test]
+async fn an_item_with_a_reported_failure_can_be_dropped() {
+    let mut shop = stopping(&json!({})).await;
+    shop.report("pay-1", true).await;
+    let retried = shop.store(|it, now| {
+        let events = intake::retry(it, it.run_id().unwrap(), &[], &user("olga"), None, now)?;
+        intake::drop_failed_items(it, events, &["pay-0".parse().unwrap()])
+    });
+    retried.await.unwrap();
+    shop.run().await;
+    shop.report("pay-2", true).await;
+    assert_eq!(progress(&shop).await, "3 items: 2 completed, 1 dropped");
+    shop.assert_replays().await;
+}
