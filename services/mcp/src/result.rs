@@ -32,7 +32,7 @@ const CORRECTION_CHARS_MAX: usize = 4000;
 const PARTIAL: &str = "Do NOT submit this plan again, which would repeat its completed steps. Submit only the missing steps, \
  including any that were rolled back.";
 
-const STOPPED: &str = "Do NOT submit this plan or its missing steps again, because they were stopped deliberately. Tell the user \
+const STOPPED: &str = "Do NOT submit this plan again, or its missing steps: they were stopped deliberately. Tell the user \
  which steps have completed.";
 
 const UNRESOLVED: &str = "Do NOT submit this plan again: tell the user that an operator must resolve the unknown outcome first.";
@@ -430,6 +430,23 @@ fn structured(value: Value) -> CallToolResult {
 fn summary(output: &GetOutput) -> Value {
     let record = &output.execution;
     let outputs = output.values.iter().flatten();
+    // The output of a batch contains those of its items.
+    let has_output = |id| {
+        output
+            .values
+            .iter()
+            .flatten()
+            .any(|it| it.step_id == id && it.output.is_some())
+    };
+    let is_repeated =
+        |it: &StepSummary| it.undoes.is_none() && it.item_of.clone().is_some_and(has_output);
+    let outputs = outputs.filter(|values| {
+        !record
+            .steps
+            .iter()
+            .flatten()
+            .any(|it| it.id == values.step_id && is_repeated(it))
+    });
     let outputs = outputs.filter_map(|it| Some((it.step_id.to_string(), it.output.clone()?)));
     let steps = record.steps.iter().flatten();
     // A preview runs no steps, so their verdicts are more useful than their statuses.

@@ -233,6 +233,15 @@ pub fn find(value: &Value) -> Vec<LocatedBinding> {
 
 /// Returns the steps whose results a step's inputs reference directly. For a batch, this includes the source of its list.
 pub fn sources(step: &PlanStep) -> BTreeSet<StepId> {
+    references(step)
+        .iter()
+        .filter_map(Reference::step)
+        .map(|(id, _)| id.clone())
+        .collect()
+}
+
+/// Returns the references in a step's inputs and list.
+pub fn references(step: &PlanStep) -> Vec<Reference> {
     let (bound, list) = (
         find(&step.with),
         step.batch
@@ -244,10 +253,7 @@ pub fn sources(step: &PlanStep) -> BTreeSet<StepId> {
         .flat_map(|it| &it.binding)
         .flat_map(Binding::references)
         .chain(&list);
-    references
-        .filter_map(Reference::step)
-        .map(|(id, _)| id.clone())
-        .collect()
+    references.cloned().collect()
 }
 
 /// Like [`find`], but recognizes only the given `forms`.

@@ -6,7 +6,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::{canonical::Digest, facts::ApprovalRule, ids::StepId, limit::Tally};
+use crate::{canonical::Digest, facts::ApprovalRule, ids::StepId, limit::Tally, task::TaskFacts};
 
 /// The field of a batch's resolved inputs that lists the inputs of its items.
 pub const ITEMS_FIELD: &str = "items";
@@ -83,4 +83,53 @@ pub struct BatchFacts {
     /// The totals of the plan's other batches that had a known list, but no verdict on it yet.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub later_batches: BTreeMap<StepId, Tally>,
+    /// The predicted task facts of the items.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub tasks: Vec<ItemTaskFacts>,
+}
+
+/// The task facts that several items have in common.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct ItemTaskFacts {
+    pub items: Vec<u32>,
+    pub facts: TaskFacts,
+}
+
+/// Names the first few items, and counts the rest.
+pub fn describe_items(batch: &StepId, items: &[u32]) -> String {
+    const NAMED_MAX: usize = 5;
+    let named: Vec<_> = items
+        .iter()
+        .take(NAMED_MAX)
+        .map(|it| format!("`{batch}-{it}`"))
+        .collect();
+    match items.len() - named.len() {
+        0 => named.join(", "),
+        more => format!("{} and {more} more", named.join(", ")),
+    }
+}
+
+impl BatchFacts {
+    /// Names the items that approvers should check because of their opened task.
+    pub fn task_warnings(&self, batch: &StepId) -> impl Iterator<Item = String> {
+        let warning = |text: &str, applies: fn(&TaskFacts) -> bool| {
+            let groups = self
+                .tasks
+                .iter()
+                .filter(|it| !it.facts.id.is_implicit() && applies(&it.facts));
+            let mut items: Vec<_> = groups.flat_map(|it| &it.items).copied().collect();
+            items.sort_unstable();
+            (!items.is_empty()).then(|| format!("{text}: {}", describe_items(batch, &items)))
+        };
+        let repeated = warning("items that repeat another call of the task", |it| {
+            it.repeats.is_some()
+        });
+        let untrusted = warning("items with a sensitive value of untrusted origin", |it| {
+            it.origins
+                .iter()
+                .flatten()
+                .any(|it| !it.origin.is_trusted())
+        });
+        repeated.into_iter().chain(untrusted)
+    }
 }

@@ -41,12 +41,13 @@ use crate::{
 const TOKEN_HASH: Digest = Digest::from_bytes([0; 32]);
 
 /// The error codes with which the executor, a bridge or an SDK reports an unknown outcome.
-const UNKNOWN_OUTCOME_CODES: [&str; 5] = [
+const UNKNOWN_OUTCOME_CODES: [&str; 6] = [
     "CALL_LOST",
     "HANDLER_ERROR",
     "OUTPUT_INVALID",
     "TIMEOUT",
     "TOOL_FAILED",
+    "TOOL_TIMEOUT",
 ];
 
 /// A sequence of requests that share budgets and tasks.

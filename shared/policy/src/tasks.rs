@@ -62,20 +62,13 @@ pub(crate) fn changes_task(step: &StepFacts) -> bool {
     })
 }
 
-/// Returns whether a batch item has a risk that its task finds only when the item is about to start. The approvers of the
-/// batch have not seen it. A list that was only stopped before needs one new vote, not one for each item.
+/// Returns whether a batch item needs its own vote, because it repeats a call of its opened task. The state of that call
+/// may have changed since the vote on the batch. A list that was only stopped before needs just that one vote.
 pub(crate) fn needs_item_review(step: &StepFacts) -> bool {
     let task = step
         .task
         .as_ref()
         .filter(|it| step.batch_size.is_some() && !it.id.is_implicit());
-    task.is_some_and(|task| {
-        task.repeats
-            .is_some_and(|it| !it.outcome.was_only_stopped())
-            || task
-                .origins
-                .iter()
-                .flatten()
-                .any(|it| !it.origin.is_trusted())
-    })
+    task.and_then(|it| it.repeats)
+        .is_some_and(|it| !it.outcome.was_only_stopped())
 }

@@ -27,7 +27,9 @@ async fn actions_of_installed_and_enabled_skills_are_listed() {
         uses(&list),
         [
             "acme.orders/look",
+            "core.date/wait",
             "core.echo/echo",
+            "core.fail/fail",
             "core.signal/wait",
             "core.wait/wait"
         ]
@@ -45,10 +47,10 @@ async fn actions_of_installed_and_enabled_skills_are_listed() {
     assert_eq!(found["total"], 2);
     let of_skill = caller.ok("/v1/action.list?skillKey=core.echo").await;
     assert_eq!(uses(&of_skill), ["core.echo/echo"]);
-    let first = caller.ok("/v1/actions?limit=2").await;
+    let first = caller.ok("/v1/actions?limit=3").await;
     let next = first["nextCursor"].as_str().unwrap();
     let second = caller
-        .ok(&format!("/v1/actions?limit=2&cursor={next}"))
+        .ok(&format!("/v1/actions?limit=3&cursor={next}"))
         .await;
     assert_eq!([uses(&first), uses(&second)].concat(), uses(&list));
     assert!(second.get("nextCursor").is_none());
@@ -56,7 +58,13 @@ async fn actions_of_installed_and_enabled_skills_are_listed() {
     let others = projector.caller(STRANGER).ok("/v1/actions").await;
     assert_eq!(
         uses(&others),
-        ["core.echo/echo", "core.signal/wait", "core.wait/wait"]
+        [
+            "core.date/wait",
+            "core.echo/echo",
+            "core.fail/fail",
+            "core.signal/wait",
+            "core.wait/wait"
+        ]
     );
     let nobody = projector.caller(NOBODY);
     nobody.get_fails("/v1/actions", 403, "FORBIDDEN").await;

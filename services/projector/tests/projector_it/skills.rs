@@ -99,7 +99,9 @@ async fn skills_are_listed_with_their_current_status() {
         summaries(&list),
         [
             "acme.orders 1.10.0 installed true",
+            "core.date 1.0.0 installed true",
             "core.echo 1.0.0 installed true",
+            "core.fail 1.0.0 installed true",
             "core.signal 1.0.0 installed true",
             "core.wait 1.0.0 installed true",
         ]
@@ -115,12 +117,12 @@ async fn skills_are_listed_with_their_current_status() {
             "acme.orders 1.9.0 disabled true"
         ]
     );
-    assert_eq!(list["total"], 6);
+    assert_eq!(list["total"], 8);
     let list = projector
         .caller(STRANGER)
         .ok("/v1/skill.list?includeDisabled=true")
         .await;
-    assert_eq!(list["total"], 3);
+    assert_eq!(list["total"], 5);
     projector.stop().await;
 }
 

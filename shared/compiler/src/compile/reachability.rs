@@ -20,7 +20,7 @@ pub(super) fn warnings(plan: &Plan, steps: &[ResolvedStep<'_>]) -> Vec<Finding> 
     if plan
         .steps
         .iter()
-        .all(|it| it.when.is_none() && it.uses.key.as_str() != FAIL_SKILL)
+        .all(|it| it.when.is_none() && it.batch.is_none() && it.uses.key.as_str() != FAIL_SKILL)
     {
         return Vec::new();
     }
@@ -32,6 +32,7 @@ pub(super) fn warnings(plan: &Plan, steps: &[ResolvedStep<'_>]) -> Vec<Finding> 
     let mut requirements: BTreeMap<&StepId, Vec<Requirement<'_>>> = BTreeMap::new();
     let mut warnings = Findings::default();
     check_guards(plan, steps, &mut warnings);
+    check_chained_batches(plan, steps, &mut warnings);
     for step in plan.in_dependency_order() {
         let Some(resolved) = find(steps, &step.id) else {
             continue;
@@ -139,6 +140,28 @@ fn check_guards(plan: &Plan, steps: &[ResolvedStep<'_>], warnings: &mut Findings
                 step.id
             );
             warnings.add(&guard.step.path, "GUARD_SKIPPED", message);
+        }
+    }
+}
+
+/// Finds each batch that is skipped as a whole if one item of the batch that supplies its list fails.
+fn check_chained_batches(plan: &Plan, steps: &[ResolvedStep<'_>], warnings: &mut Findings) {
+    for step in &plan.steps {
+        if let Some(list) = step
+            .batch
+            .as_ref()
+            .and_then(|it| crate::batch::source(&it.items))
+            && let Some(source) = list.step().and_then(|it| plan.step(it.0))
+            && source.batch.is_some()
+            && source.continues_on_failure
+            && step.needs.contains(&source.id)
+            && let Some(resolved) = find(steps, &step.id)
+        {
+            let message = format!(
+                "batch `{}` is skipped if any item of `{}` fails: give its list `\"default\": []`, and omit that step from `needs`",
+                step.id, source.id
+            );
+            warnings.add(&resolved.step.path, "BATCH_SKIPPED", message);
         }
     }
 }

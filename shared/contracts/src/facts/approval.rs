@@ -116,6 +116,12 @@ impl ApprovalRule {
     /// Returns whether votes that satisfy this rule always satisfy `other` too.
     pub fn implies(&self, other: &Self) -> bool {
         let anyone = Eligible::Grant(crate::registry::Grant::ExecutionApprove.as_str().to_owned());
+        self.is_as_strict_as(other)
+            || (other.eligible.contains(&anyone) && self.has_terms_of(other))
+    }
+
+    /// Like [`Self::implies`], but compares the eligible approvers literally.
+    pub fn is_as_strict_as(&self, other: &Self) -> bool {
         // Compare escalation delays as durations, because the same percentage of a shorter expiry elapses sooner.
         let wait = |deputy: &Deputy, rule: &Self| {
             let percent = u64::from(deputy.after_percent.unwrap_or(0));
@@ -132,10 +138,13 @@ impl ApprovalRule {
                         && wait(old, other) <= wait(new, self)
                 })
         };
+        self.has_terms_of(other)
+            && self.eligible.is_subset(&other.eligible)
+            && self.deputies.iter().all(could_vote)
+    }
+
+    fn has_terms_of(&self, other: &Self) -> bool {
         self.quorum >= other.quorum
-            && (other.eligible.contains(&anyone)
-                || (self.eligible.is_subset(&other.eligible)
-                    && self.deputies.iter().all(could_vote)))
             && self.expires_after_ms <= other.expires_after_ms
             && self.plan_hash_required >= other.plan_hash_required
     }

@@ -17,13 +17,14 @@ use std::{
     sync::Arc,
 };
 
+use compiler::binding::{ReferenceTarget, references};
 use contracts::{
     batch::{ItemRef, item_inputs},
-    events::executor::FailureCode,
+    events::{executor::FailureCode, intake::StepCorrected},
     ids::StepId,
     limit::Tally,
     operations::execution::{BatchProgress, DroppedItem},
-    plan::PlanStep,
+    plan::{PlanStep, Verdict},
 };
 use serde_json::Value;
 
@@ -49,6 +50,8 @@ pub struct BatchState {
     pub(super) partial_output: Option<Arc<Value>>,
     /// The requests that were approved before the step's last one was opened.
     pub(super) earlier_approvals: Vec<Block>,
+    /// The last correction of each corrected item.
+    pub(super) corrections: BTreeMap<u32, Arc<StepCorrected>>,
     pub has_started: bool,
     /// The index of the next item to add to the run.
     next: u32,
@@ -119,7 +122,7 @@ impl BatchState {
     }
 
     /// Returns the items in the window, in list order.
-    pub(super) fn items<'a>(
+    pub(crate) fn items<'a>(
         &'a self,
         steps: &'a BTreeMap<StepId, Step>,
     ) -> impl Iterator<Item = (&'a StepId, &'a Step)> {
@@ -240,6 +243,55 @@ impl Run {
             .steps
             .get(&step.item.as_ref().filter(|_| step.undoes.is_none())?.batch)?;
         Some((parent, parent.batch.as_ref()?))
+    }
+
+    /// Returns the correction of an item whose output `step` reads through its batch.
+    pub(super) fn corrected_item_read_by(&self, step: &PlanStep) -> Option<&StepCorrected> {
+        references(step).iter().find_map(|reference| {
+            let ReferenceTarget::Output { step, pointer, .. } = &reference.target else {
+                return None;
+            };
+            let corrections = &self.steps.get(step)?.batch.as_ref()?.corrections;
+            let found = match pointer.split('/').nth(1).and_then(|it| it.parse().ok()) {
+                Some(index) => corrections.get(&index),
+                None => corrections.values().next(),
+            };
+            found.map(AsRef::as_ref)
+        })
+    }
+
+    /// Returns whether policy denied an item when it was about to start.
+    pub(crate) fn is_denied_item(&self, id: &StepId) -> bool {
+        let batch = self
+            .evaluated
+            .compiled
+            .plan
+            .step(id)
+            .and_then(|it| self.batch_of(it));
+        batch.is_some()
+            && self.step_result(id).is_none()
+            && self
+                .verdict(id)
+                .is_some_and(|it| it.verdict == Verdict::Blocked)
+    }
+
+    /// Returns whether `step` is a failed item that the run can continue without.
+    pub(super) fn tolerates_failed_item(&self, step: &PlanStep, state: &Step) -> bool {
+        let template = step
+            .item
+            .as_ref()
+            .and_then(|it| self.evaluated.compiled.plan.step(&it.batch));
+        template
+            .zip(self.batch_of(step))
+            .is_some_and(|(template, (_, batch))| {
+                let max = template
+                    .batch
+                    .as_ref()
+                    .map_or(0, |it| it.max_failures as usize);
+                matches!(state.state, StepState::Failed { .. })
+                    && self.may_continue(template, state)
+                    && batch.failed(&self.steps).count() <= max
+            })
     }
 
     /// Returns whether `step` is an item that must wait for other items, or for a vote on its batch.

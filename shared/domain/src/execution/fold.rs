@@ -266,6 +266,10 @@ fn cancel_requested(known: &mut ExecutionState, event: &CancelRequested) -> Fold
         return Err("the execution is already stopping".to_owned());
     }
     known.is_cancelled_by_other |= super::intake::check_requester(known, &event.by).is_err();
+    // The requester must not be able to hide a rejection from its task by cancelling.
+    known.is_cancelled_by_other |= known
+        .stop_with_code(FailureCode::ApprovalRejected)
+        .is_some();
     let reason = event.reason.as_deref().unwrap_or("no reason given");
     let earlier = known.stop.as_ref();
     let earlier = earlier.map_or_else(String::new, |it| format!(" (after: {})", it.message));

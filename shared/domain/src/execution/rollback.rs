@@ -158,9 +158,12 @@ impl Run {
         };
         let plan = &self.evaluated.compiled.plan;
         correction(id).or_else(|| {
-            all_sources(plan, plan.step(id)?)
+            let sources = all_sources(plan, plan.step(id)?);
+            let mut readers = sources.iter().chain([id]).filter_map(|it| plan.step(it));
+            sources
                 .iter()
                 .find_map(correction)
+                .or_else(|| readers.find_map(|it| self.corrected_item_read_by(it)))
         })
     }
 

@@ -311,15 +311,23 @@ fn try_start(
                 context,
             );
         }
-        Permission::Denied(reason) => {
-            let message = format!("policy blocks step `{}`: {reason}", step.id);
-            return Transition::Stop(StopReason {
-                read: Some(read),
-                ..StopReason::of_step(FailureCode::PolicyBlocked, &step.id, message)
-            });
-        }
+        Permission::Denied(reason) => return Transition::Stop(denial(run, step, &reason, read)),
     };
     Transition::Advance(event)
+}
+
+fn denial(run: &Run, step: &PlanStep, reason: &str, read: CatalogueReadSet) -> StopReason {
+    let message = format!("policy blocks step `{}`: {reason}", step.id);
+    // The list as a whole was allowed, so a batch that has partly run must remain resumable.
+    let code = if run.batch_of(step).is_some() {
+        FailureCode::StepFailed
+    } else {
+        FailureCode::PolicyBlocked
+    };
+    StopReason {
+        read: Some(read),
+        ..StopReason::of_step(code, &step.id, message)
+    }
 }
 
 fn request_approval(

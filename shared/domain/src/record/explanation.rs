@@ -422,7 +422,7 @@ fn explain_in_flight(step: &StepSummary) -> Option<Explained> {
         StepStatus::Started if let Some(batch) = &step.batch => Some(explain_step(
             Standing::Working,
             step,
-            &format!("is running {}", batch.describe()),
+            &format!("is a batch of {}", batch.describe()),
             None,
             None,
         )),

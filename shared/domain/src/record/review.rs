@@ -126,5 +126,16 @@ pub fn approval_ends_at(known: &ExecutionState, blocked: &StepBlocked) -> Timest
 }
 
 pub(super) fn batch_progress(known: &ExecutionState, step: &Step) -> Option<BatchProgress> {
-    step.batch.as_ref()?.progress(known.steps()?)
+    let (batch, steps) = (step.batch.as_ref()?, known.steps()?);
+    let mut progress = batch.progress(steps)?;
+    // An item that stopped the run without an attempt is displayed as failed.
+    let stopped = batch
+        .items(steps)
+        .filter(|(id, it)| super::step::is_unfinished_failure(known, id, it));
+    let stopped = u32::try_from(stopped.count()).ok()?;
+    (progress.failed, progress.remaining) = (
+        progress.failed + stopped,
+        progress.remaining.saturating_sub(stopped),
+    );
+    Some(progress)
 }

@@ -207,6 +207,16 @@ fn prefix_unknown_outcome(summary: &mut StepSummary) {
     }
 }
 
+/// Returns whether a step is displayed as failed, although it was still waiting when its run stopped.
+pub(super) fn is_unfinished_failure(known: &ExecutionState, id: &StepId, step: &Step) -> bool {
+    matches!(
+        step.state,
+        StepState::Pending | StepState::Proposed { .. } | StepState::RetryWait { .. }
+    ) && !step.compensated
+        && is_stopped(known, step)
+        && unfinished_step_error(known, id, step).is_some()
+}
+
 /// Returns whether a step can no longer start without a retry.
 fn is_stopped(known: &ExecutionState, step: &Step) -> bool {
     known.is_finished() || (known.stop.is_some() && !known.may_progress(step))

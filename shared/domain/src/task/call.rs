@@ -301,11 +301,7 @@ impl Task {
         granted: Option<&StandingApproval>,
         now: Timestamp,
     ) -> TaskCallRecorded {
-        let own = TaskCall {
-            number: self.summary.calls + 1,
-            execution_id: call.execution_id,
-            uses: call.action_name(),
-        };
+        let own = self.next_call(call);
         let is_tainted = facts.has_read(DataLabel::Untrusted);
         // Inputs that were chosen before any untrusted content was read are not an attacker's.
         let supplied = if is_tainted {
@@ -317,7 +313,7 @@ impl Task {
             task_id: call.task_id,
             summary: TaskSummary {
                 calls: own.number,
-                reads: with_labels(self.remembered_reads(call, now), call, &own, now),
+                reads: self.reads_after(call, now),
                 approvals: self.approvals_after(facts, granted, now),
             },
             call: own,
@@ -343,6 +339,24 @@ impl Task {
             supplied: supplied.unwrap_or_default(),
             recorded_at: now,
             rules: RULES_VERSION,
+        }
+    }
+
+    /// Returns what the task will have read once `call` has started.
+    pub fn reads_after(&self, call: &Call, now: Timestamp) -> Vec<TaskRead> {
+        with_labels(
+            self.remembered_reads(call, now),
+            call,
+            &self.next_call(call),
+            now,
+        )
+    }
+
+    fn next_call(&self, call: &Call) -> TaskCall {
+        TaskCall {
+            number: self.summary.calls + 1,
+            execution_id: call.execution_id,
+            uses: call.action_name(),
         }
     }
 

@@ -33,6 +33,9 @@ pub(super) struct IdentityIndex {
     steps: BTreeMap<Fingerprint, Vec<StepRef>>,
     /// The current identity of each step.
     identities: BTreeMap<StepRef, Fingerprint>,
+    /// The execution that replaced a step by making the same call. The task must remember this itself, because the verdict
+    /// that reports it is lost if its write conflicts.
+    replaced_by: BTreeMap<StepRef, ExecutionId>,
 }
 
 impl IdentityIndex {
@@ -45,13 +48,18 @@ impl IdentityIndex {
         if !steps.contains(&step) {
             steps.push(step.clone());
         }
+        if self.identities.get(&step) != Some(identity) {
+            self.replaced_by.remove(&step);
+        }
         self.identities.insert(step, identity.clone());
     }
 
     /// Forgets the identical steps of other executions.
     pub fn clear(&mut self, identity: &Fingerprint, except: ExecutionId) {
         if let Some(steps) = self.steps.get_mut(identity) {
-            steps.retain(|(execution, _)| *execution == except);
+            let replaced = steps.extract_if(.., |(execution, _)| *execution != except);
+            let current = replaced.filter(|it| self.identities.get(it) == Some(identity));
+            self.replaced_by.extend(current.map(|it| (it, except)));
         }
     }
 
@@ -124,10 +132,10 @@ impl IdentityIndex {
 
     /// Returns the identical step that was allowed after this one was tracked, and so replaced it.
     fn allowed_since(&self, call: &Call) -> Option<RepeatedCall> {
-        let (execution, _) = self
-            .others(call)
-            .next()
-            .filter(|_| self.was_tracked(call) && !call.is_repeatable && !self.contains(call))?;
+        let execution = self
+            .replaced_by
+            .get(&call.step())
+            .filter(|_| self.was_tracked(call) && !call.is_repeatable)?;
         Some(RepeatedCall::new(*execution, RepeatedOutcome::AllowedSince))
     }
 }

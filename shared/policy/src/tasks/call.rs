@@ -121,11 +121,8 @@ impl Scope<'_> {
         }
     }
 
-    /// Describes the items of a batch with resolved `inputs`, so that an opened task can track those that never start.
+    /// Describes the items of a batch with resolved `inputs`.
     pub fn item_calls(&self, batch: &PlanStep, facts: &StepFacts, inputs: &Value) -> Vec<Call> {
-        if self.task_id.is_implicit() {
-            return Vec::new();
-        }
         let facts = StepFacts {
             amount: None,
             batch: None,
@@ -142,7 +139,10 @@ impl Scope<'_> {
             .filter(|it| !it.1.is_null());
         let calls = selected.filter_map(|(index, inputs)| {
             planned.id = item_id(&batch.id, index)?;
-            Some(self.call(&planned, &facts, inputs, None))
+            Some(Call {
+                is_literal: false,
+                ..self.call(&planned, &facts, inputs, None)
+            })
         });
         calls.collect()
     }

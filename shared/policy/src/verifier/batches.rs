@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 
 use compiler::batch;
 use contracts::{
-    batch::{BatchFacts, ItemRef, item_inputs},
+    batch::{BatchFacts, ItemRef, ItemTaskFacts, item_inputs},
     canonical::Digest,
     facts::{ApprovalRule, Facts, StepFacts, StepVerdict},
     ids::StepId,
@@ -60,10 +60,11 @@ impl BatchEvaluation<'_> {
         &self,
         proposed: &ProposedStep<'_>,
         recorded: Option<&StepFacts>,
+        tasks: Vec<ItemTaskFacts>,
         ledger: &mut Ledger,
     ) -> Option<(StepFacts, StepVerdict)> {
         let (id, plan) = (proposed.step, &proposed.run.evaluated.verdict.facts);
-        let items = self.resolved_items(proposed)?;
+        let items = self.resolved_items(proposed, &tasks)?;
         let (budgets, total) = (
             self.read_budgets(&items, recorded, ledger)?,
             total_of(&items),
@@ -97,22 +98,28 @@ impl BatchEvaluation<'_> {
             accumulates: true,
             is_provisional: false,
         };
-        let (verdict, approvals) = self.predict(prediction, items);
-        (facts.task, facts.batch) = (
-            None,
-            Some(Box::new(BatchFacts {
-                total,
-                is_listed: false,
-                amounts,
-                approvals,
-                budgets,
-                later_batches,
-            })),
-        );
+        let (mut verdict, approvals) = self.predict(prediction, items);
+        let batch = BatchFacts {
+            total,
+            is_listed: false,
+            amounts,
+            approvals,
+            budgets,
+            later_batches,
+            tasks,
+        };
+        if verdict.verdict == Verdict::Assist {
+            verdict.reasons.splice(..0, batch.task_warnings(id));
+        }
+        (facts.task, facts.batch) = (None, Some(Box::new(batch)));
         Some((facts, verdict))
     }
 
-    fn resolved_items(&self, proposed: &ProposedStep<'_>) -> Option<Items> {
+    fn resolved_items(
+        &self,
+        proposed: &ProposedStep<'_>,
+        tasks: &[ItemTaskFacts],
+    ) -> Option<Items> {
         let Self {
             engine,
             execution,
@@ -124,6 +131,10 @@ impl BatchEvaluation<'_> {
         let included = (0..)
             .zip(item_inputs(proposed.inputs))
             .filter(|(index, _)| batch.includes(*index));
+        let tasks: BTreeMap<_, _> = tasks
+            .iter()
+            .flat_map(|group| group.items.iter().map(|it| (*it, &group.facts)))
+            .collect();
         let items = included.map(|(index, inputs)| {
             let facts = facts::for_step(
                 execution.rules,
@@ -136,11 +147,14 @@ impl BatchEvaluation<'_> {
             .ok()?;
             Some((
                 index,
-                engine.overlay.apply_to_step(
-                    facts,
-                    inputs,
-                    (plan, &proposed.run.evaluated.verdict.facts),
-                ),
+                StepFacts {
+                    task: tasks.get(&index).map(|it| Box::new(TaskFacts::clone(it))),
+                    ..engine.overlay.apply_to_step(
+                        facts,
+                        inputs,
+                        (plan, &proposed.run.evaluated.verdict.facts),
+                    )
+                },
             ))
         });
         items.collect()
@@ -264,7 +278,7 @@ impl BatchEvaluation<'_> {
         let lost_grants = catalogue
             .principals()
             .lost_grants(&execution.workspace, actor);
-        // The origins of an item's values are determined when it is about to start.
+        // The origins of the items' values are determined once the batch is ready to start.
         let task = shared.task.as_deref().map(|it| {
             Box::new(TaskFacts {
                 origins: it.origins.as_ref().map(|_| Vec::new()),
@@ -273,7 +287,7 @@ impl BatchEvaluation<'_> {
             })
         });
         let (forecast, mut groups) = (prediction.budgets, Vec::new());
-        for (index, item) in items {
+        for (index, mut item) in items {
             let siblings = if item.moves_money() {
                 total.minus(&item.share())
             } else {
@@ -284,7 +298,7 @@ impl BatchEvaluation<'_> {
                 batch_size: Some(total.count),
                 time: shared.time,
                 lost_grants: lost_grants.clone(),
-                task: task.clone(),
+                task: item.task.take().or_else(|| task.clone()),
                 ..forecast.predict(engine, actor, item, now)
             };
             let verdict = evaluation::evaluate_cached(

@@ -287,16 +287,25 @@ impl EvaluationContext<'_> {
             catalogue,
             now,
         };
-        let (facts, verdict) =
-            evaluation.evaluate(proposed, record.map(|it| &it.facts), &mut ledgers.budgets)?;
-        if let Some(scope) = self.task_scope(engine).filter(|_| record.is_none()) {
-            let calls = scope.item_calls(
-                evaluation.plan.step(proposed.step)?,
-                proposed.planned,
-                proposed.inputs,
-            );
-            ledgers.task.record_attempt(&calls, now);
+        let recorded = record.map(|it| &it.facts);
+        let tasks = match recorded {
+            Some(facts) => facts.batch.as_ref().map(|it| it.tasks.clone()),
+            None => self
+                .task_scope(engine)
+                .and_then(|it| ledgers.task.predict_items(&it, proposed, now)),
+        };
+        if !ledgers.task.missing.is_empty() {
+            return None;
         }
+        let Some((facts, verdict)) = evaluation.evaluate(
+            proposed,
+            recorded,
+            tasks.unwrap_or_default(),
+            &mut ledgers.budgets,
+        ) else {
+            ledgers.task.update = None;
+            return None;
+        };
         let basis = basis(
             &execution.workspace,
             catalogue,

@@ -1,18 +1,22 @@
 //! The task that one decision reads and changes.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use contracts::{
+    batch::{ItemRef, ItemTaskFacts},
     event::Event,
-    facts::{StepFacts, StepVerdict},
+    facts::{StepFacts, StepVerdict, facts_digest},
     plan::Verdict,
     task::{StandingApproval, TaskFacts},
     time::Timestamp,
 };
-use domain::task::{
-    Task,
-    call::{Call, must_record},
-    identical::{Inspected, StepRef},
+use domain::{
+    execution::verification::ProposedStep,
+    task::{
+        Task,
+        call::{Call, UsesForecast, must_record},
+        identical::{Inspected, StepRef},
+    },
 };
 
 use crate::tasks::{call::Scope, standing};
@@ -79,6 +83,48 @@ impl<'a> TaskLedger<'a> {
             .standing
             .take_if(|it| standing::has_lapsed(it, scope.catalogue, workspace));
         facts
+    }
+
+    /// Predicts the task facts of a batch's items, assuming that they start in order, and has the task track them. Replay
+    /// takes the prediction as recorded: it allows nothing, because each item has its own verdict.
+    pub fn predict_items(
+        &mut self,
+        scope: &Scope<'_>,
+        proposed: &ProposedStep<'_>,
+        now: Timestamp,
+    ) -> Option<Vec<ItemTaskFacts>> {
+        let (task, step) = (self.task?, scope.execution.effective(proposed.step)?);
+        let batch = step.state?.batch.as_ref()?;
+        let accepts_standing = proposed.accepts_standing_approval(scope.execution.rules);
+        let mut calls = scope.item_calls(step.planned, proposed.planned, proposed.inputs);
+        let (mut groups, mut uses) = (BTreeMap::new(), UsesForecast::default());
+        for call in &mut calls {
+            let Some(item) = ItemRef::parse(&call.step_id).filter(|it| batch.includes(it.index))
+            else {
+                continue;
+            };
+            call.forecast = uses;
+            let mut facts = *self.assess(scope, call, None, now);
+            uses = std::mem::take(&mut call.forecast);
+            facts.standing.take_if(|_| !accepts_standing);
+            uses.add(&facts);
+            if !groups.is_empty() {
+                facts.reads = task.reads_after(call, now);
+            }
+            // Keep only what policy reads, so that most items share their facts.
+            facts.identical.clear();
+            if let Some(origins) = &mut facts.origins {
+                origins.sort_by_key(|it| it.origin);
+                origins.dedup_by_key(|it| it.origin);
+            }
+            let group = groups.entry(facts_digest(&facts)).or_insert(ItemTaskFacts {
+                items: Vec::new(),
+                facts,
+            });
+            group.items.push(item.index);
+        }
+        self.record_attempt(&calls, now);
+        Some(groups.into_values().collect())
     }
 
     /// Notes the facts of a replayed verdict.

@@ -2,6 +2,8 @@
 
 #[path = "batches/asynchronous.rs"]
 mod asynchronous;
+#[path = "batches/recovery.rs"]
+mod recovery;
 #[path = "batches/totals.rs"]
 mod totals;
 
@@ -158,7 +160,12 @@ async fn every_item_sees_the_exact_total_and_the_run_stays_small() {
         AUTOMATIC,
         "unless { context has planAmount && context.planAmount.minor == 1830 }",
     );
-    let shop = Shop::open(&policy, plan(&json!({})), paying(&Vec::from_iter(1..=60))).await;
+    let shop = Shop::open(
+        &policy,
+        plan(&json!({})),
+        paying(&(1..=60).collect::<Vec<_>>()),
+    )
+    .await;
     assert_eq!(progress(&shop).await, "60 items: 60 completed");
     let state = shop.state().await;
     assert_eq!(

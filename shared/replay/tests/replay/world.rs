@@ -67,6 +67,8 @@ pub struct World {
     trigger: Option<EventId>,
     /// Attempts that the executor has dispatched.
     dispatched: Vec<Arc<StepStarted>>,
+    /// Whether the first write of each verdict conflicts, after its budgets and its task were updated.
+    pub loses_verdicts: bool,
 }
 
 /// The point at which a process pauses after loading its facts.
@@ -135,6 +137,7 @@ impl World {
             restarted: false,
             trigger: None,
             dispatched: Vec::new(),
+            loses_verdicts: false,
         };
         world.activate(bundle()).await;
         world.install("1.0.0").await;
@@ -349,6 +352,9 @@ impl World {
             return Some((Service::Planner, planned, now));
         }
         let now = self.decision_time(Service::Verifier, state);
+        if self.loses_verdicts {
+            self.evaluate(state, now).await;
+        }
         let evaluated = self.evaluate(state, now).await;
         if !evaluated.is_empty() {
             return Some((Service::Verifier, evaluated, now));

@@ -118,9 +118,12 @@ impl Execution {
 
     /// Drops an item in a retry.
     pub(super) fn drop_failed_item(&mut self, id: &StepId) -> Check {
+        let verdict = self.steps.get(id).and_then(|it| self.verdict_on(id, it));
+        let is_denied = verdict.is_some_and(|it| it.verdict == contracts::plan::Verdict::Blocked);
         let step = self.step(id)?;
         let is_droppable = step.item_of.is_some()
-            && step.state == State::Failed
+            && (step.state == State::Failed
+                || (step.state == State::Waiting && (is_denied || !step.attempts.is_empty())))
             && (step.is_read || step.possible_effects.is_empty());
         ensure(is_droppable, Rule::ResolvedUnpermitted, || {
             format!("a retry dropped step `{id}` in state {:?}", step.state)

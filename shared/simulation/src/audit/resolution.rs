@@ -76,8 +76,16 @@ impl Execution {
         }
         let is_settled = step.is_done() && step.compensates.is_none();
         self.withdraw_pending_compensations(id);
+        let is_tolerated = |it: &Step| {
+            it.state == State::Failed
+                && it.may_continue()
+                && self
+                    .batch_of(it)
+                    .is_some_and(|it| !self.has_too_many_failures(it))
+        };
+        let is_settled = is_settled || self.steps.get(id).is_some_and(is_tolerated);
         let is_intact = |it: &Step| {
-            (it.state != State::Failed || it.is_continued)
+            (it.state != State::Failed || it.is_continued || is_tolerated(it))
                 && !it.is_compensated
                 && (it.compensates.is_none()
                     || (it.attempts.is_empty() && it.state != State::Completed))

@@ -133,12 +133,9 @@ impl Execution {
         })
     }
 
-    pub(super) fn on_step_failed(&mut self, event: &StepFailed, shared: &SharedState) -> Check {
-        if let Some(polled) = &event.polled {
-            return self.on_polled(event, &polled.output, shared);
-        }
-        let stops = self.stop.is_some();
-        let (id, number) = (&event.step_id, event.attempt);
+    /// Checks that a stopping run does not give up on an accepted item.
+    fn check_item_awaited(&self, event: &StepFailed) -> Check {
+        let id = &event.step_id;
         let is_awaited = self
             .steps
             .get(id)
@@ -148,7 +145,16 @@ impl Execution {
             !(is_awaited && is_abandoned),
             Rule::FinishedInFlight,
             || format!("item `{id}` was abandoned before its report"),
-        )?;
+        )
+    }
+
+    pub(super) fn on_step_failed(&mut self, event: &StepFailed, shared: &SharedState) -> Check {
+        if let Some(polled) = &event.polled {
+            return self.on_polled(event, &polled.output, shared);
+        }
+        let stops = self.stop.is_some();
+        let (id, number) = (&event.step_id, event.attempt);
+        self.check_item_awaited(event)?;
         let is_missed = event.error_code == "NO_SIGNAL" && self.received_signal(id).is_some();
         ensure(!is_missed, Rule::Signal, || {
             format!("step `{id}` missed a signal that was received")

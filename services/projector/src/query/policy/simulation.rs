@@ -368,7 +368,9 @@ fn classify_change(ChangedStep { was, now }: &ChangedStep) -> Option<Change> {
     };
     of(now.verdict.cmp(&was.verdict))
         .or_else(|| match (&was.approval, &now.approval) {
-            (Some(was), Some(now)) if was != now && !now.implies(was) => Some(Change::Looser),
+            (Some(was), Some(now)) if was != now && !now.is_as_strict_as(was) => {
+                Some(Change::Looser)
+            }
             (Some(was), Some(now)) if was != now => Some(Change::Stricter),
             (Some(_) | None, _) => None,
         })

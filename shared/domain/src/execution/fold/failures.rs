@@ -30,7 +30,7 @@ pub(super) fn apply(run: &mut Run, event: &StepFailed) -> Option<Stop> {
         mark_continued(run.steps.get_mut(id)?);
         return None;
     } else if planned.continues_on_failure {
-        "`onFailure` does not apply while the outcome is unknown: ".to_owned()
+        "`onFailure` did not apply because the outcome was unknown: ".to_owned()
     } else {
         String::new()
     };
@@ -48,6 +48,12 @@ pub(super) fn apply(run: &mut Run, event: &StepFailed) -> Option<Stop> {
 /// Applies `onFailure` after an operator has confirmed that a failed step had no effect. Returns whether the run continues.
 pub(super) fn confirm(run: &mut Run, id: &StepId) -> bool {
     let planned = run.evaluated.compiled.plan.step(id);
+    if planned
+        .zip(run.steps.get(id))
+        .is_some_and(|(planned, state)| run.tolerates_failed_item(planned, state))
+    {
+        return true;
+    }
     let step = run
         .steps
         .get_mut(id)

@@ -84,11 +84,14 @@ fn resume_unless_compensated(known: &mut ExecutionState) {
     let (Stage::Running(run), Some(stop)) = (&mut known.stage, &known.stop) else {
         return;
     };
-    let has_failed =
-        |step: &Step| matches!(step.state, StepState::Failed { .. }) && step.continued.is_none();
+    let has_failed = |(planned, step): (_, &Step)| {
+        matches!(step.state, StepState::Failed { .. })
+            && step.continued.is_none()
+            && !run.tolerates_failed_item(planned, step)
+    };
     if stop.code != FailureCode::StepFailed
         || run.has_compensated()
-        || run.steps.values().any(has_failed)
+        || run.steps_with_state().any(has_failed)
     {
         return;
     }
@@ -137,6 +140,11 @@ pub(super) fn corrected(known: &mut ExecutionState, event: &Arc<StepCorrected>) 
     step.correction_outdated_by = None;
     step.influences
         .push(Arc::new(Influence::correction(event, before.as_ref())));
+    if let Some(item) = known.item_ref(id)
+        && let Some(batch) = &mut step_of_last_run(known, event.run_id, &item.batch)?.batch
+    {
+        batch.corrections.insert(item.index, Arc::clone(event));
+    }
     require_new_verdicts(last_run(known, event.run_id)?, rules);
     Ok(())
 }
@@ -312,6 +320,7 @@ pub(super) fn retry_requested(
             step
         };
         let resolved_during = None;
+        let is_denied = run.is_denied_item(id);
         // The votes on a batch cover one effect of each item.
         let repeated_rule = item_approval_rule(run, id).filter(|_| event.confirmed.contains(id));
         (
@@ -319,6 +328,7 @@ pub(super) fn retry_requested(
             Step {
                 resolved_during,
                 retained_approval: step.retained_approval.clone().or(repeated_rule),
+                evaluation: step.evaluation.clone().filter(|_| !is_denied),
                 ..step
             },
         )
@@ -397,13 +407,21 @@ fn count_additional_effect(mut step: Step) -> Step {
 /// an unknown outcome. Its approval is then dropped, because an approval covers only one effect.
 fn reset_for_retry(step: &Step, is_repeated: bool, keeps_reports: bool) -> Step {
     let (report, block) = (step.report.clone(), step.block.clone());
-    let task = step
-        .evaluation
-        .as_ref()
-        .and_then(|it| it.event.facts.task.as_ref());
+    let task = step.evaluation.as_ref().and_then(|it| {
+        let facts = &it.event.facts;
+        facts
+            .task
+            .as_deref()
+            .or_else(|| Some(&facts.batch.as_ref()?.tasks.first()?.facts))
+    });
     // Since the votes, another call of the task may have done the same work.
     let keeps_votes = !is_repeated && task.is_none_or(|it| it.id.is_implicit());
+    let mut batch = step.batch.clone();
+    if let Some(batch) = batch.as_mut().filter(|_| !keeps_votes) {
+        batch.earlier_approvals.clear();
+    }
     Step {
+        batch,
         state: StepState::Pending,
         tries: 0,
         earlier_polls: step.polls,

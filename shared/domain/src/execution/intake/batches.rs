@@ -2,16 +2,13 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use contracts::{event::Event, ids::StepId};
+use contracts::{batch::ItemRef, event::Event, ids::StepId};
 
 use super::{
     rejection::{Decision, Rejection},
     resolutions::check_may_resolve,
 };
-use crate::execution::{
-    state::{ExecutionState, Run},
-    step::StepState,
-};
+use crate::execution::state::{ExecutionState, Run};
 
 /// Adds the failed items to drop to the `events` of a retry. The plan then continues without their effects, so the
 /// caller must be eligible to resolve them.
@@ -24,9 +21,8 @@ pub fn drop_failed_items(
         return Ok(events);
     };
     for id in BTreeSet::from_iter(items) {
-        let has_failed = known
-            .step(id)
-            .is_some_and(|it| matches!(it.state, StepState::Failed { .. }));
+        let has_failed =
+            run.is_denied_item(id) || known.step(id).is_some_and(|it| it.failure.is_some());
         let is_retried = |batch: &StepId| {
             retry.compensations.is_empty()
                 && (run.step_result(batch).is_none() || retry.from.as_ref() == Some(batch))
@@ -65,4 +61,20 @@ pub(super) fn check_lists_unchanged(
             .then_some(batch)
     });
     changed.map_or(Ok(()), |batch| Err(Rejection::BatchIsFixed(batch.clone())))
+}
+
+/// Returns the rejection for an ID that is not a step of the run. It may be an item outside the window.
+pub(super) fn not_in_run(run: &Run, id: &StepId) -> Rejection {
+    let has_item = |it: ItemRef| {
+        Some(it.index)
+            < run
+                .steps
+                .get(&it.batch)
+                .and_then(|it| it.batch.as_ref()?.size)
+    };
+    if ItemRef::parse(id).is_some_and(has_item) {
+        Rejection::ItemNotActive(id.clone())
+    } else {
+        Rejection::StepNotFound(id.clone())
+    }
 }

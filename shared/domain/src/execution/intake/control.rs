@@ -290,7 +290,7 @@ fn confirmed_steps(
 ) -> Result<Vec<StepId>, Rejection> {
     let steps = &run.evaluated.compiled.plan.steps;
     if let Some(unknown) = confirm.iter().find(|id| !run.steps.contains_key(*id)) {
-        return Err(Rejection::StepNotFound(unknown.clone()));
+        return Err(super::batches::not_in_run(run, unknown));
     }
     let with_unknown_outcome = steps.iter().filter(|step| {
         let state = run.steps.get(&step.id);

@@ -218,7 +218,7 @@ pub fn reopen(
 fn find_plan_step<'a>(run: &'a Run, id: &StepId) -> Result<&'a PlanStep, Rejection> {
     let plan = &run.evaluated.compiled.plan;
     plan.step(id)
-        .ok_or_else(|| Rejection::StepNotFound(id.clone()))
+        .ok_or_else(|| super::batches::not_in_run(run, id))
 }
 
 /// Returns the finished steps among `from` and its transitive dependents.

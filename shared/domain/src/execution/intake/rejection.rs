@@ -23,6 +23,8 @@ pub enum Rejection {
     PlanNotFound(PlanId),
     #[error("the plan has no step `{0}`")]
     StepNotFound(StepId),
+    #[error("`{0}` is not a running or failed item of its batch: `execution get` lists those")]
+    ItemNotActive(StepId),
     #[error("the idempotency key was already used with a different request")]
     IdempotencyConflict,
     #[error("{}", describe_finished(*.0))]
@@ -142,7 +144,7 @@ pub enum Rejection {
     )]
     NotFailedItem(StepId),
     #[error(
-        "this would change or repeat the list of batch `{0}`, which is not possible: only its failed items can be retried or dropped, so submit any other work as a new request"
+        "this would change or repeat the list of batch `{0}`, which is not possible: retry without `from` (or from `{0}` if the run continued after it) to run its failed items, and submit any other work as a new request"
     )]
     BatchIsFixed(StepId),
     #[error(
@@ -200,7 +202,7 @@ impl Rejection {
             Self::IntentNotFound(_) => "INTENT_NOT_FOUND",
             Self::Corrupt => "EXECUTION_CORRUPT",
             Self::PlanNotFound(_) => "PLAN_NOT_FOUND",
-            Self::StepNotFound(_) => "STEP_NOT_FOUND",
+            Self::StepNotFound(_) | Self::ItemNotActive(_) => "STEP_NOT_FOUND",
             Self::IdempotencyConflict => "IDEMPOTENCY_CONFLICT",
             Self::Finished(_) => "EXECUTION_ENDED",
             Self::NotAwaitingDraft(_) => "NOT_AWAITING_DRAFT",

@@ -59,7 +59,12 @@ pub fn resolve(
     let step = known
         .compiled()
         .and_then(|compiled| compiled.plan.step(&request.step))
-        .ok_or_else(|| Rejection::StepNotFound(request.step.clone()))?;
+        .ok_or_else(|| {
+            known.run().map_or_else(
+                || Rejection::StepNotFound(request.step.clone()),
+                |run| super::batches::not_in_run(run, &request.step),
+            )
+        })?;
     if let Some(earlier) = find_existing_resolution(known, request) {
         return if is_same_resolution(earlier, request) {
             Ok(Vec::new())

@@ -51,6 +51,14 @@ pub(super) fn widen_request(
         .lapse
         .as_ref()
         .map(|it| format!("the earlier approval lapsed because {}; ", it.describe()));
+    let facts = parent
+        .evaluation
+        .iter()
+        .flat_map(|it| &it.event.facts.batch);
+    let reasons: Vec<_> = [request.reason.clone()]
+        .into_iter()
+        .chain(facts.flat_map(|it| it.task_warnings(id)))
+        .collect();
     Some(StepBlocked {
         step_id: id.clone(),
         block_id: block_id(request.execution_id, id, parent.blocks + 1),
@@ -60,7 +68,7 @@ pub(super) fn widen_request(
             "the batch has started, and this vote covers its remaining items; {}`{}` requires approval: {}",
             lapse.unwrap_or_default(),
             step.id,
-            request.reason
+            reasons.join("; ")
         ),
         ..request.clone()
     })
@@ -85,7 +93,7 @@ pub(super) fn finish(
         .any(|(_, item)| !run.may_continue(step, item))
     {
         let note = if step.continues_on_failure {
-            "`onFailure` does not apply while an outcome is unknown: "
+            "`onFailure` did not apply because an outcome was unknown: "
         } else {
             ""
         };

@@ -59,7 +59,14 @@ fn describe_dependents(run: &Run, step: EffectiveStep<'_>) -> Option<String> {
     step.state?.corrected.as_ref()?;
     let plan = &run.evaluated.compiled.plan;
     let steps = plan.steps.iter().filter(|it| it.undoes.is_none());
-    let mut dependents = steps.filter(|it| all_sources(plan, it).contains(&step.planned.id));
+    let mut dependents = steps.filter(|it| {
+        all_sources(plan, it).contains(
+            step.planned
+                .item
+                .as_ref()
+                .map_or(&step.planned.id, |it| &it.batch),
+        )
+    });
     let first = &dependents.next()?.id;
     let others = match dependents.count() {
         0 => String::new(),

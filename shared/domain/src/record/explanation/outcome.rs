@@ -219,6 +219,17 @@ fn may_resume(record: &ExecutionRecord) -> bool {
     code.is_some_and(FailureCode::may_retry) && !steps.any(|it| it.undoes.is_some() && has_run(it))
 }
 
+fn retry_advice(step: Option<&StepSummary>, is_batch: bool) -> &'static str {
+    if is_batch {
+        "Fix the cause, then retry the execution. Only the failed and remaining items run. To give up on a failed item, add `--drop`."
+    } else if step.is_some_and(|it| it.uses.key.as_str() == compiler::skills::builtins::FAIL_SKILL)
+    {
+        "The plan failed deliberately. Fix the cause, then retry with `--from` and the step whose result must change."
+    } else {
+        "Fix the cause, then retry the execution. Completed steps are not repeated."
+    }
+}
+
 fn explain_failed(record: &ExecutionRecord, failed: Explained) -> Explained {
     let cause = record.failure.as_ref().and_then(|it| it.step_id.as_ref());
     let step = record
@@ -279,15 +290,7 @@ fn explain_failed(record: &ExecutionRecord, failed: Explained) -> Explained {
         ),
         Some(true) => with_next_action(
             failed,
-            if is_batch {
-                "Fix the cause, then retry the execution. Only the failed and remaining items run. To give up on a failed item, add `--drop`."
-            } else if step
-                .is_some_and(|it| it.uses.key.as_str() == compiler::skills::builtins::FAIL_SKILL)
-            {
-                "The plan failed deliberately. Fix the cause, then retry with `--from` and the step whose result must change."
-            } else {
-                "Fix the cause, then retry the execution. Completed steps are not repeated."
-            },
+            retry_advice(step, is_batch),
             [OperationName::ExecutionRetry],
         ),
         Some(false) | None if record.may_have_been_done.is_some() => with_next_action(

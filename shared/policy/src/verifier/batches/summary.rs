@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use contracts::{
+    batch::describe_items,
     facts::{ApprovalRule, StepVerdict},
     ids::StepId,
     limit::Tally,
@@ -11,9 +12,6 @@ use contracts::{
 };
 
 use super::Items;
-
-/// The number of items that a reason names.
-const NAMED_ITEMS_MAX: usize = 5;
 
 /// The items for which the same policies reach the same decision.
 pub(super) struct Group {
@@ -42,18 +40,12 @@ impl Group {
     }
 
     fn describe(&self, batch: &StepId, size: u32) -> String {
-        let named: Vec<_> = self
-            .items
-            .iter()
-            .take(NAMED_ITEMS_MAX)
-            .map(|it| format!("`{batch}-{it}`"))
-            .collect();
+        let named = describe_items(batch, &self.items);
         let reasons = self.verdict.reasons.join("; ");
         let items = match self.items.len() {
-            1 => return format!("for {}, {reasons}", named.concat()),
+            1 => return format!("for {named}, {reasons}"),
             all if all == size as usize => "every item".to_owned(),
-            ..=NAMED_ITEMS_MAX => named.join(", "),
-            many => format!("{} and {} more", named.join(", "), many - NAMED_ITEMS_MAX),
+            _ => named,
         };
         format!(
             "for {items}, {reasons} (details are for `{batch}-{}`)",

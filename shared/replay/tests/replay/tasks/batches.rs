@@ -32,6 +32,7 @@ async fn submit(agent: &mut Agent, list: &Value, mode: Mode, worker: Worker) -> 
         { "id": "send", "uses": "mail/send", "forEach": list, "maxItems": 2, "maxParallel": 1, "with": mail(json!({ "$item": "" })) },
     ]);
     agent.calls += 1;
+    agent.world.loses_verdicts = true;
     let submitted = Submission {
         actor: agent.actor.clone(),
         mode,
@@ -137,4 +138,77 @@ async fn a_resumed_batch_does_not_repeat_an_item_that_the_agent_has_sent_since()
         );
         assert_replays(&mut agent).await;
     }
+}
+
+#[tokio::test]
+async fn one_vote_before_the_first_item_covers_untrusted_values_and_missing_uses() {
+    let (ada, eve) = ("ada@example.com", "eve@evil.example");
+    for (list, reason) in [
+        (
+            json!([ada, eve, "x@evil.example"]),
+            "untrusted origin: `send-1`, `send-2`",
+        ),
+        (json!([ada, ada, ada, ada]), "for `send-3`"),
+    ] {
+        let mut agent = Agent::new().await;
+        let steps = json!([{ "id": "send", "uses": "mail/send", "forEach": list, "maxItems": 4, "with": { "to": { "$item": "" } } }]);
+        let submitted = Submission {
+            actor: agent.actor.clone(),
+            draft: Some(json!({ "steps": steps })),
+            ..submission("send")
+        };
+        let id = agent.world.submit_keyed("batch", submitted).await;
+        agent
+            .world
+            .run_to(id, completing(&["send-"]), Status::Blocked)
+            .await;
+        let state = agent.world.execution(id).await;
+        let batch = state
+            .valid_state()
+            .unwrap()
+            .step(&"send".parse().unwrap())
+            .unwrap();
+        let shown = &batch.open_block().unwrap().opened.reason;
+        assert!(
+            !batch.is_started_batch() && shown.contains(reason),
+            "{shown}"
+        );
+        agent.world.approve(id, "send").await;
+        agent
+            .world
+            .run_to(id, completing(&["send-"]), Status::Completed)
+            .await;
+        assert_replays(&mut agent).await;
+    }
+}
+
+#[tokio::test]
+async fn a_retry_discards_the_votes_on_a_batch() {
+    let mut agent = Agent::new().await;
+    let id = submit(&mut agent, &lists()[0], Mode::Assist, Worker::idle()).await;
+    agent.world.approve(id, "send").await;
+    agent
+        .world
+        .run_to(
+            id,
+            Worker::idle().fails("send-0", "DOWN", false),
+            Status::Failed,
+        )
+        .await;
+    agent
+        .world
+        .request(id, |it, now| {
+            intake::retry(it, it.run_id().unwrap(), &[], &grace(), None, now)
+        })
+        .await;
+    agent
+        .world
+        .run_to(id, completing(&["send-"]), Status::Blocked)
+        .await;
+    agent.world.approve(id, "send").await;
+    agent
+        .world
+        .run_to(id, completing(&["send-"]), Status::Completed)
+        .await;
+    assert_replays(&mut agent).await;
 }
