@@ -11,6 +11,8 @@
 mod access_log;
 #[path = "controlplane_it/agent.rs"]
 mod agent;
+#[path = "controlplane_it/agent_batches.rs"]
+mod agent_batches;
 #[path = "controlplane_it/agent_budgets.rs"]
 mod agent_budgets;
 #[path = "controlplane_it/agent_calls.rs"]

@@ -96,8 +96,14 @@ pub(crate) async fn retry(call: &Call<'_>, input: RetryInput) -> Result<RetryOut
         reason,
     };
     let history = commit_on_run(call, run, |state, now| {
-        let events = intake::retry_with_changes(state, &request, &changes, &catalogue, now)?;
-        intake::drop_failed_items(state, events, input.drop.as_deref().unwrap_or_default())
+        let decision = intake::retry_with_changes(state, &request, &changes, &catalogue, now);
+        let dropped = input.drop.as_deref().unwrap_or_default();
+        if let Err(intake::Rejection::OutcomeUnknown(steps)) = &decision
+            && let Some(item) = dropped.iter().find(|it| steps.contains(it))
+        {
+            return Err(intake::Rejection::NotFailedItem(item.clone()));
+        }
+        intake::drop_failed_items(state, decision?, dropped)
     })
     .await?;
     let retried_at = history.last(|event| {

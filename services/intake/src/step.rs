@@ -1,5 +1,7 @@
 //! `controlPlane.execution.step.report`: reports the result of a step that completes asynchronously.
 
+use std::sync::OnceLock;
+
 use compiler::{
     input::invalid,
     schema::findings::{MISSING_MEMBER, UNKNOWN_MEMBER, finding},
@@ -8,14 +10,19 @@ use contracts::{
     canonical::Digest,
     event::Event,
     events::intake::ReportedOutcome,
+    ids::ExecutionId,
     operations::step::{ReportInput, ReportOutput},
     plan::Finding,
-    problem::Problem,
+    problem::{Code, Problem},
 };
-use domain::execution::{
-    attempt_outcome::{CODE_CHARS_MAX, MESSAGE_CHARS_MAX},
-    intake::{self, Report, ReportedFailure},
+use domain::{
+    execution::{
+        attempt_outcome::{CODE_CHARS_MAX, MESSAGE_CHARS_MAX},
+        intake::{self, Report, ReportedFailure},
+    },
+    incident::{Incidents, OUTCOME_CONTRADICTED},
 };
+use host::incident::{Incident, raise_unless};
 use serde_json::Value;
 
 use crate::{
@@ -31,10 +38,21 @@ pub(crate) async fn report(call: &Call<'_>, input: ReportInput) -> Result<Report
         by: call.actor().clone(),
         result: parse_result(input)?,
     };
-    let history = commit_on_existing(call, execution_id, |state, now| {
+    let contradicted = OnceLock::new();
+    let committed = commit_on_existing(call, execution_id, |state, now| {
+        if let Some(attempt) = report.contradicted_attempt(state) {
+            contradicted.get_or_init(|| attempt);
+        }
         intake::report(state, &report, now)
     })
-    .await?;
+    .await;
+    if let Some(attempt) = contradicted.get() {
+        let cause = format!(
+            "the worker reported that attempt {attempt} of step `{step_id}` succeeded, after it was resolved as not done"
+        );
+        raise_contradiction(call, execution_id, cause).await?;
+    }
+    let history = committed?;
     let reported_at = history.last(|event| {
         let Event::StepReported(reported) = event else {
             return None;
@@ -48,6 +66,30 @@ pub(crate) async fn report(call: &Call<'_>, input: ReportInput) -> Result<Report
         reported_at: reported_at.ok_or_else(missing_event_error)?,
         position: Some(history.position()),
     })
+}
+
+/// Raises the incident once, whether or not the report was accepted. If that fails, the worker must resend its report.
+async fn raise_contradiction(
+    call: &Call<'_>,
+    execution: ExecutionId,
+    cause: String,
+) -> Result<(), Problem> {
+    let incident = Incident {
+        workspace: call.principal.workspace.clone(),
+        subject_id: execution.to_string(),
+        code: OUTCOME_CONTRADICTED,
+        cause,
+        about: call.execution(execution).to_string(),
+        event: None,
+    };
+    let is_known = |earlier: &Incidents| {
+        earlier
+            .raised
+            .values()
+            .any(|it| it.raised.cause == incident.cause)
+    };
+    let raised = raise_unless(&call.intake.host, &incident, is_known).await;
+    raised.map_err(|error| Problem::new(Code::LogUnavailable, error.to_string()))
 }
 
 /// Parses the reported result. A success must not contain failure fields, and vice versa.

@@ -4,13 +4,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use contracts::{
+    batch::{ItemRef, item_id, item_inputs},
     canonical::Digest,
     event::Event,
     events::{
         executor::EffectOutcome,
         intake::{Resolution, StepResolved},
     },
-    facts::StepFacts,
+    facts::{StepFacts, value_digest},
     ids::StepId,
     manifest::Effect,
     operations::approval::AlikeStatus,
@@ -36,6 +37,9 @@ pub struct Effects {
     changed: BTreeSet<StepId>,
     /// The effects of reopened steps that have not been stored yet, each with its row name.
     superseded: Vec<(String, EffectState)>,
+    /// The digest of each item's inputs, by batch. A batch has no effect of its own.
+    lists: BTreeMap<StepId, Vec<(StepId, Digest)>>,
+    dropped: BTreeSet<StepId>,
 }
 
 #[derive(Debug)]
@@ -71,9 +75,25 @@ impl Effects {
             Event::PlanVerified(it) => {
                 for (step, facts) in &it.facts.steps {
                     self.register_step(step, facts);
+                    if facts.batch.is_some() && facts.effect != Effect::Read {
+                        self.lists.entry(step.clone()).or_default();
+                    }
                 }
             }
             Event::StepJudged(it) => self.register_step(&it.step_id, &it.facts),
+            Event::StepProposed(it) if let Some(list) = self.lists.get_mut(&it.step_id) => {
+                let items = item_inputs(&it.inputs)
+                    .iter()
+                    .enumerate()
+                    .filter(|it| !it.1.is_null());
+                let items = items.filter_map(|(index, inputs)| {
+                    Some((item_id(&it.step_id, index)?, value_digest(inputs)))
+                });
+                *list = items.collect();
+            }
+            Event::StepBlocked(it) if self.lists.contains_key(&it.step_id) => {
+                self.request_items(&it.step_id, it.blocked_at);
+            }
             Event::StepBlocked(it) => {
                 let status = AlikeStatus::Waiting;
                 self.set_inputs(&it.step_id, &it.inputs_digest, status, it.blocked_at);
@@ -86,20 +106,16 @@ impl Effects {
                 let done = Some((AlikeStatus::Completed, it.completed_at));
                 self.finish_step(&it.step_id, done);
             }
-            Event::BatchStarted(it) => {
-                self.set_inputs(
-                    &it.step_id,
-                    &it.inputs_digest,
-                    AlikeStatus::Started,
-                    it.started_at,
-                );
-                // If the batch stops, some of its items may have taken effect.
-                self.steps
-                    .entry(it.step_id.clone())
-                    .and_modify(|it| it.outcome_unknown = true);
-            }
             Event::BatchFinished(it) => {
-                self.finish_step(&it.step_id, Some((AlikeStatus::Completed, it.finished_at)));
+                for item in self.open_items(&it.step_id) {
+                    self.abandon_step(&item, it.finished_at);
+                }
+            }
+            Event::ExecutionRejected(it) => self.drop_item(&it.step_id, it.rejected_at),
+            Event::RetryRequested(it) => {
+                for item in &it.dropped {
+                    self.drop_item(item, it.requested_at);
+                }
             }
             Event::StepFailed(it) => {
                 if let Some(step) = self.steps.get_mut(&it.step_id) {
@@ -114,6 +130,37 @@ impl Effects {
             Event::StepCompensated(it) => self.finish_step(&it.step_id, None),
             Event::ExecutionFailed(it) => self.close_all(it.failed_at),
             _ => {}
+        }
+    }
+
+    /// Marks the items that a vote on their batch covers as pending.
+    fn request_items(&mut self, batch: &StepId, at: Timestamp) {
+        let Some((parent, list)) = self.steps.get(batch).zip(self.lists.get(batch)) else {
+            return;
+        };
+        let action = parent.action;
+        for (id, inputs) in list.clone() {
+            if self.state_of(&id).is_none() && !self.dropped.contains(&id) {
+                self.steps
+                    .entry(id.clone())
+                    .or_insert(MutatingStep::new(action));
+                self.set_inputs(&id, &inputs, AlikeStatus::Waiting, at);
+            }
+        }
+    }
+
+    fn open_items(&self, batch: &StepId) -> Vec<StepId> {
+        let items = self.lists.get(batch).into_iter().flatten().map(|it| &it.0);
+        items
+            .filter(|id| self.steps.get(*id).is_some_and(MutatingStep::is_open))
+            .cloned()
+            .collect()
+    }
+
+    fn drop_item(&mut self, id: &StepId, at: Timestamp) {
+        if ItemRef::parse(id).is_some_and(|it| self.lists.contains_key(&it.batch)) {
+            self.dropped.insert(id.clone());
+            self.abandon_step(id, at);
         }
     }
 
@@ -172,13 +219,7 @@ impl Effects {
         }
         let parts = [facts.uses.key.as_str(), facts.action.as_str()];
         let action = Digest::of_parts(parts.map(str::as_bytes));
-        let step = MutatingStep {
-            action,
-            identity: None,
-            state: None,
-            outcome_unknown: false,
-            generation: 0,
-        };
+        let step = MutatingStep::new(action);
         let identity = facts.task.as_ref().and_then(|it| it.identity.as_ref());
         self.steps.entry(id.clone()).or_insert(step).identity =
             identity.map(|it| Digest::of(it.as_str().as_bytes()));
@@ -226,6 +267,16 @@ impl Effects {
 }
 
 impl MutatingStep {
+    const fn new(action: Digest) -> Self {
+        Self {
+            action,
+            identity: None,
+            state: None,
+            outcome_unknown: false,
+            generation: 0,
+        }
+    }
+
     fn is_open(&self) -> bool {
         let status = self.state.map(|state| state.status);
         matches!(status, Some(AlikeStatus::Waiting | AlikeStatus::Started))

@@ -121,9 +121,10 @@ impl BatchFacts {
             items.sort_unstable();
             (!items.is_empty()).then(|| format!("{text}: {}", describe_items(batch, &items)))
         };
-        let repeated = warning("items that repeat another call of the task", |it| {
-            it.repeats.is_some()
-        });
+        let repeated = warning(
+            "items that repeat another call, and need their own vote unless they are dropped",
+            |it| it.repeats.is_some_and(|it| !it.outcome.was_only_stopped()),
+        );
         let untrusted = warning("items with a sensitive value of untrusted origin", |it| {
             it.origins
                 .iter()

@@ -14,6 +14,9 @@ use contracts::{
 /// The incident code for a rollback that left an effect in place.
 pub const COMPENSATION_FAILED: &str = "COMPENSATION_FAILED";
 
+/// The incident code for the success of an attempt that an operator had resolved as not done.
+pub const OUTCOME_CONTRADICTED: &str = "OUTCOME_CONTRADICTED";
+
 /// The incidents about one aggregate, keyed by the version of the event that raised each.
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct Incidents {
@@ -99,6 +102,10 @@ pub fn advice(code: &str) -> &'static str {
             "A rollback may have left an effect in place. Check the target system and run `execution \
              explain`, which lists the unfinished compensations and the commands to finish them. Then \
              resolve the incident; it does not close automatically."
+        }
+        OUTCOME_CONTRADICTED => {
+            "A step took effect although it was resolved as not done. The execution may have repeated it, or \
+             continued without it. Check the target system, reverse any extra effect, and resolve the incident."
         }
         "LOG_FORKED" => {
             "Two events occupy the same position in the log. Check whether a broker was restored from an \

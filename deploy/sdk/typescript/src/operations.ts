@@ -206,6 +206,8 @@ export type AlikeStatus = "completed" | "waiting" | "started" | "may_have_been_d
 /** Another step with the same action and inputs. */
 export interface AlikeStep {
   executionId: string;
+  /** The item that has the same inputs, if the request is for a batch. */
+  item?: string;
   /** The time the step entered this status. */
   since: string;
   status: AlikeStatus;

@@ -89,8 +89,9 @@ export function SimilarRequests({ steps }: { steps: SimilarStep[] }) {
     <div class="caution">
       <h3>Other requests with the same inputs or payment</h3>
       <ul>
-        {steps.map(({ executionId, stepId, status, since }) => (
-          <li key={`${executionId} ${stepId}`}>
+        {steps.map(({ executionId, stepId, status, since, item }) => (
+          <li key={`${executionId} ${stepId} ${item}`}>
+            {item && `${item}: `}
             <a href={stepLink(executionId, stepId)}>
               {SIMILAR[status] ?? status} <Age at={since} /> ago
             </a>

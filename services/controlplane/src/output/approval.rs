@@ -92,10 +92,23 @@ pub fn render_context(screen: Screen, item: &ApprovalSummary, now: Timestamp) ->
         lines.push(screen.labeled("caller", &text));
     }
     lines.extend(warnings(item).map(|it| screen.waiting(&format!("warning: {it}"))));
+    lines.extend(duplicate_lines(screen, item, now));
+    lines
+}
+
+fn duplicate_lines(screen: Screen, item: &ApprovalSummary, now: Timestamp) -> Vec<String> {
+    let mut lines = Vec::new();
     let Some(alike) = &item.alike else {
         return lines;
     };
-    lines.push(screen.labeled("duplicates", "same action, same inputs or payment:"));
+    lines.push(screen.labeled(
+        "duplicates",
+        if item.approval.batch.is_some() {
+            "items with the same action and inputs as another step (at most 10 are listed):"
+        } else {
+            "same action, same inputs or payment:"
+        },
+    ));
     lines.extend(alike.iter().map(|step| {
         let ago = format_age(step.since, now);
         let status_text = match step.status {
@@ -104,9 +117,17 @@ pub fn render_context(screen: Screen, item: &ApprovalSummary, now: Timestamp) ->
             AlikeStatus::Completed => format!("completed {ago} ago"),
             AlikeStatus::MayHaveBeenDone => format!("outcome unknown, {ago} ago"),
         };
+        let item = step
+            .item
+            .as_ref()
+            .map(|it| format!("{it} matches "))
+            .unwrap_or_default();
         screen.labeled(
             "",
-            &format!("{} {}: {status_text}", step.execution_id, step.step_id),
+            &format!(
+                "{item}{} {}: {status_text}",
+                step.execution_id, step.step_id
+            ),
         )
     }));
     lines

@@ -4,6 +4,7 @@ use contracts::{
     event::{Event, EventName, Service},
     ids::ExecutionId,
     problem::Code,
+    subject::AggregateId,
 };
 use serde_json::{Value, json};
 use testkit::http::Response;
@@ -12,7 +13,7 @@ use tokio::sync::mpsc;
 use super::{
     api_client::{ANN, Api, SAM},
     worker::{reply, shop_calls},
-    world::{World, one_step},
+    world::{World, one_step, workspace},
 };
 
 /// Replies `accepted` to every call to the `shop` skill, and forwards the tokens.
@@ -93,4 +94,40 @@ async fn reported_output_is_validated_against_the_actions_schema() {
         _ => None,
     });
     assert_eq!(failed.as_deref(), Some("OUTPUT_INVALID"));
+}
+
+#[tokio::test]
+async fn a_success_that_contradicts_a_resolution_raises_an_incident() {
+    let (world, _services) = World::running(1).await;
+    let api = Api::open(&world, "intake").await;
+    let mut tokens = accepting(&world).await;
+    let id = world.submit(&one_step("post", "test.shop/post")).await;
+    world.approve(id, "post").await;
+    let token = tokens.recv().await.unwrap();
+    world.until(id, EventName::StepAccepted).await;
+    api.call(
+        "execution.cancel",
+        &json!({ "executionId": id, "cancelledBy": ANN }),
+    )
+    .await
+    .has_status(200);
+    world.finished(id).await;
+    let resolution = json!({ "executionId": id, "stepId": "post", "resolution": "not_done", "reason": "not seen" });
+    api.call("execution.resolve", &resolution)
+        .await
+        .has_status(200);
+
+    let done = json!({ "stepId": "post", "token": token, "outcome": "completed", "output": {} });
+    report(&api, ANN, id, &done).await.has_status(200);
+    let incidents = AggregateId::incident(workspace(), &id.to_string());
+    let raised = world
+        .until_any(&incidents, |it: &Event| {
+            it.name() == EventName::IncidentRaised
+        })
+        .await
+        .event;
+    assert!(
+        matches!(&raised, Event::IncidentRaised(it) if it.code == "OUTCOME_CONTRADICTED"),
+        "{raised:?}"
+    );
 }

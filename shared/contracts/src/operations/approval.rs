@@ -152,6 +152,9 @@ message! {
         status: AlikeStatus,
         /// The time the step entered this status.
         since: Timestamp,
+    }, optional {
+        /// The item that has the same inputs, if the request is for a batch.
+        item: StepId,
     }
 }
 

@@ -52,6 +52,10 @@ pub struct Step {
     pub batch: Option<Box<super::batch::BatchState>>,
     /// Whether the success was reported after a run had failed.
     pub completed_after_run: bool,
+    /// The attempts with an unknown outcome that an operator resolved as not done.
+    pub not_done_attempts: Vec<u32>,
+    /// The step before a correction that no attempt has used yet.
+    pub before_correction: Option<Arc<Step>>,
     /// The error that other steps see, if the step failed and the run continued. Such a result is final.
     pub continued: Option<Arc<Value>>,
     /// The number of outputs that did not satisfy the step's `poll` condition, across all runs and before this run.
@@ -333,6 +337,8 @@ impl Step {
             compensates: planned.undoes.clone(),
             batch: planned.batch.as_ref().map(|_| Box::default()),
             completed_after_run: false,
+            not_done_attempts: Vec::new(),
+            before_correction: None,
             continued: None,
             polls: 0,
             earlier_polls: 0,

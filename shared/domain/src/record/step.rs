@@ -162,7 +162,7 @@ pub(super) fn summarize_step(known: &ExecutionState, plan_step: &PlanStep) -> St
         StepState::Failed { code, message, .. } => {
             summary.status = StepStatus::Failed;
             summary.error_code = Some(code.clone());
-            summary.error_message.clone_from(message);
+            summary.error_message = describe_late_failure(step, code).or_else(|| message.clone());
         }
         StepState::Skipped { reason } => {
             summary.status = StepStatus::Skipped;
@@ -174,8 +174,25 @@ pub(super) fn summarize_step(known: &ExecutionState, plan_step: &PlanStep) -> St
     summary
 }
 
+/// Describes the error in a report that arrived after the step had failed with `code`.
+fn describe_late_failure(step: &Step, code: &str) -> Option<String> {
+    let report = step.last_report()?;
+    let reported = report.error_code.as_deref().filter(|it| *it != code)?;
+    Some(format!(
+        "its worker later reported `{reported}`: {}",
+        report.error.as_deref().unwrap_or("no message")
+    ))
+}
+
 /// Adds the progress of a batch, and derives its status from its items.
 fn add_batch(known: &ExecutionState, step: &Step, summary: &mut StepSummary) {
+    let reversed = step
+        .compensates
+        .as_ref()
+        .and_then(|it| review::batch_progress(known, known.step(it)?));
+    if reversed.is_some_and(|it| it.compensated > 0 && it.completed == 0) {
+        summary.status = StepStatus::Completed;
+    }
     summary.batch = review::batch_progress(known, step);
     let Some(progress) = summary.batch.as_ref().filter(|_| step.is_started_batch()) else {
         return;

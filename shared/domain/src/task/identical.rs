@@ -156,7 +156,15 @@ pub fn known_repetition(known: &ExecutionState, id: &StepId) -> Option<RepeatedC
             .as_ref()?
             .repeats
     });
-    own.or(known.intent.repeats)
+    let mut found = own.or(known.intent.repeats)?;
+    // The rejection of an identical plan was not a decision on each of its items.
+    if known.item_ref(id).is_some()
+        && Some(found) == known.intent.repeats
+        && found.outcome == RepeatedOutcome::Rejected
+    {
+        found.outcome = RepeatedOutcome::BatchRejected;
+    }
+    Some(found)
 }
 
 /// Returns the current state of a step. A step of an unreadable execution has an unknown outcome.

@@ -317,7 +317,12 @@ impl BatchEvaluation<'_> {
                 };
                 forecast.assume_started(engine, actor, &item, now, authorizer);
             }
-            Group::add(&mut groups, index, verdict);
+            Group::add(
+                &mut groups,
+                index,
+                verdict,
+                item.task.and_then(|it| Some(it.repeats?.outcome)),
+            );
         }
         let (mut verdict, approvals) = combine(id, &groups, total.count);
         verdict.reasons.extend(currencies);

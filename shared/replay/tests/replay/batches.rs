@@ -338,6 +338,7 @@ async fn a_rollback_reverses_retired_items_in_order() {
     let expected: Vec<_> = (0..49).rev().map(|it| format!("pay-undo-{it}")).collect();
     assert_eq!(shop.started().await[51..], expected);
     assert_eq!(progress(&shop).await, "50 items: 49 compensated, 1 failed");
+    assert_eq!(shop.statuses(&["pay-undo"]).await, "failed completed");
     shop.assert_replays().await;
 }
 

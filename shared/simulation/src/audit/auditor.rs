@@ -198,7 +198,7 @@ impl Auditor {
     }
 
     /// Rejects unexpected incidents, because the simulation sends no unprocessable messages. Incidents are allowed
-    /// only for failed compensations and missed runs of a schedule.
+    /// only for failed compensations, contradicted resolutions and missed runs of a schedule.
     fn check_incident(&self, recorded: &RecordedEvent) -> Check {
         let Event::IncidentRaised(event) = &recorded.event else {
             return Ok(());
@@ -208,7 +208,16 @@ impl Auditor {
             .and_then(|id| self.executions.get(&id))
             .is_some_and(|it| it.steps.values().any(|step| step.compensates.is_some()));
         let is_expected = event.code == "COMPENSATION_FAILED" && has_compensations;
-        let is_allowed = is_expected || self.is_expected_incident(&event.code);
+        let was_resolved = execution_id
+            .and_then(|id| self.executions.get(&id))
+            .is_some_and(|it| {
+                it.steps
+                    .values()
+                    .any(|step| !step.resolved_after.is_empty())
+            });
+        let is_allowed = is_expected
+            || (event.code == "OUTCOME_CONTRADICTED" && was_resolved)
+            || self.is_expected_incident(&event.code);
         ensure(is_allowed, Rule::Incident, || {
             format!("{} raised {}: {}", event.service, event.code, event.cause)
         })

@@ -230,6 +230,8 @@ class AlikeStep(TypedDict):
     """Another step with the same action and inputs."""
 
     executionId: str
+    # The item that has the same inputs, if the request is for a batch.
+    item: NotRequired[str]
     # The time the step entered this status.
     since: str
     status: AlikeStatus

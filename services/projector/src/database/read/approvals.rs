@@ -26,17 +26,27 @@ const DUPLICATE_WINDOW_MS: i64 = 7 * 24 * 60 * 60 * 1000;
 /// The maximum number of possible duplicates listed.
 const DUPLICATES_MAX: i64 = 10;
 
-const SELECT_DUPLICATES: &str = "SELECT execution, step, status, since FROM (\
+const SELECT_DUPLICATES: &str = "SELECT execution, step, status, since, NULL FROM (\
       SELECT * FROM effects INDEXED BY effects_alike \
       WHERE workspace = ?1 AND since > ?4 AND (execution <> ?2 OR step <> ?3) \
       AND alike = (SELECT alike FROM effects WHERE workspace = ?1 AND execution = ?2 AND step = ?3) \
       ORDER BY since DESC LIMIT ?5) \
-    UNION SELECT execution, step, status, since FROM (\
+    UNION SELECT execution, step, status, since, NULL FROM (\
       SELECT * FROM effects INDEXED BY effects_identical \
       WHERE workspace = ?1 AND since > ?4 AND (execution <> ?2 OR step <> ?3) \
       AND identity = (SELECT identity FROM effects WHERE workspace = ?1 AND execution = ?2 AND step = ?3) \
       ORDER BY since DESC LIMIT ?5) \
     ORDER BY since DESC, execution DESC, step DESC LIMIT ?5";
+
+/// Finds the latest duplicate of each pending item of a batch. Two identical items of one list are reported once.
+const SELECT_ITEM_DUPLICATES: &str = "SELECT other.execution, other.step, other.status, other.since, own.step \
+    FROM effects own CROSS JOIN effects other \
+    WHERE own.workspace = ?1 AND own.execution = ?2 AND own.step >= ?3 || '-0' AND own.step < ?3 || '-:' \
+    AND own.status = 'waiting' AND other.workspace = ?1 AND (other.execution, other.step) = (\
+      SELECT execution, step FROM effects INDEXED BY effects_alike \
+      WHERE workspace = ?1 AND alike = own.alike AND since > ?4 \
+      AND (execution <> ?2 OR status <> 'waiting' OR step < own.step) ORDER BY since DESC LIMIT 1) \
+    ORDER BY own.step LIMIT ?5";
 
 /// A filter for the pending approvals of a workspace.
 #[derive(Debug, Clone)]
@@ -219,7 +229,12 @@ async fn find_duplicates(
     criteria: &ApprovalFilter,
     item: &ApprovalSummary,
 ) -> Result<Option<Vec<AlikeStep>>, ReadError> {
-    let rows: Vec<(String, String, String, i64)> = sqlx::query_as(SELECT_DUPLICATES)
+    let query = if item.approval.batch.is_some() {
+        SELECT_ITEM_DUPLICATES
+    } else {
+        SELECT_DUPLICATES
+    };
+    let rows: Vec<(String, String, String, i64, Option<String>)> = sqlx::query_as(query)
         .bind(criteria.workspace.as_str())
         .bind(item.execution_id.to_string())
         .bind(item.step_id.as_str())
@@ -227,14 +242,17 @@ async fn find_duplicates(
         .bind(DUPLICATES_MAX)
         .fetch_all(snapshot)
         .await?;
-    let steps = rows.into_iter().map(|(execution, step, status, since)| {
-        Ok::<_, ReadError>(AlikeStep {
-            execution_id: parse_json_string(execution)?,
-            step_id: parse_json_string(crate::effects::step_of(&step).to_owned())?,
-            status: parse_json_string(status)?,
-            since: Timestamp::from_millis(since),
-        })
-    });
+    let steps = rows
+        .into_iter()
+        .map(|(execution, step, status, since, item)| {
+            Ok::<_, ReadError>(AlikeStep {
+                execution_id: parse_json_string(execution)?,
+                step_id: parse_json_string(crate::effects::step_of(&step).to_owned())?,
+                status: parse_json_string(status)?,
+                since: Timestamp::from_millis(since),
+                item: item.map(parse_json_string).transpose()?,
+            })
+        });
     let steps: Vec<_> = steps.collect::<Result<_, _>>()?;
     Ok((!steps.is_empty()).then_some(steps))
 }

@@ -63,7 +63,9 @@ pub(super) fn resolved(known: &mut ExecutionState, event: &Arc<StepResolved>) ->
                 Influence::new(ChangeKind::Output, id, &event.by, event.resolved_at, reason);
             step.influences.push(Arc::new(influence));
         }
-        Resolution::NotDone => step.unknown_outcomes.clear(),
+        Resolution::NotDone => step
+            .not_done_attempts
+            .extend(std::mem::take(&mut step.unknown_outcomes).into_keys()),
         // The outcome of the earlier attempt stays unknown.
         Resolution::Retry => {}
     }
@@ -136,6 +138,9 @@ pub(super) fn corrected(known: &mut ExecutionState, event: &Arc<StepCorrected>) 
         step.retained_approval = Some(block.opened.approval.clone());
     }
     step.retained_approval = step.retained_approval.take().or(batch_rule);
+    if rules.keep_inputs_while_unknown() && step.attempts > 0 && step.before_correction.is_none() {
+        step.before_correction = Some(Arc::new(step.clone()));
+    }
     step.corrected = Some(Arc::clone(event));
     step.correction_outdated_by = None;
     step.influences

@@ -233,6 +233,7 @@ pub(super) fn started(
         inputs_digest: event.inputs_digest,
         token_hash: event.token_hash,
     });
+    step.before_correction = None;
     if step.compensates.is_some() && Rules::recorded(event.rules).finish_rollbacks() {
         active_run(known, event.run_id)?.compensating = Some(event.step_id.clone());
     }
@@ -323,6 +324,12 @@ pub(super) fn completed(known: &mut ExecutionState, event: &StepCompleted) -> Fo
             step.finished_version = version;
             step.completed_at = Some(at);
             step.completed_after_run = is_finished;
+            // The attempt that succeeded preceded the correction, so its inputs are the ones that took effect.
+            if let Some(before) = step.before_correction.take() {
+                step.corrected.clone_from(&before.corrected);
+                step.evaluation.clone_from(&before.evaluation);
+                step.influences.clone_from(&before.influences);
+            }
             step.influences.extend(supplier.map(Arc::new));
             if is_late {
                 outcome_became_known(known, event.run_id, &event.step_id, event.rules)?;

@@ -140,11 +140,11 @@ pub enum Rejection {
     )]
     VoteOnBatch(StepId),
     #[error(
-        "`{0}` cannot be dropped: specify a failed item of a batch that this retry resumes, and resolve an unknown outcome first"
+        "`{0}` cannot be dropped: specify a failed item of a batch that this retry resumes, and first resolve an unknown outcome without resuming"
     )]
     NotFailedItem(StepId),
     #[error(
-        "this would change or repeat the list of batch `{0}`, which is not possible: retry without `from` (or from `{0}` if the run continued after it) to run its failed items, and submit any other work as a new request"
+        "this would change or repeat the list of batch `{0}`, which is not possible: retry without `from`, and submit any other work as a new request"
     )]
     BatchIsFixed(StepId),
     #[error(

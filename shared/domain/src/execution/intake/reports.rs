@@ -115,6 +115,19 @@ pub fn report(known: &ExecutionState, report: &Report, now: Timestamp) -> Decisi
     }
 }
 
+impl Report {
+    /// Returns the attempt of a write that an operator resolved as not done, if this is the report of its success.
+    pub fn contradicted_attempt(&self, known: &ExecutionState) -> Option<u32> {
+        let is_write = !known.evaluated_plan()?.verdict.facts.is_read(&self.step);
+        let step = known
+            .step(&self.step)
+            .filter(|_| is_write && self.result.is_ok())?;
+        attempt_of(step, self)
+            .ok()
+            .filter(|it| step.not_done_attempts.contains(it))
+    }
+}
+
 /// Returns the rejection for a report on a completed run. Duplicate reports are idempotent only while the run is
 /// active.
 fn reject_late_report(step: Option<&Step>, known: &ExecutionState, report: &Report) -> Rejection {

@@ -468,7 +468,11 @@ pub(super) fn explain_resolution(step: &StepSummary) -> Option<Explained> {
     );
     let has_completed = matches!(step.status, StepStatus::Completed | StepStatus::Compensated);
     let later = if has_completed && resolved.resolution != Resolution::Done {
-        " The step ran again later and completed."
+        if step.attempts > 1 {
+            " The step ran again later and completed."
+        } else {
+            " Its worker later reported that it had succeeded."
+        }
     } else {
         ""
     };

@@ -8,6 +8,7 @@ use contracts::{
     ids::StepId,
     limit::Tally,
     plan::{RiskTier, Verdict},
+    task::RepeatedOutcome,
     wording::format_money,
 };
 
@@ -16,19 +17,26 @@ use super::Items;
 /// The items for which the same policies reach the same decision.
 pub(super) struct Group {
     verdict: StepVerdict,
+    repeats: Option<RepeatedOutcome>,
     items: Vec<u32>,
     /// The item that `verdict` describes: the first denied item, or else the last that differs, whose budget totals include the others.
     example: u32,
 }
 
 impl Group {
-    pub fn add(groups: &mut Vec<Self>, index: u32, verdict: StepVerdict) {
+    pub fn add(
+        groups: &mut Vec<Self>,
+        index: u32,
+        verdict: StepVerdict,
+        repeats: Option<RepeatedOutcome>,
+    ) {
         let Some(group) = groups
             .iter_mut()
-            .find(|it| it.verdict.is_same_decision(&verdict))
+            .find(|it| it.repeats == repeats && it.verdict.is_same_decision(&verdict))
         else {
             return groups.push(Self {
                 verdict,
+                repeats,
                 items: vec![index],
                 example: index,
             });

@@ -1,10 +1,14 @@
 //! Batches whose worker accepts the items and reports their results later.
 
+use contracts::events::intake::Resolution;
 use domain::execution::intake;
 use serde_json::{Value, json};
 
 use super::{plan, progress, refunded};
-use crate::shop::{OPEN, Shop, completing, user};
+use crate::{
+    shop::{CHARGES_APPROVED, OPEN, Shop, completing, eur, user},
+    world::step,
+};
 
 /// Returns a batch of three whose first item has failed while the second one is accepted.
 async fn stopping(fields: &Value) -> Shop {
@@ -63,5 +67,38 @@ async fn an_item_with_a_reported_failure_can_be_dropped() {
     shop.run().await;
     shop.report("pay-2", true).await;
     assert_eq!(progress(&shop).await, "3 items: 2 completed, 1 dropped");
+    shop.assert_replays().await;
+}
+
+#[tokio::test]
+async fn a_late_success_discards_a_correction_that_never_ran() {
+    let worker = completing(&["report"])
+        .answers("look", json!({ "amounts": [1] }))
+        .times_out("pay-0");
+    let mut shop = Shop::open(CHARGES_APPROVED, plan(&json!({})), worker).await;
+    shop.approve("pay", "grace").await.unwrap();
+    let (id, catalogue) = (step("pay-0"), shop.world.catalogue.clone());
+    let request = intake::ResolutionRequest {
+        step: id.clone(),
+        run: None,
+        resolution: Resolution::NotDone,
+        output: None,
+        by: user("olga"),
+        reason: "not seen".to_owned(),
+    };
+    shop.store(|it, now| intake::resolve(it, &request, &catalogue, now))
+        .await
+        .unwrap();
+    shop.retry_with(None, json!({ "pay-0": eur(7) }))
+        .await
+        .unwrap();
+    shop.report("pay-0", true).await;
+    let state = shop.state().await;
+    let paid = state.effective(&id).unwrap();
+    assert_eq!(
+        (paid.inputs().unwrap(), paid.amount().unwrap().minor),
+        (eur(1), 1)
+    );
+    assert_eq!(shop.started().await, ["look", "pay-0", "report"]);
     shop.assert_replays().await;
 }

@@ -1,0 +1,55 @@
+//! Batches through `/mcp`.
+
+use serde_json::json;
+
+use crate::agent::{Office, pending};
+
+#[tokio::test]
+async fn an_approver_sees_which_items_duplicate_an_earlier_step_or_each_other() {
+    let office = Office::open().await;
+    let (agent, patient) = (office.agent(0).await, office.patient_agent().await);
+    let submit = async |list: &[u8]| {
+        let plan = json!({ "steps": [{ "id": "send", "uses": "office__send", "forEach": list, "maxItems": 9, "with": { "n": { "$item": "" } } }] });
+        let id = pending(&agent.submit_plan("Send", &plan).await);
+        agent.wait_until_blocked(&id).await;
+        id
+    };
+    let first = submit(&[1, 2]).await;
+    assert_eq!(office.approval(&first)["alike"], json!(null));
+    office.world.ask(&[
+        "execution",
+        "reject",
+        &first,
+        "send-1",
+        "--reason",
+        "not yet",
+        "--yes",
+    ]);
+    office.world.ask(&["execution", "approve", &first, "--yes"]);
+    let result = patient.wait_for(&first).await;
+    assert_eq!(
+        result["structuredContent"]["outputs"],
+        json!({ "send": [{ "text": "call 1" }, null] })
+    );
+    office.wait_until_listed(&first);
+
+    let second = submit(&[3, 2, 1, 3]).await;
+    let approval = office.approval(&second);
+    let found: Vec<_> = approval["alike"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .map(|it| json!([it["item"], it["executionId"], it["stepId"], it["status"]]))
+        .collect();
+    assert_eq!(
+        found,
+        [
+            json!(["send-2", first, "send-0", "completed"]),
+            json!(["send-3", second, "send-0", "waiting"])
+        ]
+    );
+    office
+        .world
+        .type_in(&["execution", "approve", &second, "--yes"])
+        .stdout_has(&format!("send-2 matches {first} send-0"));
+}
