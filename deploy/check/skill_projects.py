@@ -24,7 +24,8 @@ class Language:
     name: str
     file: str
     test: str
-    # An action that appends to a ledger, and then blocks until the file `release` exists.
+    # An action that appends to a ledger, and then blocks until the file `release` exists. Two further actions accept
+    # a call and report it.
     payment: str
 
 
@@ -45,9 +46,23 @@ def pay(cents: int, currency: str) -> Receipt:
         time.sleep(0.05)
     return {"result": cents, "undeclared": True}
 
+import asyncio, json
+from control_plane.skill import Accepted, Call
+
+@skill.action(effect="write", risk="low")
+def enqueue(call: Call) -> Receipt | Accepted:
+    with open("key.txt", "w") as file:
+        file.write(call.key)
+    return call.accept(within_s=600)
+
+@skill.action(effect="write", risk="low")
+def settle() -> None:
+    os.environ.update(json.load(open("api.txt")))
+    asyncio.run(skill.report(open("key.txt").read(), {"result": 7}))
+
 """)  # fmt: skip
 TYPESCRIPT = Language("typescript", "skill.ts", "npm test", """
-import { appendFileSync, existsSync } from 'node:fs';
+import { appendFileSync, existsSync, readFileSync } from 'node:fs';
 
 skill.action('pay', {
   input: z.object({ cents: z.int(), currency: z.string() }), output: z.object({ result: z.int() }),
@@ -60,7 +75,31 @@ skill.action('pay', {
   return { result: cents, undeclared: true };
 });
 
+const queued = { input: z.object({}), output: z.object({ result: z.int() }), effect: 'write', risk: 'low' } as const;
+let key = '';
+skill.action('enqueue', queued, (_, call) => {
+  key = call.key;
+  return call.accept(600_000);
+});
+skill.action('settle', queued, async () => {
+  Object.assign(process.env, JSON.parse(readFileSync('api.txt', 'utf8')));
+  await skill.report(key, { result: 7 });
+  return { result: 0 };
+});
+
 """)  # fmt: skip
+
+
+# Begins one call in a store, then in a second store of the same process, and then in another process.
+SHARED_STORE = """
+import subprocess, sys
+OPEN = "from control_plane.memory import Memory; store = Memory('shared.sqlite')"
+BEGIN = "print(store.begin('key', 'run', {}, may_repeat=True, may_act=True).do, flush=True)"
+exec(f"{OPEN}; first = store; Memory('shared.sqlite')")
+subprocess.run([sys.executable, "-c", OPEN])
+exec(f"{BEGIN}; {OPEN}; {BEGIN}")
+subprocess.run([sys.executable, "-c", f"{OPEN}; {BEGIN}"])
+"""
 
 
 class Project(Check):
@@ -92,6 +131,9 @@ class Project(Check):
         self.cli("skill", "new", "acme.shop", "--language", self.language.name)
         self.develop()
         self.prints("Hello, world!")
+        url = json.loads((self.root / ".control-plane" / "context.json").read_text())["url"]
+        token = self.cli("user", "add", "queue", "--role", "worker")["token"]
+        (self.directory / "api.txt").write_text(json.dumps({"CONTROL_PLANE_URL": url, "CONTROL_PLANE_TOKEN": token}))
         self.run(["sh", "-c", f"cd acme.shop && {self.language.test}"])
         self.cli("plan", "check", "--playbook", "hello", "--skills", "acme.shop")
 
@@ -112,6 +154,20 @@ class Project(Check):
         self.until(lambda: "HANDLER_ERROR" in str(self.cli("execution", "get", execution)), "the step did not fail")
         record = self.cli("execution", "get", execution)["execution"]
         expect(record.get("mayHaveBeenDone") == ["pay"], "the outcome is not unknown", str(record))
+
+    def accepted_call(self) -> None:
+        def submit(action: str) -> str:
+            draft = json.dumps({"steps": [{"id": action, "uses": f"acme.shop/{action}", "with": {}}]})
+            return str(self.cli("intent", "submit", action, "--draft", draft)["executionId"])
+
+        execution = submit("enqueue")
+        self.until(lambda: "'waiting'" in str(self.cli("execution", "get", execution)), "the call was not accepted")
+        self.ended(submit("settle"))
+        expect('{"result":7}' in self.ended(execution), "the reported output was lost")
+
+    def shared_store(self) -> None:
+        python = str(self.directory / ".venv" / "bin" / "python")
+        expect(self.run([python, "-c", SHARED_STORE]).split() == ["act", "answer", "answer"], "a call would run twice")
 
     def reload_during_payment(self) -> None:
         execution = self.approve_payment(250)
@@ -141,6 +197,7 @@ def check_language(binaries: Path, language: Language) -> bool:
     with tempfile.TemporaryDirectory(prefix="skill-") as root:
         project = Project(binaries, Path(root).resolve(), language)
         parts = [project.first_call, project.broken_code, project.exception, project.reload_during_payment]
+        parts += [project.accepted_call, *([project.shared_store] if language is PYTHON else [])]
         parts += [project.lowering_and_restart, project.hidden_default]
         return run_parts([(f"{language.name}: {part.__name__}", part) for part in parts], project.processes)
 

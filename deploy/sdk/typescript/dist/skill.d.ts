@@ -1,5 +1,5 @@
 /** A skill whose manifest is derived from its handlers' schemas. `controlplane skill dev` installs and runs it. */
-import { type Call, type Connect } from './worker.js';
+import { Accepted, type Call, type Connect, Failure } from './worker.js';
 export { type Call, Failure } from './worker.js';
 type Validation<Value> = {
     value: Value;
@@ -52,8 +52,10 @@ export declare class Skill {
         playbooks: Record<string, object>;
     };
     constructor(key: string, description?: string);
-    action<Inputs, Output extends object>(name: string, definition: ActionDefinition<Inputs, Output>, handler: (inputs: Inputs, call: Call) => NoInfer<Output> | Promise<NoInfer<Output>>): this;
+    action<Inputs, Output extends object>(name: string, definition: ActionDefinition<Inputs, Output>, handler: (inputs: Inputs, call: Call) => NoInfer<Output> | Accepted | Promise<NoInfer<Output> | Accepted>): this;
     playbook(name: string, { steps, params, ...fields }: PlaybookDefinition): this;
     /** Serves the actions until SIGTERM or Ctrl-C. `memory` is the file that stores the outcomes of calls. */
     run(connect: Connect, memory?: string): Promise<void>;
+    /** Reports the outcome of an accepted call. Only the process that runs the skill can do this. */
+    report(key: string, outcome: object | Failure): Promise<void>;
 }

@@ -1,6 +1,6 @@
 /** A skill whose manifest is derived from its handlers' schemas. `controlplane skill dev` installs and runs it. */
 import { once } from 'node:events';
-import { Failure, OutcomeUnknown, Worker } from './worker.js';
+import { Accepted, Failure, OutcomeUnknown, Worker } from './worker.js';
 export { Failure } from './worker.js';
 /** The actions and playbooks of one skill. */
 export class Skill {
@@ -8,6 +8,7 @@ export class Skill {
     /** The `metadata` of the manifest. */
     metadata;
     #handlers = new Map();
+    #worker;
     constructor(key, description = '') {
         this.key = key;
         this.metadata = { description, actions: {}, playbooks: {} };
@@ -26,8 +27,11 @@ export class Skill {
         const run = async (call) => {
             const inputs = await parse(input, call.inputs, (it) => new Failure('INVALID_INPUTS', it));
             try {
+                const result = await handler(inputs, call);
+                if (result instanceof Accepted)
+                    return result;
                 // Parsing removes the fields that the schema does not declare.
-                return await parse(output, await handler(inputs, call), (it) => new Error(`invalid output: ${it}`));
+                return await parse(output, result, (it) => new Error(`invalid output: ${it}`));
             }
             catch (error) {
                 if (error instanceof Failure)
@@ -59,7 +63,14 @@ export class Skill {
         const worker = new Worker({ memory, workspace: process.env.CONTROL_PLANE_WORKSPACE });
         for (const [name, { run, mayRepeat }] of this.#handlers)
             worker.action(`${this.key}/${name}`, run, { mayRepeat });
+        this.#worker = worker;
         await worker.run(connect);
+    }
+    /** Reports the outcome of an accepted call. Only the process that runs the skill can do this. */
+    async report(key, outcome) {
+        if (!this.#worker)
+            throw new Error('the skill is not running in this process: call `run` first');
+        await this.#worker.report(key, outcome);
     }
 }
 function jsonSchema(schema, side) {

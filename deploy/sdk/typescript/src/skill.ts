@@ -1,7 +1,7 @@
 /** A skill whose manifest is derived from its handlers' schemas. `controlplane skill dev` installs and runs it. */
 
 import { once } from 'node:events';
-import { type Call, type Connect, Failure, OutcomeUnknown, Worker } from './worker.js';
+import { Accepted, type Call, type Connect, Failure, OutcomeUnknown, Worker } from './worker.js';
 
 export { type Call, Failure } from './worker.js';
 
@@ -45,6 +45,7 @@ export class Skill {
     playbooks: Record<string, object>;
   };
   readonly #handlers = new Map<string, { run: (call: Call) => Promise<object>; mayRepeat: boolean }>();
+  #worker?: Worker;
 
   constructor(
     readonly key: string,
@@ -56,7 +57,7 @@ export class Skill {
   action<Inputs, Output extends object>(
     name: string,
     definition: ActionDefinition<Inputs, Output>,
-    handler: (inputs: Inputs, call: Call) => NoInfer<Output> | Promise<NoInfer<Output>>,
+    handler: (inputs: Inputs, call: Call) => NoInfer<Output> | Accepted | Promise<NoInfer<Output> | Accepted>,
   ): this {
     if (this.#handlers.has(name))
       throw new Error(`the action \`${name}\` is declared twice: rename one of them`);
@@ -71,8 +72,10 @@ export class Skill {
     const run = async (call: Call) => {
       const inputs = await parse(input, call.inputs, (it) => new Failure('INVALID_INPUTS', it));
       try {
+        const result = await handler(inputs, call);
+        if (result instanceof Accepted) return result;
         // Parsing removes the fields that the schema does not declare.
-        return await parse(output, await handler(inputs, call), (it) => new Error(`invalid output: ${it}`));
+        return await parse(output, result, (it) => new Error(`invalid output: ${it}`));
       } catch (error) {
         if (error instanceof Failure) throw error;
         console.error(error);
@@ -104,7 +107,14 @@ export class Skill {
     const worker = new Worker({ memory, workspace: process.env.CONTROL_PLANE_WORKSPACE });
     for (const [name, { run, mayRepeat }] of this.#handlers)
       worker.action(`${this.key}/${name}`, run, { mayRepeat });
+    this.#worker = worker;
     await worker.run(connect);
+  }
+
+  /** Reports the outcome of an accepted call. Only the process that runs the skill can do this. */
+  async report(key: string, outcome: object | Failure): Promise<void> {
+    if (!this.#worker) throw new Error('the skill is not running in this process: call `run` first');
+    await this.#worker.report(key, outcome);
   }
 }
 

@@ -7,8 +7,9 @@ import sqlite3
 import sys
 import threading
 import time
+import weakref
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Literal
@@ -20,6 +21,12 @@ if sys.platform != "win32":
 
 # The number of finished calls to retain.
 ENDED_MAX = 100_000
+
+_OPENING = threading.Lock()
+# The descriptor of each lock file, by device and inode. Closing one would release the locks of the whole process.
+_LOCK_FILES: dict[tuple[int, int], int] = {}
+# The process ID and number of each owner in this process. Their locks do not conflict with each other.
+_LOCAL_OWNERS: set[tuple[int, int]] = set()
 
 SCHEMA = """
 CREATE TABLE IF NOT EXISTS calls (
@@ -54,8 +61,10 @@ class Memory:
 
     def __init__(self, path: str | Path | None) -> None:
         if path is not None:
-            # The file contains outputs and tokens.
-            os.close(os.open(path, os.O_RDWR | os.O_CREAT, 0o600))
+            # The file contains outputs and tokens. An existing one must not be opened, because closing it would release
+            # every lock that SQLite holds on it in this process.
+            with _OPENING, suppress(FileExistsError):
+                os.close(os.open(os.path.realpath(path), os.O_RDWR | os.O_CREAT | os.O_EXCL, 0o600))
         self._lock = threading.Lock()
         self._calls = sqlite3.connect(path or ":memory:", isolation_level=None, check_same_thread=False, timeout=30)
         self._calls.execute("PRAGMA journal_mode = WAL")
@@ -133,13 +142,16 @@ class Owners:
 
     def __init__(self, path: Path | None) -> None:
         self.own = 1 + secrets.randbelow(2**48)
-        self._file: Any = None
+        self._file: int | None = None
         if path is not None and sys.platform != "win32":
-            self._file = open(path, "ab")
+            self._file = _lock_file(path)
             fcntl.lockf(self._file, fcntl.LOCK_EX | fcntl.LOCK_NB, 1, self.own)
+            _LOCAL_OWNERS.add((os.getpid(), self.own))
+            weakref.finalize(self, _LOCAL_OWNERS.discard, (os.getpid(), self.own))
+            weakref.finalize(self, fcntl.lockf, self._file, fcntl.LOCK_UN, 1, self.own)
 
     def is_alive(self, owner: int) -> bool:
-        if owner == self.own:
+        if owner == self.own or (os.getpid(), owner) in _LOCAL_OWNERS:
             return True
         if self._file is None or sys.platform == "win32":
             return False
@@ -149,3 +161,13 @@ class Owners:
             return True
         fcntl.lockf(self._file, fcntl.LOCK_UN, 1, owner)
         return False
+
+
+def _lock_file(path: Path) -> int:
+    with _OPENING:
+        with suppress(FileNotFoundError, KeyError):
+            status = path.stat()
+            return _LOCK_FILES[status.st_dev, status.st_ino]
+        descriptor = os.open(path, os.O_WRONLY | os.O_CREAT, 0o666)
+        status = os.fstat(descriptor)
+        return _LOCK_FILES.setdefault((status.st_dev, status.st_ino), descriptor)

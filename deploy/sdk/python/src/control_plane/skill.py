@@ -2,18 +2,23 @@
 
 import inspect
 import json
+import operator
 import os
 import sys
 from collections.abc import Callable, Mapping, Sequence
-from typing import Any, Literal, TypeVar, get_type_hints
+from functools import reduce
+from types import UnionType
+from typing import Any, Literal, TypeVar, Union, get_args, get_origin, get_type_hints
 
 from pydantic import TypeAdapter, ValidationError, create_model
 from pydantic.fields import FieldInfo
 
 from .signature import Signature
-from .worker import Call, Failure, Function, OutcomeUnknown, Output, Worker, log
+from .worker import Accepted, Call, Failure, Function, OutcomeUnknown, Output, Worker, log
 
-__all__ = ["Call", "Failure", "Skill"]
+__all__ = ["Accepted", "Call", "Failure", "Skill"]
+
+MEMORY = ".calls.sqlite"
 
 F = TypeVar("F", bound=Callable[..., Any])
 Effect = Literal["read", "write", "external", "money", "irreversible"]
@@ -27,6 +32,7 @@ class Skill:
         # The `metadata` of the manifest.
         self.metadata: dict[str, Any] = {"description": description, "actions": {}, "playbooks": {}}
         self._handlers: dict[str, _Handler] = {}
+        self._memory = MEMORY
 
     def action(self, *, effect: Effect, risk: Literal["low", "medium", "high"], **fields: Any) -> Callable[[F], F]:
         """Declares a function as an action. `fields` are further fields of a manifest's action, such as `amount`."""
@@ -47,7 +53,11 @@ class Skill:
         """Declares a playbook. `fields` are `phrases`, `params` and `description`."""
         self.metadata["playbooks"][name] = {"params": {"type": "object"}, **fields, "draft": {"steps": steps}}
 
-    def run(self, memory: str = ".calls.sqlite") -> None:
+    async def report(self, key: str, outcome: Mapping[str, Any] | Failure, *, memory: str | None = None) -> None:
+        """Reports the outcome of an accepted call. Another process must use the same `memory` file as `run`."""
+        await Worker(memory=memory or self._memory).report(key, outcome)
+
+    def run(self, memory: str = MEMORY) -> None:
         """Serves the actions until SIGTERM or Ctrl-C. `memory` is the file that stores the outcomes of calls."""
         # `skill dev` reads the description, and sends a line once it has installed it and stopped the previous worker.
         if marker := os.environ.pop("CONTROL_PLANE_DESCRIBE", None):
@@ -56,11 +66,21 @@ class Skill:
                 return
         manifest = {"skill": {"key": self.key, "entryPoint": self.key.replace(".", "-")}, "metadata": self.metadata}
         workspace = os.environ.get("CONTROL_PLANE_WORKSPACE", "demo")
+        self._memory = memory
         worker = Worker(memory=memory, manifests=[manifest], workspace=workspace)
         for name, handler in self._handlers.items():
             may_repeat = self.metadata["actions"][name]["remembersKeys"]
             worker.action(f"{self.key}/{name}", may_repeat=may_repeat)(handler.for_worker())
         worker.run()
+
+
+def _output_type(annotation: Any) -> Any:
+    """Removes `Accepted` from a return annotation, which leaves the type of the output that is reported later."""
+    options = get_args(annotation) if get_origin(annotation) in (Union, UnionType) else (annotation,)
+    if Accepted not in options:
+        return annotation
+    outputs = [it for it in options if it is not Accepted]
+    return reduce(operator.or_, outputs) if outputs else dict[str, Any]
 
 
 class _Handler:
@@ -77,12 +97,13 @@ class _Handler:
                 raise TypeError(f"`{name}` has a `Field` as its default: write `{name}: Annotated[type, Field(…)]`")
         self._call_names = [name for name in parameters if hints[name] is Call]
         self._signature = Signature(function, self._call_names)
-        self._result = TypeAdapter(hints["return"])
+        result = _output_type(hints["return"])
+        self._result = TypeAdapter(result)
         output = self._result.json_schema(mode="serialization")
         # An output is always an object.
         self._is_wrapped = output.get("type") != "object" and "$ref" not in output
         if self._is_wrapped:
-            output = create_model("Output", result=(hints["return"], ...)).model_json_schema(mode="serialization")
+            output = create_model("Output", result=(result, ...)).model_json_schema(mode="serialization")
         self.definition = {**self._signature.proposal, "output": output}
 
     def for_worker(self) -> Function:
@@ -110,6 +131,8 @@ class _Handler:
             raise Failure("INVALID_INPUTS", "; ".join(problems)) from None
 
     def _output(self, result: Any) -> Output:
+        if isinstance(result, Accepted):
+            return result
         # Validation removes the fields that the annotation does not declare.
         declared = self._result.validate_python(result, from_attributes=True)
         value: Output = self._result.dump_python(declared, mode="json", by_alias=True)
