@@ -469,6 +469,18 @@ fn summary(output: &GetOutput) -> Value {
     {
         failed.next = Some(partial_advice(output).to_owned());
     }
+    let has_failures = record
+        .steps
+        .iter()
+        .flatten()
+        .any(|it| it.continued.is_some());
+    for completed in explanation
+        .iter_mut()
+        .flatten()
+        .filter(|it| it.kind == Standing::Completed && has_failures)
+    {
+        completed.next = Some(PARTIAL.to_owned());
+    }
     json!({
         "executionId": record.execution_id,
         "status": record.status,

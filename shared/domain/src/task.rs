@@ -182,6 +182,9 @@ impl Task {
     pub fn add_call(&mut self, event: &Arc<TaskCallRecorded>) {
         self.summary = event.summary.clone();
         self.planting_calls += u64::from(event.may_plant);
+        if let Some(identity) = event.identity.as_ref().or(event.clears.as_ref()) {
+            self.identities.add_allowed(&event.call, identity);
+        }
         if let Some(identity) = &event.clears {
             self.identities.clear(identity, event.call.execution_id);
         }

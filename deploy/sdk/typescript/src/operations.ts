@@ -1082,7 +1082,9 @@ export interface StepSummary {
    * none. Use `includePayloads` to list them.
    */
   outputDeviations?: number;
-  /** True in a preview if the verdict may change once the outputs of other steps are known. */
+  /**
+   * True in a preview if the verdict may change once the outputs of other steps, or the task facts of items, are known.
+   */
   provisional?: boolean;
   /** Present while the step is waiting for a free slot of a concurrency limit. */
   queued?: Queued;

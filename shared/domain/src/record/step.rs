@@ -69,7 +69,8 @@ fn summarize_planned_step(
 fn is_provisional(known: &ExecutionState, step: &PlanStep) -> bool {
     super::mode(known) == contracts::plan::Mode::Observe
         && step.undoes.is_none()
-        && !compiler::binding::sources(step).is_empty()
+        && (!compiler::binding::sources(step).is_empty()
+            || (step.batch.is_some() && known.task_id().is_some()))
 }
 
 pub(super) fn summarize_step(known: &ExecutionState, plan_step: &PlanStep) -> StepSummary {
@@ -166,7 +167,7 @@ pub(super) fn summarize_step(known: &ExecutionState, plan_step: &PlanStep) -> St
         }
         StepState::Skipped { reason } => {
             summary.status = StepStatus::Skipped;
-            summary.skipped_because = Some(reason.to_string());
+            summary.skipped_because = Some(describe_skip(known, step, reason));
         }
     }
     prefix_unknown_outcome(&mut summary);
@@ -182,6 +183,16 @@ fn describe_late_failure(step: &Step, code: &str) -> Option<String> {
         "its worker later reported `{reported}`: {}",
         report.error.as_deref().unwrap_or("no message")
     ))
+}
+
+fn describe_skip(known: &ExecutionState, step: &Step, reason: &str) -> String {
+    let target = step.compensates.as_ref().and_then(|it| known.step(it));
+    let was_late = step.evaluation.is_none() && target.is_some_and(|it| it.completed_after_run);
+    if was_late {
+        format!("the success of its step was not known yet ({reason})")
+    } else {
+        reason.to_owned()
+    }
 }
 
 /// Adds the progress of a batch, and derives its status from its items.

@@ -42,10 +42,16 @@ impl Task {
             recorded_at: now,
             rules: RULES_VERSION,
         };
-        (!event.values.is_empty() || !event.steps.is_empty()).then(|| event.into())
+        // For a write whose inputs are still unknown, the task needs at least the position of its plan among the calls.
+        let is_new = calls.iter().any(|it| !it.is_preview && !it.is_repeatable)
+            && !self.identities.has_execution(event.execution_id)
+            && !self.identities.is_full();
+        (is_new || !event.values.is_empty() || !event.steps.is_empty()).then(|| event.into())
     }
 
     pub(super) fn add_attempt(&mut self, event: &TaskValuesAttempted) {
+        self.identities
+            .add_execution(event.execution_id, self.summary.calls);
         let messages = self.requests().count();
         for value in &event.values {
             self.attempted.entry(value.clone()).or_insert(messages);

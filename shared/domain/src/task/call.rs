@@ -55,6 +55,7 @@ pub struct Call {
     /// Whether the plan is meant to run the step with these inputs: they are literal, the step is not a compensation, and
     /// the execution is not a preview.
     pub is_intended: bool,
+    pub is_preview: bool,
     /// Whether the step may run while an identical one is running or has an unknown outcome.
     pub is_repeatable: bool,
     /// The state of the [`Task::steps_to_inspect`].

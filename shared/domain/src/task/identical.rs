@@ -10,7 +10,7 @@ use contracts::{
     events::executor::FailureCode,
     ids::{ExecutionId, Fingerprint, StepId},
     plan::Status,
-    task::{IdenticalStep, RepeatedCall, RepeatedOutcome},
+    task::{IdenticalStep, RepeatedCall, RepeatedOutcome, TaskCall},
 };
 
 use super::call::Call;
@@ -33,14 +33,31 @@ pub(super) struct IdentityIndex {
     steps: BTreeMap<Fingerprint, Vec<StepRef>>,
     /// The current identity of each step.
     identities: BTreeMap<StepRef, Fingerprint>,
-    /// The execution that replaced a step by making the same call. The task must remember this itself, because the verdict
-    /// that reports it is lost if its write conflicts.
-    replaced_by: BTreeMap<StepRef, ExecutionId>,
+    /// The number of calls that the task had allowed when it first saw each execution.
+    submitted_after: BTreeMap<ExecutionId, u64>,
+    /// The number of the last allowed call with each identity, for each of the last two executions that made one.
+    allowed: BTreeMap<Fingerprint, Vec<(ExecutionId, u64)>>,
 }
 
 impl IdentityIndex {
     pub fn is_full(&self) -> bool {
-        self.identities.len() >= STEPS_MAX
+        self.identities.len().max(self.submitted_after.len()) >= STEPS_MAX
+    }
+
+    pub fn has_execution(&self, execution: ExecutionId) -> bool {
+        self.submitted_after.contains_key(&execution)
+    }
+
+    pub fn add_execution(&mut self, execution: ExecutionId, calls: u64) {
+        self.submitted_after.entry(execution).or_insert(calls);
+    }
+
+    pub fn add_allowed(&mut self, call: &TaskCall, identity: &Fingerprint) {
+        self.add_execution(call.execution_id, call.number);
+        let latest = self.allowed.entry(identity.clone()).or_default();
+        latest.retain(|it| it.0 != call.execution_id);
+        latest.truncate(1);
+        latest.insert(0, (call.execution_id, call.number));
     }
 
     pub fn add(&mut self, step: StepRef, identity: &Fingerprint) {
@@ -48,18 +65,14 @@ impl IdentityIndex {
         if !steps.contains(&step) {
             steps.push(step.clone());
         }
-        if self.identities.get(&step) != Some(identity) {
-            self.replaced_by.remove(&step);
-        }
+
         self.identities.insert(step, identity.clone());
     }
 
     /// Forgets the identical steps of other executions.
     pub fn clear(&mut self, identity: &Fingerprint, except: ExecutionId) {
         if let Some(steps) = self.steps.get_mut(identity) {
-            let replaced = steps.extract_if(.., |(execution, _)| *execution != except);
-            let current = replaced.filter(|it| self.identities.get(it) == Some(identity));
-            self.replaced_by.extend(current.map(|it| (it, except)));
+            steps.retain(|(execution, _)| *execution == except);
         }
     }
 
@@ -130,12 +143,16 @@ impl IdentityIndex {
             .min_by_key(|it| it.outcome.was_only_stopped())
     }
 
-    /// Returns the identical step that was allowed after this one was tracked, and so replaced it.
+    /// Returns the identical step that was allowed after this step's plan was submitted. The step's inputs may have been
+    /// unknown at that time.
     fn allowed_since(&self, call: &Call) -> Option<RepeatedCall> {
-        let execution = self
-            .replaced_by
-            .get(&call.step())
-            .filter(|_| self.was_tracked(call) && !call.is_repeatable)?;
+        let submitted = self
+            .submitted_after
+            .get(&call.execution_id)
+            .filter(|_| !call.is_repeatable)?;
+        let mut latest = self.allowed.get(call.identity.as_ref()?)?.iter();
+        let (execution, _) = latest
+            .find(|(execution, number)| *execution != call.execution_id && number > submitted)?;
         Some(RepeatedCall::new(*execution, RepeatedOutcome::AllowedSince))
     }
 }

@@ -91,6 +91,7 @@ impl Scope<'_> {
             amount: step.amount.clone(),
             labels,
             moves_money: step.moves_money(),
+            is_preview: self.execution.intent.mode == Mode::Observe,
             is_intended: self.execution.intent.mode != Mode::Observe
                 && !planned.has_bindings()
                 && planned.undoes.is_none(),

@@ -1083,7 +1083,8 @@ class StepSummary(TypedDict):
     # The number of differences between the completed step's output and the action's output schema. Omitted if there are
     # none. Use `includePayloads` to list them.
     outputDeviations: NotRequired[int]
-    # True in a preview if the verdict may change once the outputs of other steps are known.
+    # True in a preview if the verdict may change once the outputs of other steps, or the task facts of items, are
+    # known.
     provisional: NotRequired[bool]
     # Present while the step is waiting for a free slot of a concurrency limit.
     queued: NotRequired[Queued]

@@ -310,7 +310,9 @@ async fn show_and_confirm(
                 screen.line(&line);
             }
         }
-        if let Some(terms) = standing {
+        if let Some(terms) = standing
+            && ballot.step.batch.is_none()
+        {
             screen.line(&screen.labeled(
                 "standing",
                 &format!("you also approve {}", terms.describe()),

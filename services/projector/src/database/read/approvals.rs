@@ -38,14 +38,15 @@ const SELECT_DUPLICATES: &str = "SELECT execution, step, status, since, NULL FRO
       ORDER BY since DESC LIMIT ?5) \
     ORDER BY since DESC, execution DESC, step DESC LIMIT ?5";
 
-/// Finds the latest duplicate of each pending item of a batch. Two identical items of one list are reported once.
+/// Finds one duplicate of each pending item of a batch, preferably one that has started.
+/// Two identical items of one list are reported once.
 const SELECT_ITEM_DUPLICATES: &str = "SELECT other.execution, other.step, other.status, other.since, own.step \
     FROM effects own CROSS JOIN effects other \
     WHERE own.workspace = ?1 AND own.execution = ?2 AND own.step >= ?3 || '-0' AND own.step < ?3 || '-:' \
     AND own.status = 'waiting' AND other.workspace = ?1 AND (other.execution, other.step) = (\
       SELECT execution, step FROM effects INDEXED BY effects_alike \
       WHERE workspace = ?1 AND alike = own.alike AND since > ?4 \
-      AND (execution <> ?2 OR status <> 'waiting' OR step < own.step) ORDER BY since DESC LIMIT 1) \
+      AND (execution <> ?2 OR status <> 'waiting' OR step < own.step) ORDER BY status = 'waiting', since DESC LIMIT 1) \
     ORDER BY own.step LIMIT ?5";
 
 /// A filter for the pending approvals of a workspace.

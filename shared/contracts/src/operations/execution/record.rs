@@ -200,7 +200,7 @@ message! {
         batch: BatchProgress,
         /// The batch that the step belongs to, if it is an item or the compensation of one.
         item_of: StepId,
-        /// True in a preview if the verdict may change once the outputs of other steps are known.
+        /// True in a preview if the verdict may change once the outputs of other steps, or the task facts of items, are known.
         provisional: bool,
     }
 

@@ -140,7 +140,7 @@ pub enum Rejection {
     )]
     VoteOnBatch(StepId),
     #[error(
-        "`{0}` cannot be dropped: specify a failed item of a batch that this retry resumes, and first resolve an unknown outcome without resuming"
+        "`{0}` cannot be dropped: specify a failed item of a batch that this retry resumes, and first settle an unknown outcome with `execution resolve --not-done --no-resume`"
     )]
     NotFailedItem(StepId),
     #[error(

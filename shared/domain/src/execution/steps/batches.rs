@@ -98,7 +98,7 @@ pub(super) fn finish(
             ""
         };
         let message = format!(
-            "{note}in batch `{}`, {}",
+            "{note}when batch `{}` ended, {}",
             step.id,
             batch.describe_failures(&run.steps)?
         );

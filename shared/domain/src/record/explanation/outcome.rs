@@ -96,7 +96,7 @@ fn describe_provisional(record: &ExecutionRecord) -> String {
         return String::new();
     }
     format!(
-        " The result is provisional, because the inputs of {} depend on other steps.",
+        " The result is provisional, because policy evaluates {} again once earlier outputs and the state of the task are known.",
         steps.join(", ")
     )
 }

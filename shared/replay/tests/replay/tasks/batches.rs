@@ -212,3 +212,44 @@ async fn a_retry_discards_the_votes_on_a_batch() {
         .await;
     assert_replays(&mut agent).await;
 }
+
+#[tokio::test]
+async fn a_step_whose_inputs_were_unknown_does_not_repeat_a_later_call() {
+    let batch = json!({ "id": "send", "uses": "mail/send", "forEach": lists()[1], "maxItems": 2, "with": mail(json!({ "$item": "" })) });
+    let single = json!({ "id": "send", "uses": "mail/send", "with": mail(json!({ "$from": "/steps/find/output/texts/0" })) });
+    for send in [batch, single] {
+        for (later, expected) in [("a", Status::Blocked), ("b", Status::Completed)] {
+            let mut agent = Agent::new().await;
+            agent.call("mail/send", mail("a")).await;
+            let draft =
+                json!({ "steps": [{ "id": "find", "uses": "mail/find", "with": {} }, send] });
+            let submitted = Submission {
+                actor: agent.actor.clone(),
+                draft: Some(draft),
+                ..submission("send")
+            };
+            let id = agent.world.submit_keyed("plan", submitted).await;
+            agent
+                .world
+                .run_to(
+                    id,
+                    Worker::idle().fails("find", "DOWN", false),
+                    Status::Failed,
+                )
+                .await;
+            assert_eq!(
+                agent.call("mail/send", mail(later)).await,
+                Status::Completed
+            );
+            agent
+                .world
+                .request(id, |it, now| {
+                    intake::retry(it, it.run_id().unwrap(), &[], &grace(), None, now)
+                })
+                .await;
+            let worker = completing(&["send", "send-"]).answers("find", json!({ "texts": ["a"] }));
+            agent.world.run_to(id, worker, expected).await;
+            assert_replays(&mut agent).await;
+        }
+    }
+}
