@@ -25,7 +25,7 @@ class Language:
     file: str
     test: str
     # An action that appends to a ledger, and then blocks until the file `release` exists. Two further actions accept
-    # a call and report it.
+    # a call, and report both its expired attempt and its second one.
     payment: str
 
 
@@ -53,12 +53,14 @@ from control_plane.skill import Accepted, Call
 def enqueue(call: Call) -> Receipt | Accepted:
     with open("key.txt", "w") as file:
         file.write(call.key)
-    return call.accept(within_s=600)
+    return call.accept(within_s=1 if call.attempt == 1 else 600)
 
 @skill.action(effect="write", risk="low")
 def settle() -> None:
     os.environ.update(json.load(open("api.txt")))
-    asyncio.run(skill.report(open("key.txt").read(), {"result": 7}))
+    key = open("key.txt").read()
+    asyncio.run(skill.report(key, Failure("DECLINED", "the expired job failed"), attempt=1))
+    asyncio.run(skill.report(key, {"result": 7}, attempt=2))
 
 """)  # fmt: skip
 TYPESCRIPT = Language("typescript", "skill.ts", "npm test", """
@@ -79,11 +81,12 @@ const queued = { input: z.object({}), output: z.object({ result: z.int() }), eff
 let key = '';
 skill.action('enqueue', queued, (_, call) => {
   key = call.key;
-  return call.accept(600_000);
+  return call.accept(call.attempt === 1 ? 1000 : 600_000);
 });
 skill.action('settle', queued, async () => {
   Object.assign(process.env, JSON.parse(readFileSync('api.txt', 'utf8')));
-  await skill.report(key, { result: 7 });
+  await skill.report(key, new Failure('DECLINED', 'the expired job failed'), 1);
+  await skill.report(key, { result: 7 }, 2);
   return { result: 0 };
 });
 
@@ -161,6 +164,8 @@ class Project(Check):
             return str(self.cli("intent", "submit", action, "--draft", draft)["executionId"])
 
         execution = submit("enqueue")
+        self.until(lambda: "mayRetry" in str(self.cli("execution", "get", execution)), "the first call did not expire")
+        self.cli("execution", "retry", execution, "--confirm", "enqueue")
         self.until(lambda: "'waiting'" in str(self.cli("execution", "get", execution)), "the call was not accepted")
         self.ended(submit("settle"))
         expect('{"result":7}' in self.ended(execution), "the reported output was lost")

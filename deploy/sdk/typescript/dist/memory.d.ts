@@ -21,9 +21,14 @@ export declare class Memory {
     begin(key: string, run: string, ticket: Ticket, may: {
         repeat: boolean;
         act: boolean;
-    }): Next;
+    }, attempt?: number): Next;
     /** Records an accepted call. Returns its response, which is the result if that has already been reported. */
     accepted(key: string, answer: string, withinMs: number): string;
     end(key: string, state: 'done' | 'failed' | 'unknown', answer?: string): void;
     ticket(key: string): Ticket | undefined;
+    /**
+     * Returns the ticket of an expired call, if a report belongs to one. `answer` is absent for a failure. Without
+     * `attempt`, a failure must not end the current call, and a second output shows a second effect.
+     */
+    expiredTicket(key: string, attempt?: number, answer?: string): Ticket | undefined;
 }

@@ -28,7 +28,7 @@ export class Memory {
         this.#rewrite(path);
     }
     /** Decides how to handle a call, and marks it as in progress if the handler should run. */
-    begin(key, run, ticket, may) {
+    begin(key, run, ticket, may, attempt = 1) {
         const known = this.#known.get(key);
         if (known?.state === 'done')
             return { do: 'answer', answer: known.answer ?? '' };
@@ -43,7 +43,10 @@ export class Memory {
         // The control plane repeats a step with an unknown outcome in a later run only if a person agreed to it.
         if (!may.act || (isInDoubt && !may.repeat && run === known.run))
             return { do: 'nothing', isInDoubt };
-        this.#write({ key, state: 'atWork', run, ticket });
+        let expired = known?.expired;
+        if (known?.state === 'accepted' && !may.repeat)
+            expired = [...(expired ?? []), { nextAttempt: attempt, ticket: known.ticket }];
+        this.#write({ key, state: 'atWork', run, ticket, expired });
         return { do: 'act', isInDoubt };
     }
     /** Records an accepted call. Returns its response, which is the result if that has already been reported. */
@@ -59,10 +62,21 @@ export class Memory {
     end(key, state, answer) {
         const known = this.#known.get(key);
         if (known)
-            this.#write({ key, state, run: known.run, ticket: known.ticket, answer });
+            this.#write({ ...known, state, answer, until: undefined });
     }
     ticket(key) {
         return this.#known.get(key)?.ticket;
+    }
+    /**
+     * Returns the ticket of an expired call, if a report belongs to one. `answer` is absent for a failure. Without
+     * `attempt`, a failure must not end the current call, and a second output shows a second effect.
+     */
+    expiredTicket(key, attempt, answer) {
+        const known = this.#known.get(key);
+        const isSecond = known?.state === 'done' && known.answer !== answer;
+        if (attempt === undefined && answer !== undefined && !isSecond)
+            return undefined;
+        return known?.expired?.find((it) => it.nextAttempt > (attempt ?? 0))?.ticket;
     }
     #write(known) {
         this.#keep(known);

@@ -57,5 +57,5 @@ export declare class Skill {
     /** Serves the actions until SIGTERM or Ctrl-C. `memory` is the file that stores the outcomes of calls. */
     run(connect: Connect, memory?: string): Promise<void>;
     /** Reports the outcome of an accepted call. Only the process that runs the skill can do this. */
-    report(key: string, outcome: object | Failure): Promise<void>;
+    report(key: string, outcome: object | Failure, attempt: number): Promise<void>;
 }

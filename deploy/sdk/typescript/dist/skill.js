@@ -67,10 +67,10 @@ export class Skill {
         await worker.run(connect);
     }
     /** Reports the outcome of an accepted call. Only the process that runs the skill can do this. */
-    async report(key, outcome) {
+    async report(key, outcome, attempt) {
         if (!this.#worker)
             throw new Error('the skill is not running in this process: call `run` first');
-        await this.#worker.report(key, outcome);
+        await this.#worker.report(key, outcome, attempt);
     }
 }
 function jsonSchema(schema, side) {

@@ -145,6 +145,9 @@ export declare class Worker {
     run(connect: Connect): Promise<void>;
     /** Serves until `stop` is aborted, then finishes the calls already received. */
     serve(connect: Connect, stop: AbortSignal): Promise<void>;
-    /** Reports the outcome of an accepted call: its output, or the reason its effect did not occur. */
-    report(key: string, outcome: object | Failure): Promise<void>;
+    /**
+     * Reports the outcome of an accepted call: its output, or the reason its effect did not occur. `attempt` is the
+     * call's `attempt`, which tells it apart from a repetition with the same key.
+     */
+    report(key: string, outcome: object | Failure, attempt?: number): Promise<void>;
 }

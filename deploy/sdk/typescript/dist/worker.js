@@ -143,23 +143,46 @@ export class Worker {
         await connection.close();
         this.#log('stopped');
     }
-    /** Reports the outcome of an accepted call: its output, or the reason its effect did not occur. */
-    async report(key, outcome) {
+    /**
+     * Reports the outcome of an accepted call: its output, or the reason its effect did not occur. `attempt` is the
+     * call's `attempt`, which tells it apart from a repetition with the same key.
+     */
+    async report(key, outcome, attempt) {
         const ticket = this.#memory.ticket(key);
         if (!ticket)
             throw new ControlPlaneError('UNKNOWN_CALL', `no recorded call has the key ${key}`);
         const plane = this.#options.plane ?? new ControlPlane();
-        if (outcome instanceof OutcomeUnknown) {
+        if (outcome instanceof OutcomeUnknown || (outcome instanceof Error && !(outcome instanceof Failure))) {
             throw new ControlPlaneError('INVALID_OUTCOME', 'an unknown outcome cannot be reported: let the call expire');
         }
         if (outcome instanceof Failure) {
-            this.#memory.end(key, 'failed');
+            const expired = this.#memory.expiredTicket(key, attempt);
+            if (!expired)
+                this.#memory.end(key, 'failed');
             const { code: errorCode, message: error, retryable } = outcome;
-            await plane.ask('execution.step.report', { ...ticket, outcome: 'failed', errorCode, error, retryable });
+            await plane
+                .ask('execution.step.report', {
+                ...(expired ?? ticket),
+                outcome: 'failed',
+                errorCode,
+                error,
+                retryable,
+            })
+                .catch((rejection) => {
+                if (!expired || rejection.code !== 'STEP_NOT_IN_FLIGHT')
+                    throw rejection;
+                this.#log(`key=${key.slice(0, 12)}: the failure was attributed to an expired call, so the step keeps waiting`);
+            });
         }
         else {
-            this.#memory.end(key, 'done', stringifyExact({ output: outcome }));
-            await plane.ask('execution.step.report', { ...ticket, outcome: 'completed', output: outcome });
+            const answer = stringifyExact({ output: outcome });
+            const expired = this.#memory.expiredTicket(key, attempt, answer);
+            this.#memory.end(key, 'done', answer);
+            await plane.ask('execution.step.report', {
+                ...(expired ?? ticket),
+                outcome: 'completed',
+                output: outcome,
+            });
         }
     }
     /** Waits for the broker with a timeout, because it may be down. */
@@ -259,7 +282,7 @@ export class Worker {
         const ticket = { executionId, stepId, token: message.headers?.get('Cp-Token') ?? '' };
         // The caller stops waiting at the deadline, so a call must not start after it.
         const isInTime = Date.parse(body.deadline) > Date.now();
-        const next = this.#memory.begin(key, runId, ticket, { repeat: action.mayRepeat, act: isInTime });
+        const next = this.#memory.begin(key, runId, ticket, { repeat: action.mayRepeat, act: isInTime }, body.attempt);
         if (next.do === 'answer')
             return next.answer;
         const label = `${name} key=${key.slice(0, 12)}`;

@@ -16,6 +16,8 @@ interface Known {
   answer?: string;
   /** The deadline for reporting an accepted call, in Unix milliseconds. */
   until?: number;
+  /** The accepted calls that expired before the handler ran again. Their work may still be running. */
+  expired?: { nextAttempt: number; ticket: Ticket }[];
 }
 
 /** How to handle a call. */
@@ -48,7 +50,7 @@ export class Memory {
   }
 
   /** Decides how to handle a call, and marks it as in progress if the handler should run. */
-  begin(key: string, run: string, ticket: Ticket, may: { repeat: boolean; act: boolean }): Next {
+  begin(key: string, run: string, ticket: Ticket, may: { repeat: boolean; act: boolean }, attempt = 1): Next {
     const known = this.#known.get(key);
     if (known?.state === 'done') return { do: 'answer', answer: known.answer ?? '' };
     if (known?.state === 'atWork') return { do: 'answer', answer: JSON.stringify({ inProgress: true }) };
@@ -60,7 +62,10 @@ export class Memory {
     const isInDoubt = known !== undefined && known.state !== 'failed';
     // The control plane repeats a step with an unknown outcome in a later run only if a person agreed to it.
     if (!may.act || (isInDoubt && !may.repeat && run === known.run)) return { do: 'nothing', isInDoubt };
-    this.#write({ key, state: 'atWork', run, ticket });
+    let expired = known?.expired;
+    if (known?.state === 'accepted' && !may.repeat)
+      expired = [...(expired ?? []), { nextAttempt: attempt, ticket: known.ticket }];
+    this.#write({ key, state: 'atWork', run, ticket, expired });
     return { do: 'act', isInDoubt };
   }
 
@@ -76,11 +81,22 @@ export class Memory {
 
   end(key: string, state: 'done' | 'failed' | 'unknown', answer?: string): void {
     const known = this.#known.get(key);
-    if (known) this.#write({ key, state, run: known.run, ticket: known.ticket, answer });
+    if (known) this.#write({ ...known, state, answer, until: undefined });
   }
 
   ticket(key: string): Ticket | undefined {
     return this.#known.get(key)?.ticket;
+  }
+
+  /**
+   * Returns the ticket of an expired call, if a report belongs to one. `answer` is absent for a failure. Without
+   * `attempt`, a failure must not end the current call, and a second output shows a second effect.
+   */
+  expiredTicket(key: string, attempt?: number, answer?: string): Ticket | undefined {
+    const known = this.#known.get(key);
+    const isSecond = known?.state === 'done' && known.answer !== answer;
+    if (attempt === undefined && answer !== undefined && !isSecond) return undefined;
+    return known?.expired?.find((it) => it.nextAttempt > (attempt ?? 0))?.ticket;
   }
 
   #write(known: Known): void {

@@ -112,9 +112,9 @@ export class Skill {
   }
 
   /** Reports the outcome of an accepted call. Only the process that runs the skill can do this. */
-  async report(key: string, outcome: object | Failure): Promise<void> {
+  async report(key: string, outcome: object | Failure, attempt: number): Promise<void> {
     if (!this.#worker) throw new Error('the skill is not running in this process: call `run` first');
-    await this.#worker.report(key, outcome);
+    await this.#worker.report(key, outcome, attempt);
   }
 }
 

@@ -42,7 +42,9 @@ CREATE TABLE IF NOT EXISTS calls (
     answer TEXT,
     -- The deadline for reporting an accepted call, in Unix seconds.
     until REAL
-)
+);
+-- The accepted calls that expired before the handler ran again. Their work may still be running.
+CREATE TABLE IF NOT EXISTS expired (key TEXT NOT NULL, next_attempt INTEGER NOT NULL, ticket TEXT NOT NULL);
 """
 
 
@@ -70,10 +72,10 @@ class Memory:
         self._calls.execute("PRAGMA journal_mode = WAL")
         # A recorded effect must survive a power failure.
         self._calls.execute("PRAGMA synchronous = FULL")
-        self._calls.execute(SCHEMA)
+        self._calls.executescript(SCHEMA)
         self._owners = Owners(None if path is None else Path(f"{path}-owners"))
 
-    def begin(self, key: str, run: str, ticket: Ticket, *, may_repeat: bool, may_act: bool) -> Next:
+    def begin(self, key: str, run: str, ticket: Ticket, *, may_repeat: bool, may_act: bool, attempt: int = 1) -> Next:
         """Decides how to handle a call, and marks it as in progress if the handler should run."""
         with self._changes() as calls:
             known = "SELECT state, owner, run, answer, until FROM calls WHERE key = ?"
@@ -91,6 +93,9 @@ class Memory:
             # The control plane repeats a step with an unknown outcome in a later run only if a person agreed to it.
             if not may_act or (is_in_doubt and not may_repeat and run == earlier):
                 return Next("nothing", is_in_doubt=is_in_doubt)
+            if state == "accepted" and not may_repeat:
+                calls.execute("DELETE FROM expired WHERE key NOT IN (SELECT key FROM calls)")
+                calls.execute("INSERT INTO expired SELECT key, ?, ticket FROM calls WHERE key = ?", [attempt, key])
             calls.execute(
                 "INSERT OR REPLACE INTO calls (key, state, owner, run, ticket) VALUES (?, 'atWork', ?, ?, ?)",
                 [key, self._owners.own, run, json.dumps(ticket)],
@@ -119,6 +124,19 @@ class Memory:
         with self._lock:
             row = self._calls.execute("SELECT ticket FROM calls WHERE key = ?", [key]).fetchone()
         ticket: Ticket | None = json.loads(row[0]) if row else None
+        return ticket
+
+    def expired_ticket(self, key: str, attempt: int | None, answer: str | None) -> Ticket | None:
+        """Returns the ticket of an expired call, if a report belongs to one. `answer` is `None` for a failure.
+
+        Without `attempt`, a failure must not end the current call, and a second output shows a second effect.
+        """
+        query = """SELECT expired.ticket, state, answer FROM expired JOIN calls USING (key)
+            WHERE key = ? AND next_attempt > ? ORDER BY next_attempt"""
+        with self._lock:
+            row = self._calls.execute(query, [key, attempt or 0]).fetchone()
+        is_expired = row and (attempt is not None or answer is None or (row[1] == "done" and row[2] != answer))
+        ticket: Ticket | None = json.loads(row[0]) if is_expired else None
         return ticket
 
     @contextmanager

@@ -53,9 +53,11 @@ class Skill:
         """Declares a playbook. `fields` are `phrases`, `params` and `description`."""
         self.metadata["playbooks"][name] = {"params": {"type": "object"}, **fields, "draft": {"steps": steps}}
 
-    async def report(self, key: str, outcome: Mapping[str, Any] | Failure, *, memory: str | None = None) -> None:
+    async def report(
+        self, key: str, outcome: Mapping[str, Any] | Failure, *, attempt: int, memory: str | None = None
+    ) -> None:
         """Reports the outcome of an accepted call. Another process must use the same `memory` file as `run`."""
-        await Worker(memory=memory or self._memory).report(key, outcome)
+        await Worker(memory=memory or self._memory).report(key, outcome, attempt=attempt)
 
     def run(self, memory: str = MEMORY) -> None:
         """Serves the actions until SIGTERM or Ctrl-C. `memory` is the file that stores the outcomes of calls."""

@@ -240,10 +240,11 @@ class Worker:
             stopping.cancel()
             connecting.cancel()
 
-    async def report(self, key: str, outcome: Mapping[str, Any] | Failure) -> None:
+    async def report(self, key: str, outcome: Mapping[str, Any] | Failure, *, attempt: int | None = None) -> None:
         """Reports the outcome of an accepted call: its output, or the reason its effect did not occur.
 
-        Any process that uses the same `memory` file can call this method.
+        Any process that uses the same `memory` file can call this method. `attempt` is the call's `attempt`, which
+        tells it apart from a repetition with the same key.
         """
         if isinstance(outcome, OutcomeUnknown):
             raise ControlPlaneError("INVALID_OUTCOME", "an unknown outcome cannot be reported: let the call expire")
@@ -254,9 +255,18 @@ class Worker:
         if isinstance(outcome, Failure):
             told = {"outcome": "failed", "errorCode": outcome.code, "error": outcome.message}
             told["retryable"] = outcome.retryable
-            self._memory.end(key, "failed")
-        else:
-            self._memory.end(key, "done", chunks.to_remember(json.dumps({"output": outcome})))
+        answer = None if isinstance(outcome, Failure) else chunks.to_remember(json.dumps({"output": outcome}))
+        expired = self._memory.expired_ticket(key, attempt, answer)
+        if answer is not None or expired is None:
+            self._memory.end(key, "failed" if answer is None else "done", answer)
+        try:
+            await self._send_report(expired or ticket, told)
+        except ControlPlaneError as error:
+            if answer is not None or expired is None or error.code != "STEP_NOT_IN_FLIGHT":
+                raise
+            log.warning("key=%.12s: the failure was attributed to an expired call, so the step keeps waiting", key)
+
+    async def _send_report(self, ticket: Ticket, told: dict[str, Any]) -> None:
         if self._plane is not None:
             await self._plane.report(ticket, told)
         else:
@@ -364,7 +374,9 @@ class Worker:
         ticket = Ticket(executionId=body["executionId"], stepId=body["stepId"], token=headers.get("Cp-Token", ""))
         # The caller stops waiting at the deadline, so a call must not start after it.
         in_time = datetime.fromisoformat(body["deadline"]).timestamp() > time.time()
-        then = self._memory.begin(key, body["runId"], ticket, may_repeat=action.may_repeat, may_act=in_time)
+        then = self._memory.begin(
+            key, body["runId"], ticket, may_repeat=action.may_repeat, may_act=in_time, attempt=body["attempt"]
+        )
         if then.do == "answer":
             return then.answer
         if then.do == "nothing":
