@@ -473,7 +473,12 @@ fn summary(output: &GetOutput) -> Value {
         .steps
         .iter()
         .flatten()
-        .any(|it| it.continued.is_some());
+        .any(|it| it.continued.is_some())
+        && record
+            .steps
+            .iter()
+            .flatten()
+            .any(StepSummary::has_lasting_effect);
     for completed in explanation
         .iter_mut()
         .flatten()

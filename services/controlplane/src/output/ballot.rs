@@ -105,6 +105,11 @@ fn item_lines<'a>(
         .iter()
         .flatten()
         .filter(|it| it.item_of.as_ref() == Some(&ballot.step.id) && it.undoes.is_none());
+    let corrected: Vec<_> = listed
+        .clone()
+        .filter(|it| it.corrected.is_some())
+        .map(|it| &it.id)
+        .collect();
     let statuses: BTreeMap<_, _> = listed
         .filter_map(|it| Some((ItemRef::parse(&it.id)?.index, it.status)))
         .collect();
@@ -112,6 +117,8 @@ fn item_lines<'a>(
         let id = item_id(&ballot.step.id, index)?;
         let mark = if batch.dropped.iter().any(|it| it.step_id == id) {
             "(dropped) "
+        } else if corrected.contains(&&id) {
+            "(replaced by a correction, which this vote does not cover) "
         } else {
             match statuses.range(index..).next() {
                 // An item that is not listed has completed if a later one is listed.

@@ -131,11 +131,11 @@ impl BatchState {
             .filter_map(|id| steps.get_key_value(id))
     }
 
-    /// Returns the indexes of the items that have, or may have, taken effect.
+    /// Returns the indexes of the items that a new vote on the batch cannot cover: they may have taken effect, or were corrected.
     pub(super) fn used_items(&self, steps: &BTreeMap<StepId, Step>) -> impl Iterator<Item = u32> {
         (0..self.next).filter(|it| {
             self.item(*it, steps)
-                .is_some_and(Step::may_have_taken_effect)
+                .is_some_and(|it| it.may_have_taken_effect() || it.corrected.is_some())
         })
     }
 

@@ -1,6 +1,7 @@
 //! Explains how an execution finished or why it is stopping, and how an operator can recover.
 
 use contracts::{
+    batch::list_order,
     events::{executor::FailureCode, intake::Resolution},
     operations::{
         execution::{ExecutionRecord, StepStatus, StepSummary},
@@ -109,7 +110,12 @@ fn describe_partial_results(record: &ExecutionRecord) -> String {
         .flatten()
         .filter(|it| it.item_of.is_none());
     let sentences = steps.filter_map(|step| match &step.batch {
-        Some(batch) => Some(format!(" Batch `{}` has {}.", step.id, batch.describe())),
+        Some(batch) => Some(format!(
+            " Batch `{}` has {}.{}",
+            step.id,
+            batch.describe(),
+            describe_unlisted_items(record, step).unwrap_or_default()
+        )),
         None => step.continued.and(step.error_code.as_ref()).map(|code| {
             format!(
                 " Step `{}` failed with `{code}`, and the run continued.",
@@ -118,6 +124,35 @@ fn describe_partial_results(record: &ExecutionRecord) -> String {
         }),
     });
     sentences.collect()
+}
+
+/// States what happened to the items that the record omits. Someone who submits the remaining work needs to know.
+fn describe_unlisted_items(record: &ExecutionRecord, batch: &StepSummary) -> Option<String> {
+    let progress = batch
+        .batch
+        .as_ref()
+        .filter(|it| it.compensated == 0 && it.failed + it.remaining > 0)?;
+    let listed = record
+        .steps
+        .iter()
+        .flatten()
+        .filter(|it| it.undoes.is_none() && it.item_of.as_ref() == Some(&batch.id));
+    let last = listed
+        .clone()
+        .map(|it| &it.id)
+        .max_by_key(|it| list_order(it))?;
+    let omitted = (progress.completed as usize).saturating_sub(
+        listed
+            .filter(|it| it.status == StepStatus::Completed)
+            .count(),
+    );
+    (omitted > 0).then(|| {
+        format!(
+            " The list of steps omits {}: every unlisted item before `{last}` has completed, unless it was dropped or \
+             its condition was false. No later item has started.",
+            count(omitted as u64, "completed item")
+        )
+ })
 }
 
 /// Lists the steps that a failed execution has compensated.
@@ -190,7 +225,9 @@ fn describe_repeated(record: &ExecutionRecord) -> String {
 /// with a `when` condition. The other reasons appear in the step summaries.
 fn describe_skipped(record: &ExecutionRecord) -> String {
     let steps = record.steps.iter().flatten();
-    let steps = steps.filter(|step| step.undoes.is_none() && step.earlier_effects.is_none());
+    let steps = steps.filter(|step| {
+        step.item_of.is_none() && step.undoes.is_none() && step.earlier_effects.is_none()
+    });
     let skipped = steps.filter_map(|step| Some((step, step.skipped_because.as_deref()?)));
     let skipped: Vec<_> = skipped.collect();
     let first = skipped.iter().min_by_key(|(step, _)| step.when.is_none());
@@ -362,7 +399,12 @@ pub(super) fn explain_unfinished_compensation(
         );
         return Some(with_next_action(explained, &next, []));
     }
-    let retry = if target.status == StepStatus::Completed && target.resolved.is_some() {
+    let retry = if target.status == StepStatus::Completed
+        && target
+            .resolved
+            .as_ref()
+            .is_some_and(|it| it.resolution == Resolution::Done)
+    {
         format!(
             "Retry from this step to run it with the output supplied when `{compensated_id}` was resolved"
         )

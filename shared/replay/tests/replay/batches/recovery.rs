@@ -129,3 +129,20 @@ async fn the_compiler_warns_about_a_batch_that_one_failed_item_skips() {
         );
     }
 }
+
+#[tokio::test]
+async fn the_explanation_accounts_for_the_items_that_are_not_listed() {
+    let shop = Shop::open(
+        OPEN,
+        plan(&json!({ "maxParallel": 1 })),
+        paying(&[1; 30]).fails("pay-27", "CLOSED", false),
+    )
+    .await;
+    let explained = domain::record::explanation::explain_execution(&shop.record().await);
+    assert!(
+        explained[0]
+            .text
+            .contains("omits 7 completed items: every unlisted item before `pay-27` has completed"),
+        "{explained:?}"
+    );
+}
