@@ -61,7 +61,7 @@ async fn a_plan_branches_on_a_failure_and_joins() {
 #[tokio::test]
 async fn no_fallback_follows_an_unknown_outcome_or_a_rejection() {
     let mut shop = Shop::open(OPEN, fallback(), Worker::idle().times_out("card")).await;
-    shop.assert_failure("`onFailure` does not apply").await;
+    shop.assert_failure("`onFailure` did not apply").await;
     shop.resolve("card", contracts::events::intake::Resolution::NotDone)
         .await
         .unwrap();

@@ -51,7 +51,7 @@ pub(super) fn finished(known: &mut ExecutionState, event: &BatchFinished) -> Fol
         .filter(|it| it.has_started && it.is_drained() && step.state == StepState::Pending);
     let batch = batch.ok_or("the step is not a running batch whose items have all finished")?;
     let items = || (0..batch.size.unwrap_or(0)).map(|index| batch.item(index, &run.steps));
-    // Whoever changed an item has also influenced the steps that read the batch.
+    // A principal that changed an item has also influenced the steps that read the batch.
     for influence in items().flatten().flat_map(|it| &it.influences) {
         if step
             .influences

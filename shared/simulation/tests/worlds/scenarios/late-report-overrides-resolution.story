@@ -33,7 +33,8 @@
    14.827  walt calls execution.step.report on e1: 200
    20.908  the worker performs `later`
    20.908  e1 v22: `later` is reported as completed
+   20.908  e1 v1: intake reports OUTCOME_CONTRADICTED: the worker reported that attempt 1 of step `later` succeeded, after it was resolved as not done
    20.908  walt calls execution.step.report on e1: 200
    20.908  e1 v23: `later` completes, attempt 1
-   20.908  walt calls execution.step.report on e1: 200
+   20.908  walt calls execution.step.report on e1: EXECUTION_ENDED
    21.879  the faults stop
