@@ -29,7 +29,8 @@ impl InputText {
 
     /// Reads a file, standard input (`-`), or inline JSON. Error messages refer to inline JSON as `name`.
     pub fn read_argument(argument: &str, name: &str) -> Result<Self, Failure> {
-        if argument.trim_start().starts_with('{') {
+        let is_list = argument.trim_start().starts_with('[') && !Path::new(argument).exists();
+        if is_list || argument.trim_start().starts_with('{') {
             return Ok(Self {
                 name: name.to_owned(),
                 text: argument.to_owned(),

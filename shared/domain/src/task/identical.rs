@@ -14,7 +14,7 @@ use contracts::{
 };
 
 use super::call::Call;
-use crate::execution::{Execution, ExecutionState, StepState};
+use crate::execution::{Execution, ExecutionState, Stage, StepState};
 
 /// The number of steps that a task tracks.
 const STEPS_MAX: usize = 16_384;
@@ -209,8 +209,7 @@ pub fn outcome(known: &ExecutionState, id: &StepId) -> Option<RepeatedOutcome> {
             return (!step.was_reported).then_some(RepeatedOutcome::Pending);
         }
         if step.output().is_some() && !step.compensated {
-            let was_interrupted =
-                known.stop.is_some() || known.status() == Status::Failed || step.resolved.is_some();
+            let was_interrupted = has_failed_or_stopped(known) || step.resolved.is_some();
             return was_interrupted.then_some(RepeatedOutcome::TookEffect);
         }
         if step.may_have_taken_effect() && !step.compensated {
@@ -254,4 +253,11 @@ fn unstarted_item_outcome(known: &ExecutionState, item: &ItemRef) -> Option<Repe
             it
         }
     })
+}
+
+/// Returns whether the agent may have seen a failure. It then does not know what a later run has completed.
+pub fn has_failed_or_stopped(known: &ExecutionState) -> bool {
+    let is_retried = matches!(&known.stage, Stage::Verified(it) if it.retried.is_some())
+        || known.run_id().is_some_and(|it| it.number > 1);
+    is_retried || known.stop.is_some() || known.status() == Status::Failed
 }

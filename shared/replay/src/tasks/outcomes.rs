@@ -90,6 +90,7 @@ fn shared_state(known: &ExecutionState) -> impl PartialEq + use<> {
         batches.collect::<Vec<_>>(),
         known.stop.as_ref().map(|it| it.code),
         known.is_finished(),
+        identical::has_failed_or_stopped(known),
         known.is_cancelled_by_other,
     )
 }

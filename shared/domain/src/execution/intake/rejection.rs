@@ -140,7 +140,7 @@ pub enum Rejection {
     )]
     VoteOnBatch(StepId),
     #[error(
-        "`{0}` cannot be dropped: specify a failed item of a batch that this retry resumes, and first settle an unknown outcome with `execution resolve --not-done --no-resume`"
+        "`{0}` cannot be dropped: specify a failed item of a batch that this retry resumes, and if its outcome is unknown, check it and record it with `execution resolve --no-resume` first"
     )]
     NotFailedItem(StepId),
     #[error(

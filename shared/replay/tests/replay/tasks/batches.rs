@@ -253,3 +253,27 @@ async fn a_step_whose_inputs_were_unknown_does_not_repeat_a_later_call() {
         }
     }
 }
+
+#[tokio::test]
+async fn an_agent_that_saw_the_failure_does_not_repeat_what_the_retry_sent() {
+    let mut agent = Agent::new().await;
+    let id = submit(
+        &mut agent,
+        &lists()[0],
+        Mode::Autonomous,
+        Worker::idle().fails("send-0", "DOWN", false),
+    )
+    .await;
+    agent
+        .world
+        .request(id, |it, now| {
+            intake::retry(it, it.run_id().unwrap(), &[], &grace(), None, now)
+        })
+        .await;
+    agent
+        .world
+        .run_to(id, completing(&["send-"]), Status::Completed)
+        .await;
+    assert_eq!(agent.call("mail/send", mail("b")).await, Status::Blocked);
+    assert_replays(&mut agent).await;
+}
