@@ -20,6 +20,8 @@ pub struct Reservations {
     /// The number of attempts that reached, or may still reach, a worker or tool since the last reservation was
     /// released or consumed.
     sent_attempts: u32,
+    /// The attempts since then that a worker accepted for later completion.
+    accepted_attempts: Vec<u32>,
 }
 
 impl Reservations {
@@ -46,6 +48,16 @@ impl Reservations {
 
     pub(super) const fn record_attempt(&mut self) {
         self.sent_attempts += 1;
+    }
+
+    pub(super) fn record_accepted_attempt(&mut self, attempt: u32) {
+        self.accepted_attempts.push(attempt);
+    }
+
+    pub(super) fn has_accepted(&self, attempts: &[u32]) -> bool {
+        self.accepted_attempts
+            .iter()
+            .any(|it| attempts.contains(it))
     }
 
     pub(super) const fn record_unsent_attempt(&mut self) {
@@ -83,6 +95,7 @@ impl Reservations {
         self.current = None;
         self.number += 1;
         self.sent_attempts = 0;
+        self.accepted_attempts.clear();
     }
 
     fn release(&mut self) {

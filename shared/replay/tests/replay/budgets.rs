@@ -1,15 +1,19 @@
 //! Budgets and plan totals count every distinct effect with its current amount, and replay checks them.
 
 use contracts::{
-    canonical::Digest, event::Event, limit::Tally, position::StreamId, time::Timestamp,
+    canonical::Digest, event::Event, events::intake::Resolution, limit::Tally, position::StreamId,
+    time::Timestamp,
 };
-use domain::budget::{self, Budget, Label};
+use domain::{
+    budget::{self, Budget, Label},
+    execution::intake,
+};
 use journal::Streams as _;
 use replay::report::DifferenceKind;
 use serde_json::{Value, json};
 
 use crate::{
-    shop::{Shop, completing, eur},
+    shop::{Shop, completing, eur, user},
     worker::Worker,
 };
 
@@ -212,5 +216,29 @@ async fn corrections_do_not_bypass_the_quorum_above_an_automatic_budget() {
         "blocked completed blocked"
     );
     assert_eq!(shop.step("b").await.approval.unwrap().quorum, 2);
+    shop.assert_replays().await;
+}
+
+#[tokio::test]
+async fn an_accepted_payment_stays_counted_after_it_is_resolved_and_corrected() {
+    let mut shop = budgeted(40000, Worker::idle().accepts("charge")).await;
+    shop.world.wait(shop.id).await;
+    shop.run().await;
+    let catalogue = shop.world.catalogue.clone();
+    let request = intake::ResolutionRequest {
+        step: "charge".parse().unwrap(),
+        run: None,
+        resolution: Resolution::NotDone,
+        output: None,
+        by: user("olga"),
+        reason: "not seen".to_owned(),
+    };
+    shop.store(|it, now| intake::resolve(it, &request, &catalogue, now))
+        .await
+        .unwrap();
+    shop.retry_with(None, json!({ "charge": eur(30) }))
+        .await
+        .unwrap();
+    assert_eq!(totals(&shop).await, [40000, 40030]);
     shop.assert_replays().await;
 }

@@ -129,7 +129,9 @@ pub(super) fn proposed(
     match step.state {
         StepState::Pending | StepState::RetryWait { .. } if step.open_block().is_none() => {
             step.clear_delay();
-            let may_have_happened = !step.unknown_outcomes.is_empty();
+            // The work of an accepted call can still succeed after it was resolved as not done.
+            let may_have_happened = !step.unknown_outcomes.is_empty()
+                || step.reservations.has_accepted(&step.not_done_attempts);
             step.reservations
                 .replace_inputs(event.inputs_digest, may_have_happened);
             if let Some(batch) = &mut step.batch {
@@ -252,6 +254,7 @@ pub(super) fn accepted(known: &mut ExecutionState, event: &StepAccepted) -> Fold
     if attempt.number != event.attempt {
         return Err(format!("expected the current attempt {}", attempt.number));
     }
+    step.reservations.record_accepted_attempt(event.attempt);
     step.state = StepState::Accepted {
         attempt: event.attempt,
         expires_at: event.expires_at,

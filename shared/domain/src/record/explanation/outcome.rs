@@ -327,7 +327,10 @@ fn explain_failed(record: &ExecutionRecord, failed: Explained) -> Explained {
         ),
         Some(true) => with_next_action(
             failed,
-            retry_advice(step, is_batch),
+            retry_advice(
+                step,
+                is_batch && step.is_some_and(|it| it.status != StepStatus::Completed),
+            ),
             [OperationName::ExecutionRetry],
         ),
         Some(false) | None if record.may_have_been_done.is_some() => with_next_action(
@@ -468,7 +471,7 @@ pub(super) fn explain_unknown_outcome(
             }
             (true, true) => " If it did not, retry from this step after the rollback has finished.",
             (true, false) => " If it did not, the compensation then runs again.",
-            (false, false) if record.unfinished_compensations.is_some() => {
+            (false, false) if record.unfinished_compensations.is_some() && may_resume(record) => {
                 " This may resume the plan, unless you disable resuming."
             }
             (false, false) => "",
