@@ -316,6 +316,15 @@ fn drive_stopping(known: &ExecutionState, stop: &Stop, context: &Context<'_>) ->
     if !finished_events.is_empty() {
         return finished_events;
     }
+    // A compensation that has timed out is no longer driven, but its success can still be reported.
+    let mut given_up = run.steps_with_state().filter(|(step, state)| {
+        known.rules.finish_rollbacks() && step.undoes.is_some() && state.is_failed_or_skipped()
+    });
+    if let Some(event) =
+        given_up.find_map(|(step, _)| steps::finish_from_report(known, run, step, context))
+    {
+        return vec![event];
+    }
     let mut steps = run.steps.values().filter(|step| step.compensates.is_none());
     if steps.any(Step::in_flight) {
         // Wait for these attempts to finish. Each has a timeout.

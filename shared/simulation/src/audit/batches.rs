@@ -221,6 +221,14 @@ impl Execution {
         )
     }
 
+    pub(super) fn tolerates_failed_item(&self, step: &Step) -> bool {
+        step.state == State::Failed
+            && step.may_continue()
+            && self
+                .batch_of(step)
+                .is_some_and(|it| !self.has_too_many_failures(it))
+    }
+
     /// Returns whether only a report or its deadline may finish this step.
     pub(super) fn awaits_item_report(&self, step: &Step) -> bool {
         step.item_of.is_some()

@@ -43,6 +43,7 @@ impl Execution {
         ensure(may_resolve, Rule::ResolvedUnpermitted, || {
             format!("`{}` resolved step `{id}`", event.by.id)
         })?;
+        let has_ended = !self.is_unfinished();
         let step = self.step(id)?;
         let state = step.state;
         let is_reversed = is_compensation && event.resolution == Resolution::Done;
@@ -66,6 +67,7 @@ impl Execution {
                 step.possible_effects.clear();
             }
             Resolution::NotDone => {
+                step.is_given_up = has_ended;
                 step.is_continued =
                     step.continues_on_failure && step.item_of.is_none() && state == State::Failed;
                 step.unknown_outcomes.clear();
@@ -76,13 +78,7 @@ impl Execution {
         }
         let is_settled = step.is_done() && step.compensates.is_none();
         self.withdraw_pending_compensations(id);
-        let is_tolerated = |it: &Step| {
-            it.state == State::Failed
-                && it.may_continue()
-                && self
-                    .batch_of(it)
-                    .is_some_and(|it| !self.has_too_many_failures(it))
-        };
+        let is_tolerated = |it: &Step| self.tolerates_failed_item(it);
         let is_settled = is_settled || self.steps.get(id).is_some_and(is_tolerated);
         let is_intact = |it: &Step| {
             (it.state != State::Failed || it.is_continued || is_tolerated(it))
@@ -108,6 +104,7 @@ impl Execution {
         let id = &event.step_id;
         let has_ended = !self.is_unfinished();
         let step = self.step(id)?;
+        step.is_given_up = false;
         let is_pending = !step.is_batch && !step.is_done() && step.possible_effects.is_empty();
         let is_correctable = has_ended || step.open_block().is_some();
         let is_permitted = is_pending && is_correctable;

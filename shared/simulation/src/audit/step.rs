@@ -35,6 +35,8 @@ pub(super) struct Step {
     pub error: Value,
     /// True if the step failed and the run continued.
     pub is_continued: bool,
+    /// True if the step was resolved as not done after its run had ended, and has not been corrected or retried since.
+    pub is_given_up: bool,
     pub poll: Option<Box<Poll>>,
     /// The number of unsatisfied polls in this run.
     pub polls: u32,
@@ -193,6 +195,7 @@ impl Step {
             continues_on_failure: step.continues_on_failure,
             error: Value::Null,
             is_continued: false,
+            is_given_up: false,
             poll: step.poll.clone(),
             polls: 0,
             corrected: None,

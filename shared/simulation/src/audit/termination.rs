@@ -224,8 +224,16 @@ impl Execution {
         for id in &event.dropped {
             self.drop_failed_item(id)?;
         }
+        let kept = self
+            .steps
+            .iter()
+            .filter(|(_, it)| it.is_given_up && self.tolerates_failed_item(it));
+        let kept: Vec<_> = kept.map(|it| it.0.clone()).collect();
         for (id, step) in &mut self.steps {
-            step.reset_for_retry(event.confirmed.contains(id));
+            step.is_given_up = false;
+            if !kept.contains(id) {
+                step.reset_for_retry(event.confirmed.contains(id));
+            }
         }
         // A retry that is requested after the deadline removes the deadline.
         self.deadline = self.deadline.filter(|at| recorded.time() < *at);

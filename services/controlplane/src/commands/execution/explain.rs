@@ -78,9 +78,10 @@ fn render_explanation(
         .or(unknown)
         .map(ToString::to_string);
     let step = step.unwrap_or_else(|| "<step>".to_owned());
-    let is_completed = record.steps.iter().flatten().any(|it| {
+    let is_unresolvable = record.steps.iter().flatten().any(|it| {
         it.id.as_str() == step
-            && it.status == contracts::operations::execution::StepStatus::Completed
+            && (it.batch.is_some()
+                || it.status == contracts::operations::execution::StepStatus::Completed)
     });
     let commands = explained.operations.iter().filter_map(|operation| {
         let words = match OperationName::parse(operation)? {
@@ -97,7 +98,7 @@ fn render_explanation(
             // A plain retry would be rejected. The command for resolving the step offers `--retry`.
             OperationName::ExecutionRetry if record.may_have_been_done.is_some() => return None,
             OperationName::ExecutionRetry => format!("execution retry {execution}"),
-            OperationName::ExecutionResolve if is_completed => return None,
+            OperationName::ExecutionResolve if is_unresolvable => return None,
             OperationName::ExecutionResolve => {
                 let choice = match (is_compensation, record.status) {
                     (true, _) if explained.kind == Standing::Failed => "--done",

@@ -89,6 +89,7 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
             && it.id != output.step_id
             && it.batch.is_none()
             && it.continued.is_none()
+            && it.resolved.is_none()
             && it.undoes.is_none()
             && !is_compensation
     });

@@ -3,8 +3,11 @@
 use std::sync::Arc;
 
 use contracts::{
-    events::executor::{FailureCode, StepFailed},
-    ids::StepId,
+    events::{
+        executor::{FailureCode, StepFailed},
+        intake::Resolution,
+    },
+    ids::{RunId, StepId},
 };
 use serde_json::json;
 
@@ -73,4 +76,18 @@ pub(super) fn mark_continued(step: &mut Step) {
         // Only a read can have an unknown outcome here, and it has no effect to resolve.
         step.unknown_outcomes.clear();
     }
+}
+
+/// Returns whether a retry of `failed_run` continues without an item. As for a single step with `onFailure`, that is
+/// the case if it was resolved as not done, unless it has been corrected since.
+pub(super) fn stays_failed(run: &Run, id: &StepId, failed_run: RunId) -> bool {
+    let item = run.evaluated.compiled.plan.step(id).zip(run.steps.get(id));
+    item.is_some_and(|(planned, state)| {
+        state
+            .resolved_after(failed_run)
+            .is_some_and(|it| it.resolution == Resolution::NotDone)
+            && state.resolved_during.is_none()
+            && state.before_correction.is_none()
+            && run.tolerates_failed_item(planned, state)
+    })
 }

@@ -312,7 +312,9 @@ pub(super) fn retry_requested(
         if Rules::recorded(event.rules).finish_rollbacks() {
             keep_denied_approval(&mut step);
         }
-        let step = if step.result().is_some() && step.compensates.is_none() {
+        let step = if (step.result().is_some() && step.compensates.is_none())
+            || failures::stays_failed(run, id, event.run_id)
+        {
             step
         } else {
             reset_for_retry(&step, event.confirmed.contains(id), keeps_reports)

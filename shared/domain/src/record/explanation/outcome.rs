@@ -256,6 +256,18 @@ fn may_resume(record: &ExecutionRecord) -> bool {
     code.is_some_and(FailureCode::may_retry) && !steps.any(|it| it.undoes.is_some() && has_run(it))
 }
 
+fn resubmit_advice(record: &ExecutionRecord) -> &'static str {
+    // A late report on such a step is rejected, so only an incident shows it.
+    let was_passed_over = |it: &StepSummary| {
+        it.resolved.is_some() && (it.continued.is_some() || it.status == StepStatus::Skipped)
+    };
+    if record.steps.iter().flatten().any(was_passed_over) {
+        "The execution cannot be retried. Before you submit the intent again, check for an `OUTCOME_CONTRADICTED` incident."
+    } else {
+        "The execution cannot be retried. Submit the intent again if it is still needed."
+    }
+}
+
 fn retry_advice(step: Option<&StepSummary>, is_batch: bool) -> &'static str {
     if is_batch {
         "Fix the cause, then retry the execution. Only the failed and remaining items run. To give up on a failed item, add `--drop`."
@@ -362,7 +374,7 @@ fn explain_failed(record: &ExecutionRecord, failed: Explained) -> Explained {
         ),
         Some(false) | None => with_next_action(
             failed,
-            "The execution cannot be retried. Submit the intent again if it is still needed.",
+            resubmit_advice(record),
             [OperationName::IntentSubmit],
         ),
     }

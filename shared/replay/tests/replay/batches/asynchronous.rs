@@ -102,3 +102,15 @@ async fn a_late_success_discards_a_correction_that_never_ran() {
     assert_eq!(shop.started().await, ["look", "pay-0", "report"]);
     shop.assert_replays().await;
 }
+
+#[tokio::test]
+async fn a_late_report_on_a_compensation_lets_the_rollback_continue() {
+    let worker = super::paying(&[1; 3])
+        .fails("pay-2", "CLOSED", false)
+        .times_out("pay-undo-1");
+    let mut shop = Shop::open(OPEN, plan(&refunded()), worker).await;
+    assert_eq!(shop.statuses(&["pay-undo-0"]).await, "stopping blocked");
+    shop.report("pay-undo-1", true).await;
+    assert_eq!(progress(&shop).await, "3 items: 2 compensated, 1 failed");
+    shop.assert_replays().await;
+}

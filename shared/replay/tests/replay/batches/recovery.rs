@@ -146,3 +146,17 @@ async fn the_explanation_accounts_for_the_items_that_are_not_listed() {
         "{explained:?}"
     );
 }
+
+#[tokio::test]
+async fn a_batch_continues_without_an_item_that_was_resolved_as_not_done() {
+    let mut shop = Shop::open(
+        OPEN,
+        plan(&json!({ "onFailure": "continue" })),
+        paying(&[1; 2]).times_out("pay-0"),
+    )
+    .await;
+    shop.resolve("pay-0", Resolution::NotDone).await.unwrap();
+    assert_eq!(shop.statuses(&["pay"]).await, "completed failed");
+    assert_eq!(shop.started().await, ["look", "pay-0", "pay-1", "report"]);
+    shop.assert_replays().await;
+}
