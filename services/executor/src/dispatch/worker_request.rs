@@ -163,6 +163,7 @@ impl Call {
             return Err(Failure::timed_out());
         }
         if !is_allowed {
+            tracing::debug!(step = %self.started.step_id, "the call may not be resent");
             return Ok(ReplyStatus::NotResent);
         }
         let request = self.request(name, timeout, options.dedicated_connection);

@@ -138,7 +138,10 @@ async fn non_repeatable_call_is_not_resent() {
 }
 
 /// Loses the worker during a call, and connects another one after `intervene`. Returns whether it receives the call.
-async fn is_resent_to_a_later_worker(intervene: impl AsyncFnOnce(&World, ExecutionId)) -> bool {
+async fn is_resent_to_a_later_worker(
+    forbids: bool,
+    intervene: impl AsyncFnOnce(&World, ExecutionId),
+) -> bool {
     let mut stage = Stage::start().await;
     let steps = json!([{ "id": "one", "uses": "test.shop/look", "with": {}, "timeoutMs": 15_000 }]);
     let id = stage.world.submit(&steps).await;
@@ -149,6 +152,10 @@ async fn is_resent_to_a_later_worker(intervene: impl AsyncFnOnce(&World, Executi
     stage.relays[0].cut();
     stage.services[2].line("resending the request").await;
     intervene(&stage.world, id).await;
+    if forbids {
+        // A resend that was checked just before the intervention could still reach a worker that connects at once.
+        stage.services[2].line("may not be resent").await;
+    }
     let mut calls = shop_calls(&stage.world.journal).await;
     tokio::select! {
         call = calls.next() => serde_json::from_slice::<Value>(&call.unwrap().payload).unwrap()["attempt"] == 1,
@@ -159,9 +166,9 @@ async fn is_resent_to_a_later_worker(intervene: impl AsyncFnOnce(&World, Executi
 #[tokio::test]
 async fn a_later_worker_receives_a_lost_call_only_if_it_is_still_allowed() {
     let resent = tokio::join!(
-        is_resent_to_a_later_worker(async |_, _| {}),
-        is_resent_to_a_later_worker(async |world, id| world.cancel(id).await),
-        is_resent_to_a_later_worker(async |world, _| {
+        is_resent_to_a_later_worker(false, async |_, _| {}),
+        is_resent_to_a_later_worker(true, async |world, id| world.cancel(id).await),
+        is_resent_to_a_later_worker(true, async |world, _| {
             let mut bundle = trusting();
             bundle.policies.insert(
                 "stop.cedar".to_owned(),
