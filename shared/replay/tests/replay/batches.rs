@@ -475,10 +475,10 @@ async fn no_item_starts_if_policy_denies_a_compensation() {
 }
 
 #[tokio::test]
-async fn an_item_that_is_resolved_as_not_done_runs_again() {
+async fn an_item_that_is_resolved_as_not_done_runs_again_without_on_failure() {
     let mut shop = Shop::open(
         OPEN,
-        plan(&json!({ "onFailure": "continue" })),
+        plan(&json!({ "maxFailures": 1 })),
         paying(&[1]).times_out("pay-0"),
     )
     .await;
