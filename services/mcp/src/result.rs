@@ -1,5 +1,7 @@
 //! Builds the response to a call: the tool's own result, or the reason why there is none.
 
+mod plan;
+
 use bridge::mcp::native::NativeResult;
 use contracts::{
     canonical::decimal,
@@ -9,13 +11,15 @@ use contracts::{
         explanation::{Explained, Standing},
         trace::StepValues,
     },
-    plan::{Finding, Mode, Status},
+    plan::{Finding, Status},
 };
 use rmcp::{
     ErrorData,
     model::{CallToolResult, ContentBlock, Task, TaskStatus},
 };
 use serde_json::{Map, Value, json};
+
+use self::plan::{partial_advice, summary};
 
 /// The location of a call's arguments in its plan.
 const ARGUMENTS: &str = "/steps/0/with";
@@ -28,17 +32,6 @@ const POLL_MS: u64 = 2_000;
 
 /// The maximum length of the corrected arguments quoted in a result.
 const CORRECTION_CHARS_MAX: usize = 4000;
-
-const PARTIAL: &str = "Do NOT submit this plan again, which would repeat its completed steps. Submit only the missing steps, \
- including any that were rolled back.";
-
-const STOPPED: &str = "Do NOT submit this plan again, or its missing steps: they were stopped deliberately. Tell the user \
- which steps have completed.";
-
-const UNRESOLVED: &str = "Do NOT submit this plan again: tell the user that an operator must resolve the unknown outcome first.";
-
-const INCOMPLETE_ROLLBACK: &str = "The rollback is INCOMPLETE. Do NOT submit this plan again: tell the user that an \
- operator must finish the rollback first.";
 
 /// Whether the response reuses the execution of an earlier, identical request.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -395,20 +388,6 @@ pub fn is_partial(output: &GetOutput) -> bool {
         && steps.any(StepSummary::has_lasting_effect)
 }
 
-/// Returns what an agent should do about a plan that failed after completing some steps.
-fn partial_advice(output: &GetOutput) -> &'static str {
-    let code = output.execution.failure.as_ref().map(|it| it.code.as_str());
-    let is_stopped = [FailureCode::ApprovalRejected, FailureCode::Cancelled]
-        .iter()
-        .any(|it| code == Some(it.as_str()));
-    match output.execution.unfinished_compensations {
-        Some(_) => INCOMPLETE_ROLLBACK,
-        None if is_stopped => STOPPED,
-        None if is_outcome_unknown(output) => UNRESOLVED,
-        None => PARTIAL,
-    }
-}
-
 /// Returns the explanations of an execution's state.
 pub fn reasons(output: &GetOutput) -> impl Iterator<Item = &Explained> {
     output.explanation.iter().flatten()
@@ -424,78 +403,6 @@ fn structured(value: Value) -> CallToolResult {
     let mut result = CallToolResult::success(vec![text]);
     result.structured_content = Some(value);
     result
-}
-
-/// Summarizes an execution for a caller that requested it by ID.
-fn summary(output: &GetOutput) -> Value {
-    let record = &output.execution;
-    let outputs = output.values.iter().flatten();
-    // The output of a batch contains those of its items.
-    let has_output = |id| {
-        output
-            .values
-            .iter()
-            .flatten()
-            .any(|it| it.step_id == id && it.output.is_some())
-    };
-    let is_repeated =
-        |it: &StepSummary| it.undoes.is_none() && it.item_of.clone().is_some_and(has_output);
-    let outputs = outputs.filter(|values| {
-        !record
-            .steps
-            .iter()
-            .flatten()
-            .any(|it| it.id == values.step_id && is_repeated(it))
-    });
-    let outputs = outputs.filter_map(|it| Some((it.step_id.to_string(), it.output.clone()?)));
-    let steps = record.steps.iter().flatten();
-    // A preview runs no steps, so their verdicts are more useful than their statuses.
-    let is_preview = record.mode == Some(Mode::Observe);
-    let state = |step: &StepSummary| {
-        if is_preview {
-            json!(step.verdict)
-        } else {
-            json!(step.status)
-        }
-    };
-    let steps = steps.map(|step| (step.id.to_string(), state(step)));
-    // Replace the advice to retry, which is meant for operators. An agent can only resubmit the plan, which would
-    // run every step again.
-    let mut explanation = output.explanation.clone();
-    for failed in explanation
-        .iter_mut()
-        .flatten()
-        .filter(|it| it.kind == Standing::Failed && is_partial(output))
-    {
-        failed.next = Some(partial_advice(output).to_owned());
-    }
-    let has_failures = record
-        .steps
-        .iter()
-        .flatten()
-        .any(|it| it.continued.is_some())
-        && record
-            .steps
-            .iter()
-            .flatten()
-            .any(StepSummary::has_lasting_effect);
-    for completed in explanation
-        .iter_mut()
-        .flatten()
-        .filter(|it| it.kind == Standing::Completed && has_failures)
-    {
-        completed.next = Some(PARTIAL.to_owned());
-    }
-    json!({
-        "executionId": record.execution_id,
-        "status": record.status,
-        "verdict": record.verdict,
-        "riskTier": record.risk_tier,
-        "steps": steps.collect::<Map<_, _>>(),
-        "outputs": outputs.collect::<Map<_, _>>(),
-        "explanation": explanation,
-        "findings": record.findings.as_ref().or(record.warnings.as_ref()),
-    })
 }
 
 pub fn task(output: &GetOutput) -> Task {

@@ -132,7 +132,10 @@ impl BatchState {
     }
 
     /// Returns the indexes of the items that a new vote on the batch cannot cover: they may have taken effect, or were corrected.
-    pub(super) fn used_items(&self, steps: &BTreeMap<StepId, Step>) -> impl Iterator<Item = u32> {
+    pub(super) fn uncovered_items(
+        &self,
+        steps: &BTreeMap<StepId, Step>,
+    ) -> impl Iterator<Item = u32> {
         (0..self.next).filter(|it| {
             self.item(*it, steps)
                 .is_some_and(|it| it.may_have_taken_effect() || it.corrected.is_some())

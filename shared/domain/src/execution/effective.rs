@@ -126,7 +126,7 @@ impl<'a> EffectiveStep<'a> {
             .zip(self.known.steps());
         let started = batch
             .into_iter()
-            .flat_map(|(batch, steps)| batch.used_items(steps));
+            .flat_map(|(batch, steps)| batch.uncovered_items(steps));
         match self.state.and_then(|it| it.batch_total(started)) {
             Some(total) => total.amount,
             None => self.facts()?.amount.clone(),

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use contracts::{ids::StepId, manifest::Effect};
 
-use crate::execution::{ExecutionState, StepState};
+use crate::execution::{ExecutionState, Step, StepState};
 
 /// Returns the steps with side effects and no compensation. Returns `None` for a plan without any compensation
 /// steps.
@@ -52,11 +52,7 @@ pub(super) fn describe_failed_compensation(known: &ExecutionState) -> Option<Str
         if !step.unknown_outcomes.is_empty() {
             return None;
         }
-        if was_done
-            && compensated.completed_after_run
-            && step.attempts == 0
-            && step.evaluation.is_none()
-        {
+        if was_done && missed_late_success(known, step) {
             return Some(format!(
                 "step `{id}` completed too late for the rollback and was not compensated"
             ));
@@ -75,4 +71,15 @@ pub(super) fn describe_failed_compensation(known: &ExecutionState) -> Option<Str
         ))
     });
     failures.next()
+}
+
+/// Returns whether a compensation was never evaluated, because its step's success was reported after the run.
+pub(super) fn missed_late_success(known: &ExecutionState, compensation: &Step) -> bool {
+    let target = compensation
+        .compensates
+        .as_ref()
+        .and_then(|it| known.step(it));
+    compensation.attempts == 0
+        && compensation.evaluation.is_none()
+        && target.is_some_and(|it| it.completed_after_run)
 }

@@ -186,9 +186,7 @@ fn describe_late_failure(step: &Step, code: &str) -> Option<String> {
 }
 
 fn describe_skip(known: &ExecutionState, step: &Step, reason: &str) -> String {
-    let target = step.compensates.as_ref().and_then(|it| known.step(it));
-    let was_late = step.evaluation.is_none() && target.is_some_and(|it| it.completed_after_run);
-    if was_late {
+    if super::rollback::missed_late_success(known, step) {
         format!("the success of its step was not known yet ({reason})")
     } else {
         reason.to_owned()

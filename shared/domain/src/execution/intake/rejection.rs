@@ -140,7 +140,7 @@ pub enum Rejection {
     )]
     VoteOnBatch(StepId),
     #[error(
-        "`{0}` cannot be dropped: specify a failed item of a batch that this retry resumes, and if its outcome is unknown, check it and record it with `execution resolve --no-resume` first"
+        "`{0}` cannot be dropped: specify a failed item of a batch that this retry resumes; if its outcome is unknown, first record the real one with `execution resolve --no-resume`"
     )]
     NotFailedItem(StepId),
     #[error(

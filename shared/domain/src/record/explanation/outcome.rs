@@ -85,20 +85,26 @@ pub(super) fn explain_finished(record: &ExecutionRecord) -> Explained {
     }
 }
 
-/// Lists the steps whose inputs a preview could not evaluate.
-fn describe_provisional(record: &ExecutionRecord) -> String {
-    let steps = record
-        .steps
-        .iter()
-        .flatten()
-        .filter(|it| it.provisional.is_some());
-    let steps: Vec<_> = steps.map(|it| format!("`{}`", it.id)).collect();
-    if steps.is_empty() {
+/// Returns a sentence that names the selected steps, or an empty string if there are none.
+fn list_steps(
+    record: &ExecutionRecord,
+    label: &str,
+    is_selected: fn(&StepSummary) -> bool,
+) -> String {
+    let steps = record.steps.iter().flatten().filter(|it| is_selected(it));
+    let names: Vec<_> = steps.map(|it| format!("`{}`", it.id)).collect();
+    if names.is_empty() {
         return String::new();
     }
-    format!(
-        " The result is provisional, because policy evaluates {} again once earlier outputs and the state of the task are known.",
-        steps.join(", ")
+    format!(" {label}: {}.", names.join(", "))
+}
+
+/// Lists the steps whose inputs a preview could not evaluate.
+fn describe_provisional(record: &ExecutionRecord) -> String {
+    list_steps(
+        record,
+        "Provisional verdicts, which can change once the plan runs",
+        |it| it.provisional.is_some(),
     )
 }
 
@@ -157,14 +163,9 @@ fn describe_unlisted_items(record: &ExecutionRecord, batch: &StepSummary) -> Opt
 
 /// Lists the steps that a failed execution has compensated.
 fn describe_compensated(record: &ExecutionRecord) -> String {
-    let steps = record.steps.iter().flatten();
-    let compensated =
-        steps.filter(|step| step.status == StepStatus::Compensated && step.item_of.is_none());
-    let compensated: Vec<String> = compensated.map(|step| format!("`{}`", step.id)).collect();
-    if compensated.is_empty() {
-        return String::new();
-    }
-    format!(" Compensated: {}.", compensated.join(", "))
+    list_steps(record, "Compensated", |it| {
+        it.status == StepStatus::Compensated && it.item_of.is_none()
+    })
 }
 
 /// Lists the completed writes of a failed execution that were not compensated.
@@ -175,14 +176,17 @@ fn describe_uncompensated(record: &ExecutionRecord) -> String {
         steps.any(|it| it.undoes.as_ref() == Some(id) && it.may_have_been_done.is_some())
     };
     let done = steps.filter(|step| {
-        step.item_of.is_none()
-            && step.batch.is_none()
-            && step.has_lasting_effect()
-            && !may_be_reversed(&step.id)
+        step.item_of.is_none() && step.has_lasting_effect() && !may_be_reversed(&step.id)
     });
     let name = |step: &StepSummary| {
         let is_earlier = step.status != StepStatus::Completed;
-        let which = if is_earlier { "an earlier run of " } else { "" };
+        let which = if step.batch.is_some() {
+            "items of "
+        } else if is_earlier {
+            "an earlier run of "
+        } else {
+            ""
+        };
         format!("{which}`{}`", step.id)
     };
     let done: Vec<String> = done.map(name).collect();
@@ -195,29 +199,19 @@ fn describe_uncompensated(record: &ExecutionRecord) -> String {
 /// Lists the steps of a completed execution that had already taken effect before `retry --from` reran them. Those
 /// earlier effects remain, because only a failed run is rolled back.
 fn describe_earlier_effects(record: &ExecutionRecord) -> String {
-    let steps = record.steps.iter().flatten();
-    let left = steps.filter(|step| step.earlier_effects.is_some());
-    let left: Vec<String> = left.map(|step| format!("`{}`", step.id)).collect();
-    if left.is_empty() {
-        return String::new();
-    }
-    format!(
-        " Effects of earlier runs were not compensated, so check them manually: {}.",
-        left.join(", ")
+    list_steps(
+        record,
+        "Effects of earlier runs were not compensated, so check them manually",
+        |it| it.earlier_effects.is_some(),
     )
 }
 
 /// Lists the writes of a completed execution that were repeated after an unknown outcome.
 fn describe_repeated(record: &ExecutionRecord) -> String {
-    let steps = record.steps.iter().flatten();
-    let repeated = steps.filter(|step| step.is_repeated_write());
-    let repeated: Vec<String> = repeated.map(|step| format!("`{}`", step.id)).collect();
-    if repeated.is_empty() {
-        return String::new();
-    }
-    format!(
-        " Repeated after an unknown outcome: {}.",
-        repeated.join(", ")
+    list_steps(
+        record,
+        "Repeated after an unknown outcome",
+        StepSummary::is_repeated_write,
     )
 }
 
@@ -351,21 +345,12 @@ fn explain_failed(record: &ExecutionRecord, failed: Explained) -> Explained {
              result. Then submit only the remaining work.",
             [OperationName::ExecutionResolve, OperationName::IntentSubmit],
         ),
-        Some(false) | None
-            if !describe_uncompensated(record).is_empty()
-                || record
-                    .steps
-                    .iter()
-                    .flatten()
-                    .any(|it| it.batch.is_some() && it.has_lasting_effect()) =>
-        {
-            with_next_action(
-                failed,
-                "The execution cannot be retried. A new intent would repeat the completed steps, so submit only \
+        Some(false) | None if !describe_uncompensated(record).is_empty() => with_next_action(
+            failed,
+            "The execution cannot be retried. A new intent would repeat the completed steps, so submit only \
              the remaining work, or reverse them manually.",
-                [OperationName::IntentSubmit],
-            )
-        }
+            [OperationName::IntentSubmit],
+        ),
         Some(false) | None if record.steps.iter().flatten().any(was_repeated) => with_next_action(
             failed,
             "The execution cannot be retried. A compensated step had several attempts, so check that none \

@@ -114,3 +114,19 @@ async fn a_late_report_on_a_compensation_lets_the_rollback_continue() {
     assert_eq!(progress(&shop).await, "3 items: 2 compensated, 1 failed");
     shop.assert_replays().await;
 }
+
+#[tokio::test]
+async fn the_requester_cannot_hide_a_rejection_by_cancelling_the_wait() {
+    let steps = json!([
+        { "id": "pay", "uses": "shop/refund", "forEach": [1], "maxItems": 1, "with": eur(1) },
+        { "id": "fee", "uses": "shop/charge", "with": eur(1) },
+    ]);
+    let mut shop = Shop::open(CHARGES_APPROVED, steps, completing(&[]).accepts("pay-")).await;
+    shop.reject("fee", "grace").await;
+    shop.store(|it, now| intake::cancel(it, it.requester(), None, now))
+        .await
+        .unwrap();
+    shop.run().await;
+    assert!(domain::task::identical::outcome(&shop.state().await, &step("fee")).is_some());
+    shop.assert_replays().await;
+}

@@ -142,6 +142,12 @@ async fn the_explanation_accounts_for_the_items_that_are_not_listed() {
     assert!(
         explained[0]
             .text
+            .ends_with("Completed and not compensated: items of `pay`."),
+        "{explained:?}"
+    );
+    assert!(
+        explained[0]
+            .text
             .contains("omits 7 completed items: every unlisted item before `pay-27` has completed"),
         "{explained:?}"
     );
