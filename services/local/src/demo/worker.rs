@@ -89,8 +89,9 @@ async fn ensure_packages(
 async fn install(requirements: &Path, target: &Path) -> Result<(), Failure> {
     let mut command = Command::new("python3");
     command
-.args(["-m", "pip", "install"])
-.args(["--quiet", "--disable-pip-version-check"])
+        // One argument, because pyenv wraps `-m pip` in a global lock. Killing the demo would leave that lock
+        // behind and break every later installation on the machine.
+        .args(["-mpip", "install", "--quiet", "--disable-pip-version-check"])
         .args(["--no-deps", "--require-hashes", "--no-input", "--target"])
         .arg(target)
         .arg("--requirement")
