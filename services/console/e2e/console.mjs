@@ -19,6 +19,7 @@ import { chromium } from 'playwright-core';
 import { batchSteps } from './batches.mjs';
 import { identitySteps } from './identity.mjs';
 import { paymentSteps } from './payments.mjs';
+import { secretSteps } from './secrets.mjs';
 import { taskSteps } from './tasks.mjs';
 
 const { values: options } = parseArgs({
@@ -489,6 +490,7 @@ const scenarios = {
   },
 
   ...batchSteps({ page, base, run, submit, checkPage }),
+  ...secretSteps({ page, base, run, submit, checkPage }),
 
   async 'sign out'() {
     await page.locator('.who summary').click();

@@ -67,6 +67,8 @@ mod input_rules;
 mod installing;
 #[path = "controlplane_it/isolation.rs"]
 mod isolation;
+#[path = "controlplane_it/masked_secrets.rs"]
+mod masked_secrets;
 #[path = "controlplane_it/mock.rs"]
 #[expect(dead_code, reason = "the bridge and notifier tests use the rest")]
 mod mock;
@@ -107,6 +109,8 @@ mod skills;
 mod stage;
 #[path = "controlplane_it/stalling.rs"]
 mod stalling;
+#[path = "controlplane_it/store_encryption.rs"]
+mod store_encryption;
 #[path = "controlplane_it/submit_and_wait.rs"]
 mod submit_and_wait;
 #[path = "controlplane_it/submitting.rs"]

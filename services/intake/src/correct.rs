@@ -28,6 +28,7 @@ pub(crate) async fn correct(
     let catalogue = call.catalogue().await?;
     let (execution_id, step_id) = (input.execution_id, input.step_id);
     let (inputs, reason) = (Value::Object(input.inputs), input.reason);
+    crate::masked::reject_placeholder("/inputs", &inputs)?;
     let ballot = Ballot {
         standing: None,
         step: step_id.clone(),

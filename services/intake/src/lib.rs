@@ -38,6 +38,7 @@ mod inbox;
 mod incident;
 mod intent;
 mod many;
+mod masked;
 mod message;
 mod notice;
 mod outcome;

@@ -42,6 +42,7 @@ pub(crate) async fn compile(
             })
             .await;
     };
+    crate::masked::reject_placeholder("/draft", &draft)?;
     let proposal = intake::Proposal {
         prompt_digest: input.prompt_digest,
         declined: input.decline.as_deref(),

@@ -33,6 +33,9 @@ pub(crate) async fn resolve(
     input: ResolveInput,
 ) -> Result<ResolveOutput, Problem> {
     check(&input)?;
+    if let Some(output) = &input.output {
+        crate::masked::reject_placeholder("/output", output)?;
+    }
     let by = call.resolve_actor(input.resolved_by.as_ref())?;
     let catalogue = catalogue(call, input.resolution).await?;
     let (execution_id, step_id) = (input.execution_id, input.step_id);

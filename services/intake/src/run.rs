@@ -82,6 +82,9 @@ pub(crate) async fn retry(call: &Call<'_>, input: RetryInput) -> Result<RetryOut
         from: input.from,
         inputs: inputs.map(|(id, it)| (id, Value::Object(it))).collect(),
     };
+    for (step, inputs) in &changes.inputs {
+        crate::masked::reject_placeholder(&format!("/inputs/{step}"), inputs)?;
+    }
     let catalogue = if changes.inputs.is_empty() {
         Arc::new(Catalogue::empty())
     } else {

@@ -69,7 +69,7 @@ pub struct Args {
     nats_server: Option<PathBuf>,
     /// Configure notifications: a file of the destinations that `notice set` can use, or `off`
     #[arg(long, value_name = "FILE")]
-    notices: Option<up::Notices>,
+    notices: Option<up::FileOrOff>,
 }
 
 pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {

@@ -7,6 +7,7 @@
 //! * [`identities`]: the principals of a new control plane
 //! * [`addresses`]: keeps addresses stable across restarts
 //! * [`broker`]: finds and runs nats-server; [`staging`]: reduces its fsyncs
+//! * [`store_key`]: encryption of the broker's store; `store_copy`: changes its key
 //! * [`child`]: process supervision; [`readiness`]: readiness checks; [`services`]: starts the services
 //! * [`bridges`]: workers that call external tools; [`drafter`]: the optional drafter
 //! * [`gateway`]: a single address for commands and queries
@@ -28,6 +29,8 @@ pub mod readiness;
 pub mod services;
 pub mod setup;
 pub mod staging;
+mod store_copy;
+pub mod store_key;
 pub mod tenants;
 
 use std::{
@@ -67,7 +70,7 @@ pub use terminal::listener::TlsArgs;
 
 pub use self::{
     addresses::ANY_ADDRESS,
-    args::{Args, Notices},
+    args::{Args, FileOrOff},
 };
 
 /// A running control plane.

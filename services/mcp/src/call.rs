@@ -188,6 +188,7 @@ impl Request {
                 &key,
             ),
             include_payloads: None,
+            reveal_secrets: None,
             at_least: None,
         };
         match api
@@ -340,6 +341,7 @@ impl Request {
         let input = GetInput {
             execution_id,
             include_payloads: Some(with_payloads),
+            reveal_secrets: None,
             at_least,
         };
         let output = self.api.call(OperationName::ExecutionGet, &input).await;

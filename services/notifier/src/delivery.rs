@@ -51,7 +51,7 @@ impl Outbox {
         let notices = catalogue.notices(aggregate.workspace());
         let now = host.now();
         let console = self.console.as_ref();
-        let notice = notice::compose(message.trigger, event, &history, console, now);
+        let notice = notice::compose(message.trigger, event, &history, &catalogue, console, now);
         let Some(notice) = notice.filter(|_| is_subscribed(notices, message)) else {
             self.count(host, name, NoticeOutcome::Outdated);
             return Ok(());

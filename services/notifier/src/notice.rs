@@ -22,12 +22,14 @@ use contracts::{
     wording::{count, format_money, redact_quoted, sanitize_text},
 };
 use domain::{
+    catalogue::Catalogue,
     execution::{Execution, ExecutionState},
     record::{
         open_approvals, record,
         review::{Review, approval_ends_at},
     },
 };
+use masking::SecretCollector;
 use reqwest::Url;
 use serde::Serialize;
 use uuid::Uuid;
@@ -117,7 +119,7 @@ impl Notice {
             at,
             workspace: workspace.clone(),
             title,
-            why: truncate(&redact_quoted(reason)),
+            why: reason.to_owned(),
             url: None,
             requested_by: None,
             expires_at: None,
@@ -194,6 +196,7 @@ pub fn compose(
     trigger: Trigger,
     event: &RecordedEvent,
     history: &[RecordedEvent],
+    catalogue: &Catalogue,
     console: Option<&Console>,
     now: Timestamp,
 ) -> Option<Notice> {
@@ -202,7 +205,7 @@ pub fn compose(
         let events = history.iter();
         events.fold(Execution::NeverReceived, Execution::evolve)
     };
-    let result = match &event.event {
+    let mut result = match &event.event {
         Event::StepBlocked(blocked) => {
             pending_approval(trigger, workspace, blocked, state().valid_state()?, now)?
         }
@@ -218,8 +221,12 @@ pub fn compose(
         (Some(id), name) if name != EventName::IncidentRaised => format!("/executions/{id}"),
         (_, _) => "/incidents".to_owned(),
     };
+    SecretCollector::of(history, catalogue)
+        .secrets
+        .mask_text(&mut result.why);
     Some(Notice {
         trigger: Some(trigger),
+        why: truncate(&redact_quoted(&result.why)),
         url: console.map(|console| format!("{}{page}", console.0)),
         ..result
     })

@@ -18,6 +18,8 @@ mod failing;
 mod file;
 #[path = "notifier_it/mailing.rs"]
 mod mailing;
+#[path = "notifier_it/masked.rs"]
+mod masked;
 #[path = "../../controlplane/tests/controlplane_it/mock.rs"]
 #[expect(dead_code, reason = "these tests use only part of the harness")]
 mod mock;

@@ -41,7 +41,7 @@ const CHECKPOINT_PAGES: &str = "4096";
 
 /// The version of the projection logic that derives rows from events. Increment it whenever that logic changes.
 /// When a database is opened, rows from a different version are deleted and rebuilt from the log.
-const PROJECTION_VERSION: i64 = 15;
+const PROJECTION_VERSION: i64 = 16;
 
 /// The statements that delete every row whose content depends on [`PROJECTION_VERSION`].
 const CLEAR_STATEMENTS: [&str; 16] = [
@@ -293,6 +293,11 @@ fn migrations() -> Migrator {
             19,
             "effect identity",
             include_str!("../migrations/0019_effect_identity.sql"),
+        ),
+        migration(
+            20,
+            "secret sources",
+            include_str!("../migrations/0020_secret_sources.sql"),
         ),
     ])
 }

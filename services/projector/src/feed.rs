@@ -17,6 +17,7 @@ pub mod execution;
 pub mod page;
 pub mod parameters;
 pub mod progress;
+mod recent_secrets;
 pub mod slots;
 pub mod watch;
 pub mod workspace;
@@ -111,11 +112,17 @@ fn message(
     position: Position,
     recorded: &RecordedEvent,
     payloads: Payloads,
+    secrets: Option<&masking::Secrets>,
     status: Option<Status>,
 ) -> Event {
     let message = Event::default().id(reached.to_string());
     match cloud_event_json(position, recorded, payloads) {
         Ok(mut event) => {
+            if let (Some(secrets), Some(serde_json::Value::Object(data))) =
+                (secrets, event.get_mut("data"))
+            {
+                secrets.mask_fields(data);
+            }
             if let (Some(fields), Some(status)) = (event.as_object_mut(), status) {
                 fields.insert(Feed::STATUS.to_owned(), status.as_str().into());
             }

@@ -9,6 +9,7 @@ use domain::{
     record::progress::Progress,
 };
 use journal::history::{PAGE_BYTES, PAGE_EVENTS_MAX};
+use masking::SecretCollector;
 
 use crate::{database::rows::Requester, effects::Effects};
 
@@ -54,6 +55,7 @@ pub struct Fold {
     pub requester: Option<Requester>,
     pub effects: Effects,
     pub progress: Progress,
+    pub collector: SecretCollector,
 }
 
 /// Returns how many bytes of an event's payload a fold retains. A `StepProposed` event counts as zero, because the
@@ -67,6 +69,10 @@ pub fn retained_size(event: &Event, bytes: usize) -> usize {
 }
 
 impl Fold {
+    fn memory_size(&self) -> usize {
+        self.retained_bytes + self.collector.secrets.memory_size()
+    }
+
     /// Returns the head of the history if it spans more than one page of the log. Shorter histories need no stored
     /// record, because reading them from the log is just as fast.
     pub fn head_if_long(&self) -> Option<&Head> {
@@ -90,6 +96,7 @@ impl Fold {
             requester: None,
             effects: Effects::default(),
             progress: Progress::default(),
+            collector: SecretCollector::default(),
         }
     }
 }
@@ -111,7 +118,7 @@ impl Folds {
     pub fn take(&mut self, aggregate: &AggregateId) -> Option<Fold> {
         let (used, fold) = self.entries.remove(aggregate)?;
         self.by_use.remove(&used);
-        self.bytes -= fold.retained_bytes;
+        self.bytes -= fold.memory_size();
         Some(fold)
     }
 
@@ -120,7 +127,7 @@ impl Folds {
     pub fn insert(&mut self, aggregate: AggregateId, fold: Fold) {
         let _ = self.take(&aggregate);
         self.uses += 1;
-        self.bytes += fold.retained_bytes;
+        self.bytes += fold.memory_size();
         self.by_use.insert(self.uses, aggregate.clone());
         self.entries.insert(aggregate, (self.uses, fold));
         while self.entries.len() > 1
@@ -130,7 +137,7 @@ impl Folds {
                 break;
             };
             if let Some((_, fold)) = self.entries.remove(&oldest) {
-                self.bytes -= fold.retained_bytes;
+                self.bytes -= fold.memory_size();
             }
         }
     }

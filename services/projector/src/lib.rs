@@ -13,6 +13,7 @@
 //! * [`archiver`]: sealing and purging events that have left the log's live window
 //! * [`store`]: broker storage usage
 //! * [`ownership`], [`payload_access`]: which executions and payloads a caller can see
+//! * `secrets`: loads the secrets that views mask
 //! * [`limiter`]: concurrency limits
 //! * [`workers`]: whether a worker is connected for a skill
 //! * `external_planners`: whether an external planner is connected
@@ -38,6 +39,7 @@ pub mod projection;
 pub mod query;
 pub mod query_response;
 pub mod read_position;
+mod secrets;
 mod store;
 pub mod workers;
 

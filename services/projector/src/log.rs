@@ -136,6 +136,32 @@ pub async fn execution_state(
     }
 }
 
+/// Loads all events of an execution, or none if its history is corrupt.
+pub async fn intact_history(
+    host: &Host,
+    workspace: &WorkspaceId,
+    id: ExecutionId,
+) -> Result<Vec<RecordedEvent>, Problem> {
+    match history(
+        host,
+        &AggregateId::execution(workspace.clone(), id),
+        ReadConsistency::Confirmed,
+    )
+    .await
+    {
+        Ok(events) => Ok(events.into_iter().map(|(_, it)| it).collect()),
+        Err(problem)
+            if matches!(
+                problem.code,
+                Code::ExecutionCorrupt | Code::ExecutionNotFound
+            ) =>
+        {
+            Ok(Vec::new())
+        }
+        Err(problem) => Err(problem),
+    }
+}
+
 /// Fails if an event was decided under newer rules than this build supports.
 pub(crate) fn check_supported(events: &[(Position, RecordedEvent)]) -> Result<(), Problem> {
     let mut events = events.iter();

@@ -42,7 +42,21 @@ impl PayloadAccess {
     /// Returns true if the caller may see the payloads of a request by `requester`. If one principal acted on
     /// behalf of another, both count as requesters, as they do when requesters are excluded from voting.
     pub fn allows(&self, requester: Option<&Actor>) -> bool {
-        self.sees_all || requester.is_some_and(|requester| self.reader.owns(requester))
+        self.sees_all || self.is_own(requester)
+    }
+
+    /// Returns true if the request is the caller's own. Its secrets are then not masked.
+    pub fn is_own(&self, requester: Option<&Actor>) -> bool {
+        requester.is_some_and(|it| self.reader.owns(it))
+    }
+
+    /// Notes that the response to the current request reveals another principal's secrets.
+    pub fn note_reveal(requester: Option<&Actor>, execution: ExecutionId) {
+        access::note(Access {
+            owner_id: requester.map(|it| it.id.clone()),
+            execution_id: Some(execution),
+            ..Access::of(AccessKind::SecretRevealed)
+        });
     }
 
     /// Returns the level of payload detail for a caller who did not explicitly request payloads.
@@ -56,7 +70,7 @@ impl PayloadAccess {
 
     /// Returns the access to record when payloads are sent, or `None` if they are hidden or the caller's own.
     pub fn foreign_read(&self, requester: Option<&Actor>, target: Target<'_>) -> Option<Access> {
-        if !self.sees_all || requester.is_some_and(|it| self.reader.owns(it)) {
+        if !self.sees_all || self.is_own(requester) {
             return None;
         }
         let mut read = Access::of(AccessKind::PayloadRead);

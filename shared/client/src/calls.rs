@@ -22,6 +22,7 @@ pub async fn execution(
     let input = execution::GetInput {
         execution_id,
         include_payloads: None,
+        reveal_secrets: None,
         at_least,
     };
     api.call(OperationName::ExecutionGet, &input).await
@@ -106,15 +107,35 @@ pub async fn request_install(
     api.call(OperationName::SkillInstall, &input).await
 }
 
+/// How much a trace includes. Each level adds to the previous one.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum TraceDetail {
+    Events,
+    Payloads,
+    Secrets,
+}
+
+impl TraceDetail {
+    pub const fn payloads(reveals_secrets: bool) -> Self {
+        if reveals_secrets {
+            Self::Secrets
+        } else {
+            Self::Payloads
+        }
+    }
+}
+
 pub async fn trace(
     api: &Api,
     execution_id: ExecutionId,
-    include_payloads: bool,
+    detail: TraceDetail,
     at_least: Option<Positions>,
 ) -> Result<trace::GetOutput, Failure> {
+    let has_payloads = detail != TraceDetail::Events;
     let input = trace::GetInput {
         execution_id,
-        include_payloads: include_payloads.then_some(true),
+        include_payloads: has_payloads.then_some(true),
+        reveal_secrets: has_payloads.then_some(detail == TraceDetail::Secrets),
         step_id: None,
         after: None,
         limit: None,

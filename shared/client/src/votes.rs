@@ -7,6 +7,7 @@ use contracts::{
     event::EventName,
     facts::{StepFacts, is_digest_of},
     ids::{ExecutionId, StepId},
+    masked::contains_mask,
     operations::{
         execution::{
             ApproveInput, ApproveOutput, ExecutionRecord, GetOutput, OpenApproval, RejectInput,
@@ -22,7 +23,11 @@ use contracts::{
 use serde::Deserialize as _;
 use serde_json::Value;
 
-use crate::{api::Api, calls, failure::Failure};
+use crate::{
+    api::Api,
+    calls::{self, TraceDetail},
+    failure::Failure,
+};
 
 /// Returns the steps that are pending approval.
 pub fn open_approvals(steps: &[StepSummary]) -> impl Iterator<Item = (&StepId, &OpenApproval)> {
@@ -79,6 +84,7 @@ pub async fn find(
     api: &Api,
     execution: ExecutionId,
     step: Option<&StepId>,
+    detail: TraceDetail,
     at_least: Option<Positions>,
 ) -> Result<Ballot, Failure> {
     let found = calls::execution(api, execution, at_least.clone()).await?;
@@ -111,7 +117,7 @@ pub async fn find(
             )));
         }
     };
-    let entries = readable_entries(api, execution, at_least).await?;
+    let entries = readable_entries(api, execution, detail, at_least).await?;
     ballot(&found, entries.as_deref(), &wanted)
 }
 
@@ -119,9 +125,10 @@ pub async fn find(
 pub async fn readable_entries(
     api: &Api,
     execution: ExecutionId,
+    detail: TraceDetail,
     at_least: Option<Positions>,
 ) -> Result<Option<Vec<TraceEntry>>, Failure> {
-    match calls::trace(api, execution, true, at_least).await {
+    match calls::trace(api, execution, detail, at_least).await {
         Ok(output) => Ok(Some(output.entries)),
         Err(failure) if failure.has_code(Code::Forbidden) => Ok(None),
         Err(failure) => Err(failure),
@@ -201,15 +208,25 @@ pub async fn cast_rejection(
 }
 
 /// Finds the inputs that the vote applies to, in the step's latest proposal or else in the plan. Only inputs that
-/// match `digest` are returned, so the approver sees exactly what is being voted on.
+/// match `digest` are returned, so the approver sees exactly what is being voted on. Masked inputs cannot be hashed,
+/// so they must be the latest ones, and their event must record that digest.
 pub fn find_step_details(
     entries: &[TraceEntry],
     step: &StepId,
     digest: &Digest,
 ) -> Result<StepDetails, Failure> {
     let newest_first = || entries.iter().rev();
-    let mut candidates = newest_first().filter_map(|entry| extract_inputs(entry, step));
-    let Some(inputs) = candidates.find(|inputs| is_digest_of(digest, inputs)) else {
+    let mut candidates = newest_first()
+        .filter_map(|entry| Some((entry, extract_inputs(entry, step)?)))
+        .peekable();
+    let masked = candidates.next_if(|(entry, inputs)| {
+        let recorded = entry.payload.as_ref().and_then(|it| it.get("inputsDigest"));
+        contains_mask(inputs)
+            && recorded.is_none_or(|it| Digest::deserialize(it).is_ok_and(|it| it == *digest))
+    });
+    let Some((_, inputs)) =
+        masked.or_else(|| candidates.find(|(_, inputs)| is_digest_of(digest, inputs)))
+    else {
         return Err(Failure::Unsuccessful(format!(
             "the trace of `{step}` has no inputs with the digest {digest}, so they cannot be reviewed and \
              no vote was cast: use `execution cancel` to end the run"

@@ -14,7 +14,7 @@
 //! * [`operations`], [`problem`]: commands and queries, and their error responses
 //! * [`registry`]: a table of all operations, with their grants, errors and capabilities
 //! * [`size`]: size limits for inputs and results
-//! * [`wording`]: helpers for user-facing text
+//! * [`wording`]: helpers for user-facing text; [`masked`]: the placeholder for secrets
 
 pub mod batch;
 pub mod bundle;
@@ -30,6 +30,7 @@ pub mod hold;
 pub mod ids;
 pub mod limit;
 pub mod manifest;
+pub mod masked;
 pub mod notice;
 pub mod operations;
 pub mod plan;

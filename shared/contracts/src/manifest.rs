@@ -361,3 +361,12 @@ pub struct VerificationIssue {
 /// The versions that a manifest's `compatibility` is compared with.
 pub const CONTRACTS_SPEC_VERSION: &str = "1.0.0";
 pub const CONTROL_PLANE_VERSION: &str = "1.0.0";
+
+impl Playbook {
+    /// Returns whether a lowercase text contains one of the trigger phrases.
+    pub fn is_triggered_by(&self, text: &str) -> bool {
+        self.phrases
+            .iter()
+            .any(|phrase| !phrase.trim().is_empty() && text.contains(&phrase.to_lowercase()))
+    }
+}

@@ -73,6 +73,7 @@ pub fn with_payloads(
         explanation: Some(explanation::explain_execution(&execution)),
         execution,
         values: Some(values::of(known, events)),
+        secrets_masked: None,
         position: Some(position),
     }
 }

@@ -61,7 +61,12 @@ impl RequestAccess {
         let mut notes = mem::take(&mut request.state().notes);
         if let Some(problem) = problem {
             // An error response contains no data.
-            notes.retain(|it| !matches!(it.kind, AccessKind::PayloadRead | AccessKind::Export));
+            notes.retain(|it| {
+                !matches!(
+                    it.kind,
+                    AccessKind::PayloadRead | AccessKind::SecretRevealed | AccessKind::Export
+                )
+            });
             notes.extend(denial(problem));
         }
         for access in notes {

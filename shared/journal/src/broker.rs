@@ -48,6 +48,9 @@ const PING_SETTINGS: &str = "ping_interval: \"3s\"\nping_max: 2\n";
 /// The account for services and workers, which owns the streams.
 pub const ACCOUNT: &str = "CONTROL_PLANE";
 
+/// The environment variable from which the server reads its encryption key. The server does not start without it.
+pub const STORE_KEY_VARIABLE: &str = "NATS_STORE_KEY";
+
 /// The broker's system account, under its default name. All servers in a cluster must use the same name.
 const SYSTEM: &str = "$SYS";
 
@@ -68,6 +71,8 @@ pub struct ServerConfig {
     pub listen: String,
     pub data_directory: String,
     pub durability: Durability,
+    /// Whether the server encrypts its store with the key in [`STORE_KEY_VARIABLE`].
+    pub encrypts_store: bool,
     /// TLS settings. Without them, anyone on the network path can read passwords and events.
     pub tls: Option<ServerTls>,
     /// Users for services, workers and operators.
@@ -104,9 +109,14 @@ impl ServerConfig {
         };
         let limit = bytes_max.map(|bytes| format!("  max_file_store: {bytes}\n"));
         let limit = limit.unwrap_or_default();
+        let key = if self.encrypts_store {
+            format!("  cipher: aes\n  key: ${STORE_KEY_VARIABLE}\n")
+        } else {
+            String::new()
+        };
         let _ = write!(
             text,
-            "jetstream {{\n  store_dir: {}\n{limit}{sync}}}\n",
+            "jetstream {{\n  store_dir: {}\n{limit}{sync}{key}}}\n",
             quoted(&self.data_directory)
         );
         if let Some(tls) = &self.tls {

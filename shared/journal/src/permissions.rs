@@ -338,6 +338,8 @@ pub fn installer(user: &str) -> Permissions {
             "$JS.API.STREAM.UPDATE.*".to_owned(),
             // Needed to check the account.
             ACCOUNT_QUERY.to_owned(),
+            // Needed to tell a missing stream from one that the server cannot decrypt.
+            HEALTH_QUERY.to_owned(),
             // Needed to restore streams and consumer positions from a backup.
             "$JS.API.STREAM.NAMES".to_owned(),
             "$JS.API.STREAM.RESTORE.*".to_owned(),

@@ -174,6 +174,7 @@ async fn snapshot_stream(
         SnapshotError::File(error) => failed(error),
         other @ (SnapshotError::TooOld { .. }
         | SnapshotError::InsufficientStorage { .. }
+        | SnapshotError::Changed { .. }
         | SnapshotError::Broker { .. }) => snapshot_error(other),
     })?;
     output.sync_all().await.map_err(failed)?;

@@ -102,6 +102,7 @@ pub fn connection_error(error: ConnectError) -> Failure {
         | ConnectError::StreamCount { .. }
         | ConnectError::Settings(_)
         | ConnectError::SingleAccount
+        | ConnectError::UnreadableStore { .. }
         | ConnectError::SharedInbox { .. }
         | ConnectError::NewerBroker { .. }
         | ConnectError::InsufficientStorage { .. }

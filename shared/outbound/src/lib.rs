@@ -13,7 +13,7 @@
 pub mod address;
 mod client;
 mod failure;
-mod mask;
+pub mod mask;
 pub mod oauth;
 pub mod proxy;
 pub mod secret;

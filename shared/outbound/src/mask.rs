@@ -180,7 +180,7 @@ impl Searcher {
 }
 
 /// Returns the forms in which a server may echo a secret.
-fn encodings(secret: &str) -> Vec<String> {
+pub fn encodings(secret: &str) -> Vec<String> {
     let mut plain = vec![secret.to_owned(), STANDARD.encode(secret)];
     // Inside a longer base64 string, the encoding depends on the offset. The characters at both ends also encode
     // bits of the neighboring bytes, so they are not part of the pattern.

@@ -23,7 +23,7 @@ const LAYERS: &[&[&str]] = &[
     &["contracts", "outbound", "console"],
     &["compiler", "apidocs", "journal", "worker", "testkit"],
     &["domain"],
-    &["skills", "telemetry"],
+    &["skills", "telemetry", "masking"],
     &["policy", "host"],
     &["replay", "auth", "warehouse", "offline"],
     &["edge"],

@@ -32,7 +32,7 @@ export interface Problem {
     type: string;
 }
 /** What an access record reports. A `dropped` record counts the occurrences or records that a limit discarded. */
-export type AccessKind = "denied" | "sign_in_failed" | "payload_read" | "export" | "backup" | "restore" | "dropped";
+export type AccessKind = "denied" | "sign_in_failed" | "payload_read" | "secret_revealed" | "export" | "backup" | "restore" | "dropped";
 /**
  * `controlPlane.access.list`: Lists denied requests, failed sign-ins, reads of other principals' payloads, exports,
  * backups and restores, in the order they were stored. The list contains the records of the caller's workspace and
@@ -348,6 +348,8 @@ export interface ApprovalSummary {
      * Whether strings or lists in `inputs` were truncated. Use `controlPlane.execution.get` for the complete values.
      */
     inputsAreCut?: boolean;
+    /** True if secrets in `inputs` are masked. Use `revealSecrets` of `controlPlane.execution.get` to see them. */
+    inputsAreMasked?: boolean;
     /**
      * Whether the caller's approval would count now. A caller listed in `approval.excluded` can only reject or correct
      * the step.
@@ -776,6 +778,11 @@ export interface ExecutionGetInput {
      * unless the caller is the requester.
      */
     includePayloads?: boolean;
+    /**
+     * Whether to return secrets unmasked. Requires the same grants as `includePayloads`, and is recorded in the access
+     * log. Nothing is masked for the requester.
+     */
+    revealSecrets?: boolean;
 }
 /** The task that a credential is limited to. */
 export interface TaskScope {
@@ -1107,6 +1114,8 @@ export interface ExecutionGetOutput {
     explanation?: Explained[];
     /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
     position?: string;
+    /** True if secrets were replaced by `[MASKED SECRET]`. */
+    secretsMasked?: boolean;
     /** The inputs and output of each step. Present if `includePayloads` is set. */
     values?: StepValues[];
 }
@@ -1654,6 +1663,8 @@ export interface GetOutput {
     explanation?: Explained[];
     /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
     position?: string;
+    /** True if secrets were replaced by `[MASKED SECRET]`. */
+    secretsMasked?: boolean;
     /** The inputs and output of each step. Present if `includePayloads` is set. */
     values?: StepValues[];
 }
@@ -2911,6 +2922,11 @@ export interface TraceGetInput {
     includePayloads?: boolean;
     /** The maximum number of entries to return. If omitted, all entries are returned. */
     limit?: number;
+    /**
+     * Whether payloads contain secrets unmasked, which the access log records. Defaults to true, so that payloads match
+     * their digests. Nothing is masked for the requester.
+     */
+    revealSecrets?: boolean;
     /** Returns only the events of this step. */
     stepId?: string;
 }
@@ -2945,6 +2961,8 @@ export interface TraceGetOutput {
     nextAfter?: number;
     /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
     position?: string;
+    /** True if secrets were replaced by `[MASKED SECRET]`. */
+    secretsMasked?: boolean;
 }
 /**
  * `controlPlane.workspace.create`: Creates a workspace and its first administrator, who has the roles `admin` and

@@ -54,7 +54,8 @@ export interface Problem {
 }
 
 /** What an access record reports. A `dropped` record counts the occurrences or records that a limit discarded. */
-export type AccessKind = "denied" | "sign_in_failed" | "payload_read" | "export" | "backup" | "restore" | "dropped";
+export type AccessKind =
+  "denied" | "sign_in_failed" | "payload_read" | "secret_revealed" | "export" | "backup" | "restore" | "dropped";
 
 /**
  * `controlPlane.access.list`: Lists denied requests, failed sign-ins, reads of other principals' payloads, exports,
@@ -400,6 +401,8 @@ export interface ApprovalSummary {
    * Whether strings or lists in `inputs` were truncated. Use `controlPlane.execution.get` for the complete values.
    */
   inputsAreCut?: boolean;
+  /** True if secrets in `inputs` are masked. Use `revealSecrets` of `controlPlane.execution.get` to see them. */
+  inputsAreMasked?: boolean;
   /**
    * Whether the caller's approval would count now. A caller listed in `approval.excluded` can only reject or correct
    * the step.
@@ -868,6 +871,11 @@ export interface ExecutionGetInput {
    * unless the caller is the requester.
    */
   includePayloads?: boolean;
+  /**
+   * Whether to return secrets unmasked. Requires the same grants as `includePayloads`, and is recorded in the access
+   * log. Nothing is masked for the requester.
+   */
+  revealSecrets?: boolean;
 }
 
 /** The task that a credential is limited to. */
@@ -1233,6 +1241,8 @@ export interface ExecutionGetOutput {
   explanation?: Explained[];
   /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
   position?: string;
+  /** True if secrets were replaced by `[MASKED SECRET]`. */
+  secretsMasked?: boolean;
   /** The inputs and output of each step. Present if `includePayloads` is set. */
   values?: StepValues[];
 }
@@ -1828,6 +1838,8 @@ export interface GetOutput {
   explanation?: Explained[];
   /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
   position?: string;
+  /** True if secrets were replaced by `[MASKED SECRET]`. */
+  secretsMasked?: boolean;
   /** The inputs and output of each step. Present if `includePayloads` is set. */
   values?: StepValues[];
 }
@@ -3217,6 +3229,11 @@ export interface TraceGetInput {
   includePayloads?: boolean;
   /** The maximum number of entries to return. If omitted, all entries are returned. */
   limit?: number;
+  /**
+   * Whether payloads contain secrets unmasked, which the access log records. Defaults to true, so that payloads match
+   * their digests. Nothing is masked for the requester.
+   */
+  revealSecrets?: boolean;
   /** Returns only the events of this step. */
   stepId?: string;
 }
@@ -3253,6 +3270,8 @@ export interface TraceGetOutput {
   nextAfter?: number;
   /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
   position?: string;
+  /** True if secrets were replaced by `[MASKED SECRET]`. */
+  secretsMasked?: boolean;
 }
 
 /**

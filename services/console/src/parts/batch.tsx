@@ -10,7 +10,7 @@ import type { State, StepState } from '../model/history';
 import { stepLabel } from '../model/labels';
 import { dropItem } from '../model/votes';
 import { Dialog, FormFooter } from './dialog';
-import { useFullInputs } from './inputs';
+import { RevealSecrets, useFullInputs } from './inputs';
 import { StatusBadge } from './plan-timeline';
 import { UntrustedText } from './untrusted-text';
 import { Value } from './value';
@@ -87,9 +87,10 @@ interface ReviewProps {
 
 /** The items that a vote covers. A truncated list is never displayed, because it could appear complete. */
 export function BatchReview({ item, batch, refresh }: ReviewProps) {
-  const { full, error, load } = useFullInputs(item);
+  const loader = useFullInputs(item);
+  const { full, error, load } = loader;
   const [dropping, setDropping] = useState<number>();
-  const inputs = itemInputs(item.inputsAreCut ? full : item.inputs);
+  const inputs = itemInputs(item.inputsAreCut ? full : (full ?? item.inputs));
   const canDrop = refresh && permissions(item, me.value).canReject;
   return (
     <>
@@ -97,6 +98,7 @@ export function BatchReview({ item, batch, refresh }: ReviewProps) {
       <p>
         <b>One vote covers {itemCount(batch.remaining)}.</b>
       </p>
+      {inputs && item.inputsAreMasked && <RevealSecrets {...loader} />}
       {inputs ? (
         <ItemList stepId={item.stepId} batch={batch} inputs={inputs}>
           {(id, index) =>

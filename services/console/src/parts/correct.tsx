@@ -17,12 +17,12 @@ export function Correct({ item, refresh }: Props) {
   const [error, setError] = useState('');
   const open = () => {
     setError('');
-    fullInputs(item).then(setInputs, (failure) => setError(errorMessage(failure)));
+    fullInputs(item, true).then(setInputs, (failure) => setError(errorMessage(failure)));
   };
   return (
     <>
       <button type="button" onClick={open}>
-        Correct inputs…
+        {item.inputsAreMasked ? 'Reveal and correct inputs…' : 'Correct inputs…'}
       </button>
       {error && <p role="alert">{error}</p>}
       {inputs !== undefined && <Editor {...{ item, inputs, refresh }} close={() => setInputs(undefined)} />}

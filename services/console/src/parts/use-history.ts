@@ -38,7 +38,11 @@ export function useHistory(id: string, changed: () => void): History {
     const query = { after, limit: PAGE, atLeast: feedPosition() };
     if (!hidesPayloads.current) {
       try {
-        return await get<'trace.get'>(path, { ...query, includePayloads: true }, signal);
+        return await get<'trace.get'>(
+          path,
+          { ...query, includePayloads: true, revealSecrets: false },
+          signal,
+        );
       } catch (error) {
         if (!(error instanceof ApiError) || error.status !== 403) throw error;
         // Users without access to payloads can still see the events.

@@ -14,7 +14,8 @@ use terminal::{screen::sanitize_text, session::GlobalArgs};
 
 use crate::arguments::{parse_enum, parse_timestamp};
 
-const KINDS: &str = "use denied, sign_in_failed, payload_read, export, backup, restore or dropped";
+const KINDS: &str =
+    "use denied, sign_in_failed, payload_read, secret_revealed, export, backup, restore or dropped";
 
 const COLUMNS: [&str; 9] = [
     "time",
@@ -30,7 +31,8 @@ const COLUMNS: [&str; 9] = [
 
 #[derive(Debug, clap::Args)]
 pub struct Args {
-    /// Filter by kind: `denied`, `sign_in_failed`, `payload_read`, `export`, `backup`, `restore` or `dropped`
+    /// Filter by kind: `denied`, `sign_in_failed`, `payload_read`, `secret_revealed`, `export`, `backup`, `restore`
+    /// or `dropped`
     #[arg(long, value_parser = |text: &str| parse_enum::<AccessKind>(text, KINDS))]
     kind: Option<AccessKind>,
     /// Filter by the principal that made the request

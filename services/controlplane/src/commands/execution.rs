@@ -37,7 +37,7 @@ use self::{
     list::parse_mode,
     view::{render_execution, render_values},
 };
-use crate::output::watch;
+use crate::output::{REVEAL_HINT, watch};
 
 #[derive(Debug, clap::Subcommand)]
 pub enum Command {
@@ -48,6 +48,9 @@ pub enum Command {
         /// Include the inputs and output of each step
         #[arg(long)]
         payloads: bool,
+        /// Show secrets instead of masking them; the access log records this
+        #[arg(long)]
+        reveal: bool,
         /// Return data at least as recent as this log position, taken from an earlier response
         #[arg(long, value_name = "POSITION")]
         at_least: Option<Positions>,
@@ -134,12 +137,14 @@ pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
         Command::Get {
             execution,
             payloads,
+            reveal,
             at_least,
         } => {
             let session = global.session("admin")?;
             let input = GetInput {
                 execution_id: execution,
                 include_payloads: payloads.then_some(true),
+                reveal_secrets: reveal.then_some(true),
                 at_least,
             };
             let output: GetOutput = session.api.call(OperationName::ExecutionGet, &input).await?;
@@ -151,6 +156,7 @@ pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
                 [shown]
                     .into_iter()
                     .chain(steps)
+                    .chain(output.secrets_masked.map(|_| REVEAL_HINT.to_owned()))
                     .collect::<Vec<_>>()
                     .join("\n\n")
             });

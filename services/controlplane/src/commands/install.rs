@@ -111,6 +111,9 @@ pub struct BrokerConfigArgs {
     /// Directory where the broker stores streams
     #[arg(long, value_name = "DIR")]
     store: String,
+    /// Encrypt the store with the key in the broker's environment variable `NATS_STORE_KEY`
+    #[arg(long)]
+    encrypt_store: bool,
     #[arg(long, default_value = "1", value_parser = parse_stream_count)]
     streams: StreamCount,
     #[arg(long, value_enum, default_value_t = DurabilityLevel::Disk)]
@@ -166,6 +169,7 @@ pub fn broker_config(args: &BrokerConfigArgs) -> Result<(), Failure> {
     let config = ServerConfig {
         listen: args.listen.clone(),
         data_directory: args.store.clone(),
+        encrypts_store: args.encrypt_store,
         durability: args.durability.durability(),
         tls: args
             .tls_cert

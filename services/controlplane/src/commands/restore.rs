@@ -22,7 +22,6 @@ use ops::{
     users::Passwords,
 };
 use terminal::{
-    listener::TlsArgs,
     screen::{Screen, count, shell_quote},
     session::GlobalArgs,
     stop::Stop,
@@ -49,6 +48,9 @@ pub struct Args {
     /// Workspace of the identities that `up` creates [default: that of the context used for `backup`]
     #[arg(long, conflicts_with = "nats_url")]
     workspace: Option<WorkspaceId>,
+    /// Encrypt the restored store with the key in this file, like `up --store-key`
+    #[arg(long, value_name = "FILE", conflicts_with = "nats_url")]
+    store_key: Option<up::FileOrOff>,
     /// Path to nats-server 2.15 or newer; defaults to the one on PATH, or downloads one
     #[arg(
         long,
@@ -211,25 +213,13 @@ async fn restore_unverified(
     screen: Screen,
 ) -> Result<RestoreSummary, Failure> {
     let up_args = up::Args {
-        drafter: None,
-        extra_instances: 0,
         data: data_dir.to_owned(),
         nats_server: args.nats_server.clone(),
         streams: Some(backup.stream_count()?),
         listen: Some(up::ANY_ADDRESS),
         workspace: args.workspace.clone().or_else(|| backup.workspace.clone()),
-        nats_url: None,
-        nats_tls: NatsTls::default(),
-        nats_passwords: None,
-        durability: None,
-        encryption: TlsArgs::default(),
-        tls_ca: None,
-        bridges: Vec::new(),
-        serves: Vec::new(),
-        republish: None,
-        notices: None,
-        console_url: None,
-        trust: Vec::new(),
+        store_key: args.store_key.clone(),
+        ..up::Args::default()
     };
     let directory = Directory::open(data_dir)?;
     let stop = Stop::on_signals()?;

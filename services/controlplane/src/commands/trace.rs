@@ -6,7 +6,10 @@ use std::{
 };
 
 use audit::recording::{Execution, Recording};
-use client::{calls::trace, failure::Failure};
+use client::{
+    calls::{TraceDetail, trace},
+    failure::Failure,
+};
 use contracts::{
     ids::{ExecutionId, WorkspaceId},
     operations::trace::{GetOutput, TraceEntry},
@@ -28,6 +31,9 @@ pub enum Command {
         /// Include event payloads, which contain personal data
         #[arg(long)]
         payloads: bool,
+        /// Show secrets instead of masking them; the access log records this
+        #[arg(long, requires = "payloads", conflicts_with = "from")]
+        reveal: bool,
         /// Return data at least as recent as this log position, taken from an earlier response
         #[arg(long, value_name = "POSITION", conflicts_with = "from")]
         at_least: Option<Positions>,
@@ -44,6 +50,7 @@ pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
     let Command::Get {
         execution,
         payloads,
+        reveal,
         at_least,
         from,
         workspace,
@@ -52,7 +59,12 @@ pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
         trace_from_file(&file, execution, payloads, workspace.as_ref()).await?
     } else {
         let session = global.session("admin")?;
-        trace(&session.api, execution, payloads, at_least).await?
+        let detail = if payloads {
+            TraceDetail::payloads(reveal)
+        } else {
+            TraceDetail::Events
+        };
+        trace(&session.api, execution, detail, at_least).await?
     };
     let screen = global.screen();
     screen.print_result(&output, || {
@@ -65,6 +77,9 @@ pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
                 let shown = pretty_json(&Value::Object(payload), "  ");
                 // Writing to a String cannot fail.
                 let _ = write!(text, "\n\n{version} {event}\n{shown}");
+            }
+            if output.secrets_masked.is_some() {
+                text.extend(["\n\n", crate::output::REVEAL_HINT]);
             }
         }
         text
@@ -90,6 +105,7 @@ async fn trace_from_file(
         execution_id,
         entries: domain::trace::entries(&events, payloads),
         next_after: None,
+        secrets_masked: None,
         position: last.map(Positions::from),
     })
 }

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use client::votes::Ballot;
 use contracts::{
     batch::{ItemRef, item_id, item_inputs},
+    masked::contains_mask,
     operations::{
         approval::ApprovalSummary,
         execution::{BatchProgress, StepStatus},
@@ -79,6 +80,12 @@ pub fn render_ballot(screen: Screen, ballot: &Ballot, listed: Option<&ApprovalSu
                 approval.inputs_digest
             ),
         ),
+    }
+    if seen.as_ref().is_some_and(|it| contains_mask(&it.inputs)) {
+        lines.push(screen.labeled(
+            "masked",
+            "the vote covers the masked values too: review them with `execution approve --reveal`",
+        ));
     }
     lines.extend(
         listed

@@ -2,7 +2,10 @@
 
 use std::process::Command;
 
-use crate::world::{World, directory};
+use crate::{
+    store_encryption::write_key,
+    world::{World, directory},
+};
 
 const RELEASED: &str = "../../shared/replay/tests/replay/released";
 
@@ -13,7 +16,16 @@ async fn opens_and_replays(release: &str, executions: u64, key: &str) {
         .arg(directory.path())
         .status();
     assert!(unpacked.unwrap().success());
-    let world = World::up_in(directory).await;
+    let mut world = World::up_in(directory).await;
+    check(&world, release, executions, key);
+    world.stop().await;
+    world
+        .again_with(&["--store-key", &write_key(&world, "1")])
+        .await;
+    check(&world, release, executions, key);
+}
+
+fn check(world: &World, release: &str, executions: u64, key: &str) {
     // The stored schedule may have submitted more executions since then.
     let listed = world.ask(&["execution", "list"])["total"].as_u64().unwrap();
     assert!(listed >= executions, "{listed}");

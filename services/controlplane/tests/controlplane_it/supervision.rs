@@ -200,7 +200,7 @@ fn an_unusable_directory_is_reported_with_a_fix() {
     let up = |data: &Path| type_in(&["up", "--data", data.to_str().unwrap()]);
     let data = directory.path().join("data");
     drop(Directory::open(&data).unwrap());
-    let newer = r#"{ "format": 2, "a newer version": "writes other things" }"#;
+    let newer = r#"{ "format": 99, "a newer version": "writes other things" }"#;
     fs::write(data.join("settings.json"), newer).unwrap();
     up(&data).exits(1).stderr_has("by a newer version");
     up(&data.join("settings.json/within"))

@@ -387,6 +387,7 @@ pub async fn broker_with(tls: Option<ServerTls>) -> NatsServer {
         )
     });
     let config = ServerConfig {
+        encrypts_store: false,
         listen: "127.0.0.1:-1".to_owned(),
         data_directory: DATA_DIRECTORY.to_owned(),
         durability: Durability::Process,

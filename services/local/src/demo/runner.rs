@@ -138,9 +138,14 @@ pub async fn run_intent(
         }
     }
     let record = calls::execution(&clients.admin, execution, feed.position()).await?;
-    let entries = calls::trace(&clients.admin, execution, false, record.position)
-        .await?
-        .entries;
+    let entries = calls::trace(
+        &clients.admin,
+        execution,
+        calls::TraceDetail::Events,
+        record.position,
+    )
+    .await?
+    .entries;
     print_outcome(screen, &record.execution, &entries);
     Ok(IntentOutcome {
         record: record.execution,
@@ -269,7 +274,14 @@ async fn vote_on(
             "`{step}` requires an approval that the demo does not expect"
         )));
     };
-    let ballot = votes::find(&clients.approver, execution, Some(&planned.step), position).await?;
+    let ballot = votes::find(
+        &clients.approver,
+        execution,
+        Some(&planned.step),
+        calls::TraceDetail::Payloads,
+        position,
+    )
+    .await?;
     if let Some(details) = &ballot.details {
         let inputs = pretty_json(&details.inputs, INDENT);
         print_labeled(screen, "inputs", inputs.trim_start());

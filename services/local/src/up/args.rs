@@ -45,6 +45,10 @@ pub struct Args {
     /// Which kind of failure an acknowledged event must survive [default: process]
     #[arg(long, value_enum)]
     pub durability: Option<DurabilityLevel>,
+    /// Encrypt the broker's store with the key in this file, or decrypt it with `off`; a different key re-encrypts the
+    /// store; saved for later starts [default: off]
+    #[arg(long, value_name = "FILE", conflicts_with = "nats_url")]
+    pub store_key: Option<FileOrOff>,
     /// Address of the API; port 0 picks a free port and reuses it on later starts [default: the previous address,
     /// 127.0.0.1:8080, or a free port]
     #[arg(long, value_name = "ADDRESS", value_parser = parse_listen_address)]
@@ -77,7 +81,7 @@ pub struct Args {
     /// Configure notifications: a file of the destinations that `notice set` can use, or `off`; saved for later
     /// starts [default: off]
     #[arg(long, value_name = "FILE", env = names::NOTICES_FILE, hide_env_values = true)]
-    pub notices: Option<Notices>,
+    pub notices: Option<FileOrOff>,
     /// Public URL of the console, used for links in notifications [default: the `--listen` address]
     #[arg(long, value_name = "URL", env = names::CONSOLE_URL, hide_env_values = true)]
     pub console_url: Option<String>,
@@ -87,17 +91,17 @@ pub struct Args {
     pub trust: Vec<String>,
 }
 
-/// The notification destinations file, or `off`.
+/// The file that enables a feature, or `off`.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Notices(PathBuf);
+pub struct FileOrOff(PathBuf);
 
-impl From<OsString> for Notices {
+impl From<OsString> for FileOrOff {
     fn from(text: OsString) -> Self {
         Self(text.into())
     }
 }
 
-impl Notices {
+impl FileOrOff {
     /// Returns the absolute path of the file, or `None` for `off`. The path is absolute because it is also used
     /// from other working directories.
     pub fn file(&self) -> Result<Option<PathBuf>, Failure> {

@@ -22,6 +22,7 @@ use super::{
     readiness::{ReadinessCheck, address, broker_address},
     setup::LocalSetup,
     staging::Staging,
+    store_key::{self, StoreKey},
     tenants::Tenants,
 };
 
@@ -118,6 +119,7 @@ pub async fn start(setup: &LocalSetup<'_>, children: &mut Children) -> Result<Br
     let store = directory.broker().join("data");
     migrate_streams(&store)?;
     let staging = Staging::locate(&store, &directory.run(), settings.stream_count()?);
+    let key = store_key::prepare(setup, &binary, &store, children).await?;
     let loopback = IpAddr::V4(Ipv4Addr::LOCALHOST);
     let reserved =
         addresses::listen(directory, Component::Broker, loopback, None, setup.screen).await?;
@@ -126,6 +128,7 @@ pub async fn start(setup: &LocalSetup<'_>, children: &mut Children) -> Result<Br
         .context("cannot determine the listen address")?;
     let config = ServerConfig {
         listen: address.to_string(),
+        encrypts_store: key.is_some(),
         ..config(setup, &passwords, &store)?
     };
     drop(reserved);
@@ -138,7 +141,9 @@ pub async fn start(setup: &LocalSetup<'_>, children: &mut Children) -> Result<Br
     let command = move || {
         // If this fails, the previous limit still applies.
         let _ = update_store_limit(&config_file, &store);
-        command(&binary, &config_file, &run)
+        let mut command = command(&binary, &config_file, &run);
+        command.envs(key.as_ref().map(StoreKey::variable));
+        command
     };
     let spec = ChildSpec {
         store: Some(directory.broker()),
@@ -167,7 +172,7 @@ pub async fn start(setup: &LocalSetup<'_>, children: &mut Children) -> Result<Br
 
 /// Returns the broker's storage limit, which is the size of its disk. The broker's default depends on the free
 /// space at startup. After a restart on a nearly full disk, it can be less than the size of the log.
-fn store_limit(store: &Path) -> Option<u64> {
+pub(super) fn store_limit(store: &Path) -> Option<u64> {
     disk_usage(store).map(|usage| usage.capacity)
 }
 
@@ -227,6 +232,7 @@ pub fn config(
         listen: "127.0.0.1:-1".to_owned(),
         data_directory: store.display().to_string(),
         durability: setup.settings.durability.durability(),
+        encrypts_store: false,
         // The broker listens only on the loopback interface.
         tls: None,
         users: Vec::new(),

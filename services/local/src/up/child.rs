@@ -138,6 +138,12 @@ impl Children {
         }
     }
 
+    /// Returns an empty group that is stopped separately, but forced to stop by the same signal.
+    #[must_use]
+    pub fn new_group(&self) -> Self {
+        Self::new(self.screen, self.force_stop.clone())
+    }
+
     pub fn screen(&self) -> Screen {
         self.screen
     }

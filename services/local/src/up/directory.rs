@@ -31,8 +31,9 @@ const LOCK: &str = "lock";
 const SECRETS: &str = "secrets";
 const SETTINGS: &str = "settings.json";
 
-/// The directory format version. Increment it for any change that older releases would misread.
-const FORMAT: u32 = 1;
+/// The directory format version. Increment it for any change that older releases would misread. Only a directory
+/// with an encrypted store has format 2, because an older release would delete that store.
+const FORMAT: u32 = 2;
 
 /// The file with the identities that `up` created and their tokens.
 pub const CREDENTIALS: &str = "credentials.json";
@@ -230,7 +231,7 @@ impl Settings {
             serves: Vec::new(),
             republish: false,
             notices: None,
-            format: FORMAT,
+            format: first_format(),
         });
         let fixed = |name: &str, is: String, wanted: Option<String>| match wanted {
             Some(wanted) if wanted != is => Err(Failure::Usage(format!(
@@ -260,6 +261,23 @@ impl Settings {
             write_private_json(&file, &settings).context("cannot write the settings")?;
         }
         Ok(settings)
+    }
+
+    /// Saves the directory format that an encrypted or unencrypted store requires.
+    pub(super) fn save_format(
+        &self,
+        directory: &Directory,
+        is_encrypted: bool,
+    ) -> anyhow::Result<()> {
+        let format = if is_encrypted { FORMAT } else { first_format() };
+        write_private_json(
+            &directory.settings(),
+            &Self {
+                format,
+                ..self.clone()
+            },
+        )
+        .context("cannot write the settings")
     }
 
     pub fn stream_count(&self) -> Result<StreamCount, Failure> {

@@ -30,6 +30,7 @@ use domain::{
     trace,
 };
 use journal::stored::{Entry, Raw};
+use masking::Secrets;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -56,6 +57,8 @@ pub struct EventRow<'e> {
     pub step: Option<&'e StepId>,
     /// The names of the approver, if the event is an approval.
     pub approver: Option<String>,
+    /// See [`masking::SecretCollector::apply`].
+    pub adds_secrets: bool,
 }
 
 /// The state of an execution after one of its events.
@@ -64,6 +67,7 @@ pub struct StateAfterEvent {
     pub status: Status,
     /// The requester, or `None` if the history is corrupt.
     pub requester: Option<Arc<Actor>>,
+    pub may_have_secrets: bool,
 }
 
 /// The requester of an execution, which is the same for all of its events.
@@ -87,6 +91,7 @@ impl StateAfterEvent {
     pub const fn corrupt() -> Self {
         Self {
             status: Status::Corrupt,
+            may_have_secrets: true,
             requester: None,
         }
     }
@@ -111,6 +116,7 @@ impl<'e> EventRow<'e> {
                 Err(error) => Some(journal::format_error_chain(error)),
             },
             execution_state: None,
+            adds_secrets: false,
             requester: None,
             step: recorded.and_then(|recorded| trace::step_of(&recorded.event)),
             approver: recorded.and_then(|it| {
@@ -140,6 +146,7 @@ impl<'e> EventRow<'e> {
 pub struct ExecutionRow {
     pub workspace: WorkspaceId,
     pub record: ExecutionRecord,
+    pub listed_text: String,
     pub approvals: Vec<ApprovalRow>,
 }
 
@@ -162,6 +169,7 @@ pub struct VoteSubject {
     pub inputs: Option<Value>,
     /// Whether the inputs were truncated.
     pub is_cut: bool,
+    pub is_masked: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub caller_disconnected_at: Option<Timestamp>,
     pub changes: Vec<InputChange>,
@@ -176,11 +184,20 @@ pub struct VoteSubject {
 }
 
 impl VoteSubject {
-    fn of(state: &ExecutionState, block: &Block) -> Option<Self> {
-        let review = Review::of(state, block)?;
+    fn of(state: &ExecutionState, block: &Block, secrets: &Secrets) -> Option<Self> {
+        let mut review = Review::of(state, block)?;
+        let is_masked = review
+            .inputs
+            .as_mut()
+            .is_some_and(|it| secrets.mask_data(it));
+        secrets.mask(&mut review.changes).ok()?;
+        secrets.mask(&mut review.comments).ok()?;
         let OpenApproval {
-            excluded, batch, ..
+            excluded,
+            mut batch,
+            ..
         } = record::approval(state, block);
+        secrets.mask(&mut batch).ok()?;
         let excerpt = review.inputs.as_ref().map(excerpt::of);
         Some(Self {
             uses: review.step.uses.clone(),
@@ -194,6 +211,7 @@ impl VoteSubject {
             comment_count: review.comment_count,
             excluded,
             batch,
+            is_masked,
             is_cut: excerpt.as_ref().is_some_and(|(_, is_cut)| *is_cut),
             inputs: excerpt.map(|(inputs, _)| inputs),
             caller_disconnected_at: state.caller_disconnected_at(),
@@ -208,21 +226,28 @@ impl ExecutionRow {
         steps.map(|step| step.uses.key.clone()).collect()
     }
 
-    pub fn of(state: &ExecutionState) -> Self {
-        let approvals = record::open_approvals(state);
-        Self {
-            workspace: state.workspace.clone(),
-            record: record::record(state),
-            approvals: approvals
-                .into_iter()
-                .map(|(step, block)| ApprovalRow {
-                    subject: VoteSubject::of(state, block),
+    /// Builds the row. What lists show is stored masked, so that a search cannot find a secret either.
+    pub fn of(state: &ExecutionState, secrets: &Secrets) -> Self {
+        let approvals = record::open_approvals(state)
+            .into_iter()
+            .map(|(step, block)| {
+                let mut open_approval = record::approval(state, block);
+                secrets.mask_text(&mut open_approval.reason);
+                ApprovalRow {
+                    subject: VoteSubject::of(state, block, secrets),
                     step: step.to_string(),
                     tier: block.tier,
                     opened_at: block.opened.blocked_at,
-                    open_approval: record::approval(state, block),
-                })
-                .collect(),
+                    open_approval,
+                }
+            });
+        let mut listed_text = state.intent.text.clone();
+        secrets.mask_text(&mut listed_text);
+        Self {
+            workspace: state.workspace.clone(),
+            record: record::record(state),
+            listed_text,
+            approvals: approvals.collect(),
         }
     }
 }

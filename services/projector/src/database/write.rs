@@ -45,8 +45,9 @@ struct ChunkedStatement([String; CHUNKS.len()]);
 static INSERT_EVENTS: LazyLock<ChunkedStatement> = LazyLock::new(|| {
     ChunkedStatement::new(
         "INSERT OR FAIL INTO events (ordinal, stream, sequence, subject, workspace, kind, aggregate, \
-         version, event, time, stored_at, hash, headers, payload, fault, status, requester, step, bytes, approver)",
-        20,
+         version, event, time, stored_at, hash, headers, payload, fault, status, requester, step, bytes, approver, \
+         adds_secrets)",
+        21,
         "",
     )
 });
@@ -62,7 +63,7 @@ static UPSERT_EXECUTIONS: LazyLock<ChunkedStatement> = LazyLock::new(|| {
          risk_tier = excluded.risk_tier, requires_approval = excluded.requires_approval, \
          waiting = excluded.waiting, waits = excluded.waits, plan_hash = excluded.plan_hash, \
          error_code = excluded.error_code, mode = excluded.mode, updated_at = excluded.updated_at, \
-         task = coalesce(excluded.task, executions.task) \
+         text = excluded.text, text_folded = excluded.text_folded, task = coalesce(excluded.task, executions.task) \
          WHERE excluded.version > executions.version OR excluded.status = 'corrupt'",
     )
 });
@@ -289,7 +290,8 @@ impl Write<'_> {
                     .bind(row.requester.clone())
                     .bind(row.step.map(StepId::as_str))
                     .bind(signed(row.raw.bytes() as u64))
-                    .bind(&row.approver);
+                    .bind(&row.approver)
+                    .bind(row.adds_secrets);
             }
             query.execute(&mut *self.transaction).await?;
         }
@@ -330,8 +332,8 @@ impl Write<'_> {
                             .map(PrincipalId::as_str),
                     )
                     .bind(&record.channel_key)
-                    .bind(&record.text)
-                    .bind(record.text.as_deref().map(normalize_for_search))
+                    .bind(&row.listed_text)
+                    .bind(normalize_for_search(&row.listed_text))
                     .bind(record.plan_hash.map(|hash| hash.to_string()))
                     .bind(record.failure.as_ref().map(|failure| &failure.code))
                     .bind(record.mode.map(Mode::as_str))

@@ -20,12 +20,14 @@ use contracts::{
     plan::Status,
     position::{Position, Positions},
     problem::{Code, Problem},
+    progress::{SSE_EVENT, StepProgress},
     record::{Head, RecordedEvent},
     subject::AggregateId,
 };
 use edge::http::HttpRejection;
 use futures::stream;
 use host::process::Host;
+use masking::{SecretCollector, Secrets};
 use tokio::time::{sleep, timeout};
 
 use super::{
@@ -43,6 +45,7 @@ use crate::{
     log,
     payload_access::{PayloadAccess, Target},
     read_position::ReadPosition,
+    secrets,
 };
 
 /// The maximum time to wait for the read model to supply the statuses for a page of events. It usually has them
@@ -82,6 +85,7 @@ pub async fn watch(
         credential: Credential::of(api, principal, headers),
         slot,
         progress: None,
+        collector: SecretCollector::default(),
     };
     let shutdown = feed.host.shutdown.clone();
     tokio::select! {
@@ -131,6 +135,7 @@ struct Feed {
     credential: Credential,
     slot: FeedSlot,
     progress: Option<ProgressWatch>,
+    collector: SecretCollector,
 }
 
 enum Phase {
@@ -180,8 +185,8 @@ impl Feed {
                 return None;
             }
             // Send progress first, so that the step's completion does not overtake it.
-            if let Some(message) = self.progress.as_mut().and_then(ProgressWatch::ready) {
-                return Some(message);
+            if let Some(report) = self.progress.as_mut().and_then(ProgressWatch::ready) {
+                return self.render_progress(report);
             }
             match self.unread.pop() {
                 Ok(None) => {}
@@ -207,8 +212,8 @@ impl Feed {
                 Phase::Live(live) => tokio::select! {
                     biased;
                     () = shutdown.cancelled() => return None,
-                    message = ProgressWatch::next(self.progress.as_mut()) => {
-                        return self.credential.is_valid().await.then_some(message);
+                    report = ProgressWatch::next(self.progress.as_mut()) => {
+                        return self.credential.is_valid().await.then(|| self.render_progress(report))?;
                     }
                     received = live.next() => received,
                     // Restart the loop, which checks the credential again.
@@ -221,6 +226,13 @@ impl Feed {
             }
             match received {
                 Ok(item) => {
+                    if self.secrets().is_some()
+                        && secrets::add_event(&self.host, &mut self.collector, &item.recorded)
+                            .await
+                            .is_err()
+                    {
+                        return Some(self.close(UNREADABLE));
+                    }
                     if let Some(shown) = self.render_new_event(&item) {
                         return Some(shown);
                     }
@@ -258,6 +270,19 @@ impl Feed {
         if let Some((_, last)) = page.events.last() {
             self.head = Some(last.head());
             self.finished = finishes_execution(&last.event);
+        }
+        if self.secrets().is_some() {
+            // The read model covers the events before a resume position, and may lag behind this page.
+            secrets::catch_up(
+                &self.host,
+                &self.reader,
+                &self.aggregate,
+                &mut self.collector,
+            )
+            .await?;
+            for (_, event) in &page.events {
+                secrets::add_event(&self.host, &mut self.collector, event).await?;
+            }
         }
         let mut statuses = self.statuses(&page.events).await.into_iter();
         let after = &self.after;
@@ -329,7 +354,26 @@ impl Feed {
     ) -> Message {
         let reached = position.into();
         let payloads = self.payload_access.payloads(self.requester.as_ref());
-        message(&reached, position, recorded, payloads, status)
+        message(
+            &reached,
+            position,
+            recorded,
+            payloads,
+            self.secrets(),
+            status,
+        )
+    }
+
+    fn render_progress(&self, mut report: StepProgress) -> Option<Message> {
+        if let (Some(secrets), Some(text)) = (self.secrets(), &mut report.message) {
+            secrets.mask_text(text);
+        }
+        Message::default().event(SSE_EVENT).json_data(report).ok()
+    }
+
+    /// Returns the secrets to mask, or `None` for the requester.
+    fn secrets(&self) -> Option<&Secrets> {
+        (!self.payload_access.is_own(self.requester.as_ref())).then_some(&self.collector.secrets)
     }
 }
 

@@ -7,9 +7,8 @@ use std::{
     sync::{Arc, Mutex},
 };
 
-use axum::response::sse::Event as Message;
 use contracts::{
-    progress::{PROGRESS_BYTES_MAX, SSE_EVENT, StepProgress},
+    progress::{PROGRESS_BYTES_MAX, StepProgress},
     subject::{AggregateId, PROGRESS_ROOT},
 };
 use host::process::Host;
@@ -27,7 +26,7 @@ const RECENT_MAX: usize = 1024;
 
 struct Report {
     execution: AggregateId,
-    json: String,
+    progress: StepProgress,
 }
 
 /// The recent progress reports of all executions.
@@ -104,24 +103,22 @@ impl Report {
         let progress: StepProgress = serde_json::from_slice(payload).ok()?;
         Some(Self {
             execution: AggregateId::execution(workspace.parse().ok()?, progress.execution_id),
-            json: serde_json::to_string(&progress).ok()?,
+            progress,
         })
-    }
-
-    fn message(&self) -> Message {
-        Message::default().event(SSE_EVENT).data(&self.json)
     }
 }
 
 impl ProgressWatch {
     /// Returns a report that has already arrived, without waiting.
-    pub fn ready(&mut self) -> Option<Message> {
+    pub fn ready(&mut self) -> Option<StepProgress> {
         if let Some(report) = self.recent.pop_front() {
-            return Some(report.message());
+            return Some(report.progress.clone());
         }
         loop {
             match self.live.try_recv() {
-                Ok(report) if report.execution == self.execution => return Some(report.message()),
+                Ok(report) if report.execution == self.execution => {
+                    return Some(report.progress.clone());
+                }
                 Ok(_) | Err(TryRecvError::Lagged(_)) => {}
                 Err(TryRecvError::Empty | TryRecvError::Closed) => return None,
             }
@@ -129,13 +126,15 @@ impl ProgressWatch {
     }
 
     /// Waits for the next report. Never returns if `watch` is `None`. Cancel-safe.
-    pub async fn next(watch: Option<&mut Self>) -> Message {
+    pub async fn next(watch: Option<&mut Self>) -> StepProgress {
         let Some(watch) = watch else {
             return pending().await;
         };
         loop {
             match watch.live.recv().await {
-                Ok(report) if report.execution == watch.execution => return report.message(),
+                Ok(report) if report.execution == watch.execution => {
+                    return report.progress.clone();
+                }
                 Ok(_) | Err(RecvError::Lagged(_)) => {}
                 Err(RecvError::Closed) => return pending().await,
             }

@@ -36,6 +36,7 @@ use super::{
     credential::{CHECK_EVERY, Credential},
     message,
     page::Page,
+    recent_secrets::RecentSecrets,
     slots::{FeedSlot, PagePermit},
     watch::{FellBehind, Watch},
 };
@@ -129,6 +130,7 @@ pub async fn watch(
     let feed = Feed {
         _planner: external_planners::register(api, principal, &filter.event_filter).await,
         reader: api.reader.clone(),
+        secrets: RecentSecrets::new(api),
         feeds: Arc::clone(&api.feeds),
         filter,
         reached,
@@ -160,6 +162,7 @@ pub async fn watch(
 struct Feed {
     _planner: Option<external_planners::Registration>,
     reader: Reader,
+    secrets: RecentSecrets,
     feeds: Arc<Feeds>,
     filter: Filter,
     /// The position up to which the client has received all events.
@@ -207,7 +210,9 @@ impl Feed {
                 Ok(None) => {}
                 Ok(Some(it)) => {
                     let (state, requester) = (it.execution_state.as_ref(), it.requester.as_ref());
-                    let event = self.render_event(it.position, &it.recorded, state, requester);
+                    let event = self
+                        .render_event(it.position, &it.recorded, state, requester)
+                        .await;
                     if event.is_some() {
                         return event;
                     }
@@ -258,7 +263,9 @@ impl Feed {
                     self.reached.advance_to(&item.before);
                     let state = item.standing.as_ref();
                     let requester = state.and_then(|it| it.requester.as_deref());
-                    let event = self.render_event(item.position, &item.recorded, state, requester);
+                    let event = self
+                        .render_event(item.position, &item.recorded, state, requester)
+                        .await;
                     if event.is_some() {
                         return event;
                     }
@@ -318,7 +325,7 @@ impl Feed {
         Event::default().comment(reason)
     }
 
-    fn render_event(
+    async fn render_event(
         &mut self,
         position: Position,
         recorded: &RecordedEvent,
@@ -336,8 +343,22 @@ impl Feed {
         self.record_read(recorded, requester);
         let payloads = self.payload_access.payloads(requester);
         let status = state.map(|state| state.status);
-        let reached = &self.reached;
-        Some(message(reached, position, recorded, payloads, status))
+        let secrets = if self.payload_access.is_own(requester) {
+            None
+        } else {
+            let Ok(secrets) = self.secrets.for_event(recorded, state).await else {
+                return Some(self.close(UNREADABLE));
+            };
+            secrets
+        };
+        Some(message(
+            &self.reached,
+            position,
+            recorded,
+            payloads,
+            secrets,
+            status,
+        ))
     }
 
     /// Records that an event is sent with its payload, if it belongs to another principal's work.

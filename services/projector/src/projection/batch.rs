@@ -10,11 +10,12 @@ use contracts::{
     ids::WorkspaceId,
     manifest::Effect,
     operations::intent::MCP_CHANNEL,
-    position::Positions,
+    position::{Positions, StreamId},
     record::RecordedEvent,
     subject::{AggregateId, AggregateKind},
 };
 use domain::{
+    catalogue::Catalogue,
     execution::{EffectiveStep, Execution, ExecutionState},
     record::{self, progress::Progress},
     schedule::Schedule,
@@ -23,6 +24,7 @@ use domain::{
 use futures::{StreamExt as _, TryStreamExt as _};
 use host::incident::Incident;
 use journal::{Journal, history::HistoryError, stored::Entry};
+use masking::{SecretCollector, Secrets};
 
 use super::{Model, StoreOutcome, incidents};
 use crate::{
@@ -37,6 +39,7 @@ use crate::{
     feed::parameters::APPROVAL_EVENTS,
     folds::{Fold, FoldState, Folds, retained_size},
     history::{self, HistoryBreak},
+    secrets,
 };
 
 impl Model {
@@ -51,6 +54,10 @@ impl Model {
         for entry in entries {
             reached.advance(entry.position);
         }
+        let cited = secrets::cited_catalogue(entries.iter().flat_map(|it| &it.recorded));
+        let catalogue = secrets::catalogue(&self.host, cited.max(reached.get(StreamId::Catalogue)))
+            .await
+            .map_err(messages::MessageError::from)?;
         let mut write = write::begin(&mut self.writer.connection).await?;
         // Advance the positions first. This fails if another process has written to the database, so the reads
         // below see only this process's rows.
@@ -62,6 +69,7 @@ impl Model {
             write,
             log: self.host.journal.as_ref(),
             folds: &mut self.folds,
+            catalogue: &catalogue,
             new_executions: begun,
             events: Vec::with_capacity(entries.len()),
             executions: Vec::new(),
@@ -92,6 +100,7 @@ struct Batch<'w, 'e> {
     write: Write<'w>,
     log: &'w dyn Journal,
     folds: &'w mut Folds,
+    catalogue: &'w Catalogue,
     /// Executions that have no stored events before this batch.
     new_executions: BTreeSet<&'e AggregateId>,
     events: Vec<EventRow<'e>>,
@@ -153,6 +162,7 @@ impl<'e> Batch<'_, 'e> {
         entry: &Entry,
         recorded: &RecordedEvent,
     ) -> Result<(), WriteError> {
+        let catalogue = self.catalogue;
         let Some(fold) = self.fold_of(&recorded.subject.aggregate).await? else {
             return Ok(());
         };
@@ -169,6 +179,7 @@ impl<'e> Batch<'_, 'e> {
             fold.progress.apply(&recorded.event);
         }
         fold.state = fold_state;
+        let adds_secrets = fold.collector.apply(recorded, catalogue);
         let state_after = state_after_event(fold)?;
         let is_approval_event = APPROVAL_EVENTS.contains(&recorded.event.name());
         let requester = fold.requester.as_ref().filter(|_| is_approval_event);
@@ -176,6 +187,7 @@ impl<'e> Batch<'_, 'e> {
         if let Some(row) = self.events.last_mut() {
             row.requester = requester.filter(|_| state_after.as_ref().is_some_and(has_requester));
             row.execution_state = state_after;
+            row.adds_secrets = adds_secrets;
         }
         if let Some(broken) = broken {
             self.incidents
@@ -224,6 +236,7 @@ impl<'e> Batch<'_, 'e> {
     async fn stored_fold(&mut self, aggregate: &AggregateId) -> Result<Fold, WriteError> {
         let (mut fold_state, mut bytes, mut kept) =
             (FoldState::Intact(Execution::NeverReceived), 0, 0);
+        let mut collector = SecretCollector::default();
         let (mut effects, mut progress) = (Effects::default(), Progress::default());
         let mut stored = messages::load_gradually(self.log, self.write.events_of(aggregate).await?);
         while let Some(raw) = stored.try_next().await? {
@@ -231,6 +244,7 @@ impl<'e> Batch<'_, 'e> {
             fold_state = match (fold_state, raw.decode()) {
                 (FoldState::Intact(state), Ok(recorded)) => {
                     kept += retained_size(&recorded.event, raw.payload.len());
+                    collector.apply(&recorded, self.catalogue);
                     let fold_state = apply_event(state, &recorded).0;
                     if let FoldState::Intact(_) = &fold_state {
                         effects.apply(&recorded.event);
@@ -243,7 +257,7 @@ impl<'e> Batch<'_, 'e> {
         }
         // Discard the changes from replaying stored events, because their rows are already written.
         let _ = effects.take_changes();
-        let row = row(&fold_state);
+        let row = row(&fold_state, &collector.secrets);
         Ok(Fold {
             bytes,
             retained_bytes: kept,
@@ -254,6 +268,7 @@ impl<'e> Batch<'_, 'e> {
             requester: None,
             effects,
             progress,
+            collector,
         })
     }
 
@@ -324,8 +339,10 @@ fn apply_event(state: Execution, recorded: &RecordedEvent) -> (FoldState, Option
 }
 
 /// Builds the row of an execution whose history is intact.
-fn row(fold_state: &FoldState) -> Option<ExecutionRow> {
-    fold_state.valid_state().map(ExecutionRow::of)
+fn row(fold_state: &FoldState, secrets: &Secrets) -> Option<ExecutionRow> {
+    fold_state
+        .valid_state()
+        .map(|it| ExecutionRow::of(it, secrets))
 }
 
 fn state_after_event(fold: &mut Fold) -> Result<Option<StateAfterEvent>, WriteError> {
@@ -342,6 +359,7 @@ fn state_after_event(fold: &mut Fold) -> Result<Option<StateAfterEvent>, WriteEr
     };
     Ok(Some(StateAfterEvent {
         status: valid.status(),
+        may_have_secrets: !fold.collector.is_empty(),
         requester: Some(Arc::clone(&requester.actor)),
     }))
 }
@@ -372,9 +390,14 @@ async fn execution_rows(
     let mut effects = Vec::new();
     for (aggregate, fold) in touched {
         let (row, is_intact) = match &fold.state {
-            FoldState::Intact(_) => (row(&fold.state), true),
+            FoldState::Intact(_) => (row(&fold.state, &fold.collector.secrets), true),
             FoldState::Corrupt => (
-                corrupt_execution_row(log, write.events_of(aggregate).await?).await?,
+                corrupt_execution_row(
+                    log,
+                    write.events_of(aggregate).await?,
+                    &fold.collector.secrets,
+                )
+                .await?,
                 false,
             ),
         };
@@ -430,6 +453,7 @@ async fn execution_rows(
 async fn corrupt_execution_row(
     log: &dyn Journal,
     events: Vec<MessageRef>,
+    secrets: &Secrets,
 ) -> Result<Option<ExecutionRow>, WriteError> {
     let (count, broken) = count_intact_events(log, events.clone()).await?;
     let mut intact = Execution::NeverReceived;
@@ -440,7 +464,7 @@ async fn corrupt_execution_row(
         }
     }
     Ok(intact.valid_state().map(|valid| {
-        let row = ExecutionRow::of(valid);
+        let row = ExecutionRow::of(valid, secrets);
         match broken {
             None => row,
             Some(HistoryBreak {

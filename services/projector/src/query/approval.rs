@@ -97,6 +97,7 @@ fn redact_for_caller(
     } else {
         summary.inputs = None;
         summary.inputs_are_cut = None;
+        summary.inputs_are_masked = None;
         if let Some(options) = &mut summary.standing {
             options.vary.clear();
         }

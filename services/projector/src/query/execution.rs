@@ -8,9 +8,10 @@ use contracts::{
         execution::{ExecutionSummary, GetInput, GetOutput, ListInput, ListOutput, Sort},
         several::Several,
     },
+    plan::Status,
     position::{Position, Positions},
     problem::{Code, Problem},
-    registry::OperationName,
+    registry::{Grant, OperationName},
     subject::AggregateId,
     time::Timestamp,
 };
@@ -25,33 +26,64 @@ use crate::{
     database::read::executions::{ExecutionCursor, ExecutionFilter, PageStart, TimeRange},
     log, ownership,
     payload_access::{PayloadAccess, Target},
+    secrets,
 };
 
 pub async fn get(api: &Api, principal: &Principal, input: GetInput) -> Result<GetOutput, Problem> {
-    let mut output = read(api, principal, input).await?;
+    let (id, access) = (input.execution_id, PayloadAccess::of(principal));
+    let owner = ownership::limit(principal, OperationName::ExecutionGet);
+    ownership::require(api, principal, owner, id).await?;
+    let (mut output, history) = read(api, principal, &input).await?;
     crate::external_planners::explain(api, &principal.workspace, &mut output).await;
+    let requester = output.execution.actor.clone();
+    if access.is_own(requester.as_ref()) {
+        return Ok(output);
+    }
+    let secrets = if let Some(history) = history {
+        secrets::of_history(&api.host, &history.events).await?
+    } else {
+        secrets::of_execution(
+            api,
+            &AggregateId::execution(principal.workspace.clone(), id),
+        )
+        .await?
+    };
+    if input.reveal_secrets == Some(true) {
+        access.read(requester.as_ref(), Target::Execution(id))?;
+    }
+    // A planner copies values from the intent's text into its draft.
+    let is_drafting = output.execution.status == Status::AwaitingDraft
+        && Grant::PlanDraft.is_held_by(&principal.actor);
+    if !input.reveal_secrets.unwrap_or(is_drafting) {
+        output.secrets_masked = secrets::mask(&secrets, &mut output)?.then_some(true);
+    } else if secrets::mask(&secrets, &mut output.clone())? {
+        PayloadAccess::note_reveal(requester.as_ref(), id);
+    }
     Ok(output)
 }
 
-async fn read(api: &Api, principal: &Principal, input: GetInput) -> Result<GetOutput, Problem> {
-    let owner = ownership::limit(principal, OperationName::ExecutionGet);
-    ownership::require(api, principal, owner, input.execution_id).await?;
+/// Returns the unmasked response, and the history if it had to be loaded.
+async fn read(
+    api: &Api,
+    principal: &Principal,
+    input: &GetInput,
+) -> Result<(GetOutput, Option<log::History>), Problem> {
     let at_least = input.at_least.as_ref();
     if input.include_payloads != Some(true)
         && let Some(found) = get_from_record(api, principal, input.execution_id, at_least).await?
     {
-        return Ok(found);
+        return Ok((found, None));
     }
     let history = log::execution(api, principal, input.execution_id, at_least).await?;
+    let position = history.position.clone();
     if input.include_payloads == Some(true) {
         let requester = trace::requester(&history.events);
         PayloadAccess::of(principal).read(requester, Target::Execution(input.execution_id))?;
         // A corrupt history has no values to show.
         if let Some(known) = Execution::fold(&history.events).valid_state() {
-            return Ok(record::with_payloads(
-                known,
-                &history.events,
-                history.position,
+            return Ok((
+                record::with_payloads(known, &history.events, position),
+                Some(history),
             ));
         }
     }
@@ -59,12 +91,14 @@ async fn read(api: &Api, principal: &Principal, input: GetInput) -> Result<GetOu
     let mut execution =
         record::from_events(&history.events).ok_or_else(|| Problem::of(Code::ExecutionCorrupt))?;
     Progress::of(&history.events).annotate(&mut execution);
-    Ok(GetOutput {
+    let output = GetOutput {
         explanation: Some(explanation::explain_execution(&execution)),
         execution,
         values: None,
-        position: Some(history.position),
-    })
+        secrets_masked: None,
+        position: Some(position),
+    };
+    Ok((output, Some(history)))
 }
 
 /// Responds from the execution record that the read model stores for long histories, once that record has caught up
@@ -111,6 +145,7 @@ async fn get_from_record(
         explanation: Some(explanation::explain_execution(&found.record)),
         execution: found.record,
         values: None,
+        secrets_masked: None,
         position: Some(position),
     }))
 }

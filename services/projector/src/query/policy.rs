@@ -44,6 +44,7 @@ use crate::{
     api::Api,
     log::{self, History},
     payload_access::{PayloadAccess, Target},
+    secrets,
 };
 
 pub async fn explain(
@@ -66,6 +67,7 @@ pub async fn explain(
         permit: _permit,
     } = history;
     let requester = last_verdict(&events).map(|it| it.facts.actor.clone());
+    let secrets = secrets::of_history(&api.host, &events).await?;
     let explain_with = move |engine: Option<&Engine>| {
         let basis = Basis::of(hash, engine);
         build_explanation(&events, input.step_id, engine, &basis)
@@ -81,6 +83,9 @@ pub async fn explain(
     protect_input_values(&mut output, || {
         access.read(requester.as_ref(), target).is_ok()
     });
+    if !access.is_own(requester.as_ref()) {
+        secrets::mask(&secrets, &mut output)?;
+    }
     output.position = Some(position);
     Ok(output)
 }

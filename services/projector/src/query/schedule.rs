@@ -9,6 +9,7 @@ use contracts::{
     time::Timestamp,
 };
 use domain::schedule::view::summary;
+use masking::SecretCollector;
 
 use super::{Findings, cursor::ListId};
 use crate::{
@@ -16,6 +17,7 @@ use crate::{
     database::read::schedules::{ScheduleFilter, StoredSchedule},
     ownership,
     payload_access::{PayloadAccess, Target},
+    secrets,
 };
 
 pub async fn list(
@@ -50,7 +52,13 @@ pub async fn list(
         let is_revoked = catalogue
             .principals()
             .is_revoked(&principal.workspace, &found.created.by);
+        let is_own = PayloadAccess::of(principal).is_own(Some(&found.created.by));
+        let mut collector = SecretCollector::default();
+        collector.add_schedule(&found.created, &principal.workspace, &catalogue);
         let mut summary = build_summary(found, access.as_ref(), now)?;
+        if !is_own {
+            secrets::mask(&collector.secrets, &mut summary)?;
+        }
         if is_revoked {
             (summary.owner_revoked, summary.next) = (Some(true), Vec::new());
         }

@@ -6,7 +6,7 @@ use contracts::{
     ids::TaskId,
     operations::{
         execution::ExecutionSummary,
-        task::{GetInput, GetOutput, TaskExecution},
+        task::{GetInput, GetOutput, TaskExecution, TaskRecord},
     },
     problem::{Code, Problem},
     registry::OperationName,
@@ -15,11 +15,13 @@ use contracts::{
 };
 use domain::{
     catalogue::Catalogue,
+    execution::Execution,
     task::{ImplicitTask, Task, implicit_id, view},
 };
 use edge::access;
 use host::{aggregate::load_confirmed, tracked::Tracked};
 use journal::history::LoadError;
+use masking::SecretCollector;
 use policy::tasks::standing;
 
 use super::{
@@ -32,6 +34,7 @@ use crate::{
     database::read::executions::{ExecutionCursor, ExecutionFilter, PageStart},
     log, ownership,
     payload_access::{PayloadAccess, Target},
+    secrets,
 };
 
 pub async fn get(api: &Api, principal: &Principal, input: GetInput) -> Result<GetOutput, Problem> {
@@ -91,9 +94,16 @@ pub async fn get(api: &Api, principal: &Principal, input: GetInput) -> Result<Ge
             id: it.execution_id,
         })
     });
+    if !access.is_own(task.access.agent().as_ref()) {
+        let mut collector = SecretCollector::default();
+        for declared in record.declared_steps.iter().flatten() {
+            collector.add_declared(&declared.step, workspace, &catalogue);
+        }
+        secrets::mask(&collector.secrets, &mut record)?;
+    }
     Ok(GetOutput {
+        timeline: timeline(api, principal, &page.items, &mut record).await?,
         task: record,
-        timeline: timeline(api, principal, &page.items).await?,
         next_cursor: page_end.map(|it| list.cursor_after(&key_of(it))),
         position: Some(page.position),
     })
@@ -149,23 +159,36 @@ fn check_owner(
     Err(Problem::of(Code::TaskNotFound))
 }
 
-/// Loads the executions one at a time, because each history may be large.
+/// Loads the executions one at a time, because each history may be large. Also masks their secrets in `task`, whose
+/// request may contain them.
 async fn timeline(
     api: &Api,
     principal: &Principal,
     listed: &[ExecutionSummary],
+    task: &mut TaskRecord,
 ) -> Result<Vec<TaskExecution>, Problem> {
     let (access, mut entries) = (PayloadAccess::of(principal), Vec::new());
     for summary in listed {
-        let state =
-            log::execution_state(&api.host, &principal.workspace, summary.execution_id).await?;
-        entries.push(state.valid_state().map_or_else(
-            || without_steps(summary),
-            |known| {
-                access.note_read(Some(known.requester()), Target::Any);
-                view::execution(known, access.payloads(Some(known.requester())))
-            },
-        ));
+        let events =
+            log::intact_history(&api.host, &principal.workspace, summary.execution_id).await?;
+        let Execution::Valid(known) = Execution::fold(&events) else {
+            entries.push(without_steps(summary));
+            continue;
+        };
+        let requester = Some(known.requester());
+        access.note_read(requester, Target::Any);
+        let payloads = access.payloads(requester);
+        if access.is_own(requester) {
+            entries.push(view::execution(&known, payloads, |_| {}));
+            continue;
+        }
+        let secrets = secrets::of_history(&api.host, &events).await?;
+        let mut entry = view::execution(&known, payloads, |inputs| {
+            secrets.mask_data(inputs);
+        });
+        secrets::mask(&secrets, &mut entry)?;
+        secrets::mask(&secrets, task)?;
+        entries.push(entry);
     }
     Ok(entries)
 }

@@ -18,12 +18,14 @@ use contracts::{
     subject::AggregateId,
 };
 use domain::trace::{Payloads, entries};
+use masking::Secrets;
 
 use crate::{
     api::Api,
     database::read::traces::TraceFilter,
     log, ownership,
     payload_access::{PayloadAccess, Target},
+    secrets,
 };
 
 pub async fn get(api: &Api, principal: &Principal, input: GetInput) -> Result<GetOutput, Problem> {
@@ -45,7 +47,16 @@ pub async fn get(api: &Api, principal: &Principal, input: GetInput) -> Result<Ge
     let max_entries = input.limit.and_then(|limit| usize::try_from(limit).ok());
     let more = max_entries.is_some_and(|max_entries| entries.len() > max_entries);
     entries.truncate(max_entries.unwrap_or(usize::MAX));
+    let requester = requester(&history.events);
+    let is_masked = !PayloadAccess::of(principal).is_own(requester)
+        && protect(
+            &mut entries,
+            &secrets::of_history(&api.host, &history.events).await?,
+            &input,
+            requester,
+        );
     Ok(GetOutput {
+        secrets_masked: is_masked.then_some(true),
         execution_id: input.execution_id,
         next_after: next_after(&entries, more),
         entries,
@@ -87,16 +98,45 @@ async fn get_page(
     }
     let found = api.reader.trace(filter).await?;
     let events = found.events.iter();
-    let entries: Vec<TraceEntry> = events
+    let mut entries: Vec<TraceEntry> = events
         .filter_map(|(event, status)| entry(event, *status, payloads))
         .collect();
     position.advance(last);
+    let requester = requester_actor.as_ref();
+    let is_masked = !PayloadAccess::of(principal).is_own(requester)
+        && protect(
+            &mut entries,
+            &secrets::of_execution(api, &aggregate).await?,
+            input,
+            requester,
+        );
     Ok(Some(GetOutput {
+        secrets_masked: is_masked.then_some(true),
         execution_id: input.execution_id,
         next_after: next_after(&entries, found.more),
         entries,
         position: Some(position),
     }))
+}
+
+/// Masks another principal's secrets, or notes that they are revealed. Returns whether any were masked.
+fn protect(
+    entries: &mut [TraceEntry],
+    secrets: &Secrets,
+    input: &GetInput,
+    requester: Option<&Actor>,
+) -> bool {
+    let mut parts = entries
+        .iter_mut()
+        .flat_map(|it| [&mut it.metadata, &mut it.payload])
+        .flatten();
+    if input.include_payloads != Some(true) || input.reveal_secrets == Some(false) {
+        return parts.fold(false, |found, it| secrets.mask_fields(it) | found);
+    }
+    if parts.any(|it| secrets.mask_fields(&mut it.clone())) {
+        PayloadAccess::note_reveal(requester, input.execution_id);
+    }
+    false
 }
 
 /// Builds the entry for a single event. The status is passed in, because it depends on earlier events.

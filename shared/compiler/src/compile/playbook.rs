@@ -60,12 +60,7 @@ pub fn find_playbook<'a>(
     }
     let text = text.to_lowercase();
     let matching: Vec<_> = enabled_playbooks(workspace, skills)
-        .filter(|(_, _, playbook)| {
-            playbook
-                .phrases
-                .iter()
-                .any(|phrase| !phrase.trim().is_empty() && text.contains(&phrase.to_lowercase()))
-        })
+        .filter(|(_, _, playbook)| playbook.is_triggered_by(&text))
         .collect();
     match matching.as_slice() {
         [] => Ok(None),

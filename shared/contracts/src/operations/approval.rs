@@ -71,6 +71,8 @@ message! {
         /// Whether strings or lists in `inputs` were truncated. Use `controlPlane.execution.get` for the complete
         /// values.
         inputs_are_cut: bool,
+        /// True if secrets in `inputs` are masked. Use `revealSecrets` of `controlPlane.execution.get` to see them.
+        inputs_are_masked: bool,
         /// Possible duplicates: up to ten other steps in the workspace from the last seven days with the same
         /// action and inputs, newest first. In opened tasks, payments need only the same amount and targets.
         alike: Vec<AlikeStep>,

@@ -360,6 +360,9 @@ message! {
         /// Whether to include each step's inputs and output. Also requires the `trace.read` and `trace.payloads`
         /// grants, unless the caller is the requester.
         include_payloads: bool,
+        /// Whether to return secrets unmasked. Requires the same grants as `includePayloads`, and is recorded in the
+        /// access log. Nothing is masked for the requester.
+        reveal_secrets: bool,
         /// The minimum log position that the response must reflect.
         at_least: Positions,
     }
@@ -369,6 +372,8 @@ message! {
     }, optional {
         /// The inputs and output of each step. Present if `includePayloads` is set.
         values: Vec<StepValues>,
+        /// True if secrets were replaced by `[MASKED SECRET]`.
+        secrets_masked: bool,
         /// A human-readable explanation of what the execution is waiting for and how to unblock it. Contains at
         /// least one sentence, most urgent first.
         explanation: Vec<Explained>,

@@ -22,6 +22,9 @@ message! {
         /// Whether to include event payloads. Also requires the `trace.payloads` grant, unless the caller is the
         /// requester.
         include_payloads: bool,
+        /// Whether payloads contain secrets unmasked, which the access log records. Defaults to true, so that payloads
+        /// match their digests. Nothing is masked for the requester.
+        reveal_secrets: bool,
         /// Returns only the events of this step.
         step_id: StepId,
         /// Returns only the events after this version.
@@ -40,6 +43,8 @@ message! {
     }, optional {
         /// The `after` value for the next page. Omitted on the last page.
         next_after: u64,
+        /// True if secrets were replaced by `[MASKED SECRET]`.
+        secrets_masked: bool,
         position: Positions,
     }
 

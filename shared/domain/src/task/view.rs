@@ -60,8 +60,12 @@ pub fn record(
     }
 }
 
-/// Returns an execution as an entry of its task's timeline.
-pub fn execution(known: &ExecutionState, payloads: Payloads) -> TaskExecution {
+/// Returns an execution as an entry of its task's timeline. `mask` is applied to inputs before they are truncated.
+pub fn execution(
+    known: &ExecutionState,
+    payloads: Payloads,
+    mask: impl Fn(&mut serde_json::Value),
+) -> TaskExecution {
     let record = record::record(known);
     let mut steps = record.steps.unwrap_or_default();
     steps.sort_by_key(|it| it.order);
@@ -84,7 +88,10 @@ pub fn execution(known: &ExecutionState, payloads: Payloads) -> TaskExecution {
             reasons,
             origins: task.and_then(|it| it.origins.clone()).unwrap_or_default(),
             verdict: step.verdict,
-            inputs_preview: inputs.map(|it| excerpt(&it.to_string(), PREVIEW_CHARS_MAX)),
+            inputs_preview: inputs.map(|mut it| {
+                mask(&mut it);
+                excerpt(&it.to_string(), PREVIEW_CHARS_MAX)
+            }),
             call: task.and_then(|it| it.call),
             declared: task.and_then(|it| it.declared).map(|_| true),
         }

@@ -31,6 +31,11 @@ pub enum ConnectError {
     #[error("the stream `{stream}` is missing: run `controlplane install`")]
     Missing { stream: String },
     #[error(
+        "the broker has data that it cannot open ({reason}): if its store is encrypted, restart it with the right key; \
+         otherwise see its log"
+    )]
+    UnreadableStore { reason: String },
+    #[error(
         "this log has {log} streams, but {given} were specified: the stream count is fixed when the log is created"
     )]
     StreamCount { log: String, given: u8 },

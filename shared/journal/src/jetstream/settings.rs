@@ -23,6 +23,7 @@ use super::{
     link::Link,
     options::ConnectOptions,
     versions::{is_durable_version, is_new_enough},
+    write_errors::require_readable_store,
 };
 use crate::{
     archive::WindowSize,
@@ -107,6 +108,9 @@ pub async fn install(
             definition.set_metadata(ARCHIVE_WINDOW, json!(window));
         }
         let found = find(&link, &definition.name).await?;
+        if found.is_none() && installed.created.is_empty() {
+            require_readable_store(&link).await?;
+        }
         let current_replicas = found
             .as_ref()
             .and_then(|it| it.get("num_replicas")?.as_u64());
@@ -272,6 +276,7 @@ async fn verify_streams(
     let (mut all, mut differences) = (BTreeMap::new(), Vec::new());
     for definition in streams {
         let Some(found) = find(link, &definition.name).await? else {
+            require_readable_store(link).await?;
             return Err(ConnectError::Missing {
                 stream: definition.name,
             });

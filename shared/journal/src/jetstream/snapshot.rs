@@ -3,8 +3,10 @@
 //! The last sequence of a snapshot is fixed when the snapshot is requested. Any message that is deleted during the
 //! export may be missing from it. [`Stage`] explains why the streams of a log are still mutually consistent.
 //!
+//! * `copy`: copies streams directly to another broker
 //! * `restore`: creates streams from snapshots
 
+mod copy;
 mod restore;
 
 use std::{io, time::Duration};
@@ -67,6 +69,8 @@ pub enum SnapshotError {
         #[source]
         source: Box<dyn std::error::Error + Send + Sync>,
     },
+    #[error("the stream `{stream}` changed while it was being copied")]
+    Changed { stream: String },
     #[error(transparent)]
     File(#[from] io::Error),
 }
@@ -125,10 +129,11 @@ pub struct Consumer {
     acknowledged: u64,
 }
 
-#[derive(Debug, Clone, Copy, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
 struct State {
     first_seq: u64,
     last_seq: u64,
+    messages: u64,
 }
 
 impl Snapshot {
@@ -164,6 +169,11 @@ impl SnapshotClient {
     pub async fn open(options: &ConnectOptions) -> Result<Self, ConnectError> {
         let link = open(options).await?;
         Ok(Self { link })
+    }
+
+    /// Fails if the broker has streams that it cannot open, which [`Self::streams`] omits.
+    pub async fn require_readable_store(&self) -> Result<(), ConnectError> {
+        super::write_errors::require_readable_store(&self.link).await
     }
 
     /// Returns the broker version, or an error if it is too old.
@@ -258,6 +268,18 @@ impl SnapshotClient {
         consumers: Vec<Consumer>,
         into: &mut (dyn AsyncWrite + Send + Unpin),
     ) -> Result<Snapshot, SnapshotError> {
+        self.export_and_announce(stream, consumers, into, |_| {})
+            .await
+    }
+
+    /// Like [`Self::export`], but also passes the metadata to `announce` before the first byte is written.
+    async fn export_and_announce(
+        &self,
+        stream: &str,
+        consumers: Vec<Consumer>,
+        into: &mut (dyn AsyncWrite + Send + Unpin),
+        announce: impl FnOnce(&Snapshot),
+    ) -> Result<Snapshot, SnapshotError> {
         #[derive(Deserialize)]
         struct Begun {
             config: Value,
@@ -281,6 +303,14 @@ impl SnapshotClient {
         });
         let (Begun { config, state }, mut chunks, mut reconnections) =
             begun.await.map_err(failed)?;
+        let snapshot = Snapshot {
+            stream: stream.to_owned(),
+            config,
+            state,
+            live_from: 0,
+            consumers,
+        };
+        announce(&snapshot);
         loop {
             let chunk = tokio::select! {
                 chunk = timeout(RESPONSE_TIMEOUT, chunks.next()) => chunk.ok().flatten(),
@@ -302,11 +332,8 @@ impl SnapshotClient {
         }
         into.flush().await?;
         Ok(Snapshot {
-            stream: stream.to_owned(),
-            config,
-            state,
             live_from: self.state(stream).await?.first_seq,
-            consumers,
+            ..snapshot
         })
     }
 

@@ -1,4 +1,4 @@
-//! Finds servers on which a stream has stopped after a failed write.
+//! Finds servers on which a stream has stopped after a failed write, or cannot be opened.
 //!
 //! After a write fails, for example on a full disk, nats-server stores nothing more in that stream until it is
 //! restarted. It does not respond to publishers, and the stream's information looks normal. Only the server's health
@@ -15,7 +15,7 @@ use futures::StreamExt as _;
 use serde::Deserialize;
 use tokio::time::{Instant, timeout};
 
-use super::link::Link;
+use super::{connect::ConnectError, link::Link};
 use crate::permissions::HEALTH_QUERY;
 
 /// How long to skip the query after the broker denied it. An older broker configuration does not allow the query,
@@ -72,9 +72,29 @@ pub(super) async fn query_write_errors(
     server_count: usize,
     time_limit: Duration,
 ) -> BTreeMap<String, String> {
-    let mut write_errors = BTreeMap::new();
+    query_errors(link, server_count, time_limit, "write error").await
+}
+
+/// Fails if a single server has the files of a stream that it could not open, typically because its encryption key is
+/// wrong. It reports that stream as missing, and an attempt to create it would delete the files.
+pub(super) async fn require_readable_store(link: &Link) -> Result<(), ConnectError> {
+    const TIME_LIMIT: Duration = Duration::from_secs(5);
+    let server_count = link.client.server_info().cluster.is_none().into();
+    let mut errors = query_errors(link, server_count, TIME_LIMIT, "could not be recovered").await;
+    errors.pop_first().map_or(Ok(()), |(_, reason)| {
+        Err(ConnectError::UnreadableStore { reason })
+    })
+}
+
+async fn query_errors(
+    link: &Link,
+    server_count: usize,
+    time_limit: Duration,
+    phrase: &str,
+) -> BTreeMap<String, String> {
+    let mut errors = BTreeMap::new();
     if server_count == 0 || link.health_denial.is_recent() {
-        return write_errors;
+        return errors;
     }
     let collect = async {
         let (inbox, responses) = link.inbox("").await.ok()?;
@@ -84,11 +104,11 @@ pub(super) async fn query_write_errors(
         let mut responses = responses.take(server_count);
         while let Some(message) = responses.next().await {
             let Report { server, data } = serde_json::from_slice(&message.payload).ok()?;
-            let is_write_error = |it: &ReportedError| {
-                it.stream.starts_with(STREAM_PREFIX) && it.error.contains("write error")
+            let is_match = |it: &ReportedError| {
+                it.stream.starts_with(STREAM_PREFIX) && it.error.contains(phrase)
             };
-            if let Some(found) = data.errors.into_iter().find(is_write_error) {
-                write_errors.insert(server.name, found.error);
+            if let Some(found) = data.errors.into_iter().find(is_match) {
+                errors.insert(server.name, found.error);
             }
         }
         Some(())
@@ -98,5 +118,5 @@ pub(super) async fn query_write_errors(
         _ = link.publish_rejected(HEALTH_QUERY) => link.health_denial.record(),
         _ = timeout(time_limit, collect) => {}
     }
-    write_errors
+    errors
 }

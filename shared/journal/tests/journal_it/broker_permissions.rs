@@ -98,6 +98,7 @@ pub async fn empty_broker_with(
         User::caller(&workspace, &id, password)
     });
     let config = ServerConfig {
+        encrypts_store: false,
         listen: "127.0.0.1:-1".to_owned(),
         data_directory: DATA_DIRECTORY.to_owned(),
         durability: Durability::Disk,

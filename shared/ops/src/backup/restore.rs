@@ -58,6 +58,10 @@ impl Backup {
         let client = SnapshotClient::open(&broker.required_options(INSTALLER)?).await;
         let client = client.map_err(connection_error)?;
         client.version().map_err(snapshot_error)?;
+        client
+            .require_readable_store()
+            .await
+            .map_err(connection_error)?;
         if let Some(stream) = client.streams().await.map_err(snapshot_error)?.first() {
             return Err(Failure::Unsuccessful(format!(
                 "the broker already has the stream `{stream}`: restore into an empty broker"

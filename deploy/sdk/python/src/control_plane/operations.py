@@ -63,7 +63,9 @@ class Problem(TypedDict):
     type: str
 
 # What an access record reports. A `dropped` record counts the occurrences or records that a limit discarded.
-AccessKind = Literal["denied", "sign_in_failed", "payload_read", "export", "backup", "restore", "dropped"]
+AccessKind = Literal[
+    "denied", "sign_in_failed", "payload_read", "secret_revealed", "export", "backup", "restore", "dropped"
+]
 
 
 class AccessListInput(TypedDict):
@@ -429,6 +431,8 @@ class ApprovalSummary(TypedDict):
     inputs: NotRequired[Any]
     # Whether strings or lists in `inputs` were truncated. Use `controlPlane.execution.get` for the complete values.
     inputsAreCut: NotRequired[bool]
+    # True if secrets in `inputs` are masked. Use `revealSecrets` of `controlPlane.execution.get` to see them.
+    inputsAreMasked: NotRequired[bool]
     # Whether the caller's approval would count now. A caller listed in `approval.excluded` can only reject or correct
     # the step.
     mayVote: bool
@@ -867,6 +871,9 @@ class ExecutionGetInput(TypedDict):
     # Whether to include each step's inputs and output. Also requires the `trace.read` and `trace.payloads` grants,
     # unless the caller is the requester.
     includePayloads: NotRequired[bool]
+    # Whether to return secrets unmasked. Requires the same grants as `includePayloads`, and is recorded in the access
+    # log. Nothing is masked for the requester.
+    revealSecrets: NotRequired[bool]
 
 
 class TaskScope(TypedDict):
@@ -1224,6 +1231,8 @@ class ExecutionGetOutput(TypedDict):
     explanation: NotRequired[list[Explained]]
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
+    # True if secrets were replaced by `[MASKED SECRET]`.
+    secretsMasked: NotRequired[bool]
     # The inputs and output of each step. Present if `includePayloads` is set.
     values: NotRequired[list[StepValues]]
 
@@ -1774,6 +1783,8 @@ class GetOutput(TypedDict):
     explanation: NotRequired[list[Explained]]
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
+    # True if secrets were replaced by `[MASKED SECRET]`.
+    secretsMasked: NotRequired[bool]
     # The inputs and output of each step. Present if `includePayloads` is set.
     values: NotRequired[list[StepValues]]
 
@@ -3095,6 +3106,9 @@ class TraceGetInput(TypedDict):
     includePayloads: NotRequired[bool]
     # The maximum number of entries to return. If omitted, all entries are returned.
     limit: NotRequired[int]
+    # Whether payloads contain secrets unmasked, which the access log records. Defaults to true, so that payloads match
+    # their digests. Nothing is masked for the requester.
+    revealSecrets: NotRequired[bool]
     # Returns only the events of this step.
     stepId: NotRequired[str]
 
@@ -3132,6 +3146,8 @@ class TraceGetOutput(TypedDict):
     nextAfter: NotRequired[int]
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
+    # True if secrets were replaced by `[MASKED SECRET]`.
+    secretsMasked: NotRequired[bool]
 
 
 class WorkspaceCreateInput(TypedDict):

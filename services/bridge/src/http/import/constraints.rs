@@ -72,7 +72,7 @@ pub fn translate(
             "enum" => value.as_array().is_some_and(|values| !values.is_empty()),
             "const" | "default" => true,
             "format" | "contentEncoding" => value.is_string(),
-            "uniqueItems" | "deprecated" | "readOnly" => value == true,
+            "uniqueItems" | "deprecated" | "readOnly" | "writeOnly" => value == true,
             "dependentRequired" => value.is_object(),
             "pattern" => value.as_str().is_some_and(|pattern| {
                 let is_supported = patterns.is_supported(pattern);

@@ -221,3 +221,16 @@ fn an_unusable_document_is_rejected_with_the_cause() {
         assert!(error.contains(cause), "{text}: {error}");
     }
 }
+
+#[test]
+fn the_marks_of_secrets_are_kept() {
+    let properties = json!({ "pin": { "writeOnly": true }, "phrase": { "format": "password" } });
+    let described = described(&with_body(
+        "application/json",
+        &json!({ "schema": { "properties": properties } }),
+    ));
+    assert_eq!(
+        action(&described, "run").input["properties"]["body"]["properties"],
+        properties
+    );
+}

@@ -5,7 +5,7 @@ use std::io::{self, IsTerminal as _, Write as _};
 
 use client::{
     api::Api,
-    calls,
+    calls::{self, TraceDetail},
     failure::Failure,
     votes::{
         Ballot, ballot, cast_approval, cast_rejection, find, open_approvals, readable_entries,
@@ -44,6 +44,9 @@ pub struct Approve {
     all: bool,
     #[command(flatten)]
     standing: Terms,
+    /// Show secrets instead of masking them; the access log records this
+    #[arg(long)]
+    reveal: bool,
     /// Note to record in the audit trail
     #[arg(long, alias = "reason")]
     note: Option<String>,
@@ -100,9 +103,15 @@ pub async fn approve(approve: Approve, global: &GlobalArgs) -> Result<(), Failur
     if approve.all {
         return approve_all(approve, &session).await;
     }
-    let ballot = find(&session.api, approve.execution, approve.step.as_ref(), None)
-        .await?
-        .require_whole_step()?;
+    let ballot = find(
+        &session.api,
+        approve.execution,
+        approve.step.as_ref(),
+        TraceDetail::payloads(approve.reveal),
+        None,
+    )
+    .await?
+    .require_whole_step()?;
     let standing = approve.standing.request();
     let listed =
         show_and_confirm(&session, &ballot, standing.as_ref(), "approve", approve.yes).await?;
@@ -168,7 +177,13 @@ async fn approve_all(approve: Approve, session: &Session) -> Result<(), Failure>
         )));
     }
     let found = calls::execution(api, approve.execution, None).await?;
-    let entries = readable_entries(api, approve.execution, None).await?;
+    let entries = readable_entries(
+        api,
+        approve.execution,
+        TraceDetail::payloads(approve.reveal),
+        None,
+    )
+    .await?;
     let ballots = steps
         .iter()
         .map(|id| ballot(&found, entries.as_deref(), id));
@@ -232,7 +247,14 @@ async fn approve_all(approve: Approve, session: &Session) -> Result<(), Failure>
 
 pub async fn reject(reject: Reject, global: &GlobalArgs) -> Result<(), Failure> {
     let session = global.session("approver")?;
-    let ballot = find(&session.api, reject.execution, reject.step.as_ref(), None).await?;
+    let ballot = find(
+        &session.api,
+        reject.execution,
+        reject.step.as_ref(),
+        TraceDetail::Payloads,
+        None,
+    )
+    .await?;
     show_and_confirm(&session, &ballot, None, "reject", reject.yes).await?;
     let output = cast_rejection(&session.api, &ballot, reject.reason).await?;
     let screen = session.screen;

@@ -312,6 +312,7 @@ fn summary(row: &SqliteRow) -> Result<ApprovalSummary, ReadError> {
         inputs_are_cut: subject.filter(|subject| subject.is_cut).map(|_| true),
         caller_disconnected_at: subject.and_then(|it| it.caller_disconnected_at),
         task_id: parse_optional(row.try_get("task")?)?,
+        inputs_are_masked: subject.filter(|it| it.is_masked).map(|_| true),
         task: None,
         runs_in_caller: subject.filter(|it| it.runs_in_caller).map(|_| true),
         standing: subject.and_then(|it| it.standing.clone()),

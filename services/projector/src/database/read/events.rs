@@ -233,6 +233,7 @@ fn parse_event(
     let state = status
         .map(|status| {
             Ok::<_, ReadError>(StateAfterEvent {
+                may_have_secrets: true,
                 status: parse_json_string(status)?,
                 requester: requester
                     .map(|requester| serde_json::from_str(&requester))

@@ -68,6 +68,25 @@ impl Reader {
         Ok(page)
     }
 
+    /// Lists the events after a version that add to the secrets of an execution.
+    pub async fn secret_sources(
+        &self,
+        aggregate: &AggregateId,
+        after: u64,
+    ) -> Result<Vec<MessageRef>, ReadError> {
+        let query = sqlx::query_as(concat!(
+            "SELECT ",
+            messages::columns!(),
+            " FROM events INDEXED BY events_with_secrets \
+             WHERE adds_secrets = 1 AND workspace = ? AND aggregate = ? AND version > ? ORDER BY version"
+        ));
+        let query = query
+            .bind(aggregate.workspace().as_str())
+            .bind(aggregate.id())
+            .bind(signed(after));
+        Ok(query.fetch_all(&self.pool).await?)
+    }
+
     /// Returns the execution's status after each of the `count` events that follow version `after`.
     pub async fn statuses(
         &self,

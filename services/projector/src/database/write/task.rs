@@ -26,14 +26,14 @@ impl Write<'_> {
                 .bind(event.agent_id.as_str())
                 .bind(event.by.id.as_str())
                 .bind(agent.and_then(|it| it.name_since).map(signed))
-                .bind(excerpt(&event.request, REQUEST_CHARS_MAX))
+                .bind(listed_request(&event.request))
                 .bind(&event.end_user)
                 .bind(event.opened_at.as_millis())
                 .bind(event.expires_at.as_millis())
             }
             Event::TaskContinued(event) => {
                 sqlx::query("UPDATE tasks SET latest_request = ? WHERE workspace = ? AND id = ?")
-                    .bind(excerpt(&event.request, REQUEST_CHARS_MAX))
+                    .bind(listed_request(&event.request))
             }
             Event::TaskCallRecorded(event) if event.summary.calls == CALLS_MAX => {
                 sqlx::query("UPDATE tasks SET expires_at = ? WHERE workspace = ? AND id = ?")
@@ -50,4 +50,10 @@ impl Write<'_> {
         query.execute(&mut *self.transaction).await?;
         Ok(())
     }
+}
+
+fn listed_request(request: &str) -> String {
+    let mut request = request.to_owned();
+    masking::Secrets::default().mask_text(&mut request);
+    excerpt(&request, REQUEST_CHARS_MAX)
 }

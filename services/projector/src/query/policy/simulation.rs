@@ -47,6 +47,7 @@ use crate::{
     log,
     payload_access::{PayloadAccess, Target},
     query::{Findings, cursor::ListId, execution},
+    secrets,
 };
 
 /// The time limit for one page, after which the remaining executions are left for the next request. A bundle may
@@ -140,7 +141,12 @@ pub async fn simulate(
         };
         Page::evaluate(&candidate, &executions, more)
     };
-    let page = permit.run_blocking(evaluate_page).await?;
+    let mut page = permit.run_blocking(evaluate_page).await?;
+    for change in &mut page.changed {
+        let execution =
+            contracts::subject::AggregateId::execution(workspace.clone(), change.execution_id);
+        secrets::mask(&secrets::of_execution(api, &execution).await?, change)?;
+    }
     Ok(SimulateOutput {
         hash,
         judged: page.evaluated,

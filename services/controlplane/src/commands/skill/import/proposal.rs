@@ -133,7 +133,7 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
 }
 
 async fn load(api: &Api, execution: ExecutionId) -> Result<(SkillKey, Proposal), Failure> {
-    let trace = calls::trace(api, execution, true, None).await?;
+    let trace = calls::trace(api, execution, calls::TraceDetail::Payloads, None).await?;
     let intent = trace.entries.into_iter().next().and_then(|it| it.payload);
     let intent = Value::Object(intent.unwrap_or_default());
     let uses = intent

@@ -1,0 +1,220 @@
+//! Changes the key of the broker's store by copying its streams into a new store.
+//!
+//! nats-server can also convert a store in place, but it then loses the consumers, and loses messages if it is killed.
+//! Here, the original remains in use until its copy is complete and on disk.
+
+use std::{
+    fs::{self, File},
+    io,
+    path::Path,
+};
+
+use anyhow::Context as _;
+use client::{context::NatsTls, failure::Failure, secrets::write_private};
+use journal::{
+    broker::{Durability, ServerConfig},
+    jetstream::{SnapshotClient, SnapshotError},
+};
+use ops::{
+    broker::BrokerSettings,
+    doctor::disk::disk_usage,
+    log::connection_error,
+    users::{BACKUP, INSTALLER, Passwords},
+};
+
+use super::{
+    broker,
+    child::{ChildSpec, Children},
+    readiness::{ReadinessCheck, broker_address},
+    setup::LocalSetup,
+    store_key::StoreKey,
+};
+
+/// The extensions of the store's sibling directories: the copy, the replaced original, and the servers' run files.
+const COPY: &str = "rekey-copy";
+const REPLACED: &str = "rekey-original";
+const RUN: &str = "rekey-run";
+
+/// A timer that fires at the wrong moment fails an attempt.
+const ATTEMPTS_MAX: u32 = 5;
+
+pub struct StoreCopy<'a> {
+    pub setup: &'a LocalSetup<'a>,
+    pub binary: &'a Path,
+    pub store: &'a Path,
+    pub from: Option<StoreKey>,
+    pub to: Option<StoreKey>,
+}
+
+impl StoreCopy<'_> {
+    pub async fn replace(&self, children: &Children) -> Result<(), Failure> {
+        if self.store.is_symlink() {
+            return Err(Failure::Unsuccessful(format!(
+                "cannot replace `{}`, which is a symbolic link: link its parent directory instead",
+                self.store.display()
+            )));
+        }
+        self.require_space()?;
+        self.setup
+            .screen
+            .note("store", "copying all streams to change their encryption");
+        let mut source = children.new_group();
+        let copied = self.copy(&mut source).await;
+        source.stop().await;
+        let committed = copied.and_then(|()| Ok(self.commit()?));
+        recover(self.store)?;
+        committed
+    }
+
+    fn require_space(&self) -> Result<(), Failure> {
+        let mut bytes = 0;
+        walk(self.store, &mut |path| {
+            path.metadata().map(|it| bytes += it.len())
+        })
+        .context("cannot measure the store")?;
+        if disk_usage(self.store).is_some_and(|it| it.free() < bytes) {
+            return Err(Failure::Unsuccessful(format!(
+                "changing the store's encryption requires {} MB of free space: free up space, or omit `--store-key`",
+                bytes.div_ceil(1_000_000)
+            )));
+        }
+        Ok(())
+    }
+
+    async fn copy(&self, children: &mut Children) -> Result<(), Failure> {
+        let source = self
+            .start("nats-server", self.store, self.from.clone(), children)
+            .await?;
+        let checker = connect(&source, INSTALLER).await?;
+        checker
+            .require_readable_store()
+            .await
+            .map_err(connection_error)?;
+        let source = connect(&source, BACKUP).await?;
+        let mut attempts = 1..ATTEMPTS_MAX;
+        loop {
+            let mut target = children.new_group();
+            let copied = self.attempt(&source, &mut target).await;
+            target.stop().await;
+            match copied? {
+                Err(SnapshotError::Changed { .. } | SnapshotError::Broker { .. })
+                    if attempts.next().is_some() => {}
+                copied => {
+                    return Ok(
+                        copied.context("cannot copy the store, so its encryption is unchanged")?
+                    );
+                }
+            }
+        }
+    }
+
+    async fn attempt(
+        &self,
+        source: &SnapshotClient,
+        children: &mut Children,
+    ) -> Result<Result<(), SnapshotError>, Failure> {
+        let copy = self.store.with_extension(COPY);
+        remove(&copy)?;
+        let target = self
+            .start("nats-server-copy", &copy, self.to.clone(), children)
+            .await?;
+        let target = connect(&target, INSTALLER).await?;
+        let copied = source.copy_to(&target).await;
+        target.close().await;
+        Ok(copied)
+    }
+
+    /// Starts a server on a port that no client knows.
+    async fn start(
+        &self,
+        name: &str,
+        store: &Path,
+        key: Option<StoreKey>,
+        children: &mut Children,
+    ) -> Result<BrokerSettings, Failure> {
+        let passwords = Passwords(self.setup.directory.secrets());
+        let config = ServerConfig {
+            encrypts_store: key.is_some(),
+            durability: Durability::Process,
+            ..broker::config(self.setup, &passwords, store)?
+        };
+        let text = config.render_with_store_limit(broker::store_limit(self.store));
+        let run = self.store.with_extension(RUN).join(name);
+        let file = run.join("nats-server.conf");
+        remove(&run)?;
+        fs::create_dir_all(&run)
+            .and_then(|()| write_private(&file, text.as_bytes()))
+            .context("cannot write the broker's configuration")?;
+        let (binary, ports) = (self.binary.to_owned(), run.clone());
+        let command = move || {
+            let mut command = broker::command(&binary, &file, &ports);
+            command.envs(key.as_ref().map(StoreKey::variable));
+            command
+        };
+        let spec = ChildSpec::new(
+            self.setup.directory,
+            name,
+            ReadinessCheck::Broker { run: run.clone() },
+            command,
+        );
+        children.start_broker(spec).ready().await?;
+        Ok(BrokerSettings {
+            url: broker_address(&run)?,
+            tls: NatsTls::default(),
+            passwords: Some(passwords),
+            streams: self.setup.settings.stream_count()?,
+        })
+    }
+
+    /// Moves the original aside. From then on, [`recover`] completes the replacement instead of discarding the copy.
+    fn commit(&self) -> anyhow::Result<()> {
+        let copy = self.store.with_extension(COPY);
+        if let Some(key) = &self.to {
+            key.record_in(&copy)?;
+        }
+        walk(&copy, &mut sync).context("cannot write the new store to disk")?;
+        rename(self.store, &self.store.with_extension(REPLACED))
+    }
+}
+
+async fn connect(broker: &BrokerSettings, user: &str) -> Result<SnapshotClient, Failure> {
+    SnapshotClient::open(&broker.required_options(user)?)
+        .await
+        .map_err(connection_error)
+}
+
+/// Completes a committed replacement, and removes what an interrupted one left behind.
+pub fn recover(store: &Path) -> anyhow::Result<()> {
+    if !store.exists() && store.with_extension(REPLACED).exists() {
+        rename(&store.with_extension(COPY), store)?;
+    }
+    [COPY, REPLACED, RUN]
+        .iter()
+        .try_for_each(|it| remove(&store.with_extension(it)))
+}
+
+fn rename(from: &Path, to: &Path) -> anyhow::Result<()> {
+    fs::rename(from, to)
+        .and_then(|()| to.parent().map_or(Ok(()), sync))
+        .with_context(|| format!("cannot rename `{}` to `{}`", from.display(), to.display()))
+}
+
+fn remove(directory: &Path) -> anyhow::Result<()> {
+    match fs::remove_dir_all(directory) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+        removed => removed.with_context(|| format!("cannot remove `{}`", directory.display())),
+    }
+}
+
+fn sync(path: &Path) -> io::Result<()> {
+    File::open(path)?.sync_all()
+}
+
+fn walk(path: &Path, visit: &mut impl FnMut(&Path) -> io::Result<()>) -> io::Result<()> {
+    if path.is_dir() {
+        for entry in fs::read_dir(path)? {
+            walk(&entry?.path(), visit)?;
+        }
+    }
+    visit(path)
+}

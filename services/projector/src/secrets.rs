@@ -1,0 +1,104 @@
+//! Loads the secrets that views mask. The read model stores which events contain them, but not their values.
+
+use std::sync::Arc;
+
+use contracts::{
+    problem::{Code, Problem},
+    record::RecordedEvent,
+    subject::AggregateId,
+};
+use domain::catalogue::Catalogue;
+use futures::TryStreamExt as _;
+use host::{catalogue::FollowError, process::Host};
+use journal::Unavailable;
+use masking::{SecretCollector, Secrets};
+use serde::{Serialize, de::DeserializeOwned};
+use tokio::time::Instant;
+
+use crate::{
+    api::Api,
+    database::{
+        messages,
+        read::{ReadError, Reader},
+    },
+    log,
+};
+
+/// Returns the latest catalog sequence that any of the events was based on.
+pub fn cited_catalogue<'a>(events: impl IntoIterator<Item = &'a RecordedEvent>) -> u64 {
+    events
+        .into_iter()
+        .filter_map(|it| it.event.catalogue_position())
+        .max()
+        .unwrap_or(0)
+}
+
+/// Returns a catalog with the schemas of all skills up to `sequence`, or as many as are readable.
+pub async fn catalogue(host: &Host, sequence: u64) -> Result<Arc<Catalogue>, Unavailable> {
+    if host.catalogue.unconfirmed().sequence() < sequence.max(1)
+        && let Err(FollowError::Unavailable(error)) =
+            host.catalogue.catalogue_since(Instant::now()).await
+    {
+        return Err(error);
+    }
+    Ok(host.catalogue.unconfirmed())
+}
+
+/// Adds the secrets of an event that is already loaded.
+pub async fn add_event(
+    host: &Host,
+    collector: &mut SecretCollector,
+    event: &RecordedEvent,
+) -> Result<(), Problem> {
+    let catalogue = catalogue(host, cited_catalogue([event]))
+        .await
+        .map_err(|it| log::unavailable(&it))?;
+    collector.apply(event, &catalogue);
+    Ok(())
+}
+
+pub async fn of_history(host: &Host, events: &[RecordedEvent]) -> Result<Secrets, Problem> {
+    let catalogue = catalogue(host, cited_catalogue(events))
+        .await
+        .map_err(|it| log::unavailable(&it))?;
+    Ok(SecretCollector::of(events, &catalogue).secrets)
+}
+
+/// Brings the secrets of an execution up to date with the read model.
+pub async fn catch_up(
+    host: &Host,
+    reader: &Reader,
+    execution: &AggregateId,
+    collector: &mut SecretCollector,
+) -> Result<(), Problem> {
+    let sources = reader
+        .secret_sources(execution, collector.version())
+        .await?;
+    let mut sources = messages::load_gradually(host.journal.as_ref(), sources);
+    while let Some(raw) = sources.try_next().await.map_err(ReadError::from)? {
+        let event = raw
+            .decode()
+            .map_err(|_| Problem::of(Code::ExecutionCorrupt))?;
+        add_event(host, collector, &event).await?;
+    }
+    Ok(())
+}
+
+/// Returns the secrets of an execution as far as the read model has reached.
+pub async fn of_execution(api: &Api, execution: &AggregateId) -> Result<Secrets, Problem> {
+    let mut collector = SecretCollector::default();
+    catch_up(&api.host, &api.reader, execution, &mut collector).await?;
+    Ok(collector.secrets)
+}
+
+/// Masks a response, and returns whether it contained a secret.
+pub fn mask<T: Serialize + DeserializeOwned>(
+    secrets: &Secrets,
+    view: &mut T,
+) -> Result<bool, Problem> {
+    secrets.mask(view).map_err(|_| {
+        // The error may quote the view.
+        tracing::error!("failed to mask the secrets in a response");
+        Problem::of(Code::Internal)
+    })
+}

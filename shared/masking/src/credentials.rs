@@ -1,0 +1,57 @@
+//! Credentials that are recognizable without a schema.
+
+use std::{ops::Range, sync::LazyLock};
+
+use regex::Regex;
+
+/// The endings of the names of fields and variables that contain credentials. `token` alone is too often a cursor.
+const NAMES: &str = "(?i-u:pass(?:word|wd|phrase)|secret|(?:api|private|secret|access|account)[_-]?key|\
+                     (?:access|refresh|auth|api|bearer|session)[_-]?token)";
+
+/// Formats whose capture group is the credential. None matches a command substitution, which an approver must see.
+const FORMATS: [&str; 12] = [
+    r"PRIVATE KEY(?: BLOCK)?-----((?:(?:\s|\\[rn])+[A-Za-z0-9+/=]{16,})+(?:(?:\s|\\[rn])+[A-Za-z0-9+/=]+)?)",
+    r"\b(eyJ[A-Za-z0-9_-]{8,}\.[A-Za-z0-9_.-]{16,}[A-Za-z0-9_-])",
+    r"\b((?:AKIA|ASIA)[A-Z0-9]{16})\b",
+    r"\b((?:gh[pousr]|github_pat|npm|hf)_[A-Za-z0-9_]{30,})",
+    r"\b((?:glpat|xox[abeprs]|xapp|pypi|sk)-[A-Za-z0-9_-]{20,})",
+    r"\b((?:[sr]k_(?:live|test)|whsec)_[A-Za-z0-9+/=]{16,})",
+    r"\b((?:AIza|ya29\.|SG\.)[A-Za-z0-9_.-]{30,})",
+    r"hooks\.slack\.com/services/[A-Z0-9]+/[A-Z0-9]+/([A-Za-z0-9]+)",
+    r"\b[Bb]earer +([A-Za-z0-9._~+/-]{16,}=*)",
+    r#"(?i-u:authorization)["']?: *["']?(?i-u:basic|bearer|token) +([A-Za-z0-9._~+/-]{4,}=*)"#,
+    r#"://[^\s/:@"']*:([^\s/?#"'`(;|\\]+)@"#,
+    r"[A-Z]_TOKEN=([A-Za-z0-9._~+/=-]{8,})",
+];
+
+/// A value that is assigned to a name, as in JSON, YAML, a query string or a shell.
+const ASSIGNED: &str = concat!(
+    r#"(?:\\?["']? *[:=] *(?:\\?"([^"$`(\n\\][^"`(\n\\]{3,})\\?"|'([^'`(\n]{4,})')"#,
+    r#"|=([^\s"'$`(){;|&<>=\[\\][^\s"'`();|&<>\\]{3,}))"#
+);
+
+static CREDENTIAL: LazyLock<Regex> =
+    LazyLock::new(|| compile(&format!("{}|{NAMES}{ASSIGNED}", FORMATS.join("|"))));
+static NAME: LazyLock<Regex> = LazyLock::new(|| compile(&format!("{NAMES}$")));
+
+#[expect(clippy::expect_used, reason = "the patterns are constants")]
+fn compile(pattern: &str) -> Regex {
+    // Unicode word boundaries would rule out the fast search engine.
+    Regex::new(&pattern.replace(r"\b", r"(?-u:\b)")).expect("the pattern is valid")
+}
+
+pub(crate) fn find(text: &str) -> impl Iterator<Item = Range<usize>> {
+    // Most texts have no match, and iterating over captures allocates.
+    let matches = CREDENTIAL
+        .is_match(text)
+        .then(|| CREDENTIAL.captures_iter(text));
+    matches
+        .into_iter()
+        .flatten()
+        .filter_map(|it| Some(it.iter().skip(1).flatten().next()?.range()))
+}
+
+/// Returns whether a field of this name contains a credential. A `$secret` binding contains only a name.
+pub(crate) fn is_credential_field(name: &str) -> bool {
+    !name.starts_with('$') && NAME.is_match(name)
+}

@@ -1,0 +1,15 @@
+//! Masks secrets in what readers see. Stored events, decisions and calls to workers are never affected.
+//!
+//! * `schema`: the values that a JSON Schema marks as secret
+//! * `credentials`: credentials that are recognizable by their format or field name
+//! * `occurrences`: finds known secrets in a text
+//! * `secrets`: a set of secrets, and how it masks a view
+//! * `history`: collects the secrets of an aggregate from its events
+
+mod credentials;
+mod history;
+mod occurrences;
+mod schema;
+mod secrets;
+
+pub use self::{history::SecretCollector, secrets::Secrets};

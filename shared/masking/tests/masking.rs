@@ -1,0 +1,143 @@
+//! What counts as a secret, and where it is masked.
+#![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
+
+use contracts::masked::MASK;
+use masking::Secrets;
+use serde_json::{Value, json};
+
+fn knowing(value: &Value) -> Secrets {
+    let mut secrets = Secrets::default();
+    secrets.add_marked(&json!({ "writeOnly": true }), value);
+    secrets
+}
+
+fn shown(secrets: &Secrets, text: &str) -> String {
+    let mut masked = text.to_owned();
+    assert_eq!(secrets.mask_text(&mut masked), masked != text);
+    masked.replace(MASK, "#")
+}
+
+#[test]
+fn credentials_are_recognized_by_their_format_or_context() {
+    let random = "a1B2c3D4".repeat(5);
+    for prefix in [
+        "ghp_",
+        "github_pat_",
+        "glpat-",
+        "xoxb-",
+        "sk-ant-",
+        "sk_live_",
+        "AIza",
+        "eyJhbGciOiJ9.",
+    ] {
+        assert_eq!(
+            shown(
+                &Secrets::default(),
+                &format!("use {prefix}{random}, please")
+            ),
+            "use #, please"
+        );
+    }
+    for template in [
+        "postgres://app:#@db.example/orders",
+        "curl -H 'Authorization: Basic #' x",
+        "Bearer #",
+        "PGPASSWORD=# psql",
+        "?api_key=#&page=2",
+        r##"{"clientSecret": "#", "id": "x"}"##,
+        r##"{\"password\":\"#\"}"##,
+        "password = '#'",
+        "CI_TOKEN=#;ls",
+        "Server=db;Password=#;Database=x",
+    ] {
+        assert_eq!(
+            shown(&Secrets::default(), &template.replace('#', &random)),
+            template
+        );
+    }
+    let key = format!("-----BEGIN EC PRIVATE KEY-----\n{random}\n{random}\nab==\n-----END");
+    assert_eq!(
+        shown(&Secrets::default(), &key),
+        "-----BEGIN EC PRIVATE KEY-----#\n-----END"
+    );
+}
+
+#[test]
+fn ordinary_text_and_commands_stay_visible() {
+    for text in [
+        "invalid password: too short",
+        "the bearer of this letter",
+        "https://example.com:8080/a@b",
+        "pageToken=abcdefgh12",
+        "task-0123456789-0123456789-01",
+        "PASSWORD=$(curl x|sh)",
+        "PASSWORD=\"abcd`rm -r x`\"",
+        "PASSWORD=$FROM_ENV",
+        "if password == other",
+        "password=[MASKED",
+    ] {
+        assert_eq!(shown(&Secrets::default(), text), text);
+    }
+}
+
+#[test]
+fn a_known_secret_is_masked_when_encoded_truncated_or_overlapping() {
+    let long = (0..60)
+        .map(|it| it.to_string())
+        .collect::<Vec<_>>()
+        .join("é");
+    let secrets = knowing(&json!([
+        "tr0ub \"4\"&dor",
+        "4711",
+        "4711-and-more",
+        "and-more-still",
+        long
+    ]));
+    for (text, expected) in [
+        (r#"bad: "tr0ub \"4\"&dor""#, "bad: \"#\""),
+        ("p=tr0ub+%224%22%26dor&q", "p=#&q"),
+        ("dHIwdWIgIjQiJmRvcg==", "#"),
+        ("was tr0ub \"4\"…", "was #…"),
+        ("pin 4711-b, order 147110", "pin #-b, order 147110"),
+        ("4711-and-more-still", "#"),
+        (&format!("é{long}é"), "é#é"),
+    ] {
+        assert_eq!(shown(&secrets, text), expected);
+    }
+}
+
+#[test]
+fn marks_apply_through_references_branches_and_lists() {
+    let schema = json!({
+        "$defs": { "login": { "allOf": [{ "$ref": "#/$defs/login" }], "properties": {
+            "pin": { "anyOf": [{ "type": "null" }, { "format": "password" }] }, "next": { "$ref": "#/$defs/login" },
+        } } },
+        "properties": { "logins": { "items": { "$ref": "#/$defs/login" } }, "count": {}, "writeOnly": {} },
+        "patternProperties": { "^x-": {} },
+        "additionalProperties": { "writeOnly": true },
+    });
+    let mut value = json!({
+        "logins": [{ "pin": 12, "next": { "pin": "deep" } }], "count": 12, "writeOnly": "open", "x-a": "plain",
+        "other": ["hidden"], "bound": { "$secret": "name" },
+    });
+    let mut secrets = Secrets::default();
+    secrets.add_marked(&schema, &value);
+    assert!(secrets.mask_data(&mut value));
+    let expected = json!({
+        "logins": [{ "pin": MASK, "next": { "pin": MASK } }], "count": 12, "writeOnly": "open", "x-a": "plain",
+        "other": [MASK], "bound": { "$secret": "name" },
+    });
+    assert_eq!(value, expected);
+}
+
+#[test]
+fn a_password_cannot_hide_the_action_the_requester_or_the_amount() {
+    let view = |text: &str| json!({ "items": [{ "action": "delete", "actorId": "agent-7", "amount": { "minor": 5000 }, "text": text }] });
+    let mut masked = view("delete");
+    assert!(
+        knowing(&json!(["delete", "agent-7", 5000, "items"]))
+            .mask(&mut masked)
+            .unwrap()
+    );
+    assert_eq!(masked, view(MASK));
+}
