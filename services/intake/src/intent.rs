@@ -65,6 +65,7 @@ pub(crate) async fn submit(
         let message = format!("must be at most {TEXT_BYTES_MAX} bytes");
         return Err(one_finding("/text", INVALID_VALUE, message));
     }
+    crate::masked::check_request(input.draft.as_ref(), input.metadata.as_ref())?;
     let submission = Submission {
         actor,
         channel_key: input.channel_key,

@@ -5,14 +5,38 @@ use contracts::{
     masked::{MASK, contains_mask},
     problem::Problem,
 };
-use serde_json::Value;
+use serde_json::{Map, Value};
 
 pub(crate) fn reject_placeholder(path: &str, value: &Value) -> Result<(), Problem> {
     if contains_mask(value) {
-        let message = format!(
-            "contains the placeholder `{MASK}`: use the real value, which `execution get --payloads --reveal` shows"
-        );
-        return Err(one_finding(path, INVALID_VALUE, message));
+        Err(error(path))
+    } else {
+        Ok(())
     }
-    Ok(())
+}
+
+/// Rejects only a value that is nothing but the placeholder, because a new request may well quote a masked message.
+pub(crate) fn check_request(
+    draft: Option<&Map<String, Value>>,
+    metadata: Option<&Map<String, Value>>,
+) -> Result<(), Problem> {
+    let mut parts = [("/draft", draft), ("/metadata", metadata)].into_iter();
+    let found =
+        parts.find(|(_, fields)| fields.is_some_and(|it| it.values().any(has_masked_value)));
+    found.map_or(Ok(()), |(path, _)| Err(error(path)))
+}
+
+fn has_masked_value(value: &Value) -> bool {
+    let fields = value.as_object().into_iter().flat_map(Map::values);
+    value == MASK
+        || fields
+            .chain(value.as_array().into_iter().flatten())
+            .any(has_masked_value)
+}
+
+fn error(path: &str) -> Problem {
+    let message = format!(
+        "contains the placeholder `{MASK}`: use the real value, which `execution get --payloads --reveal` shows"
+    );
+    one_finding(path, INVALID_VALUE, message)
 }

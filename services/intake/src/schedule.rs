@@ -42,9 +42,11 @@ use crate::{
 const TYPO_DISTANCE_MAX: usize = 2;
 
 pub(crate) async fn create(call: &Call<'_>, input: CreateInput) -> Result<CreateOutput, Problem> {
+    crate::masked::check_request(input.draft.as_ref(), input.metadata.as_ref())?;
     let replaces = input.replace == Some(true);
     let definition = parse_definition(call, input)?;
     check_owner(call).await?;
+
     let disabling = OperationName::ScheduleDisable.entry();
     if replaces {
         call.principal.authorize(disabling, &Map::new())?;

@@ -8,3 +8,7 @@ WHEN new.text_folded <> old.text_folded BEGIN
     INSERT INTO texts (texts, rowid, text_folded) VALUES ('delete', old.place, old.text_folded);
     INSERT INTO texts (rowid, text_folded) VALUES (new.place, new.text_folded);
 END;
+
+-- The executions with secrets in each task.
+ALTER TABLE executions ADD COLUMN has_secrets INTEGER NOT NULL DEFAULT 0;
+CREATE INDEX executions_with_secrets ON executions (workspace, task, created_at DESC) WHERE has_secrets = 1;

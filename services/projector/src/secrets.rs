@@ -1,8 +1,10 @@
 //! Loads the secrets that views mask. The read model stores which events contain them, but not their values.
 
-use std::sync::Arc;
+use std::{mem, sync::Arc};
 
 use contracts::{
+    facts::Actor,
+    ids::{TaskId, WorkspaceId},
     problem::{Code, Problem},
     record::RecordedEvent,
     subject::AggregateId,
@@ -22,7 +24,11 @@ use crate::{
         read::{ReadError, Reader},
     },
     log,
+    query::trace,
 };
+
+/// The number of a task's executions whose secrets are loaded for one view.
+const TASK_EXECUTIONS_MAX: u32 = 32;
 
 /// Returns the latest catalog sequence that any of the events was based on.
 pub fn cited_catalogue<'a>(events: impl IntoIterator<Item = &'a RecordedEvent>) -> u64 {
@@ -57,11 +63,65 @@ pub async fn add_event(
     Ok(())
 }
 
-pub async fn of_history(host: &Host, events: &[RecordedEvent]) -> Result<Secrets, Problem> {
+/// Returns the secrets of a loaded execution, and those of its task.
+pub async fn of_history(api: &Api, events: &[RecordedEvent]) -> Result<Secrets, Problem> {
+    let mut secrets = of_events(&api.host, events).await?;
+    if let Some(first) = events.first() {
+        add_task(
+            &api.host,
+            &api.reader,
+            first.subject.aggregate.workspace(),
+            task_of(trace::requester(events)),
+            &mut secrets,
+        )
+        .await?;
+    }
+    Ok(secrets)
+}
+
+pub async fn of_events(host: &Host, events: &[RecordedEvent]) -> Result<Secrets, Problem> {
     let catalogue = catalogue(host, cited_catalogue(events))
         .await
         .map_err(|it| log::unavailable(&it))?;
     Ok(SecretCollector::of(events, &catalogue).secrets)
+}
+
+/// Returns the opened task that a request belongs to.
+pub fn task_of(requester: Option<&Actor>) -> Option<TaskId> {
+    Some(requester?.task?.id)
+}
+
+/// Adds the secrets of a task's executions. Its agent copies them from the user's request, and from one call to the next.
+pub async fn add_task(
+    host: &Host,
+    reader: &Reader,
+    workspace: &WorkspaceId,
+    task: Option<TaskId>,
+    secrets: &mut Secrets,
+) -> Result<(), Problem> {
+    let Some(task) = task else { return Ok(()) };
+    for id in reader
+        .executions_with_secrets(workspace, task, TASK_EXECUTIONS_MAX)
+        .await?
+    {
+        let mut collector = SecretCollector::default();
+        collector.secrets = mem::take(secrets);
+        catch_up(
+            host,
+            reader,
+            &AggregateId::execution(workspace.clone(), id),
+            &mut collector,
+        )
+        .await?;
+        *secrets = collector.secrets;
+    }
+    Ok(())
+}
+
+pub async fn of_task(api: &Api, workspace: &WorkspaceId, task: TaskId) -> Result<Secrets, Problem> {
+    let mut secrets = Secrets::default();
+    add_task(&api.host, &api.reader, workspace, Some(task), &mut secrets).await?;
+    Ok(secrets)
 }
 
 /// Brings the secrets of an execution up to date with the read model.
@@ -84,10 +144,19 @@ pub async fn catch_up(
     Ok(())
 }
 
-/// Returns the secrets of an execution as far as the read model has reached.
+/// Returns the secrets of an execution and its task, as far as the read model has reached.
 pub async fn of_execution(api: &Api, execution: &AggregateId) -> Result<Secrets, Problem> {
     let mut collector = SecretCollector::default();
     catch_up(&api.host, &api.reader, execution, &mut collector).await?;
+    let task = task_of(api.reader.requester(execution).await?.as_ref());
+    add_task(
+        &api.host,
+        &api.reader,
+        execution.workspace(),
+        task,
+        &mut collector.secrets,
+    )
+    .await?;
     Ok(collector.secrets)
 }
 

@@ -364,6 +364,7 @@ pub fn backup(user: &str) -> Permissions {
         "$JS.SNAPSHOT.ACK.>",
         "$JS.API.CONSUMER.LIST.*",
         ACCOUNT_QUERY,
+        HEALTH_QUERY,
     ];
     Permissions {
         publish: publish
@@ -383,6 +384,7 @@ pub fn reader(streams: StreamCount) -> Permissions {
     publish.push("$SRV.>".to_owned());
     publish.push(format!("$JS.API.STREAM.MSG.GET.{REJECTED}"));
     publish.push(access::command_subject(AccessKind::Export));
+    publish.push(HEALTH_QUERY.to_owned());
     Permissions {
         publish,
         deny_publish: denied_consumer_subjects(None),

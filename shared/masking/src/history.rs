@@ -108,7 +108,7 @@ impl SecretCollector {
         self.version = self.version.max(recorded.version());
         match &recorded.event {
             Event::IntentReceived(it) => {
-                self.add_intent(&it.text, it.metadata.as_ref(), it.draft.as_ref(), skills)
+                self.add_intent(&it.text, it.metadata.as_ref(), it.draft.as_ref(), skills);
             }
             Event::ScheduleCreated(it) => self.add_schedule(it, workspace, catalogue),
             Event::TaskOpened(it) => it
@@ -138,7 +138,7 @@ impl SecretCollector {
             Event::StepCorrected(it) => self.add_inputs(&it.step_id, &it.inputs, skills),
             Event::StepCompleted(it) => self.add_output(&it.step_id, Some(&it.output), skills),
             Event::StepFailed(it) => {
-                self.add_output(&it.step_id, it.polled.as_ref().map(|it| &it.output), skills)
+                self.add_output(&it.step_id, it.polled.as_ref().map(|it| &it.output), skills);
             }
             Event::StepReported(it) => self.add_output(&it.step_id, it.output.as_ref(), skills),
             Event::StepResolved(it) => self.add_output(&it.step_id, it.output.as_ref(), skills),

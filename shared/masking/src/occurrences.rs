@@ -32,7 +32,8 @@ impl Patterns {
         }
         self.add_pieces(secret.as_bytes());
         if secret.len() <= ENCODED_BYTES_MAX {
-            let encoded = outbound::mask::encodings(secret);
+            let mut encoded = outbound::mask::encodings(secret);
+            encoded.extend([secret.replace('\\', ""), unicode_escaped(secret)]);
             for form in encoded.iter().filter(|it| it.len() >= DISTINCTIVE_BYTES) {
                 self.add_pieces(form.as_bytes());
             }
@@ -46,8 +47,25 @@ impl Patterns {
         self.0.extend(pieces.map(<[u8]>::to_vec));
     }
 
-    /// Returns the matches in order. They may overlap.
-    pub fn find<'a>(&'a self, text: &'a str) -> impl Iterator<Item = Range<usize>> + 'a {
+    /// Returns the matches, which may overlap. Each layer of quoting adds backslashes, so they are also ignored.
+    pub fn find(&self, text: &str) -> Vec<Range<usize>> {
+        let mut found: Vec<_> = self.find_exactly(text).collect();
+        if !self.0.is_empty() && text.contains('\\') {
+            let removed_at: Vec<_> = text
+                .match_indices('\\')
+                .enumerate()
+                .map(|(earlier, (at, _))| at - earlier)
+                .collect();
+            let original = |at: usize| at + removed_at.partition_point(|it| *it <= at);
+            found.extend(
+                self.find_exactly(&text.replace('\\', ""))
+                    .map(|it| original(it.start)..original(it.end - 1) + 1),
+            );
+        }
+        found
+    }
+
+    fn find_exactly<'a>(&'a self, text: &'a str) -> impl Iterator<Item = Range<usize>> + 'a {
         let bytes = if self.0.is_empty() {
             &[]
         } else {
@@ -102,4 +120,14 @@ fn common_prefix(one: &[u8], other: &[u8]) -> usize {
         .zip(other)
         .take_while(|(one, other)| one == other)
         .count()
+}
+
+/// Returns a secret as ASCII-only JSON encodes it, without the backslashes.
+fn unicode_escaped(secret: &str) -> String {
+    let units = secret.encode_utf16().map(|unit| match u8::try_from(unit) {
+        Ok(b'\\') => String::new(),
+        Ok(byte) if byte.is_ascii() => char::from(byte).to_string(),
+        Ok(_) | Err(_) => format!("u{unit:04x}"),
+    });
+    units.collect()
 }

@@ -30,7 +30,12 @@ fn children(value: &Value) -> impl Iterator<Item = &Value> {
 pub(crate) fn marked_fields<'a>(root: &Value, value: &'a Value) -> Vec<Field<'a>> {
     let (mut found, mut pending) = (Vec::new(), vec![("", value, vec![root])]);
     while let Some((name, value, schemas)) = pending.pop() {
-        let schemas = applicable(root, schemas);
+        let mut schemas = applicable(root, schemas);
+        if !value.is_array() {
+            // A single value may have been sent instead of a list.
+            let items = schemas.iter().filter_map(|it| of_item(it, 0)).collect();
+            schemas.extend(applicable(root, items));
+        }
         if schemas.iter().copied().any(is_marked) {
             found.push((name, value));
         } else if let Some(data) = value.get("$literal") {

@@ -64,6 +64,10 @@ impl Secrets {
         (self.patterns.len() + self.short.len()) * PATTERN_BYTES
     }
 
+    pub fn is_empty(&self) -> bool {
+        self.memory_size() == 0
+    }
+
     /// Adds the parts of a value that its schema marks as secret.
     pub fn add_marked(&mut self, schema: &Value, value: &Value) {
         for field in schema::marked_fields(schema, value) {
@@ -112,11 +116,8 @@ impl Secrets {
     }
 
     fn masked(&self, text: &str) -> Option<String> {
-        let mut ranges: Vec<_> = self
-            .patterns
-            .find(text)
-            .chain(credentials::find(text))
-            .collect();
+        let mut ranges = self.patterns.find(text);
+        ranges.extend(credentials::find(text));
         ranges.sort_by_key(|it| it.start);
         let (mut masked, mut end) = (String::new(), None);
         for range in ranges {

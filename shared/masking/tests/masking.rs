@@ -141,3 +141,24 @@ fn a_password_cannot_hide_the_action_the_requester_or_the_amount() {
     );
     assert_eq!(masked, view(MASK));
 }
+
+#[test]
+fn repeated_quoting_does_not_expose_a_secret() {
+    let secrets = knowing(&json!(r#"grün\back'sl"ash"#));
+    for quoted in [r#"grün\\\\back\\'sl\"ash"#, r#"gr\\u00fcn\\back'sl\"ash"#] {
+        assert_eq!(
+            shown(&secrets, &format!(r#"é\"{quoted}\"é"#)),
+            r##"é\"#\"é"##
+        );
+    }
+}
+
+#[test]
+fn a_single_value_in_place_of_a_list_of_secrets_is_masked() {
+    let mut secrets = Secrets::default();
+    secrets.add_marked(
+        &json!({ "items": { "writeOnly": true } }),
+        &json!("only-one"),
+    );
+    assert_eq!(shown(&secrets, "got only-one"), "got #");
+}

@@ -103,6 +103,10 @@ async fn snapshot_streams(
     directory: &Path,
 ) -> Result<(String, Vec<SnapshotFile>), Failure> {
     let version = client.version().map_err(snapshot_error)?;
+    client
+        .require_readable_store()
+        .await
+        .map_err(connection_error)?;
     let names = client.streams().await.map_err(snapshot_error)?;
     if names.is_empty() {
         return Err(Failure::Unsuccessful(
@@ -118,10 +122,8 @@ async fn snapshot_streams(
     let mut stages: BTreeMap<Stage, Vec<String>> = BTreeMap::new();
     for name in names {
         let stage = Stage::of(&name);
-        if matches!(stage, Stage::Log | Stage::Catalogue) {
-            let found = client.consumers(&name).await.map_err(snapshot_error)?;
-            consumers.insert(name.clone(), found);
-        }
+        let found = client.consumers(&name).await.map_err(snapshot_error)?;
+        consumers.insert(name.clone(), found);
         stages.entry(stage).or_default().push(name);
     }
     let mut files = Vec::new();

@@ -111,7 +111,8 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
              `controlplane user add ID --role ROLE --principals {principals} --workspace {workspace}`\n\
              run `controlplane up --data {data}` to start the control plane with new tokens for its own identities \
              and a new checkpoint key; \
-             repeat any `--bridge`, `--drafter` and `--notices` options, which a backup does not contain"
+             repeat any `--bridge`, `--drafter`, `--durability`, `--notices` and `--store-key` options, \
+             which a backup does not contain"
         );
         (restored, next)
     };

@@ -4,10 +4,10 @@ use contracts::masked::MASK;
 use serde_json::{Value, json};
 
 use crate::{
-    agent::{Office, eventually, text},
+    agent::{Office, eventually, pending, text},
     cli::{assert_contains, correction, edit_json},
     remote_users::add,
-    users::as_user,
+    users::{as_user, token_of},
     world::World,
 };
 
@@ -278,6 +278,17 @@ async fn drafts_that_never_run_are_masked_too() {
     world.watch(&id).exits(1);
     assert_masked(&world.ask(&["trace", "get", &id, "--payloads"]).to_string());
 
+    world
+        .type_in(&[
+            "intent",
+            "submit",
+            "Copy it",
+            "--draft",
+            &draft("set", &json!({ "phrase": MASK })),
+        ])
+        .exits(1)
+        .stderr_has("placeholder");
+
     let valid = draft("set", &json!({ "phrase": PHRASE }));
     let created = world.ask(&[
         "schedule",
@@ -340,4 +351,36 @@ async fn a_task_masks_an_output_that_is_labeled_secret_but_its_agent_receives_it
         )
         .await,
     );
+}
+
+#[tokio::test]
+async fn the_request_and_the_calls_of_a_task_share_their_secrets() {
+    let office = open().await;
+    let world = &office.world;
+    let task = world.ask(&[
+        "task",
+        "open",
+        &format!("Set {PHRASE} and mail it"),
+        "--agent",
+        "desktop-agent",
+    ]);
+    let agent = office.agent_with(token_of(&task), 0).await;
+    agent.call("office__set", json!({ "phrase": PHRASE })).await;
+    let id = pending(
+        &agent
+            .call("office__send", json!({ "body": format!("Use {PHRASE}") }))
+            .await,
+    );
+    world.wait_until(&id, "execution.step.blocked").await;
+    let listed = office.approval(&id);
+    assert_masked(&listed.to_string());
+    assert_eq!(listed["inputsAreMasked"], true);
+    assert_masked(&world.ask(&["--as", "admin", "task", "list"]).to_string());
+    assert_masked(
+        &world
+            .type_in(&["execution", "approve", &id, "--yes"])
+            .exits(0)
+            .out,
+    );
+    assert_views_masked(world, &id, "controlPlane.execution.completed").await;
 }

@@ -171,6 +171,10 @@ async fn install_does_not_replace_streams_that_the_broker_cannot_decrypt() {
     install()
         .exits(1)
         .stderr_has("restart it with the right key");
+    let broker = ["--nats-url", &url, "--nats-passwords", passwords];
+    type_in(&[&["doctor"][..], &broker].concat()).stdout_has("the right key");
+    type_in(&[&["backup", &format!("{passwords}/backup")][..], &broker].concat())
+        .stderr_has("the right key");
     server.kill9().await;
     server.restart_with(&with_key("right")).await;
     install().exits(0).stdout_has("all streams are up to date");

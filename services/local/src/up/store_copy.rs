@@ -183,12 +183,17 @@ async fn connect(broker: &BrokerSettings, user: &str) -> Result<SnapshotClient, 
         .map_err(connection_error)
 }
 
+/// Returns whether a replacement was interrupted before it was committed.
+pub fn is_abandoned(store: &Path) -> bool {
+    store.exists() && store.with_extension(RUN).exists() && !store.with_extension(REPLACED).exists()
+}
+
 /// Completes a committed replacement, and removes what an interrupted one left behind.
 pub fn recover(store: &Path) -> anyhow::Result<()> {
     if !store.exists() && store.with_extension(REPLACED).exists() {
         rename(&store.with_extension(COPY), store)?;
     }
-    [COPY, REPLACED, RUN]
+    [COPY, RUN, REPLACED]
         .iter()
         .try_for_each(|it| remove(&store.with_extension(it)))
 }

@@ -66,7 +66,7 @@ impl StoreKey {
         Ok(Self {
             secret,
             record: KeyRecord {
-                file: file.to_owned(),
+                file: resolve_directory(file).unwrap_or_else(|| file.to_owned()),
                 digest,
             },
         })
@@ -84,10 +84,15 @@ impl StoreKey {
     }
 }
 
+/// Removes `..` from a path. The file itself may be a link whose target changes, as in a Kubernetes secret.
+fn resolve_directory(file: &Path) -> Option<PathBuf> {
+    Some(file.parent()?.canonicalize().ok()?.join(file.file_name()?))
+}
+
 impl KeyRecord {
     fn key(&self) -> Result<StoreKey, Failure> {
         let problem = match StoreKey::read(&self.file) {
-            Ok(key) if key.record == *self => return Ok(key),
+            Ok(key) if key.record.digest == self.digest => return Ok(key),
             Ok(_) => format!(
                 "`{}` no longer contains the key that encrypts the store",
                 self.file.display()
@@ -108,6 +113,11 @@ pub(super) async fn prepare(
     store: &Path,
     children: &Children,
 ) -> Result<Option<StoreKey>, Failure> {
+    if store_copy::is_abandoned(store) {
+        setup
+            .screen
+            .note("store", "an interrupted change of its key was discarded");
+    }
     store_copy::recover(store)?;
     let recorded: Option<KeyRecord> = read_json(&store.join(RECORD))?;
     let current = || recorded.as_ref().map(KeyRecord::key).transpose();

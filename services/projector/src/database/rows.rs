@@ -147,6 +147,7 @@ pub struct ExecutionRow {
     pub workspace: WorkspaceId,
     pub record: ExecutionRecord,
     pub listed_text: String,
+    pub has_secrets: bool,
     pub approvals: Vec<ApprovalRow>,
 }
 
@@ -247,6 +248,7 @@ impl ExecutionRow {
             workspace: state.workspace.clone(),
             record: record::record(state),
             listed_text,
+            has_secrets: !secrets.is_empty(),
             approvals: approvals.collect(),
         }
     }

@@ -272,6 +272,17 @@ impl Feed {
             self.finished = finishes_execution(&last.event);
         }
         if self.secrets().is_some() {
+            if self.collector.version() == 0 {
+                let task = secrets::task_of(self.requester.as_ref());
+                secrets::add_task(
+                    &self.host,
+                    &self.reader,
+                    self.aggregate.workspace(),
+                    task,
+                    &mut self.collector.secrets,
+                )
+                .await?;
+            }
             // The read model covers the events before a resume position, and may lag behind this page.
             secrets::catch_up(
                 &self.host,

@@ -3,6 +3,8 @@
 use std::{collections::VecDeque, sync::Arc};
 
 use contracts::{
+    event::EventName,
+    facts::Actor,
     problem::Problem,
     record::RecordedEvent,
     subject::{AggregateId, AggregateKind},
@@ -44,6 +46,7 @@ impl RecentSecrets {
         &mut self,
         event: &RecordedEvent,
         state: Option<&StateAfterEvent>,
+        requester: Option<&Actor>,
     ) -> Result<Option<&Secrets>, Problem> {
         let aggregate = &event.subject.aggregate;
         self.current = SecretCollector::default();
@@ -53,14 +56,38 @@ impl RecentSecrets {
         ) {
             return Ok(None);
         }
+        let (workspace, task) = (aggregate.workspace(), secrets::task_of(requester));
+        if matches!(
+            event.event.name(),
+            EventName::TaskOpened | EventName::TaskContinued | EventName::SubtaskOpened
+        ) {
+            secrets::add_task(
+                &self.host,
+                &self.reader,
+                workspace,
+                aggregate.id().parse().ok(),
+                &mut self.current.secrets,
+            )
+            .await?;
+        }
         if aggregate.kind() != AggregateKind::Execution {
             secrets::add_event(&self.host, &mut self.current, event).await?;
-        } else if state.is_none_or(|it| it.may_have_secrets) {
+        } else if task.is_some() || state.is_none_or(|it| it.may_have_secrets) {
             let index = self.executions.iter().position(|(id, _)| id == aggregate);
             let mut collector = index
                 .and_then(|it| self.executions.remove(it))
                 .map(|(_, it)| it)
                 .unwrap_or_default();
+            if index.is_none() {
+                secrets::add_task(
+                    &self.host,
+                    &self.reader,
+                    workspace,
+                    task,
+                    &mut collector.secrets,
+                )
+                .await?;
+            }
             secrets::catch_up(&self.host, &self.reader, aggregate, &mut collector).await?;
             if !collector.is_empty() {
                 self.make_room();

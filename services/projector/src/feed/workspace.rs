@@ -346,7 +346,7 @@ impl Feed {
         let secrets = if self.payload_access.is_own(requester) {
             None
         } else {
-            let Ok(secrets) = self.secrets.for_event(recorded, state).await else {
+            let Ok(secrets) = self.secrets.for_event(recorded, state, requester).await else {
                 return Some(self.close(UNREADABLE));
             };
             secrets

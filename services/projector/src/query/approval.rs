@@ -1,5 +1,7 @@
 //! `controlPlane.approval.list`
 
+use std::collections::BTreeSet;
+
 use auth::principals::Principal;
 use contracts::{
     facts::Actor,
@@ -14,6 +16,7 @@ use crate::{
     api::Api,
     database::read::approvals::{ApprovalCursor, ApprovalFilter, PendingApproval},
     payload_access::{PayloadAccess, Target},
+    secrets,
 };
 
 /// Lists pending approvals. A caller without the `execution.approve` grant sees them only if the request sets
@@ -37,10 +40,11 @@ pub async fn list(
         all: input.all == Some(true),
         now: api.host.now(),
     };
-    let page = api
+    let mut page = api
         .reader
         .approvals(&approval_filter, after.as_ref(), limit)
         .await?;
+    mask_task_secrets(api, principal, &mut page.items).await?;
     let last = page.items.last().filter(|_| page.more);
     let access = PayloadAccess::of(principal);
     let target = input.execution_id.map_or(Target::Any, Target::Execution);
@@ -71,6 +75,36 @@ pub async fn list(
         total: page.total,
         position: Some(page.position),
     })
+}
+
+/// Masks the secrets that an entry shares with its task. Those of its own execution were masked when it was stored.
+async fn mask_task_secrets(
+    api: &Api,
+    principal: &Principal,
+    items: &mut [PendingApproval],
+) -> Result<(), Problem> {
+    let tasks: BTreeSet<_> = items
+        .iter()
+        .filter_map(|it| Some(it.task.as_ref()?.overview.task_id))
+        .collect();
+    for id in tasks {
+        let secrets = secrets::of_task(api, &principal.workspace, id).await?;
+        for PendingApproval { summary, task, .. } in &mut *items {
+            let Some(task) = task.as_mut().filter(|it| it.overview.task_id == id) else {
+                continue;
+            };
+            if summary
+                .inputs
+                .as_mut()
+                .is_some_and(|it| secrets.mask_data(it))
+            {
+                summary.inputs_are_masked = Some(true);
+            }
+            secrets::mask(&secrets, summary)?;
+            secrets::mask(&secrets, &mut task.overview)?;
+        }
+    }
+    Ok(())
 }
 
 /// Returns the entry as shown to the caller, omitting the inputs if the caller may not see them.

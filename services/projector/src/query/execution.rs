@@ -40,7 +40,7 @@ pub async fn get(api: &Api, principal: &Principal, input: GetInput) -> Result<Ge
         return Ok(output);
     }
     let secrets = if let Some(history) = history {
-        secrets::of_history(&api.host, &history.events).await?
+        secrets::of_history(api, &history.events).await?
     } else {
         secrets::of_execution(
             api,

@@ -67,7 +67,7 @@ pub async fn explain(
         permit: _permit,
     } = history;
     let requester = last_verdict(&events).map(|it| it.facts.actor.clone());
-    let secrets = secrets::of_history(&api.host, &events).await?;
+    let secrets = secrets::of_history(api, &events).await?;
     let explain_with = move |engine: Option<&Engine>| {
         let basis = Basis::of(hash, engine);
         build_explanation(&events, input.step_id, engine, &basis)

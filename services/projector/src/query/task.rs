@@ -168,6 +168,7 @@ async fn timeline(
     task: &mut TaskRecord,
 ) -> Result<Vec<TaskExecution>, Problem> {
     let (access, mut entries) = (PayloadAccess::of(principal), Vec::new());
+    let shared = secrets::of_task(api, &principal.workspace, task.task_id).await?;
     for summary in listed {
         let events =
             log::intact_history(&api.host, &principal.workspace, summary.execution_id).await?;
@@ -182,12 +183,15 @@ async fn timeline(
             entries.push(view::execution(&known, payloads, |_| {}));
             continue;
         }
-        let secrets = secrets::of_history(&api.host, &events).await?;
+        let secrets = secrets::of_events(&api.host, &events).await?;
         let mut entry = view::execution(&known, payloads, |inputs| {
             secrets.mask_data(inputs);
+            shared.mask_data(inputs);
         });
-        secrets::mask(&secrets, &mut entry)?;
-        secrets::mask(&secrets, task)?;
+        for secrets in [&secrets, &shared] {
+            secrets::mask(secrets, &mut entry)?;
+            secrets::mask(secrets, task)?;
+        }
         entries.push(entry);
     }
     Ok(entries)

@@ -15,6 +15,7 @@ use crate::{
     database::read::tasks::{ListedTask, TaskFilter},
     ownership,
     payload_access::{PayloadAccess, Target},
+    secrets,
 };
 
 pub async fn list(
@@ -40,7 +41,13 @@ pub async fn list(
         owner: is_limited.then(|| principal.actor.clone()),
         now: api.host.now(),
     };
-    let page = api.reader.tasks(&filter, after, limit).await?;
+    let mut page = api.reader.tasks(&filter, after, limit).await?;
+    for ListedTask { overview, .. } in &mut page.items {
+        secrets::mask(
+            &secrets::of_task(api, &principal.workspace, overview.task_id).await?,
+            overview,
+        )?;
+    }
     let last = page.items.last().filter(|_| page.more);
     Ok(ListOutput {
         next_cursor: last.map(|it| list_id.cursor_after(&key(&it.overview))),

@@ -51,7 +51,7 @@ pub async fn get(api: &Api, principal: &Principal, input: GetInput) -> Result<Ge
     let is_masked = !PayloadAccess::of(principal).is_own(requester)
         && protect(
             &mut entries,
-            &secrets::of_history(&api.host, &history.events).await?,
+            &secrets::of_history(api, &history.events).await?,
             &input,
             requester,
         );

@@ -24,6 +24,7 @@ use super::{
     journal::JetStreamJournal,
     link::{Link, Reconnections},
     metadata::DeliveryMetadata,
+    missing_consumers::MissingGuard,
 };
 use crate::{
     Unavailable,
@@ -99,6 +100,7 @@ impl JetStreamJournal {
         for source in try_join_all(created).await? {
             let (queue, messages) = mpsc::channel(spec.prefetch.max(1));
             let puller = Puller {
+                missing: None,
                 journal: self.clone_for_task(),
                 source,
                 queue,
@@ -263,6 +265,8 @@ struct Puller {
     stopped: watch::Receiver<bool>,
     /// The last time at which no message was waiting. Any message found later arrived after this time.
     seen_empty: Instant,
+    /// Reports the consumer as missing to the health check, until it is recreated or responds again.
+    missing: Option<MissingGuard>,
 }
 
 /// An open pull request.
@@ -286,9 +290,6 @@ enum PullEnd {
 impl Puller {
     async fn run(mut self) {
         let mut backoff = Backoff::default();
-        // A guard that reports the consumer as missing to the health check. It is kept across attempts until the
-        // consumer exists again.
-        let mut missing = None;
         loop {
             let Ok((inbox, mut subscriber)) = self.journal.link.inbox(".*").await else {
                 return;
@@ -301,13 +302,14 @@ impl Puller {
                 () = backoff.wait() => {}
                 _ = self.stopped.wait_for(|stopped| *stopped) => return,
             }
-            missing.get_or_insert_with(|| self.journal.missing_consumers.guard());
+            self.missing
+                .get_or_insert_with(|| self.journal.missing_consumers.guard());
             let created = tokio::select! {
                 created = self.source.create(&self.journal.link) => created,
                 _ = self.stopped.wait_for(|stopped| *stopped) => return,
             };
             if created.is_ok() {
-                missing = None;
+                self.missing = None;
             }
             if let Err(error) = created {
                 let Source {
@@ -419,6 +421,9 @@ impl Puller {
                 self.seen_empty = detector.earliest_arrival(started, silent_max);
             } else {
                 detector.record_activity(silent_max);
+            }
+            if matches!(status(&message), None | Some(100 | 404 | 408)) {
+                self.missing = None;
             }
             match status(&message) {
                 None => {

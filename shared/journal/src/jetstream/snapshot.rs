@@ -229,6 +229,10 @@ impl SnapshotClient {
         struct Floor {
             stream_seq: u64,
         }
+        // A work queue contains only unacknowledged messages, so its consumers have no position to save.
+        if !matches!(Stage::of(stream), Stage::Log | Stage::Catalogue) {
+            return Ok(Vec::new());
+        }
         let operation = format!("CONSUMER.LIST.{stream}");
         let (mut consumers, mut seen) = (Vec::new(), 0);
         loop {

@@ -135,3 +135,45 @@ async fn a_deleted_stream_is_reported() {
         until(&*journal, |it| it == Some(HealthError::Down(stream))).await;
     }
 }
+
+#[tokio::test]
+async fn a_consumer_that_responds_again_is_not_missing_even_if_recreating_it_failed() {
+    const INBOX: &str = "CONTROL_PLANE_INBOX_acme";
+    let config = |denied: &str| {
+        format!(
+            "jetstream {{ store_dir: \"{}\" }}\nno_auth_user: admin\naccounts {{ LOG {{ jetstream: enabled, users: [\n\
+         {{ user: admin }}\n{{ user: service, password: service, permissions: {{ publish: {{ deny: \"{denied}\" }} }} }}\n] }} }}\n",
+            testkit::nats::DATA_DIRECTORY
+        )
+    };
+    let mut server = NatsServer::start(ServerOptions {
+        config: config("nothing"),
+        sync_always: false,
+    })
+    .await;
+    let options = ConnectOptions::new(server.url(), "service").credentials("service", "service");
+    let wanted = InstallOptions {
+        inboxes: [workspace("acme")].into(),
+        ..InstallOptions::new(count(1))
+    };
+    install(&options, wanted.clone()).await.unwrap();
+    let journal = journal::jetstream::JetStreamJournal::connect(&options)
+        .await
+        .unwrap();
+    let journal: &dyn Journal = &journal;
+    let spec = || ConsumerSpec::inbox(Service::Intake, workspace("acme"));
+    let _consuming = journal.consume(spec()).await.unwrap();
+    server.kill9().await;
+    server
+        .restart_with(&config("$JS.API.CONSUMER.CREATE.>"))
+        .await;
+    async_nats::jetstream::new(server.client().await)
+        .delete_stream(INBOX)
+        .await
+        .unwrap();
+    until(journal, |it| it == Some(HealthError::ConsumerMissing)).await;
+    install(&options, wanted).await.unwrap();
+    let other = connect(&server.url(), count(1)).await;
+    let _recreated = other.consume(spec()).await.unwrap();
+    until(journal, |error| error.is_none()).await;
+}

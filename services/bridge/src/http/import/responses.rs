@@ -143,13 +143,16 @@ fn outline(node: Node<'_>, levels: usize, nesting: usize, budget: &mut usize) ->
     if nesting > NESTING_MAX {
         return Some(schema.into());
     }
+    if node.text("format") == Some("password") {
+        schema.insert("format".to_owned(), "password".into());
+    }
     if let Some(reference) = node.reference() {
         let target = node.follow(reference).ok();
         if let Some(Value::Object(target)) = match target {
             Some(target) => Some(outline(target, levels, nesting + 1, budget)?),
             None => None,
         } {
-            schema = target;
+            schema.extend(target);
         }
         return Some(with_null(node, schema));
     }
@@ -179,14 +182,25 @@ fn outline(node: Node<'_>, levels: usize, nesting: usize, budget: &mut usize) ->
     }
     let mut properties = Map::new();
     for (name, field) in node.entries("properties").filter(|_| levels > 0) {
-        if !field.resolved().unwrap_or(field).is_true("writeOnly") {
-            let field = outline(field, levels - 1, nesting + 1, budget)?;
-            properties.insert(name.to_owned(), field);
-        }
+        // A write-only field should be absent. Its mark masks it if the API returns it anyway.
+        let field = if field.is_true("writeOnly")
+            || field.resolved().is_ok_and(|it| it.is_true("writeOnly"))
+        {
+            json!({ "writeOnly": true })
+        } else {
+            outline(field, levels - 1, nesting + 1, budget)?
+        };
+        properties.insert(name.to_owned(), field);
     }
     if !properties.is_empty() {
         let required = node.items("required").filter_map(|it| it.value.as_str());
-        let required: BTreeSet<_> = required.filter(|it| properties.contains_key(*it)).collect();
+        let required: BTreeSet<_> = required
+            .filter(|it| {
+                properties
+                    .get(*it)
+                    .is_some_and(|it| it.get("writeOnly").is_none())
+            })
+            .collect();
         if !required.is_empty() {
             schema.insert("required".to_owned(), json!(required));
         }

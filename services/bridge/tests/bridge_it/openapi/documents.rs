@@ -225,12 +225,13 @@ fn an_unusable_document_is_rejected_with_the_cause() {
 #[test]
 fn the_marks_of_secrets_are_kept() {
     let properties = json!({ "pin": { "writeOnly": true }, "phrase": { "format": "password" } });
-    let described = described(&with_body(
-        "application/json",
-        &json!({ "schema": { "properties": properties } }),
-    ));
-    assert_eq!(
-        action(&described, "run").input["properties"]["body"]["properties"],
-        properties
-    );
+    let content =
+        json!({ "content": { "application/json": { "schema": { "properties": properties } } } });
+    let mut document = with_body("application/json", &json!({}));
+    document["paths"] = json!({ "/run": { "post": { "operationId": "run", "requestBody": content, "responses": { "200": content } } } });
+    let described = described(&document);
+    let run = action(&described, "run");
+    for schema in [&run.input, &run.output] {
+        assert_contains(&schema.to_string(), &properties.to_string());
+    }
 }

@@ -1,6 +1,11 @@
 //! Reads part of an execution's history without loading the rest.
 
-use contracts::{ids::StepId, plan::Status, record::RecordedEvent, subject::AggregateId};
+use contracts::{
+    ids::{ExecutionId, StepId, TaskId, WorkspaceId},
+    plan::Status,
+    record::RecordedEvent,
+    subject::AggregateId,
+};
 use futures::TryStreamExt as _;
 use sqlx::{FromRow as _, QueryBuilder, Row as _, Sqlite};
 
@@ -66,6 +71,29 @@ impl Reader {
             page.events.push((recorded, parse_json_string(status)?));
         }
         Ok(page)
+    }
+
+    /// Lists the newest executions of a task that have secrets.
+    pub async fn executions_with_secrets(
+        &self,
+        workspace: &WorkspaceId,
+        task: TaskId,
+        limit: u32,
+    ) -> Result<Vec<ExecutionId>, ReadError> {
+        let query = sqlx::query_scalar(
+            "SELECT id FROM executions INDEXED BY executions_with_secrets \
+             WHERE has_secrets = 1 AND workspace = ? AND task = ? ORDER BY created_at DESC LIMIT ?",
+        );
+        let query = query
+            .bind(workspace.as_str())
+            .bind(task.to_string())
+            .bind(limit);
+        query
+            .fetch_all(&self.pool)
+            .await?
+            .into_iter()
+            .map(parse_json_string)
+            .collect()
     }
 
     /// Lists the events after a version that add to the secrets of an execution.

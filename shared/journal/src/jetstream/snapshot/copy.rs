@@ -24,7 +24,7 @@ impl SnapshotClient {
         // Dropping the writer ends the restore's input.
         let export = async move {
             self.export_and_announce(stream, consumers, &mut writer, |it| {
-                drop(announce.send(it.clone()))
+                drop(announce.send(it.clone()));
             })
             .await
         };
