@@ -1,10 +1,6 @@
 //! Reads an aggregate's last live event from the stream leader.
 
-use contracts::{
-    position::StreamId,
-    record::Head,
-    subject::{AggregateId, AggregateKind},
-};
+use contracts::{position::StreamId, record::Head, subject::AggregateId};
 
 use super::{
     call::{READ_TIMEOUT, with_retries},
@@ -16,9 +12,6 @@ use crate::{Unavailable, stored::Raw};
 /// find that event, the broker visits all of the aggregate's subjects.
 const LONG_HISTORY: u64 = 512;
 
-/// The number of versions to try. A call adds at most three events to its task.
-const PROBES_MAX: u64 = 4;
-
 /// A message and its sequence, if it exists.
 type Found = Result<Option<(u64, Raw)>, Unavailable>;
 
@@ -28,8 +21,8 @@ impl JetStreamJournal {
             .await
     }
 
-    /// Like [`Self::leader_head`], for a reader that has the events up to `known`. A task is read several times for
-    /// each call, so that cost must not grow with its length.
+    /// Like [`Self::leader_head`], for a reader that has the events up to `known`. Tasks, budgets and batches are read
+    /// for each call, so that cost must not grow with their length.
     pub(super) async fn leader_head_after(
         &self,
         aggregate: &AggregateId,
@@ -37,16 +30,24 @@ impl JetStreamJournal {
         known: Option<&Head>,
     ) -> Found {
         let known = known.map_or(0, |it| it.version);
-        if aggregate.kind() == AggregateKind::Task && known >= LONG_HISTORY {
+        if known >= LONG_HISTORY {
             let read =
                 |version| self.last_matching(aggregate, stream, aggregate.version_filter(version));
-            for version in known..known + PROBES_MAX {
-                // Events are purged in order. If this one is still live afterward, its successor was not purged.
-                if read(version + 1).await?.is_none()
-                    && let Some(head) = read(version).await?
-                {
-                    return Ok(Some(head));
+            let (mut present, mut absent) = (known, known + 1);
+            while read(absent).await?.is_some() {
+                (present, absent) = (absent, absent + (absent - known));
+            }
+            while absent - present > 1 {
+                let middle = present.midpoint(absent);
+                if read(middle).await?.is_some() {
+                    present = middle;
+                } else {
+                    absent = middle;
                 }
+            }
+            // Events are purged in order. If this one is still live afterward, its successor was not purged.
+            if let Some(head) = read(present).await? {
+                return Ok(Some(head));
             }
         }
         self.leader_head(aggregate, stream).await

@@ -410,10 +410,10 @@ pub async fn store_raw(world: &World, aggregate: &AggregateId, raw: Raw) {
 pub async fn a_reader_of_a_long_task_gets_every_event_that_it_lacks(world: &World) {
     let journal = world.journal().await;
     let task = AggregateId::task(workspace("acme"), TaskId::of(Uuid::new_v4()));
-    let events = std::iter::repeat_n((EventName::TaskValuesAttempted, String::new()), 520);
+    let events = std::iter::repeat_n((EventName::TaskValuesAttempted, String::new()), 560);
     append_each(&*journal, &chain(&task, events)).await;
     let all = load(&*journal, &task).await;
-    for known in 510..=520 {
+    for known in 510..=560 {
         let page = journal
             .page(&task, Some(&all[known - 1].1.head()))
             .await
@@ -421,11 +421,11 @@ pub async fn a_reader_of_a_long_task_gets_every_event_that_it_lacks(world: &Worl
         assert_eq!((&page.events[..], page.is_last), (&all[known..], true));
     }
     let forked = Head {
-        version: 520,
+        version: 560,
         ..all[0].1.head()
     };
     assert_eq!(
         corruption(journal.page(&task, Some(&forked)).await),
-        HistoryError::Forked { version: 520 }
+        HistoryError::Forked { version: 560 }
     );
 }
