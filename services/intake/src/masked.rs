@@ -15,7 +15,7 @@ pub(crate) fn reject_placeholder(path: &str, value: &Value) -> Result<(), Proble
     }
 }
 
-/// Rejects only a value that is nothing but the placeholder, because a new request may well quote a masked message.
+/// Rejects only a placeholder that is used as a value, because a new request may well quote a masked message.
 pub(crate) fn check_request(
     draft: Option<&Map<String, Value>>,
     metadata: Option<&Map<String, Value>>,
@@ -28,10 +28,21 @@ pub(crate) fn check_request(
 
 fn has_masked_value(value: &Value) -> bool {
     let fields = value.as_object().into_iter().flat_map(Map::values);
-    value == MASK
+    value.as_str().is_some_and(is_used_as_value)
         || fields
             .chain(value.as_array().into_iter().flatten())
             .any(has_masked_value)
+}
+
+/// Returns whether the placeholder is the whole text, the value of an assignment, or the password in a URL.
+fn is_used_as_value(text: &str) -> bool {
+    text == MASK
+        || text.match_indices(MASK).any(|(at, _)| {
+            let before = text.split_at(at).0.trim_end_matches(['"', '\'']);
+            let after = text.split_at(at + MASK.len()).1;
+            before.trim_end().ends_with('=')
+                || (before.trim_end().ends_with(':') && !after.starts_with(' '))
+        })
 }
 
 fn error(path: &str) -> Problem {

@@ -20,6 +20,7 @@ const TEXT_CHARS_MAX: usize = 2000;
 
 pub(crate) async fn signal(call: &Call<'_>, input: SignalInput) -> Result<SignalOutput, Problem> {
     if let Some(data) = &input.data {
+        crate::masked::reject_placeholder("/data", data)?;
         let message = match canonical::to_bytes(data) {
             Ok(bytes) if bytes.len() > DATA_BYTES_MAX => Some(format!(
                 "is {} bytes, but the limit is {DATA_BYTES_MAX}: send a reference to large data instead",

@@ -51,7 +51,8 @@ impl Outbox {
         let notices = catalogue.notices(aggregate.workspace());
         let now = host.now();
         let console = self.console.as_ref();
-        let notice = notice::compose(message.trigger, event, &history, &catalogue, console, now);
+        let secrets = crate::secrets::load(host, &history, &catalogue).await?;
+        let notice = notice::compose(message.trigger, event, &history, &secrets, console, now);
         let Some(notice) = notice.filter(|_| is_subscribed(notices, message)) else {
             self.count(host, name, NoticeOutcome::Outdated);
             return Ok(());

@@ -19,6 +19,7 @@ pub mod notice;
 mod outbox;
 mod queued_message;
 mod report;
+mod secrets;
 mod send;
 
 use std::sync::Arc;

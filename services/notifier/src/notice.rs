@@ -22,14 +22,13 @@ use contracts::{
     wording::{count, format_money, redact_quoted, sanitize_text},
 };
 use domain::{
-    catalogue::Catalogue,
     execution::{Execution, ExecutionState},
     record::{
         open_approvals, record,
         review::{Review, approval_ends_at},
     },
 };
-use masking::SecretCollector;
+use masking::Secrets;
 use reqwest::Url;
 use serde::Serialize;
 use uuid::Uuid;
@@ -196,7 +195,7 @@ pub fn compose(
     trigger: Trigger,
     event: &RecordedEvent,
     history: &[RecordedEvent],
-    catalogue: &Catalogue,
+    secrets: &Secrets,
     console: Option<&Console>,
     now: Timestamp,
 ) -> Option<Notice> {
@@ -221,9 +220,7 @@ pub fn compose(
         (Some(id), name) if name != EventName::IncidentRaised => format!("/executions/{id}"),
         (_, _) => "/incidents".to_owned(),
     };
-    SecretCollector::of(history, catalogue)
-        .secrets
-        .mask_text(&mut result.why);
+    secrets.mask_text(&mut result.why);
     Some(Notice {
         trigger: Some(trigger),
         why: truncate(&redact_quoted(&result.why)),

@@ -13,7 +13,7 @@ use domain::catalogue::Catalogue;
 use futures::TryStreamExt as _;
 use host::{catalogue::FollowError, process::Host};
 use journal::Unavailable;
-use masking::{SecretCollector, Secrets};
+use masking::{SecretCollector, Secrets, TASK_EXECUTIONS_MAX};
 use serde::{Serialize, de::DeserializeOwned};
 use tokio::time::Instant;
 
@@ -26,9 +26,6 @@ use crate::{
     log,
     query::trace,
 };
-
-/// The number of a task's executions whose secrets are loaded for one view.
-const TASK_EXECUTIONS_MAX: u32 = 32;
 
 /// Returns the latest catalog sequence that any of the events was based on.
 pub fn cited_catalogue<'a>(events: impl IntoIterator<Item = &'a RecordedEvent>) -> u64 {
@@ -104,8 +101,7 @@ pub async fn add_task(
         .executions_with_secrets(workspace, task, TASK_EXECUTIONS_MAX)
         .await?
     {
-        let mut collector = SecretCollector::default();
-        collector.secrets = mem::take(secrets);
+        let mut collector = SecretCollector::adding_to(mem::take(secrets));
         catch_up(
             host,
             reader,

@@ -21,12 +21,14 @@ const FORMATS: [&str; 12] = [
     r"\b[Bb]earer +([A-Za-z0-9._~+/-]{16,}=*)",
     r#"(?i-u:authorization)["']?: *["']?(?i-u:basic|bearer|token) +([A-Za-z0-9._~+/-]{4,}=*)"#,
     r#"://[^\s/:@"']*:([^\s/?#"'`(;|\\]+)@"#,
-    r"[A-Z]_TOKEN=([A-Za-z0-9._~+/=-]{8,})",
+    r"[A-Z]_(?:TOKEN|PASS)=([A-Za-z0-9._~+/=-]{8,})",
 ];
 
-/// A value that is assigned to a name, as in JSON, YAML, a query string or a shell.
+/// A value that is assigned to a name, as in JSON, YAML, a query string or a shell. After a space, an unquoted value
+/// must contain a digit, which tells it from prose and source code.
 const ASSIGNED: &str = concat!(
     r#"(?:\\?["']? *[:=] *(?:\\?"([^"$`(\n\\][^"`(\n\\]{3,})\\?"|'([^'`(\n]{4,})')"#,
+    r#"| *[:=] +([^\s"'$`(){;|&<>=\[\\]*[0-9][^\s"'`();|&<>\\]*)|>([^\s<`(;|&]+)</"#,
     r#"|=([^\s"'$`(){;|&<>=\[\\][^\s"'`();|&<>\\]{3,}))"#
 );
 
@@ -48,7 +50,16 @@ pub(crate) fn find(text: &str) -> impl Iterator<Item = Range<usize>> {
     matches
         .into_iter()
         .flatten()
-        .filter_map(|it| Some(it.iter().skip(1).flatten().next()?.range()))
+        .filter_map(|it| it.iter().skip(1).flatten().next())
+        .filter(|it| !is_setting(it.as_str()))
+        .map(|it| it.range())
+}
+
+/// Returns whether a value turns something on or off, as in `REQUIRE_PASSWORD=false`.
+fn is_setting(value: &str) -> bool {
+    ["0", "1", "true", "false", "null", "none"]
+        .iter()
+        .any(|it| value.eq_ignore_ascii_case(it))
 }
 
 /// Returns whether a field of this name contains a credential. A `$secret` binding contains only a name.

@@ -78,6 +78,14 @@ impl SecretCollector {
         collector
     }
 
+    /// Starts on another aggregate, with the secrets found so far.
+    pub fn adding_to(secrets: Secrets) -> Self {
+        Self {
+            secrets,
+            ..Self::default()
+        }
+    }
+
     /// Returns the version of the last event that was applied.
     pub const fn version(&self) -> u64 {
         self.version

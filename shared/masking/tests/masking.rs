@@ -48,6 +48,10 @@ fn credentials_are_recognized_by_their_format_or_context() {
         r##"{\"password\":\"#\"}"##,
         "password = '#'",
         "CI_TOKEN=#;ls",
+        "db:\n  POSTGRES_PASSWORD: #\n",
+        "password = #\r\n",
+        "<password>#</password>",
+        "DB_PASS=#",
         "Server=db;Password=#;Database=x",
     ] {
         assert_eq!(
@@ -74,6 +78,9 @@ fn ordinary_text_and_commands_stay_visible() {
         "PASSWORD=\"abcd`rm -r x`\"",
         "PASSWORD=$FROM_ENV",
         "if password == other",
+        "password: string;",
+        "password = form.value",
+        "REQUIRE_PASSWORD=false",
         "password=[MASKED",
     ] {
         assert_eq!(shown(&Secrets::default(), text), text);

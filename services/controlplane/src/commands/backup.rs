@@ -37,7 +37,7 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
     screen.print_result(&report, || {
         format!(
             "backed up {} ({} MiB) to {}, including everything stored before {taken_at}\npasswords, keys and \
-             configuration files are not included: back them up separately",
+             configuration files are not included: back them up separately\nthe backup is not encrypted",
             count(backup.files.len() as u64, "stream"),
             size.div_ceil(1 << 20),
             directory.display()

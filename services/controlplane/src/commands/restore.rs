@@ -105,14 +105,17 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
         let principals = shell_quote(&args.data.join("principals.json").to_string_lossy());
         let workspace = args.workspace.as_ref().or(backup.workspace.as_ref());
         let workspace = workspace.map_or("WORKSPACE", WorkspaceId::as_str);
+        let encryption = match args.store_key {
+            Some(_) => "",
+            None => "\nthe restored store is not encrypted: add `--store-key` to encrypt it",
+        };
         let next = format!(
             "a backup from a release before 0.2.0 contains no users, and a schedule skips its runs while its owner is \
              missing: add them first, with \
              `controlplane user add ID --role ROLE --principals {principals} --workspace {workspace}`\n\
              run `controlplane up --data {data}` to start the control plane with new tokens for its own identities \
              and a new checkpoint key; \
-             repeat any `--bridge`, `--drafter`, `--durability`, `--notices` and `--store-key` options, \
-             which a backup does not contain"
+             repeat any `--bridge`, `--drafter`, `--durability` and `--notices` options, which a backup does not contain{encryption}"
         );
         (restored, next)
     };

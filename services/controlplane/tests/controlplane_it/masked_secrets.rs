@@ -289,6 +289,29 @@ async fn drafts_that_never_run_are_masked_too() {
         .exits(1)
         .stderr_has("placeholder");
 
+    let assigned = json!({ "body": format!("PASSWORD={MASK}") });
+    world
+        .type_in(&[
+            "intent",
+            "submit",
+            "Copy it",
+            "--draft",
+            &draft("set", &assigned),
+        ])
+        .exits(1)
+        .stderr_has("placeholder");
+    world
+        .type_in(&[
+            "execution",
+            "signal",
+            &id,
+            "go",
+            "--data",
+            &assigned.to_string(),
+        ])
+        .exits(1)
+        .stderr_has("placeholder");
+
     let valid = draft("set", &json!({ "phrase": PHRASE }));
     let created = world.ask(&[
         "schedule",

@@ -46,7 +46,7 @@ pub struct Args {
     #[arg(long, value_enum)]
     pub durability: Option<DurabilityLevel>,
     /// Encrypt the broker's store with the key in this file, or decrypt it with `off`; a different key re-encrypts the
-    /// store; saved for later starts [default: off]
+    /// store [default: the previous key, if any]
     #[arg(long, value_name = "FILE", conflicts_with = "nats_url")]
     pub store_key: Option<FileOrOff>,
     /// Address of the API; port 0 picks a free port and reuses it on later starts [default: the previous address,

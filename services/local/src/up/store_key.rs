@@ -114,9 +114,10 @@ pub(super) async fn prepare(
     children: &Children,
 ) -> Result<Option<StoreKey>, Failure> {
     if store_copy::is_abandoned(store) {
-        setup
-            .screen
-            .note("store", "an interrupted change of its key was discarded");
+        setup.screen.note(
+            "store",
+            "an interrupted change of its key was discarded; the data is intact",
+        );
     }
     store_copy::recover(store)?;
     let recorded: Option<KeyRecord> = read_json(&store.join(RECORD))?;
@@ -147,6 +148,15 @@ pub(super) async fn prepare(
             to: wanted.clone(),
         };
         Box::pin(copy.replace(children)).await?;
+        if let Some(old) = &recorded {
+            setup.screen.note(
+                "store",
+                &format!(
+                    "the previous key in {} is no longer needed",
+                    old.file.display()
+                ),
+            );
+        }
     }
     if let Some(key) = &wanted {
         key.record_in(store)?;
