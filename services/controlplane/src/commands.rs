@@ -7,6 +7,7 @@ pub mod backup;
 pub mod bridge;
 pub mod doctor;
 pub mod drafter;
+pub mod erase;
 pub mod events;
 pub mod evidence;
 pub mod execution;
@@ -153,6 +154,8 @@ enum Command {
     Backup(Box<backup::Args>),
     /// Restore a control plane from a backup
     Restore(Box<restore::Args>),
+    /// Permanently erase the content of executions and tasks, while the control plane is stopped
+    Erase(Box<erase::Args>),
     /// Run a single service in this process
     #[command(subcommand)]
     Service(service::Command),
@@ -239,6 +242,7 @@ async fn dispatch(command: Command, global: &GlobalArgs) -> Result<ExitCode, Fai
         Command::Doctor(args) => return doctor::run(*args, global).await,
         Command::Backup(args) => backup::run(*args, global).await?,
         Command::Restore(args) => Box::pin(restore::run(*args, global)).await?,
+        Command::Erase(args) => Box::pin(erase::run(*args, global)).await?,
         Command::Service(command) => return service::exec_service(command),
         Command::Contracts { document } => {
             let document = match document {

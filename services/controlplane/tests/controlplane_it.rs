@@ -53,6 +53,8 @@ mod doctor_checks;
 mod drafting;
 #[path = "controlplane_it/encryption.rs"]
 mod encryption;
+#[path = "controlplane_it/erasure.rs"]
+mod erasure;
 #[path = "controlplane_it/every_error.rs"]
 mod every_error;
 #[path = "controlplane_it/every_operation.rs"]

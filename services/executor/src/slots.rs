@@ -271,17 +271,18 @@ async fn overdue_release(
     catalogue: &Catalogue,
 ) -> Result<Option<Release>, ProcessingError> {
     let aggregate = of.execution(holder.execution_id);
-    let execution =
-        match aggregate::load_confirmed::<Execution>(host.journal.as_ref(), &aggregate).await {
-            Ok(execution) => execution,
-            // A corrupt execution causes no further effects.
-            Err(LoadError::Corrupt { .. } | LoadError::Unreadable { .. }) => {
-                return Ok(Some(Release::Now));
-            }
-            Err(error @ (LoadError::Newer { .. } | LoadError::Unavailable(_))) => {
-                return Err(error.into());
-            }
-        };
+    let execution = match aggregate::load_confirmed::<Execution>(host.journal.as_ref(), &aggregate)
+        .await
+    {
+        Ok(execution) => execution,
+        // A corrupt execution causes no further effects.
+        Err(LoadError::Corrupt { .. } | LoadError::Unreadable { .. } | LoadError::Erased(_)) => {
+            return Ok(Some(Release::Now));
+        }
+        Err(error @ (LoadError::Newer { .. } | LoadError::Unavailable(_))) => {
+            return Err(error.into());
+        }
+    };
     Ok(match (execution.valid_state(), &holder.call) {
         (None, _) => Some(Release::Now),
         (Some(_), None) => None,

@@ -84,6 +84,7 @@ fn problem_with_code(code: &str, detail: String) -> Problem {
 pub(crate) fn load_error(error: &LoadError) -> Problem {
     match error {
         LoadError::Unavailable(error) => unavailable(error),
+        LoadError::Erased(_) => Problem::of(Code::Erased),
         LoadError::Newer { .. } => {
             tracing::error!(
                 reason = format_error_chain(error),

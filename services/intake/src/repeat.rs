@@ -19,14 +19,20 @@ use contracts::{
     plan::Status,
     problem::{Code, Problem},
     subject::AggregateId,
+    task::RepeatedCall,
 };
-use domain::execution::{
-    Execution, ExecutionState,
-    intake::{self, Submission},
+use domain::{
+    erasure::would_join,
+    execution::{
+        Execution, ExecutionState,
+        intake::{self, Submission},
+    },
 };
+use journal::history::LoadError;
 
 use crate::{
     call::Call,
+    error_response::load_error,
     execution::{commit_on_existing, status},
     history::History,
     intent::{self, Submitted},
@@ -84,9 +90,17 @@ pub(crate) async fn submit(
         let absent = History::empty(&call.intake.host);
         let latest = last_existing(repetitions.latest(id(1)), exists).await?;
         let mut repeats = None;
-        if latest > 0 {
-            let history: History<Execution> =
-                call.intake.load_if_exists(&aggregate(latest)).await?;
+        let history: Option<History<Execution>> = match latest {
+            0 => None,
+            _ => match call.intake.load_if_exists(&aggregate(latest)).await {
+                Err(problem) if problem.code == Code::Erased => {
+                    repeats = repeat_erased(call, &aggregate(latest), join).await?;
+                    None
+                }
+                loaded => Some(loaded?),
+            },
+        };
+        if let Some(history) = history {
             // The outcome of a corrupt execution is unknown, so return an error instead of running the request
             // again.
             let state = intake::require_existing(history.state(), id(latest));
@@ -141,6 +155,22 @@ pub(crate) async fn submit(
         call.actor().id
     );
     Err(Problem::new(Code::RateLimited, detail))
+}
+
+/// Returns the call that a request repeats after an identical one was erased. A request that would have joined that
+/// execution is rejected, because it must not take effect a second time.
+async fn repeat_erased(
+    call: &Call<'_>,
+    erased: &AggregateId,
+    join: Join,
+) -> Result<Option<RepeatedCall>, Problem> {
+    let tombstone = match call.intake.journal().page(erased, None).await {
+        Err(LoadError::Erased(stub)) => stub.tombstone,
+        loaded => loaded.map(|_| None).map_err(|it| load_error(&it))?,
+    };
+    let tombstone = tombstone.filter(|it| !would_join(&it.summary, join, call.intake.host.now()));
+    let summary = tombstone.ok_or_else(|| Problem::of(Code::Erased))?.summary;
+    Ok(summary.execution.and_then(|it| it.repeats))
 }
 
 /// Rejects the retry of an in-process call that its agent has repeated. The agent finds only the latest execution, so it

@@ -7,7 +7,7 @@
 //! * [`identities`]: the principals of a new control plane
 //! * [`addresses`]: keeps addresses stable across restarts
 //! * [`broker`]: finds and runs nats-server; [`staging`]: reduces its fsyncs
-//! * [`store_key`]: encryption of the broker's store; `store_copy`: changes its key
+//! * [`store_key`]: encryption of the broker's store; [`erasure`]: erases data in it; `store_copy`: replaces it
 //! * [`child`]: process supervision; [`readiness`]: readiness checks; [`services`]: starts the services
 //! * [`bridges`]: workers that call external tools; [`drafter`]: the optional drafter
 //! * [`gateway`]: a single address for commands and queries
@@ -23,6 +23,7 @@ pub mod child;
 pub mod directory;
 pub mod disk;
 pub mod drafter;
+pub mod erasure;
 pub mod gateway;
 pub mod identities;
 pub mod readiness;

@@ -51,7 +51,9 @@ async fn intact_history(
         .load(aggregate, ReadConsistency::Confirmed)
         .await
     {
-        Err(LoadError::Corrupt { .. } | LoadError::Unreadable { .. }) => Ok(Vec::new()),
+        Err(LoadError::Corrupt { .. } | LoadError::Unreadable { .. } | LoadError::Erased(_)) => {
+            Ok(Vec::new())
+        }
         loaded => Ok(loaded?.into_iter().map(|(_, event)| event).collect()),
     }
 }

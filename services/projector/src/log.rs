@@ -129,7 +129,7 @@ pub async fn execution_state(
 ) -> Result<Execution, Problem> {
     let aggregate = AggregateId::execution(workspace.clone(), id);
     match load_confirmed(host.journal.as_ref(), &aggregate).await {
-        Err(LoadError::Corrupt { .. } | LoadError::Unreadable { .. }) => {
+        Err(LoadError::Corrupt { .. } | LoadError::Unreadable { .. } | LoadError::Erased(_)) => {
             Ok(Execution::NeverReceived)
         }
         loaded => loaded.map_err(load_error),
@@ -153,7 +153,7 @@ pub async fn intact_history(
         Err(problem)
             if matches!(
                 problem.code,
-                Code::ExecutionCorrupt | Code::ExecutionNotFound
+                Code::ExecutionCorrupt | Code::ExecutionNotFound | Code::Erased
             ) =>
         {
             Ok(Vec::new())
@@ -178,6 +178,7 @@ pub fn load_error(error: LoadError) -> Problem {
             );
             Problem::of(Code::ExecutionCorrupt)
         }
+        LoadError::Erased(_) => Problem::of(Code::Erased),
         LoadError::Newer { .. } => Problem::new(Code::LogUnavailable, error.to_string()),
         LoadError::Unavailable(error) => unavailable(&error),
     }

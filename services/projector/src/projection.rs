@@ -334,7 +334,10 @@ impl Model {
                 WriteError::Log(_) => {
                     "cannot load earlier events from the log: see the process logs"
                 }
-                WriteError::Json(_) | WriteError::OtherWriter { .. } | WriteError::OtherLog(_) => {
+                WriteError::PredatesErasure
+                | WriteError::Json(_)
+                | WriteError::OtherWriter { .. }
+                | WriteError::OtherLog(_) => {
                     return Err(error).context("the projection cannot continue");
                 }
             };

@@ -189,7 +189,7 @@ async fn inspect_steps(
 async fn load(request: Request<'_>, id: ExecutionId) -> Result<Execution, LoadError> {
     let id = AggregateId::execution(request.task.workspace().clone(), id);
     match aggregate::load_confirmed(request.host.journal.as_ref(), &id).await {
-        Err(LoadError::Corrupt { .. } | LoadError::Unreadable { .. }) => {
+        Err(LoadError::Corrupt { .. } | LoadError::Unreadable { .. } | LoadError::Erased(_)) => {
             Ok(Execution::NeverReceived)
         }
         result @ (Ok(_) | Err(LoadError::Newer { .. } | LoadError::Unavailable(_))) => result,

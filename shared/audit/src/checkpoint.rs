@@ -17,6 +17,10 @@ pub struct Keys {
 }
 
 impl Keys {
+    pub fn is_specified(&self) -> bool {
+        !self.keys.is_empty()
+    }
+
     /// Returns the keys given on the command line, or else the context's key.
     pub fn trusted(&self, global: &GlobalArgs) -> Vec<Verifier> {
         if !self.keys.is_empty() {

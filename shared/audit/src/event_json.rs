@@ -17,6 +17,6 @@ pub fn describe_unreadable(entry: &Entry, cause: &str) -> Value {
     let Position { stream, sequence } = entry.position;
     json!({
         "stream": stream.name(), "sequence": sequence.to_string(), "subject": entry.raw.subject,
-        "unreadable": cause, "eventhash": entry.raw.hash(),
+        "unreadable": cause, "eventhash": entry.raw.hash(), "erased": entry.stub().is_some(),
     })
 }

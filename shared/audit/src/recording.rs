@@ -94,6 +94,14 @@ impl Recording {
                 }
                 continue;
             }
+            if let Some(stub) = entry.stub() {
+                if workspace.is_some_and(|it| it != stub.subject.aggregate.workspace()) {
+                    continue;
+                }
+                return Err(Failure::Unsuccessful(format!(
+                    "execution {execution} was erased: `report erasures` shows what remains"
+                )));
+            }
             let recorded = match entry.recorded {
                 Ok(recorded) if !is_modified => recorded,
                 Ok(_) | Err(_) => return Err(broken_history_error(&entry.raw.subject)),

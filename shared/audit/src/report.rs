@@ -3,10 +3,12 @@
 //! * `steps`: votes and automatic decisions
 //! * `interventions`: corrections, resolutions, retries, pauses and cancellations
 //! * `changes`: changes to principals, policies, skills, holds, schedules and notification rules
+//! * [`erasures`]: the tombstones of erased executions and tasks
 //! * [`period`]: the period and its time zone
 //! * [`table`]: writes rows as CSV or JSON Lines
 
 mod changes;
+pub mod erasures;
 mod interventions;
 pub mod period;
 mod steps;
@@ -16,10 +18,12 @@ use std::io::Write;
 
 use client::failure::Failure;
 use contracts::{event::EventName, facts::Actor, ids::WorkspaceId, record::RecordedEvent};
+use journal::erased::Stub;
 use replay::export::file::Message;
 
 use self::{
-    changes::Changes, interventions::Interventions, period::Period, steps::Steps, table::Table,
+    changes::Changes, erasures::Erasures, interventions::Interventions, period::Period,
+    steps::Steps, table::Table,
 };
 use crate::{recording::Recording, remote::Filter};
 
@@ -33,6 +37,8 @@ pub enum ReportKind {
     Interventions,
     /// Changes to users, policies, skills, holds, schedules and notification rules
     Changes,
+    /// Erased executions and tasks, with the summary that remains of each
+    Erasures,
 }
 
 /// The cells of a row that are specific to one kind of report.
@@ -42,6 +48,11 @@ type Cells = Vec<String>;
 trait RowSource {
     /// Returns the rows that an event produces. Every event must be applied, including those before the period.
     fn apply(&mut self, recorded: &RecordedEvent, period: &Period) -> Vec<Cells>;
+
+    /// Returns the row for an erased event, and the event that dates it.
+    fn apply_stub(&self, _: &Stub, _: &Period) -> Option<(&RecordedEvent, Cells)> {
+        None
+    }
 }
 
 impl ReportKind {
@@ -51,6 +62,7 @@ impl ReportKind {
             Self::Decisions => [&steps::STEP_COLUMNS[..], &steps::DECISION_COLUMNS].concat(),
             Self::Interventions => interventions::COLUMNS.to_vec(),
             Self::Changes => changes::COLUMNS.to_vec(),
+            Self::Erasures => erasures::COLUMNS.to_vec(),
         };
         [&["time", "workspace"], &specific[..], &["event_id"]].concat()
     }
@@ -60,6 +72,7 @@ impl ReportKind {
         let types = match self {
             Self::Approvals | Self::Decisions => steps::EVENTS.to_vec(),
             Self::Interventions => interventions::EVENTS.to_vec(),
+            Self::Erasures => vec![EventName::ErasureRecorded],
             Self::Changes => {
                 let all = EventName::ALL.into_iter();
                 all.filter(|name| name.aggregate().in_catalogue()).collect()
@@ -77,6 +90,7 @@ impl ReportKind {
             Self::Approvals => Box::new(Steps::votes()),
             Self::Decisions => Box::new(Steps::decisions()),
             Self::Interventions => Box::new(Interventions),
+            Self::Erasures => Box::new(Erasures::default()),
             Self::Changes => Box::new(Changes::default()),
         }
     }
@@ -89,10 +103,30 @@ pub async fn write_rows<W: Write>(
     (period, workspace): (&Period, Option<&WorkspaceId>),
     table: &mut Table<W>,
 ) -> Result<u64, Failure> {
-    let (mut source, mut count) = (kind.row_source(), 0);
+    let (mut source, mut count, mut erased) = (kind.row_source(), 0, 0);
+    let mut write = |recorded: &RecordedEvent, cells: Cells| {
+        if !period.contains(recorded.time()) {
+            return Ok(());
+        }
+        count += 1;
+        let start = vec![
+            period.format(recorded.time()),
+            recorded.subject.aggregate.workspace().to_string(),
+        ];
+        table.write_row(&[start, cells, vec![recorded.id().to_string()]].concat())
+    };
     // The API has already checked the workspace.
     let mut missing = workspace.filter(|_| !matches!(recording, Recording::Api(_)));
     while let Some(Message { entry, is_modified }) = recording.next().await? {
+        if let Some(stub) = entry.stub().filter(|_| !is_modified) {
+            if workspace.is_none_or(|it| it == stub.subject.aggregate.workspace()) {
+                erased += u64::from(erasures::was_active(stub, period));
+                source
+                    .apply_stub(stub, period)
+                    .map_or(Ok(()), |(record, cells)| write(record, cells))?;
+            }
+            continue;
+        }
         let recorded = match &entry.recorded {
             Ok(recorded) if !is_modified => recorded,
             Ok(_) | Err(_) => {
@@ -108,17 +142,13 @@ pub async fn write_rows<W: Write>(
         if workspace.is_some_and(|wanted| wanted != owner && !owner.is_global()) {
             continue;
         }
-        let rows = source.apply(recorded, period);
-        if !period.contains(recorded.time()) {
-            continue;
+        for cells in source.apply(recorded, period) {
+            write(recorded, cells)?;
         }
-        for cells in rows {
-            let mut row = vec![period.format(recorded.time()), owner.to_string()];
-            row.extend(cells);
-            row.push(recorded.id().to_string());
-            table.write_row(&row)?;
-            count += 1;
-        }
+    }
+    if erased > 0 && !matches!(kind, ReportKind::Changes | ReportKind::Erasures) {
+        let executions = contracts::wording::count(erased, "erased execution");
+        eprintln!("warning: the report omits {executions}: see `report erasures`");
     }
     missing.map_or(Ok(count), |workspace| {
         Err(Failure::Usage(format!(

@@ -220,6 +220,7 @@ events! {
     NoticesSet(intake::NoticesSet) = "policy.notices.set", Policy, [Intake];
     NoticeTestRequested(intake::NoticeTestRequested) = "policy.notices.test.requested", Policy, [Intake];
     WorkspaceCreated(crate::events::workspace::WorkspaceCreated) = "policy.workspace.created", Policy, [Intake];
+    ErasureRecorded(crate::events::workspace::ErasureRecorded) = "policy.erasure.recorded", Policy, [Intake];
     HoldPlaced(intake::HoldPlaced) = "hold.placed", Hold, [Intake];
     HoldLifted(intake::HoldLifted) = "hold.lifted", Hold, [Intake];
     ScheduleCreated(intake::ScheduleCreated) = "schedule.created", Schedule, [Intake];

@@ -10,6 +10,7 @@
 //! * [`event`], [`events`]: the closed set of events, one module per writer
 //! * [`plan`], [`facts`], [`limit`], [`bundle`], [`manifest`], [`notice`], [`hold`], [`schedule`], [`task`],
 //!   [`visible`]: documents contained in events
+//! * [`erasure`]: the tombstone of an erased history
 //! * [`draft`]: the schema of a plan draft, for authors
 //! * [`operations`], [`problem`]: commands and queries, and their error responses
 //! * [`registry`]: a table of all operations, with their grants, errors and capabilities
@@ -23,6 +24,7 @@ pub mod concurrency;
 pub mod draft;
 pub mod duration;
 pub mod envelope;
+pub mod erasure;
 pub mod event;
 pub mod events;
 pub mod facts;

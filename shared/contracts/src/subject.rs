@@ -48,6 +48,9 @@ const NOTICES: &str = "notices";
 /// The ID of the aggregate returned by [`AggregateId::workspace_creation`].
 const WORKSPACE_CREATION: &str = "workspace";
 
+/// The ID of the aggregate returned by [`AggregateId::erasures`].
+const ERASURES: &str = "erasures";
+
 /// A kind of aggregate. Each ID of a kind has its own history.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum AggregateKind {
@@ -95,6 +98,11 @@ impl AggregateKind {
             self,
             Self::Skill | Self::Policy | Self::Hold | Self::Schedule | Self::Principal
         )
+    }
+
+    /// Returns whether histories of this kind can be erased. Later decisions depend on all other kinds.
+    pub const fn is_erasable(self) -> bool {
+        matches!(self, Self::Execution | Self::Incident | Self::Task)
     }
 
     fn parse(token: &str) -> Option<Self> {
@@ -219,6 +227,12 @@ impl AggregateId {
         )
     }
 
+    /// Returns the aggregate that records a workspace's erasures. It uses the kind `Policy` for the same reason as
+    /// [`Self::notices`].
+    pub fn erasures(workspace: WorkspaceId) -> Self {
+        Self::new(workspace, AggregateKind::Policy, ERASURES.to_owned())
+    }
+
     /// Returns the aggregate for a hold. Placing the hold again after it was lifted continues the same history.
     pub fn hold(workspace: WorkspaceId, scope: &HoldScope) -> Self {
         Self::new(workspace, AggregateKind::Hold, scope.to_string())
@@ -237,7 +251,8 @@ impl AggregateId {
 
     /// Returns whether the aggregate has the kind `Policy` but contains no policy, so that no decision depends on it.
     pub fn is_workspace_setting(&self) -> bool {
-        self.kind() == AggregateKind::Policy && matches!(self.id(), NOTICES | WORKSPACE_CREATION)
+        self.kind() == AggregateKind::Policy
+            && matches!(self.id(), NOTICES | WORKSPACE_CREATION | ERASURES)
     }
 
     pub fn workspace(&self) -> &WorkspaceId {

@@ -302,6 +302,7 @@ impl Catalogue {
             | Event::TaskValuesAttempted(_)
             | Event::TaskResultRecorded(_)
             | Event::BudgetUpdated(_)
+            | Event::ErasureRecorded(_)
             | Event::IncidentRaised(_) => {}
         }
     }

@@ -11,11 +11,13 @@
 //! * [`diff`]: the differences between two values
 //! * [`incident`]: errors that need an operator's attention
 //! * [`record`], [`trace`]: read views of an execution and its history
+//! * [`erasure`]: which histories can be erased, and what remains of them
 //! * [`evidence`]: proofs for third parties that the log was not modified
 
 pub mod budget;
 pub mod catalogue;
 pub mod diff;
+pub mod erasure;
 pub mod evidence;
 pub mod execution;
 pub mod hold;

@@ -211,6 +211,7 @@ const fn unmasked_fields(event: EventName) -> &'static [&'static str] {
         EventName::SlotsUpdated => &["limit", "holders"],
         EventName::NoticeTestRequested => &["destination"],
         EventName::WorkspaceCreated => &["adminId"],
+        EventName::ErasureRecorded => &["erasedBy", "executions", "tasks"],
         EventName::NoticesReported => &["answers"],
         EventName::BudgetUpdated => &["updatedAt"],
         EventName::TaskOpened => &["taskId", "agentId", "expiresAt"],
@@ -388,7 +389,8 @@ pub fn actor(event: &Event) -> Option<&Actor> {
         | Event::ExecutionStopping(_)
         | Event::ExecutionCompleted(_)
         | Event::ExecutionFailed(_)
-        | Event::IncidentRaised(_) => None,
+        | Event::IncidentRaised(_)
+        | Event::ErasureRecorded(_) => None,
     }
 }
 
@@ -442,6 +444,7 @@ pub fn step_of(event: &Event) -> Option<&StepId> {
         | Event::NoticesSet(_)
         | Event::NoticeTestRequested(_)
         | Event::WorkspaceCreated(_)
+        | Event::ErasureRecorded(_)
         | Event::NoticesReported(_)
         | Event::IncidentResolved(_)
         | Event::DraftRequested(_)

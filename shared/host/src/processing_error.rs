@@ -50,6 +50,9 @@ pub enum ProcessingError {
     /// A permanent error. An incident is raised, and then the message is acknowledged.
     #[error("{cause}")]
     Poison { code: &'static str, cause: String },
+    /// This aggregate or subject was erased, so its messages need no processing.
+    #[error("`{0}` was erased")]
+    Erased(String),
     /// The process cannot continue. It exits, and a new one starts from scratch.
     #[error("{0}")]
     Fatal(String),
@@ -62,7 +65,11 @@ impl ProcessingError {
     pub fn of_other_aggregate(self, remedy: &str) -> Self {
         match self {
             Self::Poison { cause, .. } => Self::Stuck(format!("{cause}: {remedy}")),
-            Self::Transient(_) | Self::Newer(_) | Self::Stuck(_) | Self::Fatal(_) => self,
+            Self::Erased(_)
+            | Self::Transient(_)
+            | Self::Newer(_)
+            | Self::Stuck(_)
+            | Self::Fatal(_) => self,
         }
     }
 }
@@ -76,6 +83,7 @@ impl ProcessingError {
             Self::Stuck(_) => "stuck",
             Self::Poison { .. } => "poison",
             Self::Fatal(_) => "fatal",
+            Self::Erased(_) => "erased",
         }
     }
 }
@@ -96,6 +104,7 @@ impl From<LoadError> for ProcessingError {
                 code: "POISON_MESSAGE",
                 cause: format_error_chain(&error),
             },
+            LoadError::Erased(stub) => Self::Erased(stub.subject.aggregate.to_string()),
             LoadError::Newer { subject } => Self::Newer(subject),
             LoadError::Unavailable(unavailable) => unavailable.into(),
         }
@@ -186,7 +195,9 @@ impl ProcessingError {
         host: &Host,
         about: impl FnOnce(&'static str, String) -> Incident,
     ) -> ErrorAction {
-        host.metrics.consumption.record_error(self.kind());
+        if !matches!(self, Self::Erased(_)) {
+            host.metrics.consumption.record_error(self.kind());
+        }
         match self {
             Self::Transient(reason) => {
                 tracing::warn!(reason, "transient error, will retry");
@@ -207,21 +218,34 @@ impl ProcessingError {
                 host.fail(reason);
                 ErrorAction::Return
             }
-            Self::Poison { code, cause } => {
-                let Err(error) = incident::raise(host, &about(code, cause)).await else {
-                    return ErrorAction::Acknowledge;
-                };
-                tracing::error!(
-                    reason = format_error_chain(&error),
-                    "cannot raise an incident"
+            Self::Poison { code, cause } => raise(host, &about(code, cause)).await,
+            Self::Erased(erased) => {
+                let incident = about(
+                    "POISON_MESSAGE",
+                    format!("it depends on `{erased}`, which was erased"),
                 );
-                let why = "cannot store an incident: see the process log";
-                host.health
-                    .unready_temporarily("incidents", UnreadyReason::new(why));
-                ErrorAction::Postpone
+                if incident.about == erased {
+                    ErrorAction::Acknowledge
+                } else {
+                    raise(host, &incident).await
+                }
             }
         }
     }
+}
+
+async fn raise(host: &Host, incident: &Incident) -> ErrorAction {
+    let Err(error) = incident::raise(host, incident).await else {
+        return ErrorAction::Acknowledge;
+    };
+    tracing::error!(
+        reason = format_error_chain(&error),
+        "cannot raise an incident"
+    );
+    let why = "cannot store an incident: see the process log";
+    host.health
+        .unready_temporarily("incidents", UnreadyReason::new(why));
+    ErrorAction::Postpone
 }
 
 /// Acknowledges the message if `outcome` is a success. Otherwise reports the error and applies the resulting
@@ -341,6 +365,9 @@ pub fn classify_unreadable(message: &Message) -> ProcessingError {
     match message {
         Message::Unreadable { raw, error, .. } if error.is_newer() => {
             ProcessingError::Newer(raw.subject.clone())
+        }
+        Message::Unreadable { raw, .. } if raw.stub().is_some() => {
+            ProcessingError::Erased(raw.subject.clone())
         }
         Message::Unreadable { error, .. } => ProcessingError::Poison {
             code: "POISON_MESSAGE",

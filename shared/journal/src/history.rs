@@ -8,6 +8,7 @@ use contracts::{
 
 use crate::{
     Unavailable,
+    erased::Stub,
     stored::{Entry, Unreadable},
 };
 
@@ -50,6 +51,8 @@ pub enum LoadError {
     /// An event written by a newer version. It is valid, but reading it requires an upgrade.
     #[error("`{subject}` was written by a newer version: upgrade to read it")]
     Newer { subject: String },
+    #[error("`{}` was erased", .0.subject.aggregate)]
+    Erased(Box<Stub>),
     #[error(transparent)]
     Unavailable(#[from] Unavailable),
 }
@@ -86,8 +89,11 @@ pub(crate) fn decode_entries(
 ) -> Result<Vec<(Position, RecordedEvent)>, LoadError> {
     entries
         .into_iter()
-        .map(|entry| match entry.recorded {
+        .enumerate()
+        .map(|(index, entry)| match entry.recorded {
             Ok(recorded) => Ok((entry.position, recorded)),
+            // Histories are erased whole, so a stub after an event is an error.
+            Err(Unreadable::Erased(stub)) if index == 0 => Err(LoadError::Erased(stub)),
             Err(error) if error.is_newer() => Err(LoadError::Newer {
                 subject: entry.raw.subject,
             }),

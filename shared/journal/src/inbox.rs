@@ -92,6 +92,11 @@ impl InboxRejection {
         }
     }
 
+    /// Returns the stored part of the payload.
+    pub fn decoded_payload(&self) -> Vec<u8> {
+        STANDARD.decode(&self.payload).unwrap_or_default()
+    }
+
     /// Returns the subject that stores the rejection. Rejecting a message again writes to the same subject. A new
     /// rejection can replace only an older one from the same sender, so senders cannot evict each other's
     /// rejections.

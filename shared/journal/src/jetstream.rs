@@ -92,7 +92,7 @@ pub use self::{
     options::{BrokerTls, ConnectOptions, is_jwt_credentials},
     servers::{Server, ServerDetails},
     settings::{InstallOptions, InstallReport, install},
-    snapshot::{Consumer, Snapshot, SnapshotClient, SnapshotError, Stage},
+    snapshot::{Consumer, Redaction, Snapshot, SnapshotClient, SnapshotError, Stage},
 };
 use crate::{
     Aggregates, Connection, Messaging, Objects, Streams, Timers, Unavailable,

@@ -13,7 +13,7 @@ pub const ARCHIVE: &str = "CONTROL_PLANE_ARCHIVE";
 pub(crate) const OBJECTS: &str = "CONTROL_PLANE_OBJECTS";
 /// The common prefix of all inbox stream names. In older logs it is the name of the single shared inbox.
 pub const INBOX: &str = "CONTROL_PLANE_INBOX";
-pub(crate) const REJECTED: &str = "CONTROL_PLANE_REFUSED";
+pub const REJECTED: &str = "CONTROL_PLANE_REFUSED";
 /// The stream of the access log. Its name lacks the common prefix, because `backup` in earlier releases would
 /// mistake an unknown stream with that prefix for a partition of the event log.
 pub const ACCESS: &str = "CP_ACCESS_LOG";

@@ -7,6 +7,7 @@
 //!
 //! * [`append`], [`history`], [`stored`]: writing events, loading aggregates and reading the log
 //! * [`delivery`], [`tail`]: durable consumption with acknowledgments, and live tailing without them
+//! * [`erased`]: the stubs that replace erased events
 //! * [`archive`]: long-term storage for events purged from the streams, read through the same interface
 //! * [`timer`], [`object`], [`request`]: timers, large payloads and request-reply
 //! * [`turn`]: how a busy writer pauses so that another writer can append
@@ -24,6 +25,7 @@ pub mod append;
 pub mod archive;
 pub mod broker;
 pub mod delivery;
+pub mod erased;
 pub mod health;
 pub mod history;
 pub mod inbox;

@@ -10,7 +10,7 @@ use contracts::{
     time::Timestamp,
 };
 
-use crate::{object::ObjectError, timer::InvalidTimer};
+use crate::{erased::Stub, object::ObjectError, timer::InvalidTimer};
 
 /// The header that refers to a separately stored payload.
 pub(crate) const DATA_REF: &str = "ce-dataref";
@@ -61,6 +61,8 @@ pub enum Unreadable {
     },
     #[error("invalid timer")]
     Timer(#[from] InvalidTimer),
+    #[error("the event was erased")]
+    Erased(Box<Stub>),
 }
 
 impl Unreadable {
@@ -108,6 +110,9 @@ impl Raw {
 
     /// Computes the `eventHash` of the message, even if its content is invalid.
     pub fn hash(&self) -> Digest {
+        if let Some(stub) = self.stub() {
+            return stub.hash;
+        }
         let headers = self.headers.iter();
         let headers = headers.map(|(name, value)| (name.as_str(), value.as_str()));
         let mut headers: Vec<_> = headers.collect();
@@ -122,12 +127,18 @@ impl Raw {
 
     /// Computes the `eventHash` of the bytes as stored, even if the content is invalid. The headers must be sorted.
     pub(crate) fn stored_hash(&self) -> Digest {
+        if let Some(stub) = self.stub() {
+            return stub.hash;
+        }
         let headers = self.headers.iter();
         let headers = headers.map(|(name, value)| (name.as_str(), value.as_str()));
         hash_message(&self.subject, headers, &self.payload)
     }
 
     pub fn decode(&self) -> Result<RecordedEvent, Unreadable> {
+        if let Some(stub) = self.stub() {
+            return Err(Unreadable::Erased(Box::new(stub)));
+        }
         let subject = self.subject.parse::<Subject>()?;
         let headers = self.headers.iter();
         let headers = headers.map(|(name, value)| (name.as_str(), value.as_str()));
@@ -146,7 +157,7 @@ impl Raw {
     }
 
     /// Returns the digest of a separately stored payload.
-    pub(crate) fn data_ref(&self) -> Option<Digest> {
+    pub fn data_ref(&self) -> Option<Digest> {
         let value = self.header(DATA_REF)?;
         value.strip_prefix("sha256:")?.parse().ok()
     }

@@ -16,6 +16,7 @@ use std::{
     io::{self, Read as _},
     os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _},
     path::{Path, PathBuf},
+    sync::Arc,
 };
 
 use client::{failure::Failure, secrets::write_private};
@@ -26,7 +27,9 @@ use futures::future::try_join_all;
 use host::clock::{Ambient as _, System};
 use journal::{
     archive::LIVE_AGE_MIN,
-    jetstream::{ConnectOptions, Consumer, Snapshot, SnapshotClient, SnapshotError, Stage},
+    jetstream::{
+        ConnectOptions, Consumer, Redaction, Snapshot, SnapshotClient, SnapshotError, Stage,
+    },
     layout::{ACCESS, StreamCount},
 };
 use serde::{Deserialize, Serialize};
@@ -83,7 +86,7 @@ fn prepare(directory: &Path) -> Result<(), Failure> {
 }
 
 /// Removes the files of a failed backup so that the directory can be reused.
-fn clear(directory: &Path) {
+pub(crate) fn clear(directory: &Path) {
     let entries = fs::read_dir(directory).into_iter().flatten().flatten();
     for entry in entries {
         let _ = fs::remove_file(entry.path());
@@ -188,7 +191,7 @@ async fn snapshot_stream(
     })
 }
 
-fn snapshot_error(error: SnapshotError) -> Failure {
+pub(crate) fn snapshot_error(error: SnapshotError) -> Failure {
     Failure::Other(anyhow::Error::new(error))
 }
 
@@ -228,11 +231,13 @@ impl Backup {
         options: &ConnectOptions,
         directory: &Path,
         workspace: Option<WorkspaceId>,
+        redaction: Option<Arc<Redaction>>,
     ) -> Result<Self, Failure> {
         prepare(directory)?;
         let client = SnapshotClient::open(options)
             .await
-            .map_err(connection_error)?;
+            .map_err(connection_error)?
+            .with_redaction(redaction);
         let taken_at = System.now();
         let written = match snapshot_streams(&client, directory).await {
             Ok((broker_version, files)) => {

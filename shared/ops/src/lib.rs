@@ -3,7 +3,7 @@
 //! * [`install`]: creates the JetStream streams
 //! * [`broker`], [`users`]: connection settings, and the broker's users and passwords
 //! * [`log`]: opens the event log for reading
-//! * [`backup`]: backup and restore
+//! * [`backup`]: backup and restore; [`erasure`]: selects and erases executions and tasks
 //! * [`doctor`]: health checks; [`approvers`]: policies that have too few approvers
 //! * [`keys`], [`manifest`]: signing keys and skill manifests in files
 
@@ -11,6 +11,7 @@ pub mod approvers;
 pub mod backup;
 pub mod broker;
 pub mod doctor;
+pub mod erasure;
 pub mod install;
 pub mod keys;
 pub mod log;

@@ -4,9 +4,11 @@
 use std::collections::BTreeMap;
 
 use contracts::subject::AggregateId;
+use domain::evidence::checkpoint::Verifier;
 
 use crate::{
     budgets::Citations,
+    erasures::Erasures,
     report::{
         Change, Difference, DifferenceKind, EventLocation, LISTED_MAX, NotRederived, Report,
         Summary, Unfinished,
@@ -20,6 +22,7 @@ pub struct Findings {
     pub summary: Summary,
     pub citations: Citations,
     pub tasks: Tasks,
+    pub erasures: Erasures,
     pub omitted: u64,
     /// The ordinal of the current message, in read order.
     number: u64,
@@ -103,6 +106,7 @@ impl Findings {
         walks: impl IntoIterator<Item = Self>,
         check: Check,
         unfinished_max: usize,
+        trusted_keys: &[Verifier],
     ) -> Report {
         let mut all = Self::default();
         let mut differences = Vec::new();
@@ -115,14 +119,18 @@ impl Findings {
             all.unfinished.extend(walk.unfinished);
             all.citations.merge(walk.citations);
             all.tasks.merge(walk.tasks);
+            all.erasures.merge(walk.erasures);
         }
         let before = differences.len();
         differences.extend(all.citations.differences());
         let (task_differences, active_tasks) = all.tasks.check();
         differences.extend(task_differences);
+        let (erasure_differences, erasures) = all.erasures.check(trusted_keys);
+        differences.extend(erasure_differences);
         all.summary.differences += (differences.len() - before) as u64;
         Report {
             summary: all.summary,
+            erasures,
             active_tasks,
             omitted: (all.omitted > 0).then_some(all.omitted),
             decisions_rederived: check == Check::Everything,

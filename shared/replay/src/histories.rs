@@ -4,10 +4,11 @@
 //! permanently finished execution, only the [`Head`] (the version, hash and time of its last event) is kept, which
 //! takes about a hundred bytes.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 
 use compiler::rules::Rules;
 use contracts::{
+    canonical::Digest,
     ids::{ExecutionId, WorkspaceId},
     record::{Head, RecordedEvent},
     subject::{AggregateId, AggregateKind},
@@ -56,6 +57,8 @@ pub enum Fold {
 pub struct Histories {
     active: HashMap<AggregateId, Box<History>>,
     finished: HashMap<ExecutionKey, Head>,
+    /// The histories that begin with a stub, as the digests of their subject prefixes.
+    erased: HashSet<Digest>,
     /// Interned workspace IDs. There are few workspaces, each referenced by very many executions.
     workspaces: HashMap<WorkspaceId, u32>,
 }
@@ -68,6 +71,24 @@ struct ExecutionKey {
 }
 
 impl Histories {
+    /// Marks a history as erased. Returns false if it already has an event or a stub.
+    pub fn begin_erased(&mut self, aggregate: &AggregateId) -> bool {
+        let Some(history) = self.take(aggregate) else {
+            return self
+                .erased
+                .insert(Digest::of(aggregate.prefix().as_bytes()));
+        };
+        self.put(aggregate, history);
+        false
+    }
+
+    pub fn is_erased(&self, aggregate: &AggregateId) -> bool {
+        !self.erased.is_empty()
+            && self
+                .erased
+                .contains(&Digest::of(aggregate.prefix().as_bytes()))
+    }
+
     /// Removes and returns an aggregate's history, which [`Self::put`] stores again. Returns `None` for a new
     /// aggregate.
     pub fn take(&mut self, aggregate: &AggregateId) -> Option<Box<History>> {

@@ -18,6 +18,7 @@
 //! * [`blame`]: identifies the modified event when two events are inconsistent
 //! * [`decisions`], [`executor`], [`requests`], [`installations`]: call the deciders, grouped by decision type
 //! * [`budgets`], [`tasks`]: compare the facts in verdicts with the events of budgets and tasks
+//! * [`erasures`]: checks the tombstones of erased histories
 //! * [`origin`]: an event's writer and request time
 //! * [`catalogue_history`], [`decision_time`], [`derived`]: a decision's catalog, time and result
 //! * [`signed_checkpoint`]: compares the log with a signed checkpoint
@@ -35,6 +36,7 @@ mod decision_time;
 mod decisions;
 mod derived;
 mod diff;
+mod erasures;
 mod error;
 mod executor;
 mod explanation_text;
@@ -57,7 +59,7 @@ mod walk;
 
 use std::sync::Arc;
 
-use domain::evidence::checkpoint::Checkpoint;
+use domain::evidence::checkpoint::{Checkpoint, Verifier};
 use policy::verifier::PolicyEvaluator;
 
 pub use crate::{
@@ -80,6 +82,8 @@ pub struct Options {
     pub threads: usize,
     /// A signed checkpoint that the log must match.
     pub checkpoint: Option<Checkpoint>,
+    /// The keys that may sign an erasure. If there are none, the signer is only reported.
+    pub trusted_keys: Vec<Verifier>,
     /// The maximum number of unfinished executions to list.
     pub unfinished_max: usize,
 }
@@ -95,6 +99,7 @@ impl Default for Options {
             evaluator: Arc::default(),
             threads: cores.min(THREADS_MAX),
             checkpoint: None,
+            trusted_keys: Vec::new(),
             unfinished_max: LISTED_MAX,
         }
     }
@@ -154,7 +159,12 @@ pub async fn run_with_options(
         Source::File(path) => source::read_file(&path, &mut lanes, progress).await?,
         Source::Proofs(proofs) => source::read_proofs(proofs, &mut lanes).await,
     }
-    let report = Findings::report(lanes.finish().await, options.check, options.unfinished_max);
+    let report = Findings::report(
+        lanes.finish().await,
+        options.check,
+        options.unfinished_max,
+        &options.trusted_keys,
+    );
     match selection {
         Selection::One {
             workspace,

@@ -62,6 +62,7 @@ pub fn requested_at(event: &Event) -> Option<Timestamp> {
         Event::NoticesSet(event) => event.set_at,
         Event::NoticeTestRequested(event) => event.requested_at,
         Event::WorkspaceCreated(event) => event.created_at,
+        Event::ErasureRecorded(event) => event.erased_at,
         Event::HoldPlaced(event) => event.placed_at,
         Event::HoldLifted(event) => event.lifted_at,
         Event::ScheduleCreated(event) => event.created_at,

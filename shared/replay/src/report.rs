@@ -3,6 +3,7 @@
 use std::{fmt, ops::AddAssign};
 
 use contracts::{
+    events::workspace::ErasureRecorded,
     ids::WorkspaceId,
     position::Position,
     subject::Subject,
@@ -35,6 +36,43 @@ pub struct Report {
     /// The number of events that were not checked, because the source contains only their hashes.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub omitted: Option<u64>,
+    /// The erasures that cover a replayed history.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub erasures: Vec<Erasure>,
+}
+
+#[derive(Debug, Clone, PartialEq, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Erasure {
+    pub workspace: String,
+    /// Whether the signer is one of the trusted keys.
+    pub signer_verified: bool,
+    #[serde(flatten)]
+    pub record: ErasureRecorded,
+}
+
+impl fmt::Display for Erasure {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let record = &self.record;
+        let (executions, tasks) = (
+            count(record.executions, "execution"),
+            count(record.tasks, "task"),
+        );
+        let [by, reason, signer] =
+            [&record.erased_by, &record.reason, &record.signer].map(|it| sanitize_text(it));
+        write!(
+            f,
+            "{}: {executions} and {tasks} erased at {} by {by}: {reason}",
+            self.workspace, record.erased_at
+        )?;
+        if !self.signer_verified {
+            write!(
+                f,
+                "\n    signed by {signer}: pass `--key` to check that this is the log's key"
+            )?;
+        }
+        Ok(())
+    }
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize)]
@@ -52,6 +90,8 @@ pub struct Summary {
     pub not_rederived: u64,
     pub differences: u64,
     pub unfinished: u64,
+    /// The number of events of which only the hashes remain.
+    pub erased: u64,
 }
 
 impl AddAssign for Summary {
@@ -64,6 +104,7 @@ impl AddAssign for Summary {
         self.not_rederived += other.not_rederived;
         self.differences += other.differences;
         self.unfinished += other.unfinished;
+        self.erased += other.erased;
     }
 }
 
@@ -149,6 +190,8 @@ pub enum DifferenceKind {
     Task,
     /// The external request would be rejected or recorded differently.
     Request,
+    /// Content is missing without a valid tombstone.
+    Erasure,
     /// The vote would be rejected.
     Vote,
     /// The result of an attempt would be rejected or recorded differently.
@@ -176,6 +219,7 @@ impl Default for Report {
             unfinished: Vec::new(),
             active_tasks: Vec::new(),
             omitted: None,
+            erasures: Vec::new(),
         }
     }
 }
@@ -242,6 +286,7 @@ impl DifferenceKind {
             Self::Task => "task",
             Self::Request => "request",
             Self::Vote => "vote",
+            Self::Erasure => "erasure",
             Self::Outcome => "outcome",
         }
     }
@@ -350,6 +395,9 @@ impl fmt::Display for Report {
         if let Some(number) = omitted_count(summary.unfinished, self.unfinished.len()) {
             writeln!(f, "… and {number} more unfinished")?;
         }
+        for erasure in &self.erasures {
+            writeln!(f, "{erasure}")?;
+        }
         write!(
             f,
             "{} and {}, {}: ",
@@ -363,6 +411,9 @@ impl fmt::Display for Report {
             write!(f, "{decisions} re-derived, {inputs} from outside, ")?;
         } else {
             f.write_str("chain and folds checked, ")?;
+        }
+        if summary.erased > 0 {
+            write!(f, "{} erased, ", summary.erased)?;
         }
         let differences = count(summary.differences, "difference");
         writeln!(

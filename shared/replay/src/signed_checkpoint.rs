@@ -31,6 +31,7 @@ struct EvidenceVerifier {
     decided_on: CatalogueBound,
     catalogue: Vec<(u64, Option<Timestamp>, Option<PrincipalId>, Digest)>,
     execution: Vec<Digest>,
+    is_erased: bool,
 }
 
 impl CheckpointVerifier {
@@ -45,6 +46,7 @@ impl CheckpointVerifier {
                 decided_on: CatalogueBound::empty(),
                 catalogue: Vec::new(),
                 execution: Vec::new(),
+                is_erased: false,
             }),
         }
     }
@@ -119,12 +121,17 @@ impl EvidenceVerifier {
                     self.decided_on.add(recorded);
                 }
                 self.execution.push(hash);
+                self.is_erased |= entry.stub().is_some();
             }
             None => {}
         }
     }
 
     fn finish(self) -> Option<(Position, String)> {
+        // Only its content shows which catalog events an execution used.
+        if self.is_erased {
+            return None;
+        }
         let CompletenessClaim {
             workspace,
             execution,

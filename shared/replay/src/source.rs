@@ -143,7 +143,12 @@ async fn read_aggregate(
         Ok(Some((position, _))) => position.sequence,
         Ok(None) => return Ok(()),
         Err(LoadError::Unavailable(error)) => return Err(error.into()),
-        Err(LoadError::Corrupt { .. } | LoadError::Unreadable { .. } | LoadError::Newer { .. }) => {
+        Err(
+            LoadError::Corrupt { .. }
+            | LoadError::Unreadable { .. }
+            | LoadError::Erased(_)
+            | LoadError::Newer { .. },
+        ) => {
             return scan(journal, stream, end, Some(aggregate), lanes, counter).await;
         }
     };

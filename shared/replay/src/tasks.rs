@@ -87,6 +87,11 @@ impl Tasks {
         }
     }
 
+    /// Adds the votes for standing approvals that a tombstone preserves.
+    pub fn add_votes(&mut self, votes: &BTreeSet<(BlockId, PrincipalId)>) {
+        self.votes.extend(votes.iter().cloned());
+    }
+
     /// Adds what a verdict of `execution` states about its task.
     pub fn cite(&mut self, place: Place, execution: &AggregateId, citation: TaskCitation) {
         // Most verdicts cite an implicit task without events, and need not be kept.

@@ -4,8 +4,10 @@
 //! it occurs, and later events are evaluated against what was recorded.
 //!
 //! * `order`: checks that an event has the next version and is chained to the previous one
+//! * `erased`: processes stubs and the records of erasures
 //! * `located`: an event with its position
 
+mod erased;
 mod located;
 mod order;
 
@@ -81,15 +83,15 @@ impl Walk {
 
     /// Creates a [`Walk`] with the same settings and catalog history, for processing other aggregates.
     pub fn fork(&self) -> Self {
-        Self {
-            catalogues: self.catalogues.clone(),
-            ..Self::new(
-                &self.selection,
-                self.check,
-                Arc::clone(&self.evaluator),
-                self.unfinished_max,
-            )
-        }
+        let mut fork = Self::new(
+            &self.selection,
+            self.check,
+            Arc::clone(&self.evaluator),
+            self.unfinished_max,
+        );
+        fork.catalogues = self.catalogues.clone();
+        fork.findings.erasures = self.findings.erasures.clone();
+        fork
     }
 
     /// Records that the catalog stream ends at `sequence`, and that no catalog event needed by the selected
@@ -103,6 +105,7 @@ impl Walk {
         self.findings.set_current(number);
         match &entry.recorded {
             Ok(recorded) => self.process_readable(entry, recorded, modification),
+            Err(Unreadable::Erased(stub)) => self.process_stub(entry, stub, modification),
             Err(error) => match entry.raw.subject.parse() {
                 Ok(subject) => self.process_unreadable(entry, &subject, error, modification),
                 Err(error) => self.process_unknown_subject(entry, &error, modification),
@@ -134,6 +137,7 @@ impl Walk {
         modification: Option<Modification>,
     ) {
         let position = entry.position;
+        self.observe_erasure(position, recorded);
         if position.stream == StreamId::Catalogue && self.check == Check::Everything {
             self.catalogues
                 .push(position.sequence, recorded.clone(), entry.stored_at);

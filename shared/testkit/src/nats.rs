@@ -77,6 +77,10 @@ impl NatsServer {
         format!("nats://127.0.0.1:{}", self.port.number)
     }
 
+    pub fn directory(&self) -> PathBuf {
+        self.directory.path("")
+    }
+
     pub fn name(&self) -> &str {
         &self.name
     }

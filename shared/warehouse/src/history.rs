@@ -26,9 +26,12 @@ pub async fn load(
         Err(LoadError::Unavailable(error)) => return Err(error.into()),
         // The journal rejects a whole page if any of its events is invalid, even one after `version`.
         Ok(None)
-        | Err(LoadError::Corrupt { .. } | LoadError::Unreadable { .. } | LoadError::Newer { .. }) => {
-            load_events(journal, aggregate, version).await?
-        }
+        | Err(
+            LoadError::Corrupt { .. }
+            | LoadError::Unreadable { .. }
+            | LoadError::Erased(_)
+            | LoadError::Newer { .. },
+        ) => load_events(journal, aggregate, version).await?,
     };
     fold.ok_or_else(|| Error::History {
         aggregate: aggregate.clone(),

@@ -468,6 +468,8 @@ export function describeEvent(entry: HistoryEvent): string {
       return 'Policy activated';
     case 'policy.workspace.created':
       return 'created the workspace';
+    case 'policy.erasure.recorded':
+      return 'Data erased';
     case 'policy.refused':
       return 'Policy rejected';
     case 'budget.updated':

@@ -28,7 +28,7 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
         .resolve(context.as_ref())
         .required_options(BACKUP)?;
     let directory = args.directory;
-    let backup = Backup::create(&options, &directory, global.home_workspace()).await?;
+    let backup = Backup::create(&options, &directory, global.home_workspace(), None).await?;
     let taken_at = backup.taken_at;
     let size: u64 = backup.files.iter().map(|file| file.bytes).sum();
     let report = json!({

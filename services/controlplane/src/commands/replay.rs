@@ -70,6 +70,11 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<ExitCode, Failure> {
     };
     let checkpoint = args.checkpoint.map(|file| args.keys.open(global, &file));
     let options = Options {
+        trusted_keys: if checkpoint.is_some() || args.keys.is_specified() {
+            args.keys.trusted(global)
+        } else {
+            Vec::new()
+        },
         checkpoint: checkpoint.transpose()?,
         check: if args.chain_only {
             Check::ChainOnly

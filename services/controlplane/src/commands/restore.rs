@@ -123,7 +123,8 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
         UnfinishedAction::Cancel => "scheduled runs that were due since the backup are skipped\n",
         UnfinishedAction::GoOn => "",
     };
-    let users = "users and tokens are as they were at the backup: repeat any later revocations\n";
+    let users = "users and tokens are as they were at the backup: repeat any later revocations\n\
+                 data that was erased after the backup is back: run `erase --repeat`\n";
     let tasks = if restored.replay.active_tasks.is_empty() {
         ""
     } else {

@@ -208,6 +208,7 @@ pub async fn cause(stage: &Stage, around: &mut Around, code: Code) -> Cause {
         Code::ExecutionCorrupt => {
             Cause::Never("callers cannot write events: the intake tests forge a history")
         }
+        Code::Erased => Cause::Never("requires a restart: covered by the erasure tests"),
         Code::MayHaveBeenDone => {
             Cause::Never("requires a payment whose response is lost: covered by the core tests")
         }

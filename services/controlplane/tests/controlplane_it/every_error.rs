@@ -100,6 +100,7 @@ async fn every_code_that_a_caller_can_trigger_is_returned_over_each_transport() 
             Code::ForgedRequest,
             Code::OwnerUnknown,
             Code::ExecutionCorrupt,
+            Code::Erased,
             Code::MayHaveBeenDone,
             Code::NotSupportedYet,
             Code::NotSigned,

@@ -3,6 +3,7 @@
 use std::process::Command;
 
 use crate::{
+    erasure::{erase, now, stop_when_idle},
     store_encryption::write_key,
     world::{World, directory},
 };
@@ -23,6 +24,21 @@ async fn opens_and_replays(release: &str, executions: u64, key: &str) {
         .again_with(&["--store-key", &write_key(&world, "1")])
         .await;
     check(&world, release, executions, key);
+
+    stop_when_idle(&world).await;
+    let answer = erase(
+        &world,
+        &["--json", "--before", &now(), "--include-unresolved"],
+    );
+    let outcome: serde_json::Value = serde_json::from_str(&answer.out).unwrap();
+    assert!(
+        outcome["erased"].as_array().unwrap().len() as u64 >= executions - 3,
+        "{outcome:#}"
+    );
+    world.again().await;
+    let evidence = format!("{RELEASED}/{release}.evidence.json");
+    let report = world.ask(&["replay", "--all", "--checkpoint", &evidence, "--key", key]);
+    assert_eq!(report["erasures"][0]["signerVerified"], true);
 }
 
 fn check(world: &World, release: &str, executions: u64, key: &str) {

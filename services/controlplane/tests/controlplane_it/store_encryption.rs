@@ -20,7 +20,7 @@ pub fn write_key(world: &World, digit: &str) -> String {
     file
 }
 
-fn contains(path: &Path, text: &str) -> bool {
+pub fn contains(path: &Path, text: &str) -> bool {
     match fs::read_dir(path) {
         Ok(mut entries) => entries.any(|it| contains(&it.unwrap().path(), text)),
         Err(_) => String::from_utf8_lossy(&fs::read(path).unwrap()).contains(text),

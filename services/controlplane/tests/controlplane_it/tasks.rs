@@ -1,5 +1,7 @@
 //! Tasks through `/mcp`: an honest agent, and a hijacked one that adapts.
 
+#[path = "tasks/erased.rs"]
+mod erased;
 #[path = "tasks/lists.rs"]
 mod lists;
 #[path = "tasks/marks.rs"]

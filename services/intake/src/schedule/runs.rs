@@ -269,6 +269,7 @@ impl Runs {
                 };
                 run.submit(history, last).await?
             }
+            Err(problem) if problem.code == Code::Erased => Ok(None),
             Err(problem) => Err(problem),
         };
         match submitted {
@@ -294,7 +295,7 @@ async fn load_earlier_run(
     match load_confirmed::<Execution>(host.journal.as_ref(), &aggregate).await {
         Ok(state) => Ok(state),
         // An unusable execution makes no further progress, so it does not count as active.
-        Err(LoadError::Corrupt { .. } | LoadError::Unreadable { .. }) => {
+        Err(LoadError::Corrupt { .. } | LoadError::Unreadable { .. } | LoadError::Erased(_)) => {
             Ok(Execution::NeverReceived)
         }
         Err(error) => Err(error.into()),

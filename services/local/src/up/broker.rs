@@ -261,7 +261,7 @@ pub fn command(binary: &Path, config_file: &Path, run: &Path) -> Command {
 
 /// Migrates streams to the services' account. The broker stores streams in a directory per account, and older
 /// versions used a single account for everything.
-fn migrate_streams(store: &Path) -> anyhow::Result<()> {
+pub(super) fn migrate_streams(store: &Path) -> anyhow::Result<()> {
     /// The name of the broker's default account.
     const UNNAMED: &str = "$G";
     let accounts = store.join("jetstream");

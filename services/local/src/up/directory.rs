@@ -212,6 +212,27 @@ impl Directory {
         self.root.join("read-model.sqlite")
     }
 
+    /// Deletes the read models and the process logs, which can repeat the content of events.
+    pub(super) fn remove_derived_data(&self) -> anyhow::Result<()> {
+        for (directory, prefix) in [(self.root.clone(), "read-model."), (self.logs(), "")] {
+            for entry in fs::read_dir(&directory)? {
+                let entry = entry?;
+                if entry.file_name().to_string_lossy().starts_with(prefix) {
+                    let file = entry.path();
+                    anyhow::ensure!(
+                        !file.is_symlink(),
+                        "`{}` is a symbolic link: delete it and its target, and repeat the command",
+                        file.display()
+                    );
+                    fs::remove_file(&file)
+                        .with_context(|| format!("cannot delete `{}`", file.display()))?;
+                }
+            }
+            File::open(directory)?.sync_all()?;
+        }
+        Ok(())
+    }
+
     fn settings(&self) -> PathBuf {
         self.root.join(SETTINGS)
     }

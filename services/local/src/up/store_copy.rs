@@ -1,16 +1,18 @@
-//! Changes the key of the broker's store by copying its streams into a new store.
+//! Replaces the broker's store with a copy of its streams, to change its key or to erase data.
 //!
-//! nats-server can also convert a store in place, but it then loses the consumers, and loses messages if it is killed.
+//! nats-server can also change a key in place, but it then loses the consumers, and loses messages if it is killed.
 //! Here, the original remains in use until its copy is complete and on disk.
 
 use std::{
     fs::{self, File},
     io,
     path::Path,
+    sync::Arc,
 };
 
 use anyhow::Context as _;
 use client::{context::NatsTls, failure::Failure, secrets::write_private};
+use host::failpoint;
 use journal::{
     broker::{Durability, ServerConfig},
     jetstream::{SnapshotClient, SnapshotError},
@@ -18,6 +20,7 @@ use journal::{
 use ops::{
     broker::BrokerSettings,
     doctor::disk::disk_usage,
+    erasure::Erasure,
     log::connection_error,
     users::{BACKUP, INSTALLER, Passwords},
 };
@@ -47,7 +50,11 @@ pub struct StoreCopy<'a> {
 }
 
 impl StoreCopy<'_> {
-    pub async fn replace(&self, children: &Children) -> Result<(), Failure> {
+    pub async fn replace(
+        &self,
+        erasure: Option<&Erasure>,
+        children: &Children,
+    ) -> Result<(), Failure> {
         if self.store.is_symlink() {
             return Err(Failure::Unsuccessful(format!(
                 "cannot replace `{}`, which is a symbolic link: link its parent directory instead",
@@ -55,13 +62,16 @@ impl StoreCopy<'_> {
             )));
         }
         self.require_space()?;
-        self.setup
-            .screen
-            .note("store", "copying all streams to change their encryption");
+
         let mut source = children.new_group();
-        let copied = self.copy(&mut source).await;
+        let copied = self.copy(erasure, &mut source).await;
         source.stop().await;
-        let committed = copied.and_then(|()| Ok(self.commit()?));
+        let committed = copied.and_then(|()| {
+            if erasure.is_some() {
+                self.setup.directory.remove_derived_data()?;
+            }
+            Ok(self.commit()?)
+        });
         recover(self.store)?;
         committed
     }
@@ -74,14 +84,15 @@ impl StoreCopy<'_> {
         .context("cannot measure the store")?;
         if disk_usage(self.store).is_some_and(|it| it.free() < bytes) {
             return Err(Failure::Unsuccessful(format!(
-                "changing the store's encryption requires {} MB of free space: free up space, or omit `--store-key`",
+                "copying the store requires {} MB of free space: free up space, and repeat the command",
                 bytes.div_ceil(1_000_000)
             )));
         }
         Ok(())
     }
 
-    async fn copy(&self, children: &mut Children) -> Result<(), Failure> {
+    /// Starts a server on the original store.
+    pub async fn open(&self, children: &mut Children) -> Result<BrokerSettings, Failure> {
         let source = self
             .start("nats-server", self.store, self.from.clone(), children)
             .await?;
@@ -90,19 +101,27 @@ impl StoreCopy<'_> {
             .require_readable_store()
             .await
             .map_err(connection_error)?;
-        let source = connect(&source, BACKUP).await?;
+        Ok(source)
+    }
+
+    async fn copy(
+        &self,
+        erasure: Option<&Erasure>,
+        children: &mut Children,
+    ) -> Result<(), Failure> {
+        let source = connect(&self.open(children).await?, BACKUP)
+            .await?
+            .with_redaction(erasure.map(|it| Arc::clone(&it.redaction)));
         let mut attempts = 1..ATTEMPTS_MAX;
         loop {
             let mut target = children.new_group();
-            let copied = self.attempt(&source, &mut target).await;
+            let copied = self.attempt(&source, erasure, &mut target).await;
             target.stop().await;
             match copied? {
                 Err(SnapshotError::Changed { .. } | SnapshotError::Broker { .. })
                     if attempts.next().is_some() => {}
                 copied => {
-                    return Ok(
-                        copied.context("cannot copy the store, so its encryption is unchanged")?
-                    );
+                    return Ok(copied.context("cannot copy the store, so it is unchanged")?);
                 }
             }
         }
@@ -111,16 +130,20 @@ impl StoreCopy<'_> {
     async fn attempt(
         &self,
         source: &SnapshotClient,
+        erasure: Option<&Erasure>,
         children: &mut Children,
     ) -> Result<Result<(), SnapshotError>, Failure> {
         let copy = self.store.with_extension(COPY);
         remove(&copy)?;
-        let target = self
+        let broker = self
             .start("nats-server-copy", &copy, self.to.clone(), children)
             .await?;
-        let target = connect(&target, INSTALLER).await?;
+        let target = connect(&broker, INSTALLER).await?;
         let copied = source.copy_to(&target).await;
         target.close().await;
+        if let (Ok(()), Some(erasure)) = (&copied, erasure) {
+            erasure.verify(&broker).await?;
+        }
         Ok(copied)
     }
 
@@ -173,7 +196,10 @@ impl StoreCopy<'_> {
             key.record_in(&copy)?;
         }
         walk(&copy, &mut sync).context("cannot write the new store to disk")?;
-        rename(self.store, &self.store.with_extension(REPLACED))
+        failpoint::reach("before-store-replaced");
+        rename(self.store, &self.store.with_extension(REPLACED))?;
+        failpoint::reach("after-store-replaced");
+        Ok(())
     }
 }
 

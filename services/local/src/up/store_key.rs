@@ -116,7 +116,7 @@ pub(super) async fn prepare(
     if store_copy::is_abandoned(store) {
         setup.screen.note(
             "store",
-            "an interrupted change of its key was discarded; the data is intact",
+            "an interrupted erasure or key change was discarded; the data is unchanged",
         );
     }
     store_copy::recover(store)?;
@@ -147,7 +147,10 @@ pub(super) async fn prepare(
             from: current()?,
             to: wanted.clone(),
         };
-        Box::pin(copy.replace(children)).await?;
+        setup
+            .screen
+            .note("store", "copying all streams to change their encryption");
+        Box::pin(copy.replace(None, children)).await?;
         if let Some(old) = &recorded {
             setup.screen.note(
                 "store",

@@ -108,6 +108,10 @@ impl ChunkedStatement {
 
 #[derive(Debug, thiserror::Error)]
 pub enum WriteError {
+    #[error(
+        "the read model contains erased data: delete its database, with the `-wal` and `-shm` files"
+    )]
+    PredatesErasure,
     #[error("cannot write to the read model")]
     Sql(#[from] sqlx::Error),
     #[error("cannot load earlier events from the log")]
@@ -209,6 +213,21 @@ impl Write<'_> {
             .bind(aggregate.kind().as_str())
             .bind(aggregate.id());
         Ok(query.fetch_all(&mut *self.transaction).await?)
+    }
+
+    /// Returns whether the aggregate's first event is stored and readable.
+    pub async fn has_content(&mut self, aggregate: &AggregateId) -> Result<bool, WriteError> {
+        let query = sqlx::query_scalar(
+            "SELECT fault IS NULL FROM events INDEXED BY events_of_aggregate \
+             WHERE workspace = ? AND kind = ? AND aggregate = ? ORDER BY ordinal LIMIT 1",
+        )
+        .bind(aggregate.workspace().as_str())
+        .bind(aggregate.kind().as_str())
+        .bind(aggregate.id());
+        Ok(query
+            .fetch_optional(&mut *self.transaction)
+            .await?
+            .unwrap_or(false))
     }
 
     /// Returns the aggregates that have no stored events yet.

@@ -7,6 +7,7 @@ use std::{
 };
 
 use contracts::{
+    event::Event,
     ids::WorkspaceId,
     manifest::Effect,
     operations::intent::MCP_CHANNEL,
@@ -121,6 +122,10 @@ struct Batch<'w, 'e> {
 impl<'e> Batch<'_, 'e> {
     async fn apply(&mut self, entry: &'e Entry, ordinal: i64) -> Result<(), WriteError> {
         let row = EventRow::of(entry, ordinal);
+        if self.is_erased(entry).await? {
+            self.events.push(row);
+            return Ok(());
+        }
         let recorded = match &entry.recorded {
             Ok(recorded) => recorded,
             Err(error) => {
@@ -155,6 +160,23 @@ impl<'e> Batch<'_, 'e> {
                 .push(incidents::break_incident(recorded, &broken));
         }
         Ok(())
+    }
+
+    /// Returns whether the entry is part of an erased history. Fails if the read model has content that was erased.
+    async fn is_erased(&mut self, entry: &Entry) -> Result<bool, WriteError> {
+        if let Some(stub) = entry.stub() {
+            let aggregate = &stub.subject.aggregate;
+            return Ok(
+                !self.indexes.contains_key(aggregate) && !self.write.has_content(aggregate).await?
+            );
+        }
+        if let Ok(Event::ErasureRecorded(record)) = entry.recorded.as_ref().map(|it| &it.event)
+            && let Some(Ok(oldest)) = record.oldest.as_deref().map(AggregateId::from_prefix)
+            && self.write.has_content(&oldest).await?
+        {
+            return Err(WriteError::PredatesErasure);
+        }
+        Ok(false)
     }
 
     async fn apply_execution_event(

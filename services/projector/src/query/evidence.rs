@@ -133,6 +133,9 @@ async fn collect_events(
         let position = snapshot.position().clone();
         return Err(Problem::of(Code::ExecutionNotFound).with_position(position));
     }
+    if execution.first().is_some_and(|it| it.raw.stub().is_some()) {
+        return Err(Problem::of(Code::Erased));
+    }
     let mut decided_on = CatalogueBound::empty();
     for recorded in execution.iter().flat_map(|it| it.raw.decode()) {
         decided_on.add(&recorded);

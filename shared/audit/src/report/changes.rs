@@ -130,6 +130,12 @@ impl Changes {
                 Change::new(recorded.subject.aggregate.workspace(), Some(&it.by))
                     .details(&format!("first administrator: {}", it.admin_id))
             }
+            Event::ErasureRecorded(it) => Change::new(recorded.subject.aggregate.workspace(), None)
+                .details(&format!(
+                    "erased by: {}; executions: {}; tasks: {}",
+                    it.erased_by, it.executions, it.tasks
+                ))
+                .reason(Some(&it.reason)),
             Event::NoticesSet(it) => Change::new(&"notification rules", Some(&it.by))
                 .details(&join(it.notices.iter().map(describe_rule), "\n")),
             _ => return None,

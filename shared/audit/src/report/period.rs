@@ -62,7 +62,11 @@ impl Period {
     }
 
     pub fn contains(&self, time: Timestamp) -> bool {
-        self.since.is_none_or(|since| time >= since) && self.until.is_none_or(|until| time < until)
+        self.overlaps(time, time)
+    }
+
+    pub fn overlaps(&self, first: Timestamp, last: Timestamp) -> bool {
+        self.since.is_none_or(|since| last >= since) && self.until.is_none_or(|until| first < until)
     }
 
     /// Formats a time as RFC 3339, with the offset of the time zone.

@@ -89,6 +89,9 @@ impl TaskTokens {
 }
 
 fn load_error(error: &LoadError) -> Unauthenticated {
+    if let LoadError::Erased(_) = error {
+        return Unauthenticated::Unknown;
+    }
     tracing::warn!(
         reason = format_error_chain(error),
         "cannot read the task of a token"

@@ -167,7 +167,11 @@ static EXECUTION: Feed = Feed {
         },
     ],
     ends: true,
-    errors: &[Code::ExecutionNotFound, Code::ExecutionCorrupt],
+    errors: &[
+        Code::ExecutionNotFound,
+        Code::ExecutionCorrupt,
+        Code::Erased,
+    ],
 };
 
 static APPROVALS: Feed = Feed {

@@ -125,7 +125,12 @@ impl CheckpointSigner {
 
     /// Returns the checkpoint as a signed note.
     pub fn sign(&self, checkpoint: &Checkpoint) -> String {
-        let text = format!("{}\n{checkpoint}", self.name.0);
+        self.sign_note(&checkpoint.to_string())
+    }
+
+    /// Returns a signed note whose lines after the signer's name are `body`.
+    pub fn sign_note(&self, body: &str) -> String {
+        let text = format!("{}\n{body}", self.name.0);
         let mut signature = self.verifier().id().to_vec();
         signature.extend(self.key.sign(text.as_bytes()).to_bytes());
         let signature = STANDARD.encode(signature);
@@ -149,6 +154,11 @@ impl Verifier {
         if note.len() > CHARS_MAX {
             return Err(InvalidCheckpoint::Malformed);
         }
+        self.open_note(note)?.parse()
+    }
+
+    /// Verifies a note's signature, and returns its lines after the signer's name.
+    pub fn open_note(&self, note: &str) -> Result<String, InvalidCheckpoint> {
         // Editors and email clients append blank lines.
         let note = note.trim_end();
         let (body, signatures) = note
@@ -162,9 +172,10 @@ impl Verifier {
             let name = self.name.0.clone();
             return Err(InvalidCheckpoint::Unsigned { name });
         }
-        let checkpoint = text.strip_prefix(&self.name.0);
-        let checkpoint = checkpoint.and_then(|rest| rest.strip_prefix('\n'));
-        checkpoint.ok_or(InvalidCheckpoint::Malformed)?.parse()
+        let body = text
+            .strip_prefix(&self.name.0)
+            .and_then(|rest| rest.strip_prefix('\n'));
+        body.map(str::to_owned).ok_or(InvalidCheckpoint::Malformed)
     }
 
     fn parse_own_signature(&self, line: &str) -> Option<Signature> {

@@ -162,7 +162,8 @@ impl ChainHead {
         match head {
             None => version == 1 && prev.is_none(),
             Some(head) => {
-                version == head.version + 1 && prev == Some(head.hash.to_string().as_str())
+                version == head.version + 1
+                    && (prev == Some(head.hash.to_string().as_str()) || raw.stub().is_some())
             }
         }
     }
@@ -278,19 +279,22 @@ fn split(events: &[&StoredMessage], name: impl Fn(&StoredMessage) -> String) -> 
 
 fn build_part(events: &[&StoredMessage], name: impl Fn(&StoredMessage) -> String) -> Option<Part> {
     let (first, last) = (events.first()?, events.last()?);
-    let events: Vec<_> = events.iter().copied().map(EncodedEvent::from).collect();
-    let events = encode(&events);
-    let encoded = EncodedPart {
-        format: FORMAT,
-        length: events.len(),
-        events: lz4_flex::block::compress(&events).into(),
-    };
     Some(Part {
         subject: name(first),
         first: first.sequence,
         last: last.sequence,
-        bytes: encode(&encoded).into(),
+        bytes: encode_events(events.iter().copied()),
     })
+}
+
+pub(crate) fn encode_events<'a>(events: impl Iterator<Item = &'a StoredMessage>) -> Bytes {
+    let events = encode(&events.map(EncodedEvent::from).collect::<Vec<_>>());
+    encode(&EncodedPart {
+        format: FORMAT,
+        length: events.len(),
+        events: lz4_flex::block::compress(&events).into(),
+    })
+    .into()
 }
 
 #[expect(

@@ -4,15 +4,19 @@
 //! export may be missing from it. [`Stage`] explains why the streams of a log are still mutually consistent.
 //!
 //! * `copy`: copies streams directly to another broker
+//! * `filter`: searches or rewrites a snapshot; `format`: its encoding; `redaction`: the changes of an erasure
 //! * `restore`: creates streams from snapshots
 
 mod copy;
+mod filter;
+mod format;
+mod redaction;
 mod restore;
 
-use std::{io, time::Duration};
+use std::{io, sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use contracts::{operations::access::AccessRecord, position::StreamId};
+use contracts::{event::Service, operations::access::AccessRecord, position::StreamId};
 use futures::StreamExt as _;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use serde_json::{Value, json};
@@ -21,6 +25,7 @@ use tokio::{
     time::timeout,
 };
 
+pub use self::redaction::Redaction;
 use super::{
     access,
     call::{CallError, READ_TIMEOUT, parse_response, with_retries},
@@ -127,6 +132,23 @@ pub struct Consumer {
     config: Value,
     /// The sequence up to which everything was acknowledged.
     acknowledged: u64,
+    #[serde(skip)]
+    has_backlog: bool,
+    #[serde(skip)]
+    is_connected: bool,
+}
+
+impl Consumer {
+    /// Returns the first sequence that `service` may not have processed, if this is one of its consumers.
+    pub fn unprocessed_from(&self, service: Service) -> Option<u64> {
+        (self.has_backlog && self.name.starts_with(service.as_str()))
+            .then_some(self.acknowledged + 1)
+    }
+
+    /// Returns whether a service is waiting for messages.
+    pub fn is_connected(&self) -> bool {
+        self.is_connected
+    }
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
@@ -163,12 +185,16 @@ impl Snapshot {
 /// Exports and restores streams.
 pub struct SnapshotClient {
     link: Link,
+    redaction: Option<Arc<Redaction>>,
 }
 
 impl SnapshotClient {
     pub async fn open(options: &ConnectOptions) -> Result<Self, ConnectError> {
         let link = open(options).await?;
-        Ok(Self { link })
+        Ok(Self {
+            link,
+            redaction: None,
+        })
     }
 
     /// Fails if the broker has streams that it cannot open, which [`Self::streams`] omits.
@@ -224,6 +250,11 @@ impl SnapshotClient {
             name: String,
             config: Value,
             ack_floor: Floor,
+            num_pending: u64,
+            num_ack_pending: u64,
+            num_waiting: u64,
+            #[serde(default)]
+            push_bound: bool,
         }
         #[derive(Deserialize)]
         struct Floor {
@@ -258,6 +289,8 @@ impl SnapshotClient {
                 name: it.name,
                 config: it.config,
                 acknowledged: it.ack_floor.stream_seq,
+                has_backlog: it.num_pending + it.num_ack_pending > 0,
+                is_connected: it.push_bound || it.num_waiting > 0,
             }));
             if is_last {
                 return Ok(consumers);
@@ -276,8 +309,7 @@ impl SnapshotClient {
             .await
     }
 
-    /// Like [`Self::export`], but also passes the metadata to `announce` before the first byte is written.
-    async fn export_and_announce(
+    async fn export_unchanged(
         &self,
         stream: &str,
         consumers: Vec<Consumer>,

@@ -32,7 +32,9 @@ async fn end_one(journal: &Arc<dyn Journal>, aggregate: &AggregateId) -> Result<
     let id: TaskId = aggregate.id().parse().map_err(anyhow::Error::new)?;
     let mut task: Task = match load_confirmed(journal.as_ref(), aggregate).await {
         // Replay reports such a task, and the verifier allows none of its calls.
-        Err(LoadError::Corrupt { .. } | LoadError::Unreadable { .. }) => return Ok(()),
+        Err(LoadError::Corrupt { .. } | LoadError::Unreadable { .. } | LoadError::Erased(_)) => {
+            return Ok(());
+        }
         loaded => loaded.map_err(anyhow::Error::new)?,
     };
     let (by, now) = (restore_actor()?, System.now());

@@ -30,6 +30,7 @@ fn the_report_for_one_execution_uses_the_singular() {
         not_rederived: 1,
         differences: 1,
         unfinished: 1,
+        erased: 0,
     };
     let report = Report {
         summary: one,

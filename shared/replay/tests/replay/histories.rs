@@ -50,6 +50,7 @@ async fn the_histories_contain_every_event_that_has_a_decider() {
         EventName::NoticesSet,
         EventName::NoticeTestRequested,
         EventName::WorkspaceCreated,
+        EventName::ErasureRecorded,
         EventName::PrincipalAdded,
         EventName::PrincipalChanged,
         EventName::PrincipalTokensChanged,

@@ -251,6 +251,7 @@ impl Execution {
             | Event::NoticesSet(_)
             | Event::NoticeTestRequested(_)
             | Event::WorkspaceCreated(_)
+            | Event::ErasureRecorded(_)
             | Event::NoticesReported(_)
             | Event::TaskOpened(_)
             | Event::TaskContinued(_)

@@ -236,6 +236,10 @@ impl Args {
                 let subject = &entry.raw.subject;
                 let unreadable = describe_unreadable(entry, &cause);
                 screen.print_result(&unreadable, || {
+                    if entry.stub().is_some() {
+                        return screen
+                            .faint(&format!("{location}  {}: erased", sanitize_text(subject)));
+                    }
                     let rendered = format!(
                         "{location}  {}: cannot decode the event: {}",
                         sanitize_text(subject),

@@ -136,7 +136,7 @@ fn select(columns: &str, filter: &StoredFilter, range: SequenceRange) -> QueryBu
             query.push(" OR (+workspace = ");
             query.push_bind(WorkspaceId::GLOBAL);
             query.push(
-                " AND kind IN ('skill', 'policy', 'hold') AND NOT (kind = 'policy' AND aggregate = 'notices'))",
+                " AND kind IN ('skill', 'policy', 'hold') AND NOT (kind = 'policy' AND aggregate IN ('notices', 'erasures')))",
             );
         }
         query.push(")");

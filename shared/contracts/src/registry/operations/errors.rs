@@ -16,6 +16,7 @@ pub(super) const APPROVE: &[Code] = &[
     Code::InputsDigestMismatch,
     Code::ExecutionEnded,
     Code::ExecutionCorrupt,
+    Code::Erased,
 ];
 
 /// Errors of a vote to reject. It does not require the plan hash, because a rejection does not allow anything to
@@ -32,6 +33,7 @@ pub(super) const REJECT: &[Code] = &[
     Code::InputsDigestMismatch,
     Code::ExecutionEnded,
     Code::ExecutionCorrupt,
+    Code::Erased,
 ];
 
 pub(super) const PAUSE: &[Code] = &[
@@ -41,6 +43,7 @@ pub(super) const PAUSE: &[Code] = &[
     Code::RunEnded,
     Code::ExecutionEnded,
     Code::ExecutionCorrupt,
+    Code::Erased,
 ];
 
 pub(super) const RESUME: &[Code] = &[
@@ -51,6 +54,7 @@ pub(super) const RESUME: &[Code] = &[
     Code::RunEnded,
     Code::ExecutionEnded,
     Code::ExecutionCorrupt,
+    Code::Erased,
 ];
 
 pub(super) const ABORT: &[Code] = &[
@@ -59,6 +63,7 @@ pub(super) const ABORT: &[Code] = &[
     Code::RunEnded,
     Code::ExecutionEnded,
     Code::ExecutionCorrupt,
+    Code::Erased,
 ];
 
 /// Errors that fail a bulk request as a whole. Each execution also has its own outcome.

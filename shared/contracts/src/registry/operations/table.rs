@@ -96,6 +96,7 @@ const REPORT_ERRORS: &[Code] = &[
     Code::AlreadyReported,
     Code::ExecutionEnded,
     Code::ExecutionCorrupt,
+    Code::Erased,
 ];
 
 operations! {
@@ -115,6 +116,7 @@ operations! {
                 Code::InvalidIdempotencyKey,
                 Code::IdempotencyConflict,
                 Code::ExecutionCorrupt,
+                Code::Erased,
             ],
             emits: &[EventName::IntentReceived],
             example: || json!({
@@ -138,6 +140,7 @@ operations! {
                 Code::NotSupportedYet,
                 Code::ExecutionEnded,
                 Code::ExecutionCorrupt,
+                Code::Erased,
                 Code::OutcomePending,
             ],
             emits: &[EventName::PlanDrafted, EventName::PlanCompiled, EventName::PlanRejected],
@@ -154,6 +157,7 @@ operations! {
                 Code::AlreadyStarted,
                 Code::ExecutionEnded,
                 Code::ExecutionCorrupt,
+                Code::Erased,
                 Code::OutcomePending,
             ],
             emits: &[
@@ -177,6 +181,7 @@ operations! {
                 Code::AlreadyStarted,
                 Code::ExecutionEnded,
                 Code::ExecutionCorrupt,
+                Code::Erased,
                 Code::OutcomePending,
             ],
             emits: &[EventName::ExecutionStartRequested, EventName::ExecutionStarted],
@@ -222,6 +227,7 @@ operations! {
                 Code::ActorMismatch,
                 Code::ExecutionEnded,
                 Code::ExecutionCorrupt,
+                Code::Erased,
             ],
             emits: &[EventName::CancelRequested],
             example: || json!({
@@ -264,6 +270,7 @@ operations! {
                 Code::RetryNotPermitted,
                 Code::MayHaveBeenDone,
                 Code::ExecutionCorrupt,
+                Code::Erased,
             ],
             emits: &[
                 EventName::StepReopened,
@@ -360,6 +367,7 @@ operations! {
                 Code::InputsDigestMismatch,
                 Code::ExecutionEnded,
                 Code::ExecutionCorrupt,
+                Code::Erased,
             ],
             emits: &[EventName::StepCorrected],
             example: || json!({
@@ -378,6 +386,7 @@ operations! {
                 Code::ExecutionEnded,
                 Code::AlreadySignalled,
                 Code::ExecutionCorrupt,
+                Code::Erased,
             ],
             emits: &[EventName::ExecutionSignalled],
             example: || json!({
@@ -395,6 +404,7 @@ operations! {
                 Code::ExecutionNotFound,
                 Code::ExecutionEnded,
                 Code::ExecutionCorrupt,
+                Code::Erased,
             ],
             emits: &[EventName::ExecutionCommented],
             example: || json!({
@@ -405,7 +415,7 @@ operations! {
         execution::CallerReportInput => execution::CallerReportOutput,
         command(Grant::IntentSubmit) {
             section: Section::Extension,
-            errors: &[Code::ExecutionNotFound, Code::ExecutionCorrupt],
+            errors: &[Code::ExecutionNotFound, Code::ExecutionCorrupt, Code::Erased],
             emits: &[EventName::CallerReported],
             example: || json!({
                 "executionId": EXECUTION, "state": "disconnected",
@@ -429,6 +439,7 @@ operations! {
                 Code::NothingToResolve,
                 Code::AlreadyResolved,
                 Code::ExecutionCorrupt,
+                Code::Erased,
             ],
             emits: &[EventName::StepResolved, EventName::RetryRequested],
             example: || json!({
@@ -454,7 +465,7 @@ operations! {
             section: Section::Extension,
             pii: &["inputs"],
             output_pii: &["inputs", "output"],
-            errors: &[Code::ExecutionNotFound, Code::ExecutionCorrupt],
+            errors: &[Code::ExecutionNotFound, Code::ExecutionCorrupt, Code::Erased],
             emits: &[
                 EventName::IntentReceived, EventName::StepClaimed, EventName::StepReported, EventName::CallerReported,
             ],
@@ -534,6 +545,7 @@ operations! {
             errors: &[
                 Code::ExecutionNotFound,
                 Code::ExecutionCorrupt,
+                Code::Erased,
                 Code::PositionNotReached,
             ],
             example: || json!({ "executionId": EXECUTION }),
@@ -560,6 +572,7 @@ operations! {
             errors: &[
                 Code::ExecutionNotFound,
                 Code::ExecutionCorrupt,
+                Code::Erased,
                 Code::PositionNotReached,
             ],
             example: || json!({ "executionId": EXECUTION, "includePayloads": true }),
@@ -573,6 +586,7 @@ operations! {
                 Code::StepNotFound,
                 Code::NotVerified,
                 Code::ExecutionCorrupt,
+                Code::Erased,
                 Code::PositionNotReached,
             ],
             example: || json!({ "executionId": EXECUTION }),
@@ -795,7 +809,7 @@ operations! {
             section: Section::Extension,
             idempotent: true,
             pii: &["request"],
-            errors: &[Code::TaskNotFound, Code::TaskEnded],
+            errors: &[Code::TaskNotFound, Code::Erased, Code::TaskEnded],
             emits: &[EventName::TaskContinued],
             example: || json!({ "taskId": TASK, "request": "Also say hello to bob@example.com" }),
         }
@@ -803,7 +817,7 @@ operations! {
         command(Grant::TaskOpen) {
             section: Section::Extension,
             pii: &["description"],
-            errors: &[Code::TaskNotFound, Code::TaskEnded, Code::PrincipalNotFound],
+            errors: &[Code::TaskNotFound, Code::Erased, Code::TaskEnded, Code::PrincipalNotFound],
             emits: &[EventName::SubtaskOpened],
             example: || json!({ "taskId": TASK, "description": "Find the address" }),
         }
@@ -812,7 +826,7 @@ operations! {
             section: Section::Extension,
             idempotent: true,
             pii: &["steps/*/with"],
-            errors: &[Code::TaskNotFound, Code::TaskEnded, Code::DeclarationClosed],
+            errors: &[Code::TaskNotFound, Code::Erased, Code::TaskEnded, Code::DeclarationClosed],
             emits: &[EventName::TaskDeclared],
             example: || json!({ "taskId": TASK, "steps": [{ "uses": "core.echo/echo" }] }),
         }
@@ -824,7 +838,7 @@ operations! {
                 "task/request", "task/laterRequests", "task/endUser", "task/declaredSteps/*/step/with",
                 "timeline/*/steps/*/inputsPreview",
             ],
-            errors: &[Code::TaskNotFound, Code::PositionNotReached],
+            errors: &[Code::TaskNotFound, Code::Erased, Code::PositionNotReached],
             example: || json!({ "taskId": TASK }),
         }
     TaskList = "controlPlane.task.list", task::ListInput => task::ListOutput,
@@ -841,7 +855,7 @@ operations! {
             section: Section::Extension,
             idempotent: true,
             grant_variations: &[GrantVariation::SufficientIfPresent { member: "approvalId", grant: Grant::TaskClose }],
-            errors: &[Code::TaskNotFound],
+            errors: &[Code::TaskNotFound, Code::Erased],
             emits: &[EventName::TaskApprovalRevoked],
             example: || json!({ "taskId": TASK, "approvalId": BLOCK }),
         }
@@ -849,7 +863,7 @@ operations! {
         command(Grant::TaskClose) {
             section: Section::Extension,
             own_grant: Some(Grant::TaskCloseOwn),
-            errors: &[Code::TaskNotFound],
+            errors: &[Code::TaskNotFound, Code::Erased],
             emits: &[EventName::TaskClosed, EventName::CancelRequested],
             example: || json!({ "taskId": TASK }),
         }
@@ -916,7 +930,7 @@ operations! {
             route: Some("/v1/executions/{executionId}/evidence"),
             section: Section::Extension,
             output_pii: &["entries/*/payload"],
-            errors: &[Code::ExecutionNotFound, Code::NotSigned, Code::PositionNotReached],
+            errors: &[Code::ExecutionNotFound, Code::Erased, Code::NotSigned, Code::PositionNotReached],
             example: || json!({ "executionId": EXECUTION }),
         }
 }

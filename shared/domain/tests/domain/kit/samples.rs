@@ -223,6 +223,19 @@ pub fn sample(name: EventName, world: &World) -> Event {
             rules,
         }
         .into(),
+        EventName::ErasureRecorded => contracts::events::workspace::ErasureRecorded {
+            erased_by: by.id.to_string(),
+            reason: "Request 12".to_owned(),
+            executions: 0,
+            tasks: 0,
+            tombstones: 0,
+            rejected_messages: 1,
+            oldest: None,
+            signer: String::new(),
+            erased_at: time,
+            rules,
+        }
+        .into(),
         EventName::WorkspaceCreated => contracts::events::workspace::WorkspaceCreated {
             admin_id: "ada".parse().unwrap(),
             admin_token_hash: contracts::canonical::Digest::of(b"token"),

@@ -1,9 +1,8 @@
 //! Copies streams between two brokers that no service is connected to. Nothing is written to an intermediate file.
 
-use serde::Deserialize as _;
 use tokio::{io::duplex, sync::oneshot};
 
-use super::{SnapshotClient, SnapshotError, State, UNACKNOWLEDGED_BYTES_MAX};
+use super::{SnapshotClient, SnapshotError, UNACKNOWLEDGED_BYTES_MAX};
 use crate::layout::TIMERS;
 
 impl SnapshotClient {
@@ -19,6 +18,7 @@ impl SnapshotClient {
 
     async fn copy_stream(&self, stream: &str, target: &Self) -> Result<(), SnapshotError> {
         let consumers = self.consumers(stream).await?;
+        let original = self.state(stream).await?;
         let (mut writer, mut reader) = duplex(UNACKNOWLEDGED_BYTES_MAX);
         let (announce, announced) = oneshot::channel();
         // Dropping the writer ends the restore's input.
@@ -36,11 +36,11 @@ impl SnapshotClient {
             }
         };
         let (snapshot, ()) = tokio::try_join!(export, restore)?;
-        let original = self.state(stream).await?;
+
         // The target already fires its timers.
         let is_complete =
-            stream == TIMERS || target.state(stream).await?.messages == original.messages;
-        if !is_complete || State::deserialize(&snapshot.state).ok() != Some(original) {
+            stream == TIMERS || target.state(stream).await?.messages == snapshot.messages();
+        if !is_complete || self.state(stream).await? != original {
             return Err(SnapshotError::Changed {
                 stream: stream.to_owned(),
             });

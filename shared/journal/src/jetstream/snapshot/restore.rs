@@ -106,6 +106,7 @@ impl SnapshotClient {
             name,
             config,
             acknowledged,
+            ..
         } in &snapshot.consumers
         {
             let mut config = config.clone();

@@ -1,0 +1,280 @@
+//! Erasure: what disappears, what remains provable, and what must not happen twice.
+
+#[path = "erasure/cluster.rs"]
+mod cluster;
+#[path = "erasure/tampering.rs"]
+mod tampering;
+
+use std::{fs, path::Path, process::Command};
+
+use host::clock::{Ambient as _, System};
+use serde_json::{Value, json};
+
+use crate::{
+    agent::eventually,
+    backups::{backup, restore},
+    cli::{HELLO, edit_json, run},
+    store_encryption::{contains, write_key},
+    world::{Answer, World, command, data_in, directory},
+};
+
+const SUBJECT: &str = "qzj.xwv@erased.example";
+const RECORD: [&str; 4] = ["--by", "operator", "--reason", "Request 12"];
+
+fn erase_command(data: &Path, options: &[&str]) -> Command {
+    command(
+        &[
+            &["erase", "--data", data.to_str().unwrap()],
+            &RECORD[..],
+            options,
+        ]
+        .concat(),
+    )
+}
+
+pub fn erase(world: &World, options: &[&str]) -> Answer {
+    run(&mut erase_command(&world.data(), options))
+}
+
+/// Stops the control plane after the verifier has processed everything so far.
+pub async fn stop_when_idle(world: &World) {
+    world.run_hello();
+    world.stop().await;
+}
+
+pub fn now() -> String {
+    System.now().to_string()
+}
+
+fn draft(message: &str) -> String {
+    json!({ "steps": [{ "id": "say", "uses": "core.echo/echo", "with": { "message": message } }] })
+        .to_string()
+}
+
+fn echo(world: &World, message: &str) -> String {
+    let file = world.scratch("draft.json");
+    fs::write(&file, draft(message)).unwrap();
+    let id = world.submit(&["Note", "--draft", &file]);
+    world.watch(&id).exits(0);
+    id
+}
+
+fn save(world: &World, name: &str, words: &[&str]) -> String {
+    let file = world.scratch(name);
+    fs::write(&file, &world.type_in(words).exits(0).out).unwrap();
+    file
+}
+
+fn assert_erased(world: &World, id: &str) {
+    for words in [
+        ["execution", "get"],
+        ["execution", "watch"],
+        ["execution", "retry"],
+        ["trace", "get"],
+        ["evidence", "get"],
+        ["policy", "explain"],
+        ["events", "account"],
+    ] {
+        let answer = world.type_in(&[words[0], words[1], id]);
+        assert_ne!(answer.stderr_has("was erased").code, 0);
+    }
+}
+
+#[tokio::test]
+async fn a_subject_disappears_and_the_proof_remains() {
+    let mut world = World::up().await;
+    let keyed = [
+        "intent", "submit", SUBJECT, "--draft", HELLO, "--mode", "assist", "--key", "order-1",
+    ];
+    let approved = world.submit(&keyed[2..]);
+    world.wait_until(&approved, "execution.step.blocked").await;
+    world.ask(&["execution", "approve", &approved, "--yes"]);
+    world.watch(&approved).exits(0);
+    let padding = "0123456789 ".repeat(60_000);
+    let (large, other) = (
+        echo(&world, &format!("{padding}{SUBJECT}")),
+        echo(&world, &padding),
+    );
+    let pending = world.submit_blocked("Unrelated", HELLO).await;
+    let checkpoint = save(&world, "checkpoint", &["evidence", "checkpoint"]);
+    let old_evidence = save(&world, "old.json", &["evidence", "get", &approved]);
+    let before = world.scratch("before");
+    backup(&world, Path::new(&before)).exits(0);
+    erase(&world, &[&large]).exits(1).stderr_has("stop it");
+    stop_when_idle(&world).await;
+
+    erase(&world, &["--containing", SUBJECT, "--dry-run"])
+        .exits(0)
+        .stdout_has("would erase 2 executions");
+    assert!(contains(&world.path("broker"), SUBJECT));
+    erase(&world, &["--containing", &SUBJECT.to_uppercase()])
+        .exits(0)
+        .stdout_has_all(&[&approved, &large]);
+    assert!(!contains(&world.data(), SUBJECT));
+    erase(&world, &[&large])
+        .exits(0)
+        .stdout_has("already erased");
+
+    world.again().await;
+    assert_erased(&world, &approved);
+    world.type_in(&keyed).exits(1).stderr_has("was erased");
+    world.ask(&["execution", "approve", &pending, "--yes"]);
+    world.watch(&pending).exits(0);
+    for file in [&checkpoint, &old_evidence] {
+        world
+            .type_in(&["replay", "--all", "--checkpoint", file])
+            .exits(0)
+            .stdout_has("by operator: Request 12");
+    }
+    world
+        .type_in(&["replay", &large])
+        .exits(0)
+        .stdout_has("7 erased");
+    world.ask(&[
+        "evidence",
+        "verify",
+        &save(&world, "other.json", &["evidence", "get", &other]),
+    ]);
+    assert_eq!(world.ask(&["execution", "list"])["total"], 3);
+    assert_eq!(world.ask(&["incident", "list"])["incidents"], json!([]));
+    world.type_in(&["report", "erasures"]).stdout_has_all(&[
+        &approved,
+        "completed,,core.echo/echo (",
+        "),approver,",
+    ]);
+    world
+        .type_in(&["report", "approvals"])
+        .exits(0)
+        .stderr_has("omits 2 erased executions");
+
+    let (after, restored) = (world.scratch("after"), directory());
+    backup(&world, Path::new(&after)).exits(0);
+    restore(Path::new(&after), &data_in(restored.path()), &[]).exits(0);
+    assert!(!contains(restored.path(), SUBJECT));
+
+    let (list, restored) = (
+        save(&world, "erasures.jsonl", &["report", "erasures", "--json"]),
+        directory(),
+    );
+    restore(Path::new(&before), &data_in(restored.path()), &[])
+        .exits(0)
+        .stdout_has("erase --repeat");
+    assert!(contains(restored.path(), SUBJECT));
+    run(&mut erase_command(
+        &data_in(restored.path()),
+        &["--repeat", &list],
+    ))
+    .exits(0);
+    assert!(!contains(restored.path(), SUBJECT));
+    World::up_in(restored).await.replays_without_differences();
+}
+
+#[tokio::test]
+async fn only_finished_and_exactly_selected_work_is_erased() {
+    let mut world = World::up().await;
+    let (similar, held) = (echo(&world, &format!("a{SUBJECT}")), echo(&world, SUBJECT));
+    let pending = world.submit_blocked(SUBJECT, HELLO).await;
+    world.ask(&["hold", "place", "--skill", "core.wait", "--reason", SUBJECT]);
+    stop_when_idle(&world).await;
+    let selected = erase(&world, &["--containing", SUBJECT, "--except", &held]);
+    selected.exits(1).stdout_has_all(&[
+        "has not finished",
+        "longer word",
+        "excluded",
+        "`hold.placed`",
+        "nothing was changed",
+    ]);
+    let unknown = "0198f3b1-0000-7000-8000-000000000000";
+    for options in [
+        &[held.as_str(), unknown][..],
+        &[&held, "--except", unknown],
+        &["--containing", "Request"],
+        &["--containing", " "],
+        &["--before", "2999-01-01"],
+        &["--before", "1s", "-w", "other"],
+        &["--before", "1s", "--workspace", "dmeo"],
+        &[],
+    ] {
+        erase(&world, options).exits(2);
+    }
+    erase(&world, &["--before", "1d"])
+        .exits(0)
+        .stdout_has("nothing was changed");
+    erase(&world, &["--before", &now(), "--except", &held])
+        .exits(1)
+        .stdout_has("erased 2 executions");
+    world.again().await;
+    assert_erased(&world, &similar);
+    for id in [&held, &pending] {
+        world.ask(&["execution", "get", id]);
+    }
+    world.replays_without_differences();
+}
+
+#[tokio::test]
+async fn an_erased_execution_still_counts_and_is_not_run_again() {
+    let mut world = World::up().await;
+    let bundle = world.write_default_bundle();
+    let policy = r#"@id("twice") forbid (principal, action, resource) when { context has limits.waits && context.limits.waits.count > 2 };"#;
+    fs::write(bundle.join("own.cedar"), policy).unwrap();
+    edit_json(bundle.join("bundle.json"), |it| {
+        it["limits"] = json!({ "waits": { "of": ["core.wait"], "per": "month" } })
+    });
+    world.ask(&["policy", "activate", bundle.to_str().unwrap()]);
+    let submit = |world: &World, join: &str| {
+        let draft =
+            json!({ "steps": [{ "id": "a", "uses": "core.wait/wait", "with": { "ms": 1 } }] });
+        let input = json!({ "workspaceId": "demo", "text": "Wait", "draft": draft, "join": join });
+        world.type_in(&[
+            "--json",
+            "--as",
+            "submitter",
+            "ask",
+            "intent.submit",
+            &input.to_string(),
+        ])
+    };
+    let id = |answer: Answer| {
+        answer.exits(0).json()["executionId"]
+            .as_str()
+            .unwrap()
+            .to_owned()
+    };
+    let first = id(submit(&world, "always"));
+    world.watch(&first).exits(0);
+    stop_when_idle(&world).await;
+    erase(&world, &[&first]).exits(0);
+    world.again().await;
+    submit(&world, "always").exits(1).stderr_has("ERASED");
+    world.watch(&id(submit(&world, "if_not_started"))).exits(0);
+    world
+        .watch(&id(submit(&world, "if_not_started")))
+        .stdout_has("plan.rejected");
+    world.replays_without_differences();
+}
+
+#[tokio::test]
+async fn an_interrupted_erasure_of_an_encrypted_store_is_whole_or_absent() {
+    let mut world = World::up().await;
+    let id = echo(&world, SUBJECT);
+    stop_when_idle(&world).await;
+    world
+        .again_with(&["--store-key", &write_key(&world, "1")])
+        .await;
+    for (failpoint, remaining) in [("before-store-replaced", 2), ("after-store-replaced", 1)] {
+        world.stop().await;
+        let mut erasure = erase_command(&world.data(), &[&id]);
+        erasure
+            .env("CONTROL_PLANE_FAILPOINT", failpoint)
+            .env("CONTROL_PLANE_FAILPOINT_FILE", world.scratch(failpoint));
+        assert_eq!(erasure.output().unwrap().status.code(), None);
+        world.again().await;
+        let has_remaining = |it: &Value| it["total"] == remaining;
+        eventually(|| Some(world.ask(&["execution", "list"])).filter(has_remaining)).await;
+        world.replays_without_differences();
+        assert_eq!(fs::read_dir(world.path("broker")).unwrap().count(), 2);
+    }
+    assert_erased(&world, &id);
+    world.stop().await;
+    assert!(!contains(&world.path("broker"), "core.echo/echo"));
+}

@@ -1,0 +1,91 @@
+//! Erasure of tasks, and of the executions that standing approvals depend on.
+
+use serde_json::json;
+
+use super::{Task, office};
+use crate::{
+    agent::{assert_status, pending},
+    erasure::{erase, stop_when_idle},
+    store_encryption::contains,
+    users::as_user,
+};
+
+#[tokio::test]
+async fn a_task_is_erased_whole_once_it_has_ended() {
+    let mut office = office().await;
+    let task = Task::open(&office, &[]).await;
+    task.read("Unrelated", "bob@example.com").await;
+    let call = task
+        .call("office__get", json!({ "customer": "customer-4711" }))
+        .await
+        .ran();
+    let (id, token) = (task.id, task.token);
+    let world = &mut office.world;
+    stop_when_idle(world).await;
+    erase(world, &[&call])
+        .exits(2)
+        .stderr_has(&format!("--task {id}"));
+    erase(world, &["--task", &id])
+        .exits(1)
+        .stdout_has_all(&["still open", "nothing was changed"]);
+    world.again().await;
+    world.ask(&["task", "close", &id]);
+    stop_when_idle(world).await;
+    erase(world, &["--containing", "customer-4711"])
+        .exits(0)
+        .stdout_has("2 executions, 1 task");
+    assert!(!contains(&world.data(), super::REQUEST));
+    world.again().await;
+    world
+        .type_in(&["task", "show", &id])
+        .exits(1)
+        .stderr_has("was erased");
+    as_user(world, "desktop-agent", &token, &["execution", "list"]).stderr_has("UNAUTHENTICATED");
+    world.replays_without_differences();
+}
+
+#[tokio::test]
+async fn the_source_of_a_standing_approval_is_kept_until_that_ends() {
+    let mut office = office().await;
+    let mail = |body: &str| json!({ "to": "bob@example.com", "body": body });
+    let agent = office.agent(0).await;
+    let first = pending(&agent.call("office__send", mail("one")).await);
+    agent.wait_until_blocked(&first).await;
+    office.world.ask(&[
+        "execution",
+        "approve",
+        &first,
+        "--uses",
+        "1",
+        "--vary",
+        "body",
+        "--yes",
+    ]);
+    office.world.watch(&first).exits(0);
+    stop_when_idle(&office.world).await;
+    erase(&office.world, &[&first])
+        .exits(1)
+        .stdout_has("still active");
+    office.world.again().await;
+    office.restart_bridge().await;
+    assert_status(
+        &office
+            .patient_agent()
+            .await
+            .call("office__send", mail("two"))
+            .await,
+        "completed",
+    );
+    stop_when_idle(&office.world).await;
+    erase(&office.world, &[&first]).exits(0);
+    office.world.again().await;
+    // The agent never collected the first result, so this is a retry.
+    let retry = office
+        .agent(0)
+        .await
+        .call("office__send", mail("one"))
+        .await;
+    assert!(retry.to_string().contains("do not repeat it"), "{retry}");
+    assert_eq!(office.calls().len(), 2);
+    office.world.replays_without_differences();
+}

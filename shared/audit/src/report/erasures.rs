@@ -1,0 +1,100 @@
+//! The report of erasures. `erase --repeat` reads its JSON form.
+
+use std::collections::BTreeMap;
+
+use contracts::{canonical::Digest, event::Event, record::RecordedEvent, subject::AggregateKind};
+use journal::erased::Stub;
+
+use super::{Cells, RowSource, cell, period::Period};
+
+pub(super) const COLUMNS: [&str; 12] = [
+    "kind",
+    "id",
+    "erased_by",
+    "reason",
+    "requester",
+    "created_at",
+    "updated_at",
+    "status",
+    "task_id",
+    "actions",
+    "approved_by",
+    "rejected_by",
+];
+
+/// The `kind` of the row for the rejected inbox messages that an erasure deleted.
+pub const REJECTED_MESSAGES: &str = "rejected_messages";
+
+/// The records of erasures, by event hash.
+#[derive(Default)]
+pub(super) struct Erasures(BTreeMap<Digest, RecordedEvent>);
+
+impl RowSource for Erasures {
+    fn apply(&mut self, recorded: &RecordedEvent, _: &Period) -> Vec<Cells> {
+        let Event::ErasureRecorded(record) = &recorded.event else {
+            return Vec::new();
+        };
+        self.0.insert(recorded.hash, recorded.clone());
+        let cells = vec![
+            REJECTED_MESSAGES.to_owned(),
+            String::new(),
+            record.erased_by.clone(),
+            record.reason.clone(),
+        ];
+        Vec::from_iter((record.rejected_messages > 0).then(|| padded(cells)))
+    }
+
+    fn apply_stub(&self, stub: &Stub, period: &Period) -> Option<(&RecordedEvent, Cells)> {
+        let aggregate = &stub.subject.aggregate;
+        let tombstone = stub
+            .tombstone
+            .as_ref()
+            .filter(|_| aggregate.kind() != AggregateKind::Incident)?;
+        let (recorded, summary) = (self.0.get(&tombstone.record)?, &tombstone.summary);
+        let Event::ErasureRecorded(record) = &recorded.event else {
+            return None;
+        };
+        let mut cells = vec![
+            aggregate.kind().as_str().to_owned(),
+            aggregate.id().to_owned(),
+            record.erased_by.clone(),
+            record.reason.clone(),
+            cell(summary.requester.as_ref()),
+            period.format(summary.created_at),
+            period.format(summary.updated_at),
+        ];
+        if let Some(it) = &summary.execution {
+            let actions = it.actions.iter().map(|(action, verdicts)| {
+                format!("{action} ({})", list(verdicts.iter().map(|it| it.as_str())))
+            });
+            cells.extend([
+                it.status.to_string(),
+                cell(it.task),
+                list(actions),
+                list(&it.approved_by),
+                list(&it.rejected_by),
+            ]);
+        }
+        Some((recorded, padded(cells)))
+    }
+}
+
+/// Returns whether the stub has the tombstone of an execution with events in the period.
+pub(super) fn was_active(stub: &Stub, period: &Period) -> bool {
+    let summary = stub.tombstone.as_ref().map(|it| &it.summary);
+    summary
+        .is_some_and(|it| it.execution.is_some() && period.overlaps(it.created_at, it.updated_at))
+}
+
+fn list(items: impl IntoIterator<Item: ToString>) -> String {
+    items
+        .into_iter()
+        .map(|it| it.to_string())
+        .collect::<Vec<_>>()
+        .join(", ")
+}
+
+fn padded(mut cells: Cells) -> Cells {
+    cells.resize(COLUMNS.len(), String::new());
+    cells
+}

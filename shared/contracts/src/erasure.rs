@@ -1,0 +1,97 @@
+//! The tombstone that remains of an erased history. It contains nothing that a requester or a tool wrote.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    canonical::Digest,
+    ids::{BlockId, PrincipalId, TaskId},
+    operations::intent::Join,
+    plan::{Status, Verdict},
+    task::RepeatedCall,
+    time::Timestamp,
+};
+
+/// The second line of a signed tombstone, which distinguishes it from other notes of the same signer.
+const KIND: &str = "control plane tombstone v1";
+
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Tombstone {
+    /// The hash of the `policy.erasure.recorded` event.
+    pub record: Digest,
+    pub history: HistoryDigest,
+    pub summary: ErasedSummary,
+}
+
+/// Identifies the subjects and hashes of a history's events, in order.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct HistoryDigest {
+    pub events: u64,
+    digest: Digest,
+}
+
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct ErasedSummary {
+    pub created_at: Timestamp,
+    pub updated_at: Timestamp,
+    /// The requester of an execution, or the host of a task.
+    pub requester: Option<PrincipalId>,
+    pub execution: Option<ErasedExecution>,
+}
+
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct ErasedExecution {
+    pub status: Status,
+    pub task: Option<TaskId>,
+    /// The verdicts on each planned action, keyed by `skill/action`.
+    pub actions: BTreeMap<String, Vec<Verdict>>,
+    pub approved_by: BTreeSet<PrincipalId>,
+    pub rejected_by: BTreeSet<PrincipalId>,
+    /// The votes for standing approvals, which the verdicts of other executions cite.
+    pub standing_votes: BTreeSet<(BlockId, PrincipalId)>,
+    /// The kinds of identical request that would have joined the execution when it was erased.
+    pub joins: Vec<Join>,
+    /// The call that the next identical request repeats.
+    pub repeats: Option<RepeatedCall>,
+}
+
+impl Default for HistoryDigest {
+    fn default() -> Self {
+        Self {
+            events: 0,
+            digest: Digest::from_bytes([0; 32]),
+        }
+    }
+}
+
+impl HistoryDigest {
+    pub fn add(&mut self, subject: &str, hash: Digest) {
+        self.events += 1;
+        self.digest = Digest::of(
+            &[
+                self.digest.bytes().as_slice(),
+                hash.bytes().as_slice(),
+                subject.as_bytes(),
+            ]
+            .concat(),
+        );
+    }
+}
+
+impl Tombstone {
+    /// Returns the lines of a signed note that follow the signer's name.
+    pub fn to_note_body(&self) -> serde_json::Result<String> {
+        Ok(format!("{KIND}\n{}\n", serde_json::to_string(self)?))
+    }
+
+    /// Reads a signed note without verifying its signature.
+    pub fn from_note(note: &[u8]) -> Option<Self> {
+        let mut lines = str::from_utf8(note).ok()?.lines().skip(1);
+        lines.next().filter(|it| *it == KIND)?;
+        serde_json::from_str(lines.next()?).ok()
+    }
+}

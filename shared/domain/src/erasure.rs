@@ -1,0 +1,194 @@
+//! Decides whether a history can be erased, and summarizes it for its tombstone.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use contracts::{
+    erasure::{ErasedExecution, ErasedSummary, HistoryDigest},
+    event::Event,
+    operations::intent::Join,
+    plan::Status,
+    record::RecordedEvent,
+    subject::AggregateKind,
+    time::Timestamp,
+};
+
+use crate::{
+    execution::{
+        Execution, ExecutionState, Step,
+        intake::{self, JOIN_WINDOW_MS},
+    },
+    incident::Incidents,
+    task::Task,
+};
+
+/// Why selected data is kept.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+pub enum Obstacle {
+    #[error("it has not finished: wait for it, or cancel it")]
+    Unfinished,
+    #[error("the task is still open: run `task close`")]
+    OpenTask,
+    #[error(
+        "a step has an unknown outcome: run `execution resolve`, or pass `--include-unresolved`"
+    )]
+    UnknownOutcome,
+    #[error("it has an open incident: run `incident resolve`, or pass `--include-unresolved`")]
+    OpenIncident,
+    #[error("it gave a standing approval that is still active: revoke that approval")]
+    StandingApproval,
+    #[error("it has not been fully processed: run the control plane until it is idle")]
+    Unprocessed,
+    #[error("its history is corrupt: check it with `replay --all`")]
+    Corrupt,
+    #[error("it belongs with a task, execution or incident that is kept")]
+    Related,
+    #[error("only executions, their incidents and opened tasks can be erased")]
+    NotErasable,
+}
+
+/// A history that can be erased.
+pub struct Erasable {
+    pub history: HistoryDigest,
+    pub summary: ErasedSummary,
+}
+
+/// Checks a complete history. With `includes_unresolved`, it may still need an operator's attention.
+pub fn assess(
+    events: &[RecordedEvent],
+    includes_unresolved: bool,
+    now: Timestamp,
+) -> Result<Erasable, Obstacle> {
+    let (first, last) = events.first().zip(events.last()).ok_or(Obstacle::Corrupt)?;
+    let (mut requester, mut execution) = (None, None);
+    match first.subject.aggregate.kind() {
+        AggregateKind::Execution => {
+            let state = events
+                .iter()
+                .fold(Execution::NeverReceived, Execution::evolve);
+            let state = state.valid_state().ok_or(Obstacle::Corrupt)?;
+            if !state.is_finished() {
+                return Err(Obstacle::Unfinished);
+            }
+            if !includes_unresolved && awaits_resolution(state) {
+                return Err(Obstacle::UnknownOutcome);
+            }
+            requester = Some(state.requester().id.clone());
+            execution = Some(summarize(state, events, now));
+        }
+        AggregateKind::Task => {
+            let task = events.iter().fold(Task::default(), Task::evolve);
+            let opened = task.access.opened.as_ref().ok_or(Obstacle::NotErasable)?;
+            if !task.access.has_ended(now) {
+                return Err(Obstacle::OpenTask);
+            }
+            requester = Some(opened.by.id.clone());
+        }
+        AggregateKind::Incident => {
+            let incidents = events.iter().fold(Incidents::default(), Incidents::evolve);
+            if !includes_unresolved && incidents.raised.values().any(|it| it.resolved.is_none()) {
+                return Err(Obstacle::OpenIncident);
+            }
+        }
+        AggregateKind::Budget
+        | AggregateKind::Skill
+        | AggregateKind::Policy
+        | AggregateKind::Hold
+        | AggregateKind::Schedule
+        | AggregateKind::Principal => return Err(Obstacle::NotErasable),
+    }
+    let mut history = HistoryDigest::default();
+    for recorded in events {
+        history.add(&recorded.subject.text(), recorded.hash);
+    }
+    Ok(Erasable {
+        history,
+        summary: ErasedSummary {
+            created_at: first.time(),
+            updated_at: last.time(),
+            requester,
+            execution,
+        },
+    })
+}
+
+/// Returns whether an identical request would still join the execution if it had not been erased.
+pub fn would_join(summary: &ErasedSummary, join: Join, now: Timestamp) -> bool {
+    summary
+        .execution
+        .as_ref()
+        .is_some_and(|it| it.joins.contains(&join))
+        && now.since_ms(summary.updated_at) < JOIN_WINDOW_MS
+}
+
+fn awaits_resolution(state: &ExecutionState) -> bool {
+    let Some((run, steps)) = state.run_id().zip(state.steps()) else {
+        return false;
+    };
+    let is_unresolved = |it: &Step| {
+        it.may_be_resolved() && !it.unknown_outcomes.is_empty() && it.resolved_after(run).is_none()
+    };
+    state.status() == Status::Failed && steps.values().any(is_unresolved)
+}
+
+#[expect(
+    clippy::wildcard_enum_match_arm,
+    reason = "the other events are not part of the summary"
+)]
+fn summarize(state: &ExecutionState, events: &[RecordedEvent], now: Timestamp) -> ErasedExecution {
+    let joins = [Join::Always, Join::IfApprovalRequired, Join::IfNotStarted].into_iter();
+    let mut summary = ErasedExecution {
+        status: state.status(),
+        task: state.requester().task.map(|it| it.id),
+        actions: BTreeMap::new(),
+        approved_by: BTreeSet::new(),
+        rejected_by: BTreeSet::new(),
+        standing_votes: BTreeSet::new(),
+        joins: joins
+            .filter(|it| intake::is_joinable(state, *it, now))
+            .collect(),
+        repeats: intake::repeated_call(state),
+    };
+    let (mut plan, mut facts, mut verdicts) = (None, None, BTreeMap::new());
+    for recorded in events {
+        match &recorded.event {
+            Event::PlanCompiled(it) => plan = Some(&it.plan),
+            Event::PlanVerified(it) => {
+                facts = Some(&it.facts);
+                verdicts = it.steps.iter().map(|(id, it)| (id, it.verdict)).collect();
+            }
+            Event::StepJudged(it) => {
+                verdicts.insert(&it.step_id, it.verdict.verdict);
+            }
+            Event::ExecutionApproved(it) => {
+                summary.approved_by.insert(it.by.id.clone());
+                summary.standing_votes.extend(
+                    it.standing
+                        .as_ref()
+                        .map(|_| (it.block_id, it.by.id.clone())),
+                );
+            }
+            Event::ExecutionRejected(it) => {
+                summary.rejected_by.insert(it.by.id.clone());
+            }
+            _ => {}
+        }
+    }
+    let steps: BTreeMap<_, _> = plan
+        .into_iter()
+        .flat_map(|it| &it.steps)
+        .map(|it| (&it.id, it))
+        .collect();
+    for (id, verdict) in verdicts {
+        // A batch item has the action of its batch.
+        if let Some(step) = steps.get(id).or_else(|| steps.get(facts?.planned(id)?.0)) {
+            let known = summary
+                .actions
+                .entry(format!("{}/{}", step.uses.key, step.action))
+                .or_default();
+            if !known.contains(&verdict) {
+                known.push(verdict);
+            }
+        }
+    }
+    summary
+}

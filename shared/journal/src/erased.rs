@@ -1,0 +1,69 @@
+//! Stubs, which replace erased events.
+//!
+//! A stub has the subject, sequence and hash of its event. Concurrency checks, archive seals and Merkle trees therefore
+//! work as before. The stub of version 1 also contains the history's signed tombstone.
+
+use bytes::Bytes;
+use contracts::{canonical::Digest, erasure::Tombstone, subject::Subject};
+
+use crate::stored::{Entry, Raw, Unreadable};
+
+/// The only header of a stub. Its value is the hash of the erased event.
+const HASH_HEADER: &str = "cp-erased";
+
+/// A decoded stub. Only replay verifies that its tombstone is authentic.
+#[derive(Debug)]
+pub struct Stub {
+    pub subject: Subject,
+    pub hash: Digest,
+    pub tombstone: Option<Tombstone>,
+}
+
+impl Raw {
+    /// Returns the stub for this event. `tombstone` is the signed note of its history.
+    #[must_use]
+    pub fn erased(&self, tombstone: &Bytes) -> Self {
+        let is_first = self
+            .subject
+            .parse::<Subject>()
+            .is_ok_and(|it| it.version == 1);
+        Self {
+            subject: self.subject.clone(),
+            headers: vec![(HASH_HEADER.to_owned(), self.hash().to_string())],
+            payload: if is_first {
+                tombstone.clone()
+            } else {
+                Bytes::new()
+            },
+        }
+    }
+
+    /// Decodes the message as a stub. A message that deviates from that form in any way is not one.
+    pub fn stub(&self) -> Option<Stub> {
+        let [(name, hash)] = self.headers.as_slice() else {
+            return None;
+        };
+        let subject: Subject = self.subject.parse().ok()?;
+        let tombstone = match subject.version {
+            1 => Some(Tombstone::from_note(&self.payload)?),
+            _ if self.payload.is_empty() => None,
+            _ => return None,
+        };
+        let hash = hash.parse().ok()?;
+        (name == HASH_HEADER && subject.aggregate.kind().is_erasable()).then_some(Stub {
+            subject,
+            hash,
+            tombstone,
+        })
+    }
+}
+
+impl Entry {
+    pub fn stub(&self) -> Option<&Stub> {
+        if let Err(Unreadable::Erased(stub)) = &self.recorded {
+            Some(stub)
+        } else {
+            None
+        }
+    }
+}

@@ -1,0 +1,126 @@
+//! Removes erased content from a snapshot while it is exported. Every remaining message keeps its sequence.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    io::{self, Read, Write},
+};
+
+use bytes::Bytes;
+use contracts::{canonical::Digest, position::StreamId, subject::ROOT, time::Timestamp};
+use serde_json::{Value, json};
+
+use super::{
+    Stage,
+    format::{Reader, Record, Writer},
+};
+use crate::{
+    archive::{PARTS_ROOT, part},
+    layout::{ARCHIVE, OBJECTS, REJECTED, TIMERS},
+    stored::Raw,
+};
+
+/// The changes that one erasure makes to the streams.
+pub struct Redaction {
+    /// The signed tombstone of each history to erase, by subject prefix.
+    pub tombstones: BTreeMap<String, Bytes>,
+    /// The objects that the remaining events refer to. All others are deleted.
+    pub objects: BTreeSet<Digest>,
+    /// The sequences of the rejected inbox messages to delete.
+    pub rejected_messages: BTreeSet<u64>,
+    /// The event to append to the catalog.
+    pub record: Raw,
+    pub at: Timestamp,
+}
+
+impl Redaction {
+    /// Rewrites a snapshot, and returns the number of deleted messages.
+    pub(super) fn rewrite(
+        &self,
+        stream: &str,
+        input: impl Read,
+        output: impl Write,
+    ) -> io::Result<u64> {
+        let (mut reader, mut first) = Reader::open(input)?;
+        let mut state = serde_json::from_slice(&first.payload)?;
+        let appended = reserve_record(stream, &mut state);
+        first.payload = state.to_string().into();
+        let (mut writer, mut deleted) = (Writer::start(output, &first)?, 0);
+        while let Some(message) = reader.next_message()? {
+            match self.apply(stream, message)? {
+                Some(message) => writer.write(&message)?,
+                None => deleted += 1,
+            }
+        }
+        if let Some(sequence) = appended {
+            writer.write(&Record::message(sequence, self.at, self.record.clone()))?;
+        }
+        writer.finish()?;
+        Ok(deleted)
+    }
+
+    fn apply(&self, stream: &str, mut message: Record) -> io::Result<Option<Record>> {
+        let subject = &message.subject;
+        let is_kept = match stream {
+            // `cp.timer.<state>.<service>.<aggregate>…`
+            TIMERS => self.tombstone(subject, 4).is_none(),
+            REJECTED => !self.rejected_messages.contains(&message.sequence),
+            // `cp.object.<digest>.<piece>`
+            OBJECTS => subject
+                .split('.')
+                .nth(2)
+                .and_then(|it| it.parse().ok())
+                .is_some_and(|it: Digest| self.objects.contains(&it)),
+            // `cp.archive.<aggregate>…`
+            ARCHIVE if subject.starts_with(PARTS_ROOT) => {
+                if let Some(tombstone) = self.tombstone(subject, 2) {
+                    let mut events =
+                        part::decode_events(&message.payload).map_err(io::Error::other)?;
+                    for event in &mut events {
+                        event.raw = event.raw.erased(tombstone);
+                    }
+                    message.payload = part::encode_events(events.iter());
+                }
+                true
+            }
+            _ => {
+                if Stage::of(stream) == Stage::Log
+                    && let Some(tombstone) = self.tombstone(subject, 1)
+                {
+                    let stub = message.content().erased(tombstone);
+                    message = message.with_content(stub);
+                }
+                true
+            }
+        };
+        Ok(is_kept.then_some(message))
+    }
+
+    /// Looks up the aggregate whose four tokens follow the first `skipped` tokens of the subject.
+    fn tombstone(&self, subject: &str, skipped: usize) -> Option<&Bytes> {
+        let tokens: Vec<_> = [ROOT]
+            .into_iter()
+            .chain(subject.split('.').skip(skipped).take(4))
+            .collect();
+        self.tombstones.get(&tokens.join("."))
+    }
+}
+
+/// Adds the erasure's record to the state of the catalog, and returns its sequence. Other streams are unchanged.
+pub(super) fn reserve_record(stream: &str, state: &mut Value) -> Option<u64> {
+    if stream != StreamId::Catalogue.name() {
+        return None;
+    }
+    update(state, "first_seq", |it| it.max(1));
+    update(state, "messages", |it| it + 1);
+    update(state, "last_seq", |it| it + 1)
+}
+
+pub(super) fn update(
+    state: &mut Value,
+    field: &str,
+    change: impl FnOnce(u64) -> u64,
+) -> Option<u64> {
+    let value = state.get_mut(field)?;
+    *value = json!(change(value.as_u64()?));
+    value.as_u64()
+}

@@ -1,0 +1,176 @@
+//! Reads the whole log once, and indexes what an erasure needs. Memory use is linear in the workspace's histories.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use contracts::{
+    canonical::Digest,
+    erasure::HistoryDigest,
+    event::Event,
+    ids::{ExecutionId, WorkspaceId},
+    position::{Position, StreamId},
+    record::RecordedEvent,
+    subject::{AggregateId, AggregateKind, Subject},
+    time::Timestamp,
+};
+use domain::task::Task;
+use journal::{Journal, stored::Entry};
+use replay::export::{self, StreamReader};
+
+use super::search::{Match, Search};
+
+#[derive(Default)]
+pub(super) struct Scan {
+    pub inventory: Inventory,
+    pub histories: BTreeMap<AggregateId, History>,
+    /// The objects in use, each with the history that uses it if that is in the workspace.
+    pub objects: BTreeSet<(Digest, Option<AggregateId>)>,
+    /// The last event of each implicit task, which contains its whole state.
+    implicit_tasks: BTreeMap<AggregateId, RecordedEvent>,
+}
+
+/// The properties of a log by which its erased copy is verified.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub(super) struct Inventory {
+    pub streams: BTreeMap<StreamId, HistoryDigest>,
+    pub erased: u64,
+    pub unreadable: u64,
+}
+
+pub(super) struct History {
+    pub last: Position,
+    pub updated_at: Option<Timestamp>,
+    pub is_erased: bool,
+    /// The history that this one can only be erased with: an execution's opened task, or an incident's execution.
+    pub parent: Option<AggregateId>,
+    /// The best match of the search, and its location.
+    pub found: Option<(Match, String)>,
+}
+
+impl Inventory {
+    /// Reads every event, and passes it to `visit`.
+    pub async fn take(
+        journal: &dyn Journal,
+        mut visit: impl FnMut(&Entry),
+    ) -> anyhow::Result<Self> {
+        let mut inventory = Self::default();
+        for (stream, end) in export::last_sequences(journal).await? {
+            let digest = inventory.streams.entry(stream).or_default();
+            let mut reader = StreamReader::open(journal, stream, end).await?;
+            while let Some(entries) = reader.next().await? {
+                for entry in &entries {
+                    digest.add(&entry.raw.subject, entry.raw.hash());
+                    match &entry.recorded {
+                        Ok(_) => {}
+                        Err(_) if entry.stub().is_some() => inventory.erased += 1,
+                        Err(error) if error.is_newer() => anyhow::bail!(
+                            "`{}` was written by a newer version: erase with that version",
+                            entry.raw.subject
+                        ),
+                        Err(_) => inventory.unreadable += 1,
+                    }
+                    visit(entry);
+                }
+            }
+        }
+        Ok(inventory)
+    }
+}
+
+impl Scan {
+    pub async fn run(
+        journal: &dyn Journal,
+        workspace: &WorkspaceId,
+        search: &Search,
+    ) -> anyhow::Result<Self> {
+        let mut scan = Self::default();
+        scan.inventory = Inventory::take(journal, |it| scan.add(it, workspace, search)).await?;
+        Ok(scan)
+    }
+
+    fn add(&mut self, entry: &Entry, workspace: &WorkspaceId, search: &Search) {
+        let subject = entry
+            .raw
+            .subject
+            .parse::<Subject>()
+            .ok()
+            .filter(|it| it.aggregate.workspace() == workspace);
+        if let Some(object) = entry.raw.data_ref() {
+            self.objects
+                .insert((object, subject.as_ref().map(|it| it.aggregate.clone())));
+        }
+        let Some(Subject {
+            aggregate, event, ..
+        }) = subject
+        else {
+            return;
+        };
+        let history = self
+            .histories
+            .entry(aggregate.clone())
+            .or_insert_with(|| History {
+                last: entry.position,
+                updated_at: None,
+                is_erased: entry.stub().is_some(),
+                parent: parent(&aggregate, entry),
+                found: None,
+            });
+        history.last = entry.position;
+        let best = history.found.as_ref().map(|it| it.0);
+        if !history.is_erased
+            && best != Some(Match::Whole)
+            && let Some((found, field)) = search.in_entry(entry)
+            && Some(found) > best
+        {
+            history.found = Some((found, format!("`{field}` of `{event}`")));
+        }
+        if let Ok(recorded) = &entry.recorded {
+            history.updated_at = Some(recorded.time());
+            if is_implicit_task(&aggregate) {
+                self.implicit_tasks.insert(aggregate, recorded.clone());
+            }
+        }
+    }
+
+    /// Returns the history that represents everything that is erased together with this one.
+    pub fn root<'a>(&'a self, aggregate: &'a AggregateId) -> &'a AggregateId {
+        let parent = self
+            .histories
+            .get(aggregate)
+            .and_then(|it| it.parent.as_ref());
+        parent
+            .filter(|it| self.histories.contains_key(*it))
+            .map_or(aggregate, |it| self.root(it))
+    }
+
+    /// Returns the executions in which the active standing approvals of implicit tasks were given.
+    pub fn approval_sources(&self, now: Timestamp) -> BTreeSet<ExecutionId> {
+        let approvals = self
+            .implicit_tasks
+            .values()
+            .flat_map(|it| Task::default().evolve(it).summary.approvals);
+        approvals
+            .filter(|it| it.is_active(now))
+            .map(|it| it.execution_id)
+            .collect()
+    }
+}
+
+pub(super) fn is_implicit_task(aggregate: &AggregateId) -> bool {
+    aggregate.kind() == AggregateKind::Task
+        && aggregate
+            .id()
+            .parse()
+            .is_ok_and(contracts::ids::TaskId::is_implicit)
+}
+
+fn parent(aggregate: &AggregateId, first: &Entry) -> Option<AggregateId> {
+    let workspace = aggregate.workspace().clone();
+    if aggregate.kind() == AggregateKind::Incident {
+        return Some(AggregateId::execution(workspace, aggregate.execution_id()?));
+    }
+    let Event::IntentReceived(intent) = &first.recorded.as_ref().ok()?.event else {
+        return None;
+    };
+    let task = intent.actor.task?.id;
+    (!task.is_implicit()).then(|| AggregateId::task(workspace, task))
+}
