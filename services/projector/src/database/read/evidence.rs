@@ -63,7 +63,7 @@ const SELECT_CATALOGUE_EVENTS: &str = concat!(
     " FROM \
     (SELECT ordinal AS place FROM events INDEXED BY events_by_version WHERE kind <> 'execution' \
      AND workspace IN (?1, ?2) AND kind IN ('skill', 'policy', 'hold', 'principal') \
-     AND NOT (kind = 'policy' AND aggregate = 'notices') \
+     AND NOT (kind = 'policy' AND aggregate <> 'active') \
      AND (kind <> 'principal' OR (workspace = ?1 AND aggregate IN (SELECT value FROM json_each(?5)))) \
      AND (sequence <= ?3 OR time <= ?4) \
      ORDER BY sequence LIMIT -1) \
