@@ -134,6 +134,12 @@ spec:
             value: /v1/controlPlane.principal.list
         - path:
             type: Exact
+            value: /v1/retention.get
+        - path:
+            type: Exact
+            value: /v1/controlPlane.retention.get
+        - path:
+            type: Exact
             value: /v1/schedule.list
         - path:
             type: Exact

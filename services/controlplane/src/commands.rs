@@ -25,6 +25,7 @@ pub mod policy;
 pub mod replay;
 pub mod report;
 pub mod restore;
+pub mod retention;
 pub mod schedule;
 pub mod service;
 pub mod skill;
@@ -156,6 +157,9 @@ enum Command {
     Restore(Box<restore::Args>),
     /// Permanently erase the content of executions and tasks, while the control plane is stopped
     Erase(Box<erase::Args>),
+    /// Manage the retention period and legal holds
+    #[command(subcommand)]
+    Retention(retention::Command),
     /// Run a single service in this process
     #[command(subcommand)]
     Service(service::Command),
@@ -243,6 +247,7 @@ async fn dispatch(command: Command, global: &GlobalArgs) -> Result<ExitCode, Fai
         Command::Backup(args) => backup::run(*args, global).await?,
         Command::Restore(args) => Box::pin(restore::run(*args, global)).await?,
         Command::Erase(args) => Box::pin(erase::run(*args, global)).await?,
+        Command::Retention(command) => retention::run(command, global).await?,
         Command::Service(command) => return service::exec_service(command),
         Command::Contracts { document } => {
             let document = match document {

@@ -34,7 +34,8 @@ use crate::{
     caller_step,
     command_response::{created, execution_path, respond_ok},
     correct, event, execution, hold, incident, intent, many, message, notice, plan, policy,
-    principal, quota, repeat, resolve, run, schedule, size, skill, step, task, workspace,
+    principal, quota, repeat, resolve, retention, run, schedule, size, skill, step, task,
+    workspace,
 };
 
 pub(crate) fn routes(intake: Arc<Intake>) -> Router {
@@ -231,6 +232,9 @@ async fn dispatch_command(
         OperationName::TaskClose => execute(call, input, task::close).await,
         OperationName::ScheduleCreate => execute(call, input, schedule::create).await,
         OperationName::ScheduleDisable => execute(call, input, schedule::disable).await,
+        OperationName::RetentionSet => execute(call, input, retention::set).await,
+        OperationName::RetentionHold => execute(call, input, retention::hold).await,
+        OperationName::RetentionRelease => execute(call, input, retention::release).await,
         OperationName::NoticeSet => execute(call, input, notice::set).await,
         OperationName::NoticeTest => execute(call, input, notice::test).await,
         _ => Err(Problem::of(Code::NotFound)),

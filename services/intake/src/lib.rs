@@ -49,6 +49,7 @@ mod queue;
 mod quota;
 mod repeat;
 mod resolve;
+mod retention;
 mod run;
 mod schedule;
 mod size;

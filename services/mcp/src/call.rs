@@ -61,6 +61,9 @@ const FEED_RETRY: Duration = Duration::from_millis(250);
 /// takes effect only after this wait.
 const SUBMIT_WAIT_MS: u64 = 200;
 
+const ERASED: &str = "has finished and may have taken effect, but an operator erased it and its result (ERASED). Check the \
+                      current state, and do not repeat it unless the user wants it to run again. To do so, pass a new `_callId`.";
+
 /// An MCP request and its caller.
 pub struct Request {
     pub api: Api,
@@ -224,6 +227,11 @@ impl Request {
             .call_with_key(OperationName::IntentSubmit, &body, key);
         let submitted: SubmitOutput = match submitted.await {
             Ok(submitted) => submitted,
+            Err(Failure::Rejected(rejection)) if rejection.status == 410 => {
+                return Ok(Outcome::Rejected(format!(
+                    "Nothing was run. An identical earlier call {ERASED}"
+                )));
+            }
             Err(Failure::Rejected(rejection)) => {
                 return Ok(Outcome::Rejected(rejection.describe()));
             }
@@ -349,7 +357,8 @@ impl Request {
             Failure::Rejected(rejection) if matches!(rejection.status, 403 | 404) => {
                 ErrorData::invalid_params(failure.to_string(), None)
             }
-            Failure::Rejected(rejection) if rejection.status == 401 => {
+            Failure::Rejected(rejection) if rejection.status == 410 => ErrorData::invalid_params(format!("execution {execution_id} {ERASED}"), None),
+Failure::Rejected(rejection) if rejection.status == 401 => {
                 let message = format!(
                     "the credential was revoked or has expired, so the result of execution {execution_id} is \
                      not available. Do not repeat the call: ask an operator to check the execution."

@@ -39,6 +39,9 @@ async fn has_later_write(api: &Api, record: &ExecutionRecord) -> Option<bool> {
     let input =
         json!({ "actorId": api.principal, "updatedFrom": record.updated_at, "limit": LATER_MAX });
     let listed: ListOutput = api.call(OperationName::ExecutionList, &input).await.ok()?;
+    if listed.omits_erased == Some(true) {
+        return Some(true);
+    }
     let later = listed.items.iter().filter(|it| {
         it.execution_id != record.execution_id
             && it.mode != Some(Mode::Observe)

@@ -315,6 +315,7 @@ async fn dispatch_query(
         OperationName::PolicyList => respond!(query::policy::bundles::list),
         OperationName::PolicySimulate => respond!(simulation::simulate),
         OperationName::NoticeList => respond!(query::notice::list),
+        OperationName::RetentionGet => respond!(query::retention::get),
         OperationName::HoldList => respond!(query::hold::list),
         OperationName::PrincipalGet => respond!(query::principal::get),
         OperationName::PrincipalList => respond!(query::principal::list),

@@ -203,6 +203,7 @@ fn create(path: &Path) -> io::Result<()> {
         .map(drop)
 }
 
+#[expect(clippy::too_many_lines, reason = "one entry for each migration")]
 fn migrations() -> Migrator {
     let migration = |version, description: &'static str, sql: &'static str| {
         let sql = sql.into_sql_str();
@@ -298,6 +299,11 @@ fn migrations() -> Migrator {
             20,
             "secret sources",
             include_str!("../migrations/0020_secret_sources.sql"),
+        ),
+        migration(
+            21,
+            "erased executions",
+            include_str!("../migrations/0021_erased_executions.sql"),
         ),
     ])
 }

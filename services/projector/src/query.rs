@@ -17,6 +17,7 @@ pub mod notice;
 pub mod policy;
 pub mod principal;
 mod quorum;
+pub mod retention;
 pub mod schedule;
 pub mod skill;
 pub mod task;

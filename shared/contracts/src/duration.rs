@@ -31,6 +31,16 @@ fn invalid(text: &str, fix: impl Into<String>) -> InvalidDuration {
     }
 }
 
+/// Formats a duration in days and smaller units, rounded down to seconds.
+pub fn format_ms(mut ms: u64) -> String {
+    let parts = UNITS.iter().skip(1).filter_map(|(name, unit)| {
+        let number = ms / unit;
+        ms %= unit;
+        (number > 0).then(|| format!("{number}{name}"))
+    });
+    parts.collect()
+}
+
 /// Parses a duration into milliseconds. The result fits in an `i64`.
 pub fn parse_ms(text: &str) -> Result<u64, InvalidDuration> {
     let malformed = || {

@@ -221,6 +221,7 @@ events! {
     NoticeTestRequested(intake::NoticeTestRequested) = "policy.notices.test.requested", Policy, [Intake];
     WorkspaceCreated(crate::events::workspace::WorkspaceCreated) = "policy.workspace.created", Policy, [Intake];
     ErasureRecorded(crate::events::workspace::ErasureRecorded) = "policy.erasure.recorded", Policy, [Intake];
+    RetentionChanged(crate::events::workspace::RetentionChanged) = "policy.retention.changed", Policy, [Intake];
     HoldPlaced(intake::HoldPlaced) = "hold.placed", Hold, [Intake];
     HoldLifted(intake::HoldLifted) = "hold.lifted", Hold, [Intake];
     ScheduleCreated(intake::ScheduleCreated) = "schedule.created", Schedule, [Intake];

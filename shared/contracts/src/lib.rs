@@ -10,7 +10,7 @@
 //! * [`event`], [`events`]: the closed set of events, one module per writer
 //! * [`plan`], [`facts`], [`limit`], [`bundle`], [`manifest`], [`notice`], [`hold`], [`schedule`], [`task`],
 //!   [`visible`]: documents contained in events
-//! * [`erasure`]: the tombstone of an erased history
+//! * [`erasure`]: the tombstone of an erased history; [`retention`]: retention rules and legal holds
 //! * [`draft`]: the schema of a plan draft, for authors
 //! * [`operations`], [`problem`]: commands and queries, and their error responses
 //! * [`registry`]: a table of all operations, with their grants, errors and capabilities
@@ -42,6 +42,7 @@ pub mod problem;
 pub mod progress;
 pub mod record;
 pub mod registry;
+pub mod retention;
 pub mod schedule;
 pub mod size;
 pub mod subject;

@@ -53,6 +53,7 @@ pub mod notice;
 pub mod plan;
 pub mod policy;
 pub mod principal;
+pub mod retention;
 pub mod schedule;
 pub mod several;
 pub mod skill;

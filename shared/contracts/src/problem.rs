@@ -192,7 +192,7 @@ codes! {
     ExecutionCorrupt = "EXECUTION_CORRUPT", 409, "execution history is corrupt",
         "see the incident for this execution; it will not be processed further";
     Erased = "ERASED", 410, "execution or task was erased",
-        "it had finished and may have taken effect, so do not repeat it; `report erasures` shows what remains";
+        "it may have taken effect before it was erased: `report erasures` shows what remains";
     NotAwaitingDraft = "NOT_AWAITING_DRAFT", 409, "execution is not waiting for a draft",
         "omit `draft` to get the recorded plan";
     DraftRequired = "DRAFT_REQUIRED", 409, "draft required",

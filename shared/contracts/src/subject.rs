@@ -227,8 +227,8 @@ impl AggregateId {
         )
     }
 
-    /// Returns the aggregate that records a workspace's erasures. It uses the kind `Policy` for the same reason as
-    /// [`Self::notices`].
+    /// Returns the aggregate for a workspace's retention period, legal holds and erasures. It uses the kind `Policy`
+    /// for the same reason as [`Self::notices`].
     pub fn erasures(workspace: WorkspaceId) -> Self {
         Self::new(workspace, AggregateKind::Policy, ERASURES.to_owned())
     }

@@ -303,6 +303,7 @@ impl Catalogue {
             | Event::TaskResultRecorded(_)
             | Event::BudgetUpdated(_)
             | Event::ErasureRecorded(_)
+            | Event::RetentionChanged(_)
             | Event::IncidentRaised(_) => {}
         }
     }

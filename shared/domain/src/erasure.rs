@@ -5,10 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use contracts::{
     erasure::{ErasedExecution, ErasedSummary, HistoryDigest},
     event::Event,
+    ids::{BlockId, LegalHoldName},
     operations::intent::Join,
     plan::Status,
     record::RecordedEvent,
-    subject::AggregateKind,
+    subject::{AggregateId, AggregateKind},
     time::Timestamp,
 };
 
@@ -22,7 +23,7 @@ use crate::{
 };
 
 /// Why selected data is kept.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Obstacle {
     #[error("it has not finished: wait for it, or cancel it")]
     Unfinished,
@@ -34,16 +35,28 @@ pub enum Obstacle {
     UnknownOutcome,
     #[error("it has an open incident: run `incident resolve`, or pass `--include-unresolved`")]
     OpenIncident,
-    #[error("it gave a standing approval that is still active: revoke that approval")]
-    StandingApproval,
+    #[error("its standing approval {approval} in task {task} is still active: revoke it")]
+    StandingApproval { task: String, approval: BlockId },
+    #[error("it is under the legal hold `{0}`")]
+    LegalHold(LegalHoldName),
     #[error("it has not been fully processed: run the control plane until it is idle")]
     Unprocessed,
     #[error("its history is corrupt: check it with `replay --all`")]
     Corrupt,
-    #[error("it belongs with a task, execution or incident that is kept")]
-    Related,
+    #[error("it can only be erased together with `{0}`")]
+    Related(AggregateId),
     #[error("only executions, their incidents and opened tasks can be erased")]
     NotErasable,
+}
+
+impl Obstacle {
+    /// Returns whether the history is still in use or deliberately kept, so that it does not count as expired.
+    pub const fn postpones_expiry(&self) -> bool {
+        matches!(
+            self,
+            Self::Unfinished | Self::OpenTask | Self::StandingApproval { .. } | Self::LegalHold(_)
+        )
+    }
 }
 
 /// A history that can be erased.

@@ -11,7 +11,7 @@
 //! * [`diff`]: the differences between two values
 //! * [`incident`]: errors that need an operator's attention
 //! * [`record`], [`trace`]: read views of an execution and its history
-//! * [`erasure`]: which histories can be erased, and what remains of them
+//! * [`erasure`]: which histories can be erased, and what remains of them; [`retention`]: how long they are kept
 //! * [`evidence`]: proofs for third parties that the log was not modified
 
 pub mod budget;
@@ -26,6 +26,7 @@ pub mod notices;
 pub mod policy;
 pub mod principal;
 pub mod record;
+pub mod retention;
 pub mod schedule;
 pub mod skill;
 pub mod slots;

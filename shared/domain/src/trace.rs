@@ -211,6 +211,7 @@ const fn unmasked_fields(event: EventName) -> &'static [&'static str] {
         EventName::SlotsUpdated => &["limit", "holders"],
         EventName::NoticeTestRequested => &["destination"],
         EventName::WorkspaceCreated => &["adminId"],
+        EventName::RetentionChanged => &["changedAt"],
         EventName::ErasureRecorded => &["erasedBy", "executions", "tasks"],
         EventName::NoticesReported => &["answers"],
         EventName::BudgetUpdated => &["updatedAt"],
@@ -338,6 +339,7 @@ pub fn actor(event: &Event) -> Option<&Actor> {
         Event::NoticesSet(event) => Some(&event.by),
         Event::NoticeTestRequested(event) => Some(&event.by),
         Event::WorkspaceCreated(event) => Some(&event.by),
+        Event::RetentionChanged(event) => Some(&event.by),
         Event::HoldPlaced(event) => Some(&event.by),
         Event::HoldLifted(event) => Some(&event.by),
         Event::ScheduleCreated(event) => Some(&event.by).filter(|_| !event.restored),
@@ -444,6 +446,7 @@ pub fn step_of(event: &Event) -> Option<&StepId> {
         | Event::NoticesSet(_)
         | Event::NoticeTestRequested(_)
         | Event::WorkspaceCreated(_)
+        | Event::RetentionChanged(_)
         | Event::ErasureRecorded(_)
         | Event::NoticesReported(_)
         | Event::IncidentResolved(_)

@@ -264,6 +264,20 @@ impl Aggregate for Schedule {
     }
 }
 
+impl Aggregate for domain::retention::Retention {
+    fn empty() -> Self {
+        Self::default()
+    }
+
+    fn evolve(self, recorded: &RecordedEvent) -> Self {
+        Self::evolve(self, recorded)
+    }
+
+    fn head(&self) -> Option<&Head> {
+        self.head.as_ref()
+    }
+}
+
 impl Aggregate for Notices {
     fn empty() -> Self {
         Self::default()

@@ -76,8 +76,14 @@ pub struct InboxRejection {
 impl InboxRejection {
     pub fn new(sequence: u64, raw: &Raw, problem: Problem, refused_at: Timestamp) -> Self {
         let clipped = |text: &String| text.chars().take(STORED_HEADER_CHARS_MAX).collect();
-        let prefix = raw.payload.get(..STORED_BYTES_MAX).unwrap_or(&raw.payload);
-        let headers = raw.headers.iter().take(STORED_HEADERS_MAX);
+        // A redelivered intent must not bring erased content back.
+        let (bytes_max, headers_max) = if problem.code == contracts::problem::Code::Erased {
+            (0, 0)
+        } else {
+            (STORED_BYTES_MAX, STORED_HEADERS_MAX)
+        };
+        let prefix = raw.payload.get(..bytes_max).unwrap_or(&raw.payload);
+        let headers = raw.headers.iter().take(headers_max);
         Self {
             sequence,
             subject: raw.subject.clone(),

@@ -3,15 +3,23 @@
 //! The broker cannot reliably remove the bytes of single messages (`shared/docs/internals/event-log.md`, "Erasure").
 //!
 //! * [`selection`], [`search`]: what to erase
-//! * `scan`: indexes the log
-//! * [`plan`]: what is erased, and what must be kept
+//! * `scan`: indexes the log; `messages`: searches the other streams
+//! * [`plan`], [`outcome`]: what is erased, and what must be kept
+//! * [`list`]: everything that was ever erased
 
+pub mod list;
+mod messages;
+pub mod outcome;
 pub mod plan;
 mod scan;
 pub mod search;
 pub mod selection;
 
-use std::{collections::BTreeMap, path::Path, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    path::Path,
+    sync::Arc,
+};
 
 use client::failure::Failure;
 use contracts::{
@@ -20,7 +28,7 @@ use contracts::{
     events::{RULES_VERSION, workspace::ErasureRecorded},
     position::StreamId,
     record::{Cause, seal},
-    subject::AggregateKind,
+    subject::{AggregateId, AggregateKind},
 };
 use domain::evidence::checkpoint::CheckpointSigner;
 use host::clock::{Ambient as _, System};
@@ -33,9 +41,7 @@ use journal::{
 use replay::export::last_sequences;
 
 use self::{
-    plan::{Outcome, Plan},
-    scan::Inventory,
-    selection::Selection,
+    list::ErasureList, outcome::Outcome, plan::Plan, scan::Inventory, selection::Selection,
 };
 use crate::{
     backup::{self, Backup, snapshot_error},
@@ -54,77 +60,95 @@ pub struct Authority {
 /// A plan with its record and signed tombstones.
 pub struct Erasure {
     pub redaction: Arc<Redaction>,
+    /// Includes earlier erasures.
+    pub list: ErasureList,
     expected: Inventory,
 }
 
 impl Erasure {
     pub fn sign(plan: Plan, authority: &Authority) -> anyhow::Result<Self> {
         let Plan {
-            outcome,
             scan,
             erasable,
             rejected_messages,
-            records: (aggregate, head),
+            ..
         } = plan;
-        let at = System.now();
-        let event = ErasureRecorded {
-            erased_by: authority.by.clone(),
-            reason: authority.reason.clone(),
-            executions: outcome.count(AggregateKind::Execution),
-            tasks: outcome.count(AggregateKind::Task),
-            tombstones: erasable.len() as u64,
-            rejected_messages: outcome.rejected_messages,
-            oldest: erasable
-                .iter()
-                .min_by_key(|it| it.1.summary.created_at)
-                .map(|it| it.0.prefix().to_owned()),
-            signer: authority.signer.verifier().to_string(),
-            erased_at: at,
-            rules: RULES_VERSION,
-        };
-        let (envelope, recorded) = seal(
-            &aggregate,
-            head.as_ref(),
-            event.into(),
-            Service::Intake,
-            &Cause::default(),
-            at,
-        )?;
-        let (record, mut expected) = (Raw::from(&envelope), scan.inventory);
-        expected
-            .streams
-            .entry(StreamId::Catalogue)
-            .or_default()
-            .add(&record.subject, recorded.hash);
         let remaining = scan
             .objects
-            .into_iter()
+            .iter()
             .filter(|(_, user)| user.as_ref().is_none_or(|it| !erasable.contains_key(it)));
-        let objects = remaining.map(|it| it.0).collect();
-        let mut tombstones = BTreeMap::new();
-        for (aggregate, it) in erasable {
-            expected.erased += it.history.events;
-            let tombstone = Tombstone {
-                record: recorded.hash,
-                history: it.history,
-                summary: it.summary,
+        let mut redaction = Redaction {
+            tombstones: BTreeMap::new(),
+            objects: remaining.map(|it| it.0).collect(),
+            rejected_messages: rejected_messages.values().flatten().copied().collect(),
+            records: Vec::new(),
+            at: System.now(),
+        };
+        let (mut expected, mut list) = (scan.inventory, scan.erased);
+        let workspaces: BTreeSet<_> = erasable
+            .keys()
+            .map(AggregateId::workspace)
+            .chain(rejected_messages.keys())
+            .collect();
+        for workspace in workspaces {
+            let own: Vec<_> = erasable
+                .iter()
+                .filter(|it| it.0.workspace() == workspace)
+                .collect();
+            let count = |kind| own.iter().filter(|it| it.0.kind() == kind).count() as u64;
+            let event = ErasureRecorded {
+                erased_by: authority.by.clone(),
+                reason: authority.reason.clone(),
+                executions: count(AggregateKind::Execution),
+                tasks: count(AggregateKind::Task),
+                tombstones: own.len() as u64,
+                rejected_messages: rejected_messages
+                    .get(workspace)
+                    .map_or(0, |it| it.len() as u64),
+                oldest: own
+                    .iter()
+                    .min_by_key(|it| it.1.summary.created_at)
+                    .map(|it| it.0.prefix().to_owned()),
+                signer: authority.signer.verifier().to_string(),
+                erased_at: redaction.at,
+                rules: RULES_VERSION,
             };
-            tombstones.insert(
-                aggregate.prefix().to_owned(),
-                authority
-                    .signer
-                    .sign_note(&tombstone.to_note_body()?)
-                    .into(),
+            list.add_record(workspace, &event);
+            let (records, head) = (
+                AggregateId::erasures(workspace.clone()),
+                scan.retention.get(workspace).and_then(|it| it.head),
             );
+            let (envelope, record) = seal(
+                &records,
+                head.as_ref(),
+                event.into(),
+                Service::Intake,
+                &Cause::default(),
+                redaction.at,
+            )?;
+            redaction.records.push(Raw::from(&envelope));
+            expected
+                .streams
+                .entry(StreamId::Catalogue)
+                .or_default()
+                .add(&record.subject.text(), record.hash);
+            for (aggregate, it) in own {
+                expected.erased += it.history.events;
+                list.histories.insert(aggregate.clone());
+                let tombstone = Tombstone {
+                    record: record.hash,
+                    history: it.history,
+                    summary: it.summary.clone(),
+                };
+                let note = authority.signer.sign_note(&tombstone.to_note_body()?);
+                redaction
+                    .tombstones
+                    .insert(aggregate.prefix().to_owned(), note.into());
+            }
         }
         Ok(Self {
-            redaction: Arc::new(Redaction {
-                tombstones,
-                objects,
-                rejected_messages,
-                record,
-                at,
-            }),
+            redaction: Arc::new(redaction),
+            list,
             expected,
         })
     }
@@ -179,11 +203,13 @@ pub async fn erase_to_backup(
     let plan = Plan::create(&broker, selection).await?;
     let outcome = plan.outcome.clone();
     if let Some((directory, authority)) = target.filter(|_| !outcome.changes_nothing()) {
-        let redaction = Erasure::sign(plan, authority)?.redaction;
+        let Erasure {
+            redaction, list, ..
+        } = Erasure::sign(plan, authority)?;
         Backup::create(
             &options,
             directory,
-            Some(selection.workspace.clone()),
+            selection.workspace.clone(),
             Some(redaction),
         )
         .await?;
@@ -191,6 +217,7 @@ pub async fn erase_to_backup(
             backup::clear(directory);
             return Err(in_use());
         }
+        list.write(directory)?;
     }
     journal.close().await;
     Ok(outcome)

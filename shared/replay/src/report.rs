@@ -68,7 +68,7 @@ impl fmt::Display for Erasure {
         if !self.signer_verified {
             write!(
                 f,
-                "\n    signed by {signer}: pass `--key` to check that this is the log's key"
+                "\n    signed by {signer}: this key was not verified with `--key`"
             )?;
         }
         Ok(())

@@ -205,6 +205,7 @@ fn describe_payload(event: &Event) -> String {
         Event::PolicyActivated(_) => "the policy is activated".to_owned(),
         Event::PolicyRefused(_) => "the policy is rejected".to_owned(),
         Event::ErasureRecorded(e) => format!("{} erases {} executions", e.erased_by, e.executions),
+        Event::RetentionChanged(e) => by(&e.by, "changes retention"),
         Event::WorkspaceCreated(e) => by(&e.by, "creates the workspace"),
         Event::NoticesSet(e) => by(&e.by, "configures notifications"),
         Event::NoticeTestRequested(e) => by(&e.by, format!("tests `{}`", e.destination)),

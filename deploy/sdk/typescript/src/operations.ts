@@ -1342,6 +1342,8 @@ export interface ExecutionListOutput {
   items: ExecutionSummary[];
   /** The cursor for the next page. Omitted on the last page. */
   nextCursor?: string;
+  /** True if `actorId` is specified, and an erased execution matches it and `updatedFrom`. */
+  omitsErased?: boolean;
   /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
   position?: string;
   /** The total number of matching items, regardless of `limit`. */
@@ -2572,6 +2574,76 @@ export interface PrincipalRotateOutput {
   token: string;
 }
 
+/** `controlPlane.retention.get`: Returns the retention period and the legal holds. Not in the reference contract. */
+export type RetentionGetInput = Record<string, unknown>;
+
+/** Prevents the erasure of executions and tasks. A hold that lists none covers the whole workspace. */
+export interface LegalHold {
+  executionIds: string[];
+  name: string;
+  taskIds: string[];
+}
+
+export interface RetentionGetOutput {
+  /** Omitted if everything is kept. */
+  keepMs?: number;
+  legalHolds: LegalHold[];
+  /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
+  position?: string;
+}
+
+/**
+ * `controlPlane.retention.hold`: Places a legal hold, or extends the one with this name. Without IDs, it covers the
+ * whole workspace. Not in the reference contract.
+ */
+export interface RetentionHoldInput {
+  executionIds?: string[];
+  name: string;
+  reason?: string;
+  /** Opened tasks, with all of their executions. */
+  taskIds?: string[];
+}
+
+export interface RetentionHoldOutput {
+  /** Omitted if everything is kept. */
+  keepMs?: number;
+  legalHolds: LegalHold[];
+  /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
+  position?: string;
+}
+
+/** `controlPlane.retention.release`: Releases a legal hold. Not in the reference contract. */
+export interface RetentionReleaseInput {
+  name: string;
+  reason?: string;
+}
+
+export interface RetentionReleaseOutput {
+  /** Omitted if everything is kept. */
+  keepMs?: number;
+  legalHolds: LegalHold[];
+  /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
+  position?: string;
+}
+
+/**
+ * `controlPlane.retention.set`: Sets how long the workspace keeps finished executions and tasks. They are erased when
+ * an operator runs `erase --expired`. Not in the reference contract.
+ */
+export interface RetentionSetInput {
+  /** The period after the last event. If omitted, everything is kept. */
+  keepMs?: number;
+  reason?: string;
+}
+
+export interface RetentionSetOutput {
+  /** Omitted if everything is kept. */
+  keepMs?: number;
+  legalHolds: LegalHold[];
+  /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
+  position?: string;
+}
+
 /** What happens when a run is due while an earlier run is still in progress. */
 export type Overlap = "skip" | "allow";
 
@@ -3380,6 +3452,10 @@ export interface Operations {
   "principal.reinstate": { input: PrincipalReinstateInput; output: PrincipalReinstateOutput };
   "principal.revoke": { input: PrincipalRevokeInput; output: PrincipalRevokeOutput };
   "principal.rotate": { input: PrincipalRotateInput; output: PrincipalRotateOutput };
+  "retention.get": { input: RetentionGetInput; output: RetentionGetOutput };
+  "retention.hold": { input: RetentionHoldInput; output: RetentionHoldOutput };
+  "retention.release": { input: RetentionReleaseInput; output: RetentionReleaseOutput };
+  "retention.set": { input: RetentionSetInput; output: RetentionSetOutput };
   "schedule.create": { input: ScheduleCreateInput; output: ScheduleCreateOutput };
   "schedule.disable": { input: ScheduleDisableInput; output: ScheduleDisableOutput };
   "schedule.list": { input: ScheduleListInput; output: ScheduleListOutput };

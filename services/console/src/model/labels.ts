@@ -470,6 +470,8 @@ export function describeEvent(entry: HistoryEvent): string {
       return 'created the workspace';
     case 'policy.erasure.recorded':
       return 'Data erased';
+    case 'policy.retention.changed':
+      return 'changed retention';
     case 'policy.refused':
       return 'Policy rejected';
     case 'budget.updated':

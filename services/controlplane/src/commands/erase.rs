@@ -8,7 +8,7 @@ use contracts::{
     subject::{AggregateId, AggregateKind},
     time::Timestamp,
 };
-use domain::evidence::checkpoint::{CheckpointSigner, Name};
+use domain::evidence::checkpoint::CheckpointSigner;
 use edge::config::Checkpoints;
 use host::clock::{Ambient as _, System};
 use journal::layout::StreamCount;
@@ -22,9 +22,10 @@ use ops::{
     broker::BrokerSettings,
     erasure::{
         Authority, erase_to_backup,
-        plan::Outcome,
+        list::{self, ErasureList},
+        outcome::Outcome,
         search::{Search, SearchValue},
-        selection::{Repeated, Selection},
+        selection::{Age, Selection},
     },
     users::Passwords,
 };
@@ -40,10 +41,11 @@ use crate::arguments::parse_timestamp;
 const TEXT_CHARS_MAX: usize = 500;
 
 #[derive(Debug, clap::Args)]
+#[expect(clippy::struct_excessive_bools, reason = "independent flags")]
 pub struct Args {
     #[command(flatten)]
     targets: Targets,
-    /// Keep this execution or task, for example under a legal hold; can be repeated
+    /// Keep this execution or task in this run; can be repeated
     #[arg(long, value_name = "ID")]
     except: Vec<ExecutionId>,
     /// Also erase matches inside a longer word or email address
@@ -52,9 +54,12 @@ pub struct Args {
     /// Also erase executions that have an unknown outcome or an open incident
     #[arg(long)]
     include_unresolved: bool,
-    /// Workspace to erase in [default: the one that `up` created]
+    /// Workspace to erase in [default: all for `--expired` and `--repeat`, otherwise the one that `up` created]
     #[arg(long)]
     workspace: Option<WorkspaceId>,
+    /// Erase in every workspace
+    #[arg(long, conflicts_with_all = ["workspace", "executions", "task"])]
+    all_workspaces: bool,
     /// List what would be erased, and change nothing
     #[arg(long)]
     dry_run: bool,
@@ -81,7 +86,7 @@ pub struct Args {
     )]
     nats_server: Option<PathBuf>,
     /// Read this broker instead of a data directory, and write an erased backup for you to restore
-    #[arg(long, value_name = "URL", requires = "workspace")]
+    #[arg(long, value_name = "URL")]
     nats_url: Option<String>,
     /// Directory with one password file per broker user, as written by `broker-config`
     #[arg(long, value_name = "DIR", requires = "nats_url")]
@@ -94,9 +99,9 @@ pub struct Args {
     /// Private key that signs the log's checkpoints
     #[arg(long, value_name = "FILE", requires = "nats_url")]
     checkpoint_key: Option<PathBuf>,
-    /// Signer name of that key [default: control-plane]
-    #[arg(long, value_name = "NAME", requires = "checkpoint_key")]
-    checkpoint_name: Option<Name>,
+    /// Any checkpoint of this log, to confirm that the key is the right one
+    #[arg(long, value_name = "FILE", requires = "checkpoint_key")]
+    checkpoint: Option<PathBuf>,
 }
 
 #[derive(Debug, clap::Args)]
@@ -114,8 +119,11 @@ struct Targets {
     /// Erase every execution and task whose last event is older: a date, a timestamp, or an age such as 90d
     #[arg(long, value_name = "WHEN", value_parser = parse_cutoff, conflicts_with_all = ["executions", "task", "containing", "repeat"])]
     before: Option<Timestamp>,
-    /// After a restore, repeat the erasures in this output of `report erasures --json`
-    #[arg(long, value_name = "FILE")]
+    /// Erase everything that is older than the retention period of its workspace
+    #[arg(long, conflicts_with_all = ["executions", "task", "containing", "repeat", "before"])]
+    expired: bool,
+    /// After a restore, repeat the erasures in this `erasures.jsonl`
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["executions", "task", "containing"])]
     repeat: Option<PathBuf>,
 }
 
@@ -126,6 +134,8 @@ struct Summary<'a> {
     /// The erased backup, if one was written.
     #[serde(skip_serializing_if = "Option::is_none")]
     backup: Option<&'a Path>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    list: Option<PathBuf>,
     #[serde(flatten)]
     outcome: Outcome,
 }
@@ -137,10 +147,13 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
         ));
     }
     let screen = global.screen().with_notes_to_stderr();
-    let outcome = match args.nats_url.as_ref().zip(args.workspace.as_ref()) {
-        Some((url, workspace)) => erase_on_broker(&args, url, workspace).await?,
+    let mut outcome = match &args.nats_url {
+        Some(url) => erase_on_broker(&args, url).await?,
         None => erase_in_directory(&args, screen).await?,
     };
+    if !args.dry_run {
+        outcome.remove_content();
+    }
     let backup = args
         .output
         .as_deref()
@@ -149,6 +162,10 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
         dry_run: args.dry_run,
         backup,
         outcome,
+        list: backup
+            .or(args.data.as_deref())
+            .filter(|_| !args.dry_run)
+            .map(|it| it.join(list::FILE)),
     };
     screen.print_result(&summary, || summary.render());
     match summary.outcome.kept.len() {
@@ -175,33 +192,35 @@ async fn erase_in_directory(args: &Args, screen: Screen) -> Result<Outcome, Fail
         ..up::Args::default()
     };
     let setup = LocalSetup::resolve(&directory, &up_args, screen).await?;
-    let selection = args.selection(args.workspace.as_ref().unwrap_or(&setup.settings.workspace))?;
+    let selection = args.selection(Some(&setup.settings.workspace))?;
     // A restored directory has no key yet.
     ops::keys::checkpoint_verifier(&directory.checkpoint_key())?;
     let authority = args.authority(&selection, &directory.checkpoint_key())?;
     let stop = Stop::on_signals()?;
     let children = Children::new(screen, stop.force_token());
-    stop.run_until_stopped(Box::pin(up::erasure::erase(
-        &setup,
-        &selection,
-        authority.as_ref(),
-        &children,
-    )))
-    .await
+    let erased = stop
+        .run_until_stopped(Box::pin(up::erasure::erase(
+            &setup,
+            &selection,
+            authority.as_ref(),
+            &children,
+        )))
+        .await;
+    if let Err(Failure::Interrupted) = erased {
+        screen.note("store", "nothing was erased: repeat the command");
+    }
+    erased
 }
 
-async fn erase_on_broker(
-    args: &Args,
-    url: &str,
-    workspace: &WorkspaceId,
-) -> Result<Outcome, Failure> {
-    let selection = args.selection(workspace)?;
-    let authority = match (&args.checkpoint_key, &args.output) {
-        (Some(key), Some(_)) => args.authority(&selection, key)?,
+async fn erase_on_broker(args: &Args, url: &str) -> Result<Outcome, Failure> {
+    let selection = args.selection(None)?;
+    let authority = match (&args.checkpoint_key, &args.checkpoint, &args.output) {
+        (Some(key), Some(_), Some(_)) => args.authority(&selection, key)?,
         _ if args.dry_run => None,
         _ => {
             return Err(Failure::Usage(
-                "with `--nats-url`, specify `--output` and `--checkpoint-key`".to_owned(),
+                "with `--nats-url`, specify `--output`, `--checkpoint-key` and `--checkpoint`"
+                    .to_owned(),
             ));
         }
     };
@@ -220,30 +239,41 @@ async fn erase_on_broker(
 }
 
 impl Args {
-    fn selection(&self, workspace: &WorkspaceId) -> Result<Selection, Failure> {
+    fn selection(&self, default: Option<&WorkspaceId>) -> Result<Selection, Failure> {
         let targets = &self.targets;
+        let covers_all = self.all_workspaces || targets.expired || targets.repeat.is_some();
+        let workspace = self.workspace.as_ref().or(default.filter(|_| !covers_all));
+        if workspace.is_none() && !covers_all {
+            return Err(Failure::Usage(
+                "with `--nats-url`, specify `--workspace` or `--all-workspaces`".to_owned(),
+            ));
+        }
         let executions = targets
             .executions
             .iter()
-            .map(|it| AggregateId::execution(workspace.clone(), *it));
+            .filter_map(|it| Some(AggregateId::execution(workspace?.clone(), *it)));
         let tasks = targets
             .task
             .iter()
-            .map(|it| AggregateId::task(workspace.clone(), *it));
+            .filter_map(|it| Some(AggregateId::task(workspace?.clone(), *it)));
         Ok(Selection {
-            workspace: workspace.clone(),
+            workspace: workspace.cloned(),
+            is_workspace_explicit: self.workspace.is_some(),
             named: executions.chain(tasks).collect(),
             repeated: targets
                 .repeat
                 .as_deref()
-                .map(|it| Repeated::read(it, workspace))
+                .map(ErasureList::read)
                 .transpose()?
                 .unwrap_or_default(),
             search: Search {
                 values: targets.containing.clone(),
                 includes_partial: self.include_partial,
             },
-            before: targets.before,
+            age: targets
+                .before
+                .map(Age::Before)
+                .or(targets.expired.then(|| Age::ExpiredAt(System.now()))),
             except: self.except.iter().map(ToString::to_string).collect(),
             includes_unresolved: self.include_unresolved,
         })
@@ -260,12 +290,7 @@ impl Args {
         {
             return Err(Failure::Usage("`--by` and `--reason` are kept permanently, so they must not contain a value that you erase".to_owned()));
         }
-        let name = self
-            .checkpoint_name
-            .clone()
-            .map_or_else(|| Checkpoints::default().name.parse(), Ok);
-        let signer =
-            CheckpointSigner::new(name.map_err(anyhow::Error::new)?, ops::keys::read_key(key)?);
+        let signer = load_signer(key, self.checkpoint.as_deref())?;
         Ok((!self.dry_run).then_some(Authority { by, reason, signer }))
     }
 }
@@ -285,12 +310,17 @@ impl Summary<'_> {
         ];
         let mut lines = Vec::new();
         for (result, items) in lists {
-            lines.extend(items.iter().map(|it| {
-                sanitize_text(&format!(
-                    "{result:<12} {:<10} {}  {}",
-                    it.kind, it.id, it.reason
-                ))
-            }));
+            for it in items {
+                lines.push(sanitize_text(&format!(
+                    "{result:<12} {} {:<9} {}  {}",
+                    it.workspace, it.kind, it.id, it.reason
+                )));
+                lines.extend(
+                    it.found
+                        .iter()
+                        .map(|it| format!("{:13}{}", "", sanitize_text(it))),
+                );
+            }
         }
         let [executions, tasks] = [AggregateKind::Execution, AggregateKind::Task]
             .map(|it| count(outcome.count(it), it.as_str()));
@@ -302,12 +332,39 @@ impl Summary<'_> {
             lines.push(format!("the broker still has this data: replace its store by restoring `{}`, and delete the read models and process logs", backup.display()));
         }
         if self.dry_run || outcome.changes_nothing() {
-            lines.push("nothing was changed or written".to_owned());
-        } else {
-            lines.push("earlier backups and exports still have this data: keep the output of `report erasures --json` with them".to_owned());
+            lines.push("nothing was erased".to_owned());
         }
+        lines.extend(self.list.iter().map(|it| {
+            format!(
+                "earlier backups still contain erased data: keep a copy of `{}` with them",
+                it.display()
+            )
+        }));
         lines.join("\n")
     }
+}
+
+/// A tombstone is permanent, so it must not be signed with a key that auditors do not trust.
+fn load_signer(key: &Path, checkpoint: Option<&Path>) -> Result<CheckpointSigner, Failure> {
+    let mismatch = || {
+        Failure::Usage("the file of `--checkpoint` was not signed with `--checkpoint-key`: specify the projector's key".to_owned())
+    };
+    let note = checkpoint
+        .map(terminal::input::read_normalized)
+        .transpose()?;
+    let default = Checkpoints::default().name;
+    let name = note
+        .as_deref()
+        .and_then(|it| it.lines().next())
+        .unwrap_or(&default);
+    let signer = CheckpointSigner::new(
+        name.parse().map_err(|_| mismatch())?,
+        ops::keys::read_key(key)?,
+    );
+    if note.is_some_and(|it| signer.verifier().open(&it).is_err()) {
+        return Err(mismatch());
+    }
+    Ok(signer)
 }
 
 fn parse_cutoff(text: &str) -> Result<Timestamp, String> {

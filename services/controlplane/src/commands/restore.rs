@@ -124,7 +124,7 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
         UnfinishedAction::GoOn => "",
     };
     let users = "users and tokens are as they were at the backup: repeat any later revocations\n\
-                 data that was erased after the backup is back: run `erase --repeat`\n";
+                 repeat any later legal holds, and any later erasures with `erase --repeat`\n";
     let tasks = if restored.replay.active_tasks.is_empty() {
         ""
     } else {

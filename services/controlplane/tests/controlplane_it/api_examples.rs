@@ -93,7 +93,8 @@ fn examples(document: &Value) -> Vec<Example> {
     }
     let rank = |it: &Example| match it.operation.as_str() {
         // These operations remove what another operation's example creates.
-        "hold.lift" | "skill.disable" | "schedule.disable" | "principal.revoke" => 1,
+        "hold.lift" | "skill.disable" | "schedule.disable" | "principal.revoke"
+        | "retention.release" => 1,
         // The other examples about principals need this one.
         "principal.add" => -1,
         "policy.activate" => 2,

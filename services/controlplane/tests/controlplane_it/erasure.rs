@@ -2,6 +2,8 @@
 
 #[path = "erasure/cluster.rs"]
 mod cluster;
+#[path = "erasure/retention.rs"]
+mod retention;
 #[path = "erasure/tampering.rs"]
 mod tampering;
 
@@ -136,11 +138,11 @@ async fn a_subject_disappears_and_the_proof_remains() {
         &save(&world, "other.json", &["evidence", "get", &other]),
     ]);
     assert_eq!(world.ask(&["execution", "list"])["total"], 3);
-    assert_eq!(world.ask(&["incident", "list"])["incidents"], json!([]));
+    assert_eq!(world.ask(&["incident", "list"])["items"], json!([]));
     world.type_in(&["report", "erasures"]).stdout_has_all(&[
         &approved,
-        "completed,,core.echo/echo (",
-        "),approver,",
+        r#""completed","","core.echo/echo ("#,
+        r#")","approver""#,
     ]);
     world
         .type_in(&["report", "approvals"])
@@ -181,8 +183,8 @@ async fn only_finished_and_exactly_selected_work_is_erased() {
         "has not finished",
         "longer word",
         "excluded",
-        "`hold.placed`",
-        "nothing was changed",
+        "only executions",
+        "nothing was erased",
     ]);
     let unknown = "0198f3b1-0000-7000-8000-000000000000";
     for options in [
@@ -199,9 +201,9 @@ async fn only_finished_and_exactly_selected_work_is_erased() {
     }
     erase(&world, &["--before", "1d"])
         .exits(0)
-        .stdout_has("nothing was changed");
+        .stdout_has("nothing was erased");
     erase(&world, &["--before", &now(), "--except", &held])
-        .exits(1)
+        .exits(0)
         .stdout_has("erased 2 executions");
     world.again().await;
     assert_erased(&world, &similar);
@@ -218,7 +220,7 @@ async fn an_erased_execution_still_counts_and_is_not_run_again() {
     let policy = r#"@id("twice") forbid (principal, action, resource) when { context has limits.waits && context.limits.waits.count > 2 };"#;
     fs::write(bundle.join("own.cedar"), policy).unwrap();
     edit_json(bundle.join("bundle.json"), |it| {
-        it["limits"] = json!({ "waits": { "of": ["core.wait"], "per": "month" } })
+        it["limits"] = json!({ "waits": { "of": ["core.wait"], "per": "month" } });
     });
     world.ask(&["policy", "activate", bundle.to_str().unwrap()]);
     let submit = |world: &World, join: &str| {

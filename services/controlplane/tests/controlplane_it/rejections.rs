@@ -178,6 +178,17 @@ pub fn refused(shown: &Shown, operation: OperationName) -> (Request, Code) {
             let request = Request::of("viewer", input).typed(&["notice", "test", "nobody"]);
             (request, Code::Forbidden)
         }
+        OperationName::RetentionSet | OperationName::RetentionGet => {
+            (Request::of("viewer", json!({})), Code::Forbidden)
+        }
+        OperationName::RetentionHold => (
+            Request::of("admin", json!({ "name": "case", "executionIds": [NOBODY] })),
+            Code::ExecutionNotFound,
+        ),
+        OperationName::RetentionRelease => (
+            Request::of("admin", json!({ "name": "none" })),
+            Code::HoldNotFound,
+        ),
         OperationName::NoticeList => {
             let request = Request::of("viewer", json!({}));
             (request.typed(&["notice", "list"]), Code::Forbidden)

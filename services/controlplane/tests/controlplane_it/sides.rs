@@ -331,7 +331,11 @@ fn role(operation: Op) -> &'static str {
 
 /// Operations that create an object or do not refer to an existing one. They cannot be tried on objects of the
 /// other workspace.
-pub const NAMES_NOTHING: [Op; 34] = [
+pub const NAMES_NOTHING: [Op; 38] = [
+    Op::RetentionSet,
+    Op::RetentionHold,
+    Op::RetentionRelease,
+    Op::RetentionGet,
     Op::TaskOpen,
     Op::TaskContinue,
     Op::TaskSubtaskOpen,

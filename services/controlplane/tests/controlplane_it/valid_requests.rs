@@ -222,6 +222,26 @@ pub async fn valid(
             // The operator's file has no such destination, which is a valid result and not an error.
             Request::of("admin", json!({ "destination": "nobody" }))
         }
+        OperationName::RetentionSet => {
+            Request::of("admin", json!({ "keepMs": 86_400_000 })).typed(&["retention", "set", "1d"])
+        }
+        OperationName::RetentionGet => {
+            Request::of("admin", json!({})).typed(&["retention", "show"])
+        }
+        OperationName::RetentionHold => Request::of("admin", json!({ "name": "case" })).typed(&[
+            "retention",
+            "hold",
+            "case",
+            "--all",
+        ]),
+        OperationName::RetentionRelease => {
+            let input = json!({ "name": "case" });
+            stage
+                .plane
+                .admin(OperationName::RetentionHold, &input)
+                .await;
+            Request::of("admin", input).typed(&["retention", "release", "case"])
+        }
         OperationName::NoticeList => Request::of("admin", json!({})).typed(&["notice", "list"]),
         OperationName::HoldPlace => {
             // Each transport places the hold again.

@@ -1,11 +1,7 @@
 //! Erases data in the data directory of a stopped control plane.
 
 use client::failure::Failure;
-use ops::erasure::{
-    Authority, Erasure,
-    plan::{Outcome, Plan},
-    selection::Selection,
-};
+use ops::erasure::{Authority, Erasure, outcome::Outcome, plan::Plan, selection::Selection};
 
 use super::{
     broker,
@@ -45,11 +41,16 @@ pub async fn erase(
     store_copy::recover(&store)?;
     let plan = plan?;
     let outcome = plan.outcome.clone();
-    if let Some(authority) = authority.filter(|_| !outcome.changes_nothing()) {
-        setup
-            .screen
-            .note("store", "copying all streams without the erased content");
-        Box::pin(copy.replace(Some(&Erasure::sign(plan, authority)?), children)).await?;
+    if let Some(authority) = authority {
+        let erasure = Erasure::sign(plan, authority)?;
+        if !outcome.changes_nothing() {
+            setup
+                .screen
+                .note("store", "copying all streams without the erased content");
+            Box::pin(copy.replace(Some(&erasure), children)).await?;
+        }
+        // An interrupted run may have erased data without listing it.
+        erasure.list.write(setup.directory.root())?;
     }
     Ok(outcome)
 }

@@ -211,12 +211,17 @@ async fn connect(broker: &BrokerSettings, user: &str) -> Result<SnapshotClient, 
 
 /// Returns whether a replacement was interrupted before it was committed.
 pub fn is_abandoned(store: &Path) -> bool {
-    store.exists() && store.with_extension(RUN).exists() && !store.with_extension(REPLACED).exists()
+    store.exists() && store.with_extension(RUN).exists() && !is_committed(store)
+}
+
+/// Returns whether a replacement was interrupted after it was committed.
+pub fn is_committed(store: &Path) -> bool {
+    store.with_extension(REPLACED).exists()
 }
 
 /// Completes a committed replacement, and removes what an interrupted one left behind.
 pub fn recover(store: &Path) -> anyhow::Result<()> {
-    if !store.exists() && store.with_extension(REPLACED).exists() {
+    if !store.exists() && is_committed(store) {
         rename(&store.with_extension(COPY), store)?;
     }
     [COPY, RUN, REPLACED]

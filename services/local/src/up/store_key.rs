@@ -119,6 +119,11 @@ pub(super) async fn prepare(
             "an interrupted erasure or key change was discarded; the data is unchanged",
         );
     }
+    if store_copy::is_committed(store) {
+        setup
+            .screen
+            .note("store", "completing an interrupted erasure or key change");
+    }
     store_copy::recover(store)?;
     let recorded: Option<KeyRecord> = read_json(&store.join(RECORD))?;
     let current = || recorded.as_ref().map(KeyRecord::key).transpose();

@@ -123,7 +123,15 @@ impl<'e> Batch<'_, 'e> {
     async fn apply(&mut self, entry: &'e Entry, ordinal: i64) -> Result<(), WriteError> {
         let row = EventRow::of(entry, ordinal);
         if self.is_erased(entry).await? {
-            self.events.push(row);
+            let summary = entry
+                .stub()
+                .and_then(|it| Some(&it.tombstone.as_ref()?.summary))
+                .filter(|it| it.execution.is_some());
+            self.events.push(EventRow {
+                time: summary.map(|it| it.updated_at),
+                requester: summary.and_then(|it| Some(it.requester.as_ref()?.as_str().into())),
+                ..row
+            });
             return Ok(());
         }
         let recorded = match &entry.recorded {

@@ -179,7 +179,27 @@ pub async fn list(
         .await?;
     let last = page.items.last().filter(|_| page.more);
     let last = last.and_then(|last| key(last, execution_filter.sort));
+    let is_visible = |id: &&str| {
+        execution_filter
+            .owner
+            .as_ref()
+            .is_none_or(|it| it.id.as_str() == *id)
+    };
+    let omits_erased = match execution_filter
+        .actor
+        .as_ref()
+        .map(contracts::ids::PrincipalId::as_str)
+        .filter(is_visible)
+    {
+        Some(id) => {
+            api.reader
+                .has_erased(&principal.workspace, id, execution_filter.updated.from)
+                .await?
+        }
+        None => false,
+    };
     Ok(ListOutput {
+        omits_erased: omits_erased.then_some(true),
         next_cursor: last.map(|key| list_id.cursor_after(&key)),
         counts,
         items: page.items,

@@ -3,7 +3,13 @@
 use std::collections::BTreeMap;
 
 use contracts::{
-    event::Event, facts::Actor, notice::NoticeRule, principal::Permissions, record::RecordedEvent,
+    event::Event,
+    events::workspace::RetentionChanged,
+    facts::Actor,
+    notice::NoticeRule,
+    principal::Permissions,
+    record::RecordedEvent,
+    retention::{RetentionChange, describe_period},
     subject::AggregateId,
 };
 use serde_json::json;
@@ -136,6 +142,7 @@ impl Changes {
                     it.erased_by, it.executions, it.tasks
                 ))
                 .reason(Some(&it.reason)),
+            Event::RetentionChanged(it) => retention_change(it),
             Event::NoticesSet(it) => Change::new(&"notification rules", Some(&it.by))
                 .details(&join(it.notices.iter().map(describe_rule), "\n")),
             _ => return None,
@@ -188,4 +195,18 @@ fn describe_rule(rule: &NoticeRule) -> String {
 fn join(items: impl Iterator<Item = impl ToString>, separator: &str) -> String {
     let items: Vec<String> = items.map(|it| it.to_string()).collect();
     items.join(separator)
+}
+
+fn retention_change(event: &RetentionChanged) -> Change {
+    let (target, details) = match &event.change {
+        RetentionChange::KeepMs(ms) => ("retention period".to_owned(), describe_period(*ms)),
+        RetentionChange::Held(hold) => (
+            format!("legal hold {}", hold.name),
+            format!("placed on {}", hold.describe_scope()),
+        ),
+        RetentionChange::Released(name) => (format!("legal hold {name}"), "released".to_owned()),
+    };
+    Change::new(&target, Some(&event.by))
+        .details(&details)
+        .reason(event.reason.as_ref())
 }

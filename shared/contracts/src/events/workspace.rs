@@ -13,6 +13,15 @@ payload! {
         created_at: Timestamp,
     }
 
+    /// The retention period or a legal hold changed.
+    RetentionChanged {
+        change: crate::retention::RetentionChange,
+        by: Actor,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        reason: Option<String>,
+        changed_at: Timestamp,
+    }
+
     /// The content of executions and tasks was erased. Each of their tombstones refers to this event.
     ErasureRecorded {
         /// The operator's name, as stated by the operator.

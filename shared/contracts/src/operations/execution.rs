@@ -448,6 +448,8 @@ message! {
         /// The number of executions in each status, ignoring the `status` and `statuses` filters. Present if
         /// `countByStatus` is set.
         counts: BTreeMap<Status, u64>,
+        /// True if `actorId` is specified, and an erased execution matches it and `updatedFrom`.
+        omits_erased: bool,
         position: Positions,
     }
 }

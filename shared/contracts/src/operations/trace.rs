@@ -173,6 +173,7 @@ impl Stage {
             | EventName::NoticesSet
             | EventName::NoticeTestRequested
             | EventName::WorkspaceCreated
+            | EventName::RetentionChanged
             | EventName::ErasureRecorded
             | EventName::TaskOpened
             | EventName::TaskContinued

@@ -72,6 +72,9 @@ grants! {
     /// Permits setting notification rules and sending test messages.
     NoticeSet = "notice.set";
     NoticeRead = "notice.read";
+    /// Permits setting the retention period, and placing and releasing legal holds.
+    RetentionManage = "retention.manage";
+    RetentionRead = "retention.read";
     SkillInstall = "skill.install";
     SkillDisable = "skill.disable";
     SkillRead = "skill.read";
@@ -105,7 +108,7 @@ grants! {
 
 impl Grant {
     /// Returns whether this type of actor may hold the grant. An agent can never vote, resolve a step, manage
-    /// principals, create workspaces, or open and close tasks, regardless of its credential.
+    /// principals or retention, create workspaces, or open and close tasks, regardless of its credential.
     pub const fn may_be_held_by(self, kind: ActorType) -> bool {
         !matches!(
             (self, kind),
@@ -114,6 +117,7 @@ impl Grant {
                     | Self::ExecutionResolve
                     | Self::PrincipalManage
                     | Self::WorkspaceCreate
+                    | Self::RetentionManage
                     | Self::TaskOpen
                     | Self::TaskClose
                     | Self::TaskCloseOwn,

@@ -74,13 +74,13 @@ roles! {
     ];
     Auditor = "auditor", "reviews the audit trail and exports evidence" [
         ExecutionRead TraceRead TracePayloads EvidenceRead PolicyRead SkillRead ScheduleList PrincipalRead
-        AccessRead
+        AccessRead RetentionRead
     ];
     Admin = "admin", "manages policies, skills and notifications" [
         PlanVerify ExecutionStart ExecutionCancel ExecutionPause ExecutionRetry ExecutionResolve HoldSet
         ExecutionSignal ExecutionRead TraceRead TracePayloads EvidenceRead PolicyRead SkillRead
         HealthRead IncidentResolve PolicyActivate SkillInstall SkillDisable NoticeSet NoticeRead
-        ScheduleList ScheduleDisable PrincipalRead AccessRead TaskClose
+        ScheduleList ScheduleDisable PrincipalRead AccessRead TaskClose RetentionManage RetentionRead
     ];
     UserAdmin = "user-admin", "adds, changes and revokes principals" [
         PrincipalRead PrincipalManage

@@ -97,6 +97,7 @@ fn required_by_reference(event: EventName) -> Option<&'static [&'static str]> {
         | EventName::NoticesSet
         | EventName::NoticeTestRequested
         | EventName::WorkspaceCreated
+        | EventName::RetentionChanged
         | EventName::ErasureRecorded
         | EventName::NoticesReported
         | EventName::IncidentResolved

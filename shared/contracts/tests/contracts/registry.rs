@@ -132,7 +132,8 @@ fn an_agent_cannot_approve_or_resolve_regardless_of_its_grants() {
 }
 
 /// The grants that an agent can never hold.
-const DENIED_TO_AGENTS: [Grant; 6] = [
+const DENIED_TO_AGENTS: [Grant; 7] = [
+    Grant::RetentionManage,
     Grant::TaskOpen,
     Grant::TaskClose,
     Grant::ExecutionApprove,

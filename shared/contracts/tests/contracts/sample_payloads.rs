@@ -82,9 +82,9 @@ fn fields(event: EventName) -> Value {
         | EventName::HoldLifted
         | EventName::IncidentRaised
         | EventName::IncidentResolved => catalogue(event),
-        EventName::ErasureRecorded => json!({
-            "erasedBy": "ada", "reason": "Request 12", "executions": 2, "tasks": 1, "tombstones": 3, "rejectedMessages": 0,
-            "oldest": "controlPlane.acme.task.25.id", "signer": "control-plane+00000000+key", "erasedAt": AT,
+        EventName::ErasureRecorded => erasure(),
+        EventName::RetentionChanged => json!({
+            "change": { "keepMs": 86_400_000 }, "by": ada(), "reason": "Company policy", "changedAt": AT,
         }),
         EventName::WorkspaceCreated => json!({
             "adminId": "ada", "adminTokenHash": "5e".repeat(32), "by": ada(), "createdAt": AT,
@@ -603,4 +603,11 @@ fn principals(event: EventName) -> Value {
         json!({ "principalId": "ada@example.org", "by": by }),
         specific,
     )
+}
+
+fn erasure() -> Value {
+    json!({
+        "erasedBy": "ada", "reason": "Request 12", "executions": 2, "tasks": 1, "tombstones": 3, "rejectedMessages": 0,
+        "oldest": "controlPlane.acme.task.25.id", "signer": "control-plane+00000000+key", "erasedAt": AT,
+    })
 }

@@ -207,6 +207,7 @@ fn apply(known: &mut ExecutionState, recorded: &RecordedEvent) -> FoldResult {
         | Event::NoticesSet(_)
         | Event::NoticeTestRequested(_)
         | Event::WorkspaceCreated(_)
+        | Event::RetentionChanged(_)
         | Event::ErasureRecorded(_)
         | Event::NoticesReported(_)
         | Event::TaskOpened(_)

@@ -1,33 +1,28 @@
 //! Decides what an erasure removes and what it must keep. Planning changes nothing.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use client::failure::Failure;
 use contracts::{
-    event::Service,
-    ids::ExecutionId,
-    position::StreamId,
-    record::Head,
-    subject::{AggregateId, AggregateKind},
-    time::Timestamp,
+    event::Service, ids::ExecutionId, position::StreamId, subject::AggregateId, time::Timestamp,
 };
 use domain::erasure::{Erasable, Obstacle, assess};
-use host::clock::{Ambient as _, System};
+use host::{
+    aggregate::check_rules_version,
+    clock::{Ambient as _, System},
+};
 use journal::{
     Journal,
     history::{LoadError, ReadConsistency},
-    inbox::InboxRejection,
-    jetstream::{Consumer, SnapshotClient, SnapshotError, Stage},
-    layout::{ACCESS, REJECTED},
+    jetstream::SnapshotClient,
     permissions::OPERATOR,
-    stored::Raw,
 };
-use serde::Serialize;
 
 use super::{
+    messages::{self, Sequences},
+    outcome::{Item, Outcome},
     scan::{History, Scan},
-    search::Match,
-    selection::{Group, Selection, can_be_erased, groups, location_of},
+    selection::{Group, Selection, best_match, can_be_erased, groups},
 };
 use crate::{backup::snapshot_error, broker::BrokerSettings, log, users::BACKUP};
 
@@ -35,57 +30,16 @@ pub struct Plan {
     pub outcome: Outcome,
     pub(super) scan: Scan,
     pub(super) erasable: BTreeMap<AggregateId, Erasable>,
-    pub(super) rejected_messages: BTreeSet<u64>,
-    /// The workspace's record of erasures, and its last event.
-    pub(super) records: (AggregateId, Option<Head>),
-}
-
-#[derive(Debug, Clone, Default, Serialize)]
-#[serde(rename_all = "camelCase")]
-pub struct Outcome {
-    pub erased: Vec<Item>,
-    pub rejected_messages: u64,
-    /// What was selected, but cannot be erased.
-    pub kept: Vec<Item>,
-    /// What was excluded, matched only partially, or has no content in this log.
-    pub skipped: Vec<Item>,
-}
-
-#[derive(Debug, Clone, Serialize)]
-pub struct Item {
-    pub kind: &'static str,
-    pub id: String,
-    pub reason: String,
-}
-
-impl Item {
-    fn of(aggregate: &AggregateId, reason: impl Into<String>) -> Self {
-        Self {
-            kind: aggregate.kind().as_str(),
-            id: aggregate.id().to_owned(),
-            reason: reason.into(),
-        }
-    }
-}
-
-impl Outcome {
-    pub fn count(&self, kind: AggregateKind) -> u64 {
-        self.erased
-            .iter()
-            .filter(|it| it.kind == kind.as_str())
-            .count() as u64
-    }
-
-    pub fn changes_nothing(&self) -> bool {
-        self.erased.is_empty() && self.rejected_messages == 0
-    }
+    pub(super) rejected_messages: Sequences,
 }
 
 struct Planner<'a> {
     journal: &'a dyn Journal,
     selection: &'a Selection,
-    consumers: BTreeMap<StreamId, Vec<Consumer>>,
-    approval_sources: BTreeSet<ExecutionId>,
+    scan: &'a Scan,
+    /// Where the verifier's backlog begins. It releases unused budget reservations after an execution has finished.
+    unprocessed: BTreeMap<StreamId, u64>,
+    standing_approvals: BTreeMap<ExecutionId, Obstacle>,
     now: Timestamp,
     outcome: Outcome,
     erasable: BTreeMap<AggregateId, Erasable>,
@@ -98,33 +52,38 @@ impl Plan {
             .await
             .map_err(log::connection_error)?;
         snapshots.version().map_err(snapshot_error)?;
-        let scan = Scan::run(journal.as_ref(), &selection.workspace, &selection.search).await?;
+        let scan = Scan::run(journal.as_ref(), &selection.search).await?;
         selection.validate(&scan)?;
-        let mut consumers = BTreeMap::new();
+        let mut unprocessed = BTreeMap::new();
         for stream in journal.streams() {
-            consumers.insert(
-                stream,
-                snapshots
-                    .consumers(&stream.name())
-                    .await
-                    .map_err(snapshot_error)?,
-            );
+            let consumers = snapshots
+                .consumers(&stream.name())
+                .await
+                .map_err(snapshot_error)?;
+            let first = consumers
+                .iter()
+                .filter_map(|it| it.unprocessed_from(Service::Verifier))
+                .min();
+            unprocessed.extend(first.map(|it| (stream, it)));
         }
         let now = System.now();
         let mut planner = Planner {
             journal: journal.as_ref(),
             selection,
-            consumers,
-            approval_sources: scan.approval_sources(now),
+            scan: &scan,
+            unprocessed,
+            standing_approvals: scan.standing_approvals(now),
             now,
             outcome: Outcome::default(),
             erasable: BTreeMap::new(),
         };
         for (root, group) in groups(&scan) {
-            planner
-                .add_group(root, &group)
-                .await
-                .map_err(anyhow::Error::new)?;
+            if let Some(cause) = planner.select(root, &group) {
+                planner
+                    .add(root, &group, &cause)
+                    .await
+                    .map_err(anyhow::Error::new)?;
+            }
         }
         let Planner {
             mut outcome,
@@ -142,20 +101,10 @@ impl Plan {
                 .skipped
                 .extend(reason.map(|it| Item::of(aggregate, it)));
         }
-        let rejected_messages = find_rejected(&snapshots, selection)
+        let rejected_messages = messages::select(&snapshots, selection, &scan, &mut outcome.kept)
             .await
             .map_err(snapshot_error)?;
-        outcome.rejected_messages = rejected_messages.len() as u64;
-        outcome.kept.extend(
-            find_kept_messages(&snapshots, selection)
-                .await
-                .map_err(snapshot_error)?,
-        );
-        let records = AggregateId::erasures(selection.workspace.clone());
-        let earlier = journal
-            .load(&records, ReadConsistency::Confirmed)
-            .await
-            .map_err(anyhow::Error::new)?;
+        outcome.rejected_messages = rejected_messages.values().flatten().count() as u64;
         journal.close().await;
         snapshots.close().await;
         Ok(Self {
@@ -163,61 +112,80 @@ impl Plan {
             scan,
             erasable,
             rejected_messages,
-            records: (records, earlier.last().map(|it| it.1.head())),
         })
     }
 }
 
 impl Planner<'_> {
-    async fn add_group(&mut self, root: &AggregateId, group: &Group<'_>) -> Result<(), LoadError> {
-        let Some(cause) = self.selection.cause(root, group) else {
-            let reason = location_of(group, Match::Partial).map(|it| {
-                format!("{it} has the value inside a longer word: see `--include-partial`")
-            });
-            self.outcome
-                .skipped
-                .extend(reason.map(|it| Item::of(root, it)));
-            return Ok(());
+    /// Returns why a group is to be erased. Otherwise reports it, if the operator may have meant it.
+    fn select(&mut self, root: &AggregateId, group: &Group<'_>) -> Option<String> {
+        let selection = self.selection;
+        let reason = match (
+            selection.cause(root, group, self.scan),
+            selection.includes(root.workspace()),
+        ) {
+            (Some(_), true) if group.iter().any(|it| selection.except.contains(it.0.id())) => {
+                "excluded by `--except`"
+            }
+            (Some(cause), true) => return Some(cause),
+            (Some(_), false) if selection.age.is_none() => {
+                "in another workspace: see `--all-workspaces`"
+            }
+            (None, true) if best_match(group).is_some() => {
+                "has a value inside a longer word: see `--include-partial`"
+            }
+            _ => return None,
         };
-        if group
-            .iter()
-            .any(|it| self.selection.except.contains(it.0.id()))
-        {
-            self.outcome
-                .skipped
-                .push(Item::of(root, "excluded by `--except`"));
-            return Ok(());
-        }
-        if !can_be_erased(root) {
-            self.outcome.kept.push(Item::of(
-                root,
-                format!("{cause}, but {}", Obstacle::NotErasable),
-            ));
-            return Ok(());
-        }
+        let is_intended = selection.is_workspace_explicit || selection.includes(root.workspace());
+        let list = if is_intended {
+            &mut self.outcome.skipped
+        } else {
+            &mut self.outcome.kept
+        };
+        list.push(item(root, reason, group));
+        None
+    }
+
+    async fn add(
+        &mut self,
+        root: &AggregateId,
+        group: &Group<'_>,
+        cause: &str,
+    ) -> Result<(), LoadError> {
         let mut assessed = Vec::new();
-        for &(aggregate, history) in group {
-            assessed.push((aggregate, self.assess(aggregate, history).await?));
+        for member in group {
+            assessed.push(if can_be_erased(root) {
+                self.assess(member.0, member.1).await?
+            } else {
+                Err(Obstacle::NotErasable)
+            });
         }
-        let is_kept = assessed.iter().any(|it| it.1.is_err());
-        for (aggregate, result) in assessed {
-            match result {
-                Err(obstacle) => self
-                    .outcome
-                    .kept
-                    .push(Item::of(aggregate, obstacle.to_string())),
-                Ok(_) if is_kept => self
-                    .outcome
-                    .kept
-                    .push(Item::of(aggregate, Obstacle::Related.to_string())),
+        let blocked = group
+            .iter()
+            .zip(&assessed)
+            .find(|it| it.1.is_err())
+            .map(|(member, _)| member.0);
+        let is_postponed = self.selection.age.is_some()
+            && assessed
+                .iter()
+                .any(|it| it.as_ref().is_err_and(Obstacle::postpones_expiry));
+        for (&member, result) in group.iter().zip(assessed) {
+            let describe = |reason: &str| item(member.0, reason, &vec![member]);
+            match result.and_then(|it| {
+                blocked.map_or(Ok(it), |other| Err(Obstacle::Related(other.clone())))
+            }) {
+                Err(obstacle) if is_postponed => {
+                    self.outcome.skipped.push(describe(&obstacle.to_string()));
+                }
+                Err(obstacle) => self.outcome.kept.push(describe(&obstacle.to_string())),
                 Ok(erasable) => {
-                    let reason = if aggregate == root {
-                        cause.clone()
+                    let part = format!("part of {} {}", root.kind().as_str(), root.id());
+                    self.outcome.erased.push(describe(if member.0 == root {
+                        cause
                     } else {
-                        format!("part of {} {}", root.kind().as_str(), root.id())
-                    };
-                    self.outcome.erased.push(Item::of(aggregate, reason));
-                    self.erasable.insert(aggregate.clone(), erasable);
+                        &part
+                    }));
+                    self.erasable.insert(member.0.clone(), erasable);
                 }
             }
         }
@@ -229,6 +197,14 @@ impl Planner<'_> {
         aggregate: &AggregateId,
         history: &History,
     ) -> Result<Result<Erasable, Obstacle>, LoadError> {
+        if let Some(hold) = self
+            .scan
+            .retention
+            .get(aggregate.workspace())
+            .and_then(|it| it.hold_on(Some(aggregate)))
+        {
+            return Ok(Err(Obstacle::LegalHold(hold.clone())));
+        }
         let events: Vec<_> = match self
             .journal
             .load(aggregate, ReadConsistency::Confirmed)
@@ -239,94 +215,25 @@ impl Planner<'_> {
             }
             loaded => loaded?.into_iter().map(|it| it.1).collect(),
         };
-        events
-            .iter()
-            .try_for_each(host::aggregate::check_rules_version)?;
-        // The verifier releases unused budget reservations after an execution has finished.
-        let consumers = self
-            .consumers
+        events.iter().try_for_each(check_rules_version)?;
+        let is_unprocessed = self
+            .unprocessed
             .get(&history.last.stream)
-            .into_iter()
-            .flatten();
-        let unprocessed = consumers
-            .filter_map(|it| it.unprocessed_from(Service::Verifier))
-            .min();
+            .is_some_and(|it| *it <= history.last.sequence);
+        let standing = aggregate
+            .execution_id()
+            .and_then(|it| self.standing_approvals.get(&it).cloned());
+        let obstacle = standing.or(is_unprocessed.then_some(Obstacle::Unprocessed));
         Ok(
-            assess(&events, self.selection.includes_unresolved, self.now).and_then(|erasable| {
-                if aggregate
-                    .execution_id()
-                    .is_some_and(|it| self.approval_sources.contains(&it))
-                {
-                    Err(Obstacle::StandingApproval)
-                } else if unprocessed.is_some_and(|it| it <= history.last.sequence) {
-                    Err(Obstacle::Unprocessed)
-                } else {
-                    Ok(erasable)
-                }
-            }),
+            assess(&events, self.selection.includes_unresolved, self.now)
+                .and_then(|it| obstacle.map_or(Ok(it), Err)),
         )
     }
 }
 
-/// Returns a test for the messages of the workspace. Their subjects start with `cp.<kind>.<workspace>`.
-fn in_workspace(selection: &Selection) -> impl Fn(&Raw) -> bool + Send + use<> {
-    let workspace = selection.workspace.clone();
-    move |raw| raw.subject.split('.').nth(2) == Some(workspace.as_str())
-}
-
-async fn find_rejected(
-    snapshots: &SnapshotClient,
-    selection: &Selection,
-) -> Result<BTreeSet<u64>, SnapshotError> {
-    let (is_own, search) = (in_workspace(selection), selection.search.clone());
-    let before = selection.before.max(selection.repeated.rejected_before);
-    // These payloads can have any format, so their word boundaries are unknown.
-    let matches = move |raw: &Raw| {
-        let is_selected = |it: InboxRejection| {
-            Some(it.refused_at) < before
-                || search
-                    .in_text(&String::from_utf8_lossy(&it.decoded_payload()))
-                    .is_some()
-        };
-        is_own(raw)
-            && (search.in_message(raw).is_some()
-                || serde_json::from_slice(&raw.payload).is_ok_and(is_selected))
-    };
-    Ok(snapshots
-        .find(REJECTED, matches)
-        .await?
-        .into_iter()
-        .collect())
-}
-
-/// Searches the streams whose messages an erasure never deletes.
-async fn find_kept_messages(
-    snapshots: &SnapshotClient,
-    selection: &Selection,
-) -> Result<Vec<Item>, SnapshotError> {
-    let mut kept = Vec::new();
-    for stream in snapshots.streams().await? {
-        let reason = match stream.as_str() {
-            _ if selection.search.values.is_empty() => continue,
-            ACCESS => "the access log has the value until its records expire",
-            _ if Stage::of(&stream) == Stage::Inboxes => {
-                "a queued intent has the value: run the control plane until it is idle"
-            }
-            _ => continue,
-        };
-        let (is_own, search) = (in_workspace(selection), selection.search.clone());
-        let found = snapshots
-            .find(&stream, move |it| {
-                is_own(it) && search.in_message(it).is_some()
-            })
-            .await?;
-        if !found.is_empty() {
-            kept.push(Item {
-                kind: "stream",
-                id: stream,
-                reason: reason.to_owned(),
-            });
-        }
+fn item(aggregate: &AggregateId, reason: &str, group: &Group<'_>) -> Item {
+    Item {
+        found: best_match(group).map(|it| format!("{}: {}", it.location, it.excerpt)),
+        ..Item::of(aggregate, reason)
     }
-    Ok(kept)
 }

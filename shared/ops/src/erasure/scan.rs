@@ -1,4 +1,4 @@
-//! Reads the whole log once, and indexes what an erasure needs. Memory use is linear in the workspace's histories.
+//! Reads the whole log once, and indexes what an erasure needs. Memory use is linear in the number of histories.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,18 +12,24 @@ use contracts::{
     subject::{AggregateId, AggregateKind, Subject},
     time::Timestamp,
 };
-use domain::task::Task;
+use domain::{erasure::Obstacle, retention::Retention, task::Task};
 use journal::{Journal, stored::Entry};
 use replay::export::{self, StreamReader};
 
-use super::search::{Match, Search};
+use super::{
+    list::ErasureList,
+    search::{Found, Match, Search},
+};
 
 #[derive(Default)]
 pub(super) struct Scan {
     pub inventory: Inventory,
     pub histories: BTreeMap<AggregateId, History>,
-    /// The objects in use, each with the history that uses it if that is in the workspace.
+    /// The objects in use, each with the history that uses it.
     pub objects: BTreeSet<(Digest, Option<AggregateId>)>,
+    pub retention: BTreeMap<WorkspaceId, Retention>,
+    /// What earlier erasures removed.
+    pub erased: ErasureList,
     /// The last event of each implicit task, which contains its whole state.
     implicit_tasks: BTreeMap<AggregateId, RecordedEvent>,
 }
@@ -42,8 +48,8 @@ pub(super) struct History {
     pub is_erased: bool,
     /// The history that this one can only be erased with: an execution's opened task, or an incident's execution.
     pub parent: Option<AggregateId>,
-    /// The best match of the search, and its location.
-    pub found: Option<(Match, String)>,
+    /// The best match of the search.
+    pub found: Option<Found>,
 }
 
 impl Inventory {
@@ -66,6 +72,10 @@ impl Inventory {
                             "`{}` was written by a newer version: erase with that version",
                             entry.raw.subject
                         ),
+                        Err(_) if stream == StreamId::Catalogue => anyhow::bail!(
+                            "cannot read `{}`, which may be a legal hold: check the log with `replay --all`",
+                            entry.raw.subject
+                        ),
                         Err(_) => inventory.unreadable += 1,
                     }
                     visit(entry);
@@ -77,23 +87,14 @@ impl Inventory {
 }
 
 impl Scan {
-    pub async fn run(
-        journal: &dyn Journal,
-        workspace: &WorkspaceId,
-        search: &Search,
-    ) -> anyhow::Result<Self> {
+    pub async fn run(journal: &dyn Journal, search: &Search) -> anyhow::Result<Self> {
         let mut scan = Self::default();
-        scan.inventory = Inventory::take(journal, |it| scan.add(it, workspace, search)).await?;
+        scan.inventory = Inventory::take(journal, |it| scan.add(it, search)).await?;
         Ok(scan)
     }
 
-    fn add(&mut self, entry: &Entry, workspace: &WorkspaceId, search: &Search) {
-        let subject = entry
-            .raw
-            .subject
-            .parse::<Subject>()
-            .ok()
-            .filter(|it| it.aggregate.workspace() == workspace);
+    fn add(&mut self, entry: &Entry, search: &Search) {
+        let subject = entry.raw.subject.parse::<Subject>().ok();
         if let Some(object) = entry.raw.data_ref() {
             self.objects
                 .insert((object, subject.as_ref().map(|it| it.aggregate.clone())));
@@ -115,16 +116,32 @@ impl Scan {
                 found: None,
             });
         history.last = entry.position;
-        let best = history.found.as_ref().map(|it| it.0);
+        if history.is_erased {
+            self.erased.histories.insert(aggregate.clone());
+        }
+        let best = history.found.as_ref().map(|it| it.kind);
         if !history.is_erased
             && best != Some(Match::Whole)
-            && let Some((found, field)) = search.in_entry(entry)
-            && Some(found) > best
+            && let Some(found) = search.in_entry(entry)
+            && Some(found.kind) > best
         {
-            history.found = Some((found, format!("`{field}` of `{event}`")));
+            history.found = Some(Found {
+                location: format!("{event}{}", found.location),
+                ..found
+            });
         }
         if let Ok(recorded) = &entry.recorded {
             history.updated_at = Some(recorded.time());
+            if let Event::ErasureRecorded(record) = &recorded.event {
+                self.erased.add_record(aggregate.workspace(), record);
+            }
+            if let Event::ErasureRecorded(_) | Event::RetentionChanged(_) = &recorded.event {
+                let retention = self
+                    .retention
+                    .entry(aggregate.workspace().clone())
+                    .or_default();
+                *retention = std::mem::take(retention).evolve(recorded);
+            }
             if is_implicit_task(&aggregate) {
                 self.implicit_tasks.insert(aggregate, recorded.clone());
             }
@@ -142,16 +159,27 @@ impl Scan {
             .map_or(aggregate, |it| self.root(it))
     }
 
-    /// Returns the executions in which the active standing approvals of implicit tasks were given.
-    pub fn approval_sources(&self, now: Timestamp) -> BTreeSet<ExecutionId> {
-        let approvals = self
-            .implicit_tasks
-            .values()
-            .flat_map(|it| Task::default().evolve(it).summary.approvals);
-        approvals
-            .filter(|it| it.is_active(now))
-            .map(|it| it.execution_id)
-            .collect()
+    /// Returns the active standing approvals of implicit tasks, by the execution in which each was given.
+    pub fn standing_approvals(&self, now: Timestamp) -> BTreeMap<ExecutionId, Obstacle> {
+        let mut found = BTreeMap::new();
+        for (task, last) in &self.implicit_tasks {
+            let approvals = Task::default()
+                .evolve(last)
+                .summary
+                .approvals
+                .into_iter()
+                .filter(|it| it.is_active(now));
+            found.extend(approvals.map(|it| {
+                (
+                    it.execution_id,
+                    Obstacle::StandingApproval {
+                        task: task.id().to_owned(),
+                        approval: it.id,
+                    },
+                )
+            }));
+        }
+        found
     }
 }
 

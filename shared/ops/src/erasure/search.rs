@@ -10,6 +10,7 @@ use unicode_normalization::UnicodeNormalization as _;
 
 const CHARS_MAX: usize = 256;
 const BYTES_MIN: usize = 4;
+const CONTEXT_BYTES: usize = 16;
 
 /// The fields of events that contain arbitrary JSON from callers and tools.
 const DATA_FIELDS: [&str; 11] = [
@@ -35,6 +36,23 @@ pub struct Search {
     pub includes_partial: bool,
 }
 
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Found {
+    pub kind: Match,
+    pub location: String,
+    /// The value and its surroundings, in normalized form.
+    pub excerpt: String,
+}
+
+impl Found {
+    fn below(self, name: &dyn Display) -> Self {
+        Self {
+            location: format!("/{name}{}", self.location),
+            ..self
+        }
+    }
+}
+
 impl FromStr for SearchValue {
     type Err = String;
 
@@ -48,8 +66,8 @@ impl FromStr for SearchValue {
 }
 
 impl Search {
-    /// Returns the best match in an event, and its location.
-    pub(super) fn in_entry(&self, entry: &Entry) -> Option<(Match, String)> {
+    /// Returns the best match in an event.
+    pub(super) fn in_entry(&self, entry: &Entry) -> Option<Found> {
         if self.values.is_empty() {
             return None;
         }
@@ -59,19 +77,18 @@ impl Search {
             .ok()
             .and_then(|it| it.event.to_json().ok())
         else {
-            return Some((self.in_message(&entry.raw)?, "payload".to_owned()));
+            return self.in_message(&entry.raw);
         };
         let headers = entry
             .raw
             .headers
             .iter()
             .filter(|(name, _)| name == "tracestate");
-        let in_headers =
-            headers.filter_map(|(name, value)| Some((self.in_text(value)?, name.clone())));
+        let in_headers = headers.filter_map(|(name, value)| Some(self.in_text(value)?.below(name)));
         in_headers.max().max(self.in_json(&payload, false))
     }
 
-    pub(super) fn in_message(&self, raw: &Raw) -> Option<Match> {
+    pub(super) fn in_message(&self, raw: &Raw) -> Option<Found> {
         let headers = raw
             .headers
             .iter()
@@ -82,26 +99,24 @@ impl Search {
     }
 
     /// Outside [`DATA_FIELDS`], field names and numbers are the control plane's own, and would match only by chance.
-    fn in_json(&self, value: &Value, is_data: bool) -> Option<(Match, String)> {
-        let here = |text: &str| Some((self.in_text(text)?, String::new()));
-        let below = |name: &dyn Display, (found, path)| (found, format!("/{name}{path}"));
+    fn in_json(&self, value: &Value, is_data: bool) -> Option<Found> {
         match value {
-            Value::Number(number) if is_data => here(&number.to_string()),
+            Value::Number(number) if is_data => self.in_text(&number.to_string()),
             Value::Null | Value::Bool(_) | Value::Number(_) => None,
             Value::String(text) if self.is_other_identifier(text) => None,
-            Value::String(text) => here(text),
+            Value::String(text) => self.in_text(text),
             Value::Array(items) => items
                 .iter()
                 .enumerate()
-                .filter_map(|(index, it)| Some(below(&index, self.in_json(it, is_data)?)))
+                .filter_map(|(index, it)| Some(self.in_json(it, is_data)?.below(&index)))
                 .max(),
             Value::Object(fields) => fields
                 .iter()
                 .filter_map(|(name, value)| {
-                    let in_name = is_data.then(|| here(name)).flatten();
+                    let in_name = is_data.then(|| self.in_text(name)).flatten();
                     let in_value =
                         self.in_json(value, is_data || DATA_FIELDS.contains(&name.as_str()));
-                    Some(below(name, in_name.max(in_value)?))
+                    Some(in_name.max(in_value)?.below(name))
                 })
                 .max(),
         }
@@ -114,7 +129,7 @@ impl Search {
     }
 
     /// Also searches the text as embedded JSON, as a URL and as form data.
-    pub fn in_text(&self, text: &str) -> Option<Match> {
+    pub fn in_text(&self, text: &str) -> Option<Found> {
         let decode = |text: &str| {
             String::from_utf8_lossy(&percent_decode_str(text).collect::<Vec<_>>()).into_owned()
         };
@@ -132,36 +147,49 @@ impl Search {
         let found = forms
             .filter_map(|form| self.values.iter().filter_map(|it| it.find(&form)).max())
             .max()?;
-        Some(if self.includes_partial {
-            Match::Whole
-        } else {
-            found
+        Some(Found {
+            kind: if self.includes_partial {
+                Match::Whole
+            } else {
+                found.kind
+            },
+            ..found
         })
     }
 }
 
 impl SearchValue {
-    fn find(&self, text: &str) -> Option<Match> {
-        let is_address = self.0.contains('@');
+    fn find(&self, text: &str) -> Option<Found> {
+        let (leading, trailing) = if self.0.contains('@') {
+            ("-'’._+", "-.")
+        } else {
+            ("-'’", "-")
+        };
         let matches = text.match_indices(&self.0).map(|(at, value)| {
             let (before, after) = (text.split_at(at).0, text.split_at(at + value.len()).1);
             let is_partial = (value.starts_with(is_letter)
-                && continues(before.chars().rev(), is_address))
-                || (value.ends_with(is_letter) && continues(after.chars(), is_address));
-            if is_partial {
-                Match::Partial
-            } else {
-                Match::Whole
+                && continues(before.chars().rev(), leading))
+                || (value.ends_with(is_letter) && continues(after.chars(), trailing));
+            let start = text.floor_char_boundary(at.saturating_sub(CONTEXT_BYTES));
+            let end = text.ceil_char_boundary(at + value.len() + CONTEXT_BYTES);
+            Found {
+                kind: if is_partial {
+                    Match::Partial
+                } else {
+                    Match::Whole
+                },
+                location: String::new(),
+                excerpt: text.get(start..end).unwrap_or(value).to_owned(),
             }
         });
         matches.max()
     }
 }
 
-/// Returns whether the adjacent characters extend a word. Punctuation can also extend an email address.
-fn continues(adjacent: impl Iterator<Item = char>, is_address: bool) -> bool {
+/// Returns whether the adjacent characters extend a word, directly or after one of the `joiners`.
+fn continues(adjacent: impl Iterator<Item = char>, joiners: &str) -> bool {
     let mut adjacent = adjacent.peekable();
-    adjacent.next_if(|it| is_address && ".-_+".contains(*it));
+    adjacent.next_if(|it| joiners.contains(*it));
     adjacent.next().is_some_and(is_letter)
 }
 
@@ -215,8 +243,8 @@ mod tests {
         assert_eq!(search.in_json(&payload, false), None);
         payload["output"] = serde_json::json!([{ "customer": 4711 }]);
         assert_eq!(
-            search.in_json(&payload, false),
-            Some((Match::Whole, "/output/0/customer".to_owned()))
+            search.in_json(&payload, false).unwrap().location,
+            "/output/0/customer"
         );
     }
 
@@ -235,6 +263,9 @@ mod tests {
             ("Große Straße", r"Gro\\u00dfe  STRASSE", whole),
             ("Café Nord", "name=Cafe%CC%81+Nord", whole),
             ("c-1042", "c-10421", partial),
+            ("c-1042", "c-1042-9", partial),
+            ("ann@example.com", "o'ann@example.com", partial),
+            ("Café Nord", "'Café Nord's menu'", whole),
             ("c-1042", "invoice_c-1042.pdf", whole),
             ("東京", "住所は東京です", whole),
         ] {
@@ -242,7 +273,11 @@ mod tests {
                 values: vec![value.parse().unwrap()],
                 includes_partial: false,
             };
-            assert_eq!(search.in_text(text), expected, "{value} in {text}");
+            assert_eq!(
+                search.in_text(text).map(|it| it.kind),
+                expected,
+                "{value} in {text}"
+            );
         }
     }
 }

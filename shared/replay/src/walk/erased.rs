@@ -63,7 +63,7 @@ impl Walk {
         match findings.erasures.add_stub(place, stub, &entry.raw.payload) {
             Ok(()) => findings.summary.erased += 1,
             Err(message) => {
-                findings.add_difference(location, DifferenceKind::Erasure, message, Vec::new())
+                findings.add_difference(location, DifferenceKind::Erasure, message, Vec::new());
             }
         }
     }

@@ -51,6 +51,7 @@ async fn the_histories_contain_every_event_that_has_a_decider() {
         EventName::NoticeTestRequested,
         EventName::WorkspaceCreated,
         EventName::ErasureRecorded,
+        EventName::RetentionChanged,
         EventName::PrincipalAdded,
         EventName::PrincipalChanged,
         EventName::PrincipalTokensChanged,

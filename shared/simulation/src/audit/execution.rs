@@ -251,6 +251,7 @@ impl Execution {
             | Event::NoticesSet(_)
             | Event::NoticeTestRequested(_)
             | Event::WorkspaceCreated(_)
+            | Event::RetentionChanged(_)
             | Event::ErasureRecorded(_)
             | Event::NoticesReported(_)
             | Event::TaskOpened(_)

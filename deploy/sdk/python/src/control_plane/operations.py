@@ -1324,6 +1324,8 @@ class ExecutionListOutput(TypedDict):
     items: list[ExecutionSummary]
     # The cursor for the next page. Omitted on the last page.
     nextCursor: NotRequired[str]
+    # True if `actorId` is specified, and an erased execution matches it and `updatedFrom`.
+    omitsErased: NotRequired[bool]
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
     # The total number of matching items, regardless of `limit`.
@@ -2469,6 +2471,76 @@ class PrincipalRotateOutput(TypedDict):
     # The bearer token. It is not stored, and cannot be retrieved again.
     token: str
 
+# `controlPlane.retention.get`: Returns the retention period and the legal holds. Not in the reference contract.
+RetentionGetInput = dict[str, Any]
+
+
+class LegalHold(TypedDict):
+    """Prevents the erasure of executions and tasks. A hold that lists none covers the whole workspace."""
+
+    executionIds: list[str]
+    name: str
+    taskIds: list[str]
+
+
+class RetentionGetOutput(TypedDict):
+    # Omitted if everything is kept.
+    keepMs: NotRequired[int]
+    legalHolds: list[LegalHold]
+    # An opaque log position. Pass it back unchanged; do not parse or compare it.
+    position: NotRequired[str]
+
+
+class RetentionHoldInput(TypedDict):
+    """`controlPlane.retention.hold`: Places a legal hold, or extends the one with this name. Without IDs, it covers the
+    whole workspace. Not in the reference contract."""
+
+    executionIds: NotRequired[list[str]]
+    name: str
+    reason: NotRequired[str]
+    # Opened tasks, with all of their executions.
+    taskIds: NotRequired[list[str]]
+
+
+class RetentionHoldOutput(TypedDict):
+    # Omitted if everything is kept.
+    keepMs: NotRequired[int]
+    legalHolds: list[LegalHold]
+    # An opaque log position. Pass it back unchanged; do not parse or compare it.
+    position: NotRequired[str]
+
+
+class RetentionReleaseInput(TypedDict):
+    """`controlPlane.retention.release`: Releases a legal hold. Not in the reference contract."""
+
+    name: str
+    reason: NotRequired[str]
+
+
+class RetentionReleaseOutput(TypedDict):
+    # Omitted if everything is kept.
+    keepMs: NotRequired[int]
+    legalHolds: list[LegalHold]
+    # An opaque log position. Pass it back unchanged; do not parse or compare it.
+    position: NotRequired[str]
+
+
+class RetentionSetInput(TypedDict):
+    """`controlPlane.retention.set`: Sets how long the workspace keeps finished executions and tasks. They are erased
+    when an operator runs `erase --expired`. Not in the reference contract."""
+
+    # The period after the last event. If omitted, everything is kept.
+    keepMs: NotRequired[int]
+    reason: NotRequired[str]
+
+
+class RetentionSetOutput(TypedDict):
+    # Omitted if everything is kept.
+    keepMs: NotRequired[int]
+    legalHolds: list[LegalHold]
+    # An opaque log position. Pass it back unchanged; do not parse or compare it.
+    position: NotRequired[str]
+
 # What happens when a run is due while an earlier run is still in progress.
 Overlap = Literal["skip", "allow"]
 
@@ -3471,6 +3543,26 @@ class Asks:
 
     @overload
     def ask(
+        self, operation: Literal["retention.get"], input: RetentionGetInput = ...
+    ) -> RetentionGetOutput: ...
+
+    @overload
+    def ask(
+        self, operation: Literal["retention.hold"], input: RetentionHoldInput
+    ) -> RetentionHoldOutput: ...
+
+    @overload
+    def ask(
+        self, operation: Literal["retention.release"], input: RetentionReleaseInput
+    ) -> RetentionReleaseOutput: ...
+
+    @overload
+    def ask(
+        self, operation: Literal["retention.set"], input: RetentionSetInput = ...
+    ) -> RetentionSetOutput: ...
+
+    @overload
+    def ask(
         self, operation: Literal["schedule.create"], input: ScheduleCreateInput
     ) -> ScheduleCreateOutput: ...
 
@@ -3839,6 +3931,26 @@ class AsksAsync:
     async def ask(
         self, operation: Literal["principal.rotate"], input: PrincipalRotateInput
     ) -> PrincipalRotateOutput: ...
+
+    @overload
+    async def ask(
+        self, operation: Literal["retention.get"], input: RetentionGetInput = ...
+    ) -> RetentionGetOutput: ...
+
+    @overload
+    async def ask(
+        self, operation: Literal["retention.hold"], input: RetentionHoldInput
+    ) -> RetentionHoldOutput: ...
+
+    @overload
+    async def ask(
+        self, operation: Literal["retention.release"], input: RetentionReleaseInput
+    ) -> RetentionReleaseOutput: ...
+
+    @overload
+    async def ask(
+        self, operation: Literal["retention.set"], input: RetentionSetInput = ...
+    ) -> RetentionSetOutput: ...
 
     @overload
     async def ask(

@@ -47,21 +47,7 @@ async fn archive(url: &str, windows: std::ops::Range<u64>) {
     archiver.close().await;
 }
 
-#[tokio::test]
-async fn no_server_keeps_erased_data_and_archiving_continues() {
-    let cluster = Cluster::start(3).await;
-    let url = cluster.url();
-    let options = InstallOptions {
-        replicas: Some(3),
-        archive_window: WindowSize::try_new(5).unwrap(),
-        ..InstallOptions::new(StreamCount::ONE)
-    };
-    install(&ConnectOptions::new(&url, "installer"), options)
-        .await
-        .unwrap();
-    let mut world = World::up_with(&["--nats-url", &url]).await;
-    // The first execution is archived, the second partly, and the third not at all.
-    let ids = [(); 3].map(|()| echo(&world, SUBJECT));
+async fn store_rejections(cluster: &Cluster) {
     let client = cluster.servers[0].client().await;
     for (sequence, text) in [(1, SUBJECT), (2, "other")] {
         let raw = Raw {
@@ -83,6 +69,24 @@ async fn no_server_keeps_erased_data_and_archiving_continues() {
             .await
             .unwrap();
     }
+}
+
+#[tokio::test]
+async fn no_server_keeps_erased_data_and_archiving_continues() {
+    let cluster = Cluster::start(3).await;
+    let url = cluster.url();
+    let options = InstallOptions {
+        replicas: Some(3),
+        archive_window: WindowSize::try_new(5).unwrap(),
+        ..InstallOptions::new(StreamCount::ONE)
+    };
+    install(&ConnectOptions::new(&url, "installer"), options)
+        .await
+        .unwrap();
+    let mut world = World::up_with(&["--nats-url", &url]).await;
+    // The first execution is archived, the second partly, and the third not at all.
+    let ids = [(); 3].map(|()| echo(&world, SUBJECT));
+    store_rejections(&cluster).await;
     let (checkpoint, output) = (
         save(&world, "checkpoint", &["evidence", "checkpoint"]),
         world.scratch("erased"),
@@ -98,10 +102,16 @@ async fn no_server_keeps_erased_data_and_archiving_continues() {
         &url,
         "--output",
         &output,
+        "--checkpoint",
+        &checkpoint,
         "--checkpoint-key",
-        key.to_str().unwrap(),
     ];
-    let erase = || run(command(&words).args(RECORD));
+    run(command(&words)
+        .arg(world.path("keys/development.pem"))
+        .args(RECORD))
+    .exits(2)
+    .stderr_has("was not signed");
+    let erase = || run(command(&words).arg(&key).args(RECORD));
     erase().exits(1).stderr_has("stop all services");
     stop_when_idle(&world).await;
     archive(&url, 0..2).await;
@@ -123,7 +133,10 @@ async fn no_server_keeps_erased_data_and_archiving_continues() {
     let snapshots = SnapshotClient::open(&ConnectOptions::new(&url, "backup"))
         .await
         .unwrap();
-    assert_eq!(snapshots.find(REJECTED, |_| true).await.unwrap(), [2]);
+    assert_eq!(
+        snapshots.find(REJECTED, |_| Some(())).await.unwrap(),
+        [(2, ())].into()
+    );
 
     let mut projector = command(&["up", "--listen", "0", "--nats-url", &url, "--data"]);
     projector.arg(world.data());
@@ -151,4 +164,20 @@ async fn no_server_keeps_erased_data_and_archiving_continues() {
         server.kill9().await;
         assert!(!contains(&server.directory(), SUBJECT));
     }
+}
+
+#[test]
+fn the_rejection_of_an_erased_intent_has_no_content() {
+    let raw = Raw {
+        subject: "cp.inbox.demo.submitter".to_owned(),
+        headers: vec![("ce-subject".to_owned(), SUBJECT.to_owned())],
+        payload: SUBJECT.into(),
+    };
+    let rejection = InboxRejection::new(
+        1,
+        &raw,
+        Problem::of(Code::Erased),
+        Timestamp::from_millis(0),
+    );
+    assert!(rejection.payload.is_empty() && rejection.headers.is_empty());
 }

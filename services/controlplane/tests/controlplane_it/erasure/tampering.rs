@@ -21,7 +21,7 @@ async fn missing_content_needs_a_valid_tombstone_from_a_trusted_key() {
     world.ask(&["events", "export", "--output", &file]);
     type_in(&["replay", "--from", &file])
         .exits(0)
-        .stdout_has("pass `--key`");
+        .stdout_has("not verified");
     type_in(&["replay", "--from", &file, "--key", OTHER_KEY])
         .exits(1)
         .stdout_has("the erasure was signed by");
@@ -58,23 +58,23 @@ async fn missing_content_needs_a_valid_tombstone_from_a_trusted_key() {
         }
     };
     check("no tombstone covers it", &|it| {
-        copy(it, stubs[1], *events.last().unwrap())
+        copy(it, stubs[1], *events.last().unwrap());
     });
     check("differ from those that the tombstone covers", &|it| {
-        copy(it, stubs[1], stubs[2])
+        copy(it, stubs[1], stubs[2]);
     });
     check("it recorded only 1", &|it| {
         stubs
             .iter()
             .zip(&events)
-            .for_each(|(from, to)| copy(it, *from, *to))
+            .for_each(|(from, to)| copy(it, *from, *to));
     });
     check("belongs to an erased history", &|it| {
-        copy(it, events[1], stubs[1])
+        copy(it, events[1], stubs[1]);
     });
     check("the log has only", &|it| drop(it.remove(stubs[1])));
     check("an erasure that is not in the log", &|it| {
-        copy(it, 1, find("erasure.recorded")[0])
+        copy(it, 1, find("erasure.recorded")[0]);
     });
     check("signature is invalid", &|it| {
         let note = STANDARD

@@ -27,7 +27,7 @@ async fn a_task_is_erased_whole_once_it_has_ended() {
         .stderr_has(&format!("--task {id}"));
     erase(world, &["--task", &id])
         .exits(1)
-        .stdout_has_all(&["still open", "nothing was changed"]);
+        .stdout_has_all(&["still open", "nothing was erased"]);
     world.again().await;
     world.ask(&["task", "close", &id]);
     stop_when_idle(world).await;
@@ -88,4 +88,46 @@ async fn the_source_of_a_standing_approval_is_kept_until_that_ends() {
     assert!(retry.to_string().contains("do not repeat it"), "{retry}");
     assert_eq!(office.calls().len(), 2);
     office.world.replays_without_differences();
+}
+
+#[tokio::test]
+async fn an_erased_write_still_makes_an_earlier_result_stale() {
+    let mut office = office().await;
+    let (agent, mut last) = (office.agent(0).await, String::new());
+    let mail = |body: &str| json!({ "to": "bob@example.com", "body": body });
+    for body in ["one", "two"] {
+        last = pending(&agent.call("office__send", mail(body)).await);
+        agent.wait_until_blocked(&last).await;
+        office.approve(&last);
+        office.world.watch(&last).exits(0);
+    }
+    // A later plan of the same requester would itself make the result stale.
+    office
+        .world
+        .watch(&office.world.submit(&[
+            "Idle",
+            "--as",
+            "desktop-agent",
+            "--draft",
+            crate::cli::HELLO,
+        ]))
+        .exits(0);
+    office.world.stop().await;
+    erase(&office.world, &[&last]).exits(0);
+    office.world.again().await;
+    // A checkpoint waits for the read model.
+    office.world.ask(&["evidence", "checkpoint"]);
+    let agent = office.agent(0).await;
+    let later = office
+        .world
+        .ask(&["ask", "execution.list", r#"{"actorId": "submitter"}"#]);
+    assert_eq!(later["omitsErased"], true);
+    assert_status(&agent.call("office__send", mail("one")).await, "stale");
+    let waited = agent
+        .request(
+            "tools/call",
+            json!({ "name": "wait_for_result", "arguments": { "executionId": last } }),
+        )
+        .await;
+    assert!(waited.to_string().contains("ERASED"), "{waited}");
 }

@@ -5,6 +5,7 @@ use contracts::{
     plan::Status,
     record::RecordedEvent,
     subject::AggregateId,
+    time::Timestamp,
 };
 use futures::TryStreamExt as _;
 use sqlx::{FromRow as _, QueryBuilder, Row as _, Sqlite};
@@ -71,6 +72,20 @@ impl Reader {
             page.events.push((recorded, parse_json_string(status)?));
         }
         Ok(page)
+    }
+
+    /// Returns whether an erased execution of this requester had an event at or after `from`.
+    pub async fn has_erased(
+        &self,
+        workspace: &WorkspaceId,
+        requester: &str,
+        from: Option<Timestamp>,
+    ) -> Result<bool, ReadError> {
+        let query = sqlx::query_scalar(
+            "SELECT EXISTS (SELECT 1 FROM events INDEXED BY erased_by_requester \
+             WHERE fault IS NOT NULL AND requester IS NOT NULL AND workspace = ? AND requester = ? AND time >= ?)",
+).bind(workspace.as_str()).bind(requester).bind(from.map_or(0, Timestamp::as_millis));
+        Ok(query.fetch_one(&self.pool).await?)
     }
 
     /// Lists the newest executions of a task that have secrets.

@@ -9,7 +9,8 @@ use crate::{
     event::EventName,
     operations::{
         access, action, approval, call, event, evidence, execution, health, hold, incident, intent,
-        many, notice, plan, policy, principal, schedule, skill, step, task, trace, workspace,
+        many, notice, plan, policy, principal, retention, schedule, skill, step, task, trace,
+        workspace,
     },
     problem::Code,
     registry::{
@@ -706,6 +707,31 @@ operations! {
         }
     NoticeList = "controlPlane.notice.list", notice::ListInput => notice::ListOutput,
         query(Grant::NoticeRead) {
+            section: Section::Extension,
+            example: || json!({}),
+        }
+    RetentionSet = "controlPlane.retention.set", retention::SetInput => retention::RetentionOutput,
+        command(Grant::RetentionManage) {
+            section: Section::Extension,
+            emits: &[EventName::RetentionChanged],
+            example: || json!({ "keepMs": 7_776_000_000_u64 }),
+        }
+    RetentionHold = "controlPlane.retention.hold", retention::HoldInput => retention::RetentionOutput,
+        command(Grant::RetentionManage) {
+            section: Section::Extension,
+            errors: &[Code::ExecutionNotFound, Code::TaskNotFound, Code::Erased],
+            emits: &[EventName::RetentionChanged],
+            example: || json!({ "name": "case-12", "reason": "Pending litigation" }),
+        }
+    RetentionRelease = "controlPlane.retention.release", retention::ReleaseInput => retention::RetentionOutput,
+        command(Grant::RetentionManage) {
+            section: Section::Extension,
+            errors: &[Code::HoldNotFound],
+            emits: &[EventName::RetentionChanged],
+            example: || json!({ "name": "case-12" }),
+        }
+    RetentionGet = "controlPlane.retention.get", retention::GetInput => retention::RetentionOutput,
+        query(Grant::RetentionRead) {
             section: Section::Extension,
             example: || json!({}),
         }

@@ -236,6 +236,14 @@ pub fn sample(name: EventName, world: &World) -> Event {
             rules,
         }
         .into(),
+        EventName::RetentionChanged => contracts::events::workspace::RetentionChanged {
+            change: contracts::retention::RetentionChange::KeepMs(None),
+            by,
+            reason: None,
+            changed_at: time,
+            rules,
+        }
+        .into(),
         EventName::WorkspaceCreated => contracts::events::workspace::WorkspaceCreated {
             admin_id: "ada".parse().unwrap(),
             admin_token_hash: contracts::canonical::Digest::of(b"token"),

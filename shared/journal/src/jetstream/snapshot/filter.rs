@@ -1,6 +1,7 @@
 //! Reads or rewrites the messages of a snapshot during its export. Nothing is written to an intermediate file.
 
 use std::{
+    collections::BTreeMap,
     io::{self, BufReader},
     sync::Arc,
 };
@@ -13,8 +14,7 @@ use tokio::{
 
 use super::{
     Consumer, Redaction, Snapshot, SnapshotClient, SnapshotError, UNACKNOWLEDGED_BYTES_MAX,
-    format::Reader,
-    redaction::{reserve_record, update},
+    format::Reader, redaction::update,
 };
 use crate::stored::Raw;
 
@@ -25,16 +25,16 @@ impl SnapshotClient {
         Self { redaction, ..self }
     }
 
-    /// Returns the sequences of the messages that match. Unlike a consumer, this leaves a work queue unchanged.
-    pub async fn find(
+    /// Returns what `select` extracts from each message, by sequence. Unlike a consumer, this leaves a work queue unchanged.
+    pub async fn find<T: Send + 'static>(
         &self,
         stream: &str,
-        matches: impl Fn(&Raw) -> bool + Send + 'static,
-    ) -> Result<Vec<u64>, SnapshotError> {
+        select: impl Fn(&Raw) -> Option<T> + Send + 'static,
+    ) -> Result<BTreeMap<u64, T>, SnapshotError> {
         let search = move |input| {
-            let (mut reader, mut found) = (Reader::open(input)?.0, Vec::new());
+            let (mut reader, mut found) = (Reader::open(input)?.0, BTreeMap::new());
             while let Some(message) = reader.next_message()? {
-                found.extend(matches(&message.content()).then_some(message.sequence));
+                found.extend(select(&message.content()).map(|it| (message.sequence, it)));
             }
             Ok(found)
         };
@@ -58,11 +58,12 @@ impl SnapshotClient {
                 .await;
         };
         let with_record = |mut snapshot: Snapshot| {
-            reserve_record(stream, &mut snapshot.state);
+            redaction.reserve_records(stream, &mut snapshot.state);
             snapshot
         };
         let ((output, mut rewritten), name) = (duplex(UNACKNOWLEDGED_BYTES_MAX), stream.to_owned());
-        let rewrite = move |input| redaction.rewrite(&name, input, Blocking(output));
+        let shared = Arc::clone(&redaction);
+        let rewrite = move |input| shared.rewrite(&name, input, Blocking(output));
         let export = self.export_through(
             stream,
             consumers,

@@ -3,6 +3,7 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     io::{self, Read, Write},
+    ops::RangeInclusive,
 };
 
 use bytes::Bytes;
@@ -27,8 +28,8 @@ pub struct Redaction {
     pub objects: BTreeSet<Digest>,
     /// The sequences of the rejected inbox messages to delete.
     pub rejected_messages: BTreeSet<u64>,
-    /// The event to append to the catalog.
-    pub record: Raw,
+    /// The events to append to the catalog.
+    pub records: Vec<Raw>,
     pub at: Timestamp,
 }
 
@@ -42,7 +43,7 @@ impl Redaction {
     ) -> io::Result<u64> {
         let (mut reader, mut first) = Reader::open(input)?;
         let mut state = serde_json::from_slice(&first.payload)?;
-        let appended = reserve_record(stream, &mut state);
+        let appended = self.reserve_records(stream, &mut state);
         first.payload = state.to_string().into();
         let (mut writer, mut deleted) = (Writer::start(output, &first)?, 0);
         while let Some(message) = reader.next_message()? {
@@ -51,8 +52,8 @@ impl Redaction {
                 None => deleted += 1,
             }
         }
-        if let Some(sequence) = appended {
-            writer.write(&Record::message(sequence, self.at, self.record.clone()))?;
+        for (sequence, record) in appended.into_iter().flatten().zip(&self.records) {
+            writer.write(&Record::message(sequence, self.at, record.clone()))?;
         }
         writer.finish()?;
         Ok(deleted)
@@ -103,16 +104,21 @@ impl Redaction {
             .collect();
         self.tombstones.get(&tokens.join("."))
     }
-}
 
-/// Adds the erasure's record to the state of the catalog, and returns its sequence. Other streams are unchanged.
-pub(super) fn reserve_record(stream: &str, state: &mut Value) -> Option<u64> {
-    if stream != StreamId::Catalogue.name() {
-        return None;
+    /// Adds the records to the state of the catalog, and returns their sequences. Other streams are unchanged.
+    pub(super) fn reserve_records(
+        &self,
+        stream: &str,
+        state: &mut Value,
+    ) -> Option<RangeInclusive<u64>> {
+        if stream != StreamId::Catalogue.name() {
+            return None;
+        }
+        let count = self.records.len() as u64;
+        update(state, "first_seq", |it| it.max(1));
+        update(state, "messages", |it| it + count);
+        update(state, "last_seq", |it| it + count).map(|last| last + 1 - count..=last)
     }
-    update(state, "first_seq", |it| it.max(1));
-    update(state, "messages", |it| it + 1);
-    update(state, "last_seq", |it| it + 1)
 }
 
 pub(super) fn update(

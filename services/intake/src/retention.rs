@@ -1,0 +1,121 @@
+//! `controlPlane.retention.set`, `.hold` and `.release`
+
+use std::collections::BTreeSet;
+
+use compiler::{input::one_finding, schema::findings::INVALID_VALUE};
+use contracts::{
+    events::{RULES_VERSION, workspace::RetentionChanged},
+    hold::REASON_CHARS_MAX,
+    operations::retention::{HoldInput, ReleaseInput, RetentionOutput, SetInput},
+    problem::{Code, Problem},
+    retention::{HELD_PER_REQUEST_MAX, KEEP_MS_MAX, KEEP_MS_MIN, LegalHold, RetentionChange},
+    subject::AggregateId,
+};
+use domain::retention::Retention;
+use journal::history::LoadError;
+
+use crate::{call::Call, error_response::load_error, hold::check_reason_length};
+
+pub(crate) async fn set(call: &Call<'_>, input: SetInput) -> Result<RetentionOutput, Problem> {
+    if input
+        .keep_ms
+        .is_some_and(|it| !(KEEP_MS_MIN..=KEEP_MS_MAX).contains(&it))
+    {
+        return Err(one_finding(
+            "/keepMs",
+            INVALID_VALUE,
+            "must be between 1 second and 100 years".to_owned(),
+        ));
+    }
+    commit(call, RetentionChange::KeepMs(input.keep_ms), input.reason).await
+}
+
+pub(crate) async fn hold(call: &Call<'_>, input: HoldInput) -> Result<RetentionOutput, Problem> {
+    let hold = LegalHold {
+        name: input.name,
+        execution_ids: bounded("/executionIds", input.execution_ids)?,
+        task_ids: bounded("/taskIds", input.task_ids)?,
+    };
+    for id in &hold.execution_ids {
+        require_content(call, &call.execution(*id), Code::ExecutionNotFound).await?;
+    }
+    for id in &hold.task_ids {
+        if id.is_implicit() {
+            return Err(Problem::new(
+                Code::TaskNotFound,
+                format!("{id} is not an opened task: hold its executions or the workspace"),
+            ));
+        }
+        require_content(
+            call,
+            &AggregateId::task(call.principal.workspace.clone(), *id),
+            Code::TaskNotFound,
+        )
+        .await?;
+    }
+    commit(call, RetentionChange::Held(hold), input.reason).await
+}
+
+pub(crate) async fn release(
+    call: &Call<'_>,
+    input: ReleaseInput,
+) -> Result<RetentionOutput, Problem> {
+    commit(call, RetentionChange::Released(input.name), input.reason).await
+}
+
+fn bounded<T: Ord>(path: &str, ids: Option<Vec<T>>) -> Result<BTreeSet<T>, Problem> {
+    let ids = ids.unwrap_or_default();
+    if ids.len() > HELD_PER_REQUEST_MAX {
+        return Err(one_finding(
+            path,
+            INVALID_VALUE,
+            format!("has more than {HELD_PER_REQUEST_MAX} IDs: add the others in further requests"),
+        ));
+    }
+    Ok(ids.into_iter().collect())
+}
+
+/// Rejects a mistyped or erased ID, for which a hold would protect nothing.
+async fn require_content(
+    call: &Call<'_>,
+    history: &AggregateId,
+    missing: Code,
+) -> Result<(), Problem> {
+    match call.intake.journal().page(history, None).await {
+        Ok(page) if page.events.is_empty() => Err(Problem::new(
+            missing,
+            format!("{} not found, so no hold was placed", history.id()),
+        )),
+        Ok(_) | Err(LoadError::Corrupt { .. } | LoadError::Unreadable { .. }) => Ok(()),
+        Err(LoadError::Erased(_)) => Err(Problem::new(
+            Code::Erased,
+            format!("{} was already erased, so no hold was placed", history.id()),
+        )),
+        Err(error) => Err(load_error(&error)),
+    }
+}
+
+async fn commit(
+    call: &Call<'_>,
+    change: RetentionChange,
+    reason: Option<String>,
+) -> Result<RetentionOutput, Problem> {
+    check_reason_length(reason.as_deref(), REASON_CHARS_MAX)?;
+    let aggregate = AggregateId::erasures(call.principal.workspace.clone());
+    let committed = call
+        .commit::<Retention, _>(&aggregate, |history, now| {
+            let request = RetentionChanged {
+                change: change.clone(),
+                by: call.actor().clone(),
+                reason: reason.clone(),
+                changed_at: now,
+                rules: RULES_VERSION,
+            };
+            history
+                .state()
+                .decide(request)
+                .map_err(|it| Problem::new(Code::HoldNotFound, it.to_string()))
+        })
+        .await?;
+    Ok(committed.history.state().view(committed.history.position()))
+}

@@ -1,0 +1,55 @@
+//! The `controlPlane.retention.*` operations, which manage the retention period and legal holds.
+
+use crate::{
+    hold::REASON_CHARS_MAX,
+    ids::{ExecutionId, LegalHoldName, TaskId},
+    position::Positions,
+    retention::{HELD_PER_REQUEST_MAX, KEEP_MS_MAX, KEEP_MS_MIN, LegalHold},
+};
+
+message! {
+    /// `controlPlane.retention.set`: Sets how long the workspace keeps finished executions and tasks. They are erased
+    /// when an operator runs `erase --expired`. Not in the reference contract.
+    input SetInput {
+    }, optional {
+        /// The period after the last event. If omitted, everything is kept.
+        #[schemars(extend("minimum" = KEEP_MS_MIN, "maximum" = KEEP_MS_MAX))]
+        keep_ms: u64,
+        #[schemars(extend("maxLength" = REASON_CHARS_MAX))]
+        reason: String,
+    }
+
+    /// `controlPlane.retention.hold`: Places a legal hold, or extends the one with this name. Without IDs, it covers the
+    /// whole workspace. Not in the reference contract.
+    input HoldInput {
+        name: LegalHoldName,
+    }, optional {
+        #[schemars(extend("maxItems" = HELD_PER_REQUEST_MAX))]
+        execution_ids: Vec<ExecutionId>,
+        /// Opened tasks, with all of their executions.
+        #[schemars(extend("maxItems" = HELD_PER_REQUEST_MAX))]
+        task_ids: Vec<TaskId>,
+        #[schemars(extend("maxLength" = REASON_CHARS_MAX))]
+        reason: String,
+    }
+
+    /// `controlPlane.retention.release`: Releases a legal hold. Not in the reference contract.
+    input ReleaseInput {
+        name: LegalHoldName,
+    }, optional {
+        #[schemars(extend("maxLength" = REASON_CHARS_MAX))]
+        reason: String,
+    }
+
+    /// `controlPlane.retention.get`: Returns the retention period and the legal holds. Not in the reference contract.
+    input GetInput {
+    }
+
+    output RetentionOutput {
+        legal_holds: Vec<LegalHold>,
+    }, optional {
+        /// Omitted if everything is kept.
+        keep_ms: u64,
+        position: Positions,
+    }
+}

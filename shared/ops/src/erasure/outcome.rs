@@ -1,0 +1,64 @@
+//! What an erasure reports.
+
+use contracts::{
+    ids::WorkspaceId,
+    subject::{AggregateId, AggregateKind},
+};
+use serde::Serialize;
+
+#[derive(Debug, Clone, Default, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Outcome {
+    pub erased: Vec<Item>,
+    pub rejected_messages: u64,
+    /// What was selected, but cannot be erased.
+    pub kept: Vec<Item>,
+    /// What was excluded, matched only partially, is not due yet, or has no content in this log.
+    pub skipped: Vec<Item>,
+}
+
+#[derive(Debug, Clone, Serialize)]
+pub struct Item {
+    pub workspace: WorkspaceId,
+    pub kind: &'static str,
+    pub id: String,
+    pub reason: String,
+    /// The location and surroundings of a search value.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub found: Option<String>,
+}
+
+impl Item {
+    pub(super) fn of(aggregate: &AggregateId, reason: impl Into<String>) -> Self {
+        Self {
+            workspace: aggregate.workspace().clone(),
+            kind: aggregate.kind().as_str(),
+            id: aggregate.id().to_owned(),
+            reason: reason.into(),
+            found: None,
+        }
+    }
+}
+
+impl Outcome {
+    pub fn count(&self, kind: AggregateKind) -> u64 {
+        self.erased
+            .iter()
+            .filter(|it| it.kind == kind.as_str())
+            .count() as u64
+    }
+
+    pub fn changes_nothing(&self) -> bool {
+        self.erased.is_empty() && self.rejected_messages == 0
+    }
+
+    /// Removes the search values, so that the outcome can be kept as a record.
+    pub fn remove_content(&mut self) {
+        for item in [&mut self.erased, &mut self.kept, &mut self.skipped]
+            .into_iter()
+            .flatten()
+        {
+            item.found = None;
+        }
+    }
+}
