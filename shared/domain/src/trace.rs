@@ -212,7 +212,7 @@ const fn unmasked_fields(event: EventName) -> &'static [&'static str] {
         EventName::NoticeTestRequested => &["destination"],
         EventName::WorkspaceCreated => &["adminId"],
         EventName::RetentionChanged => &["changedAt"],
-        EventName::ErasureRecorded => &["erasedBy", "executions", "tasks"],
+        EventName::ErasureRecorded => &["executions", "tasks"],
         EventName::NoticesReported => &["answers"],
         EventName::BudgetUpdated => &["updatedAt"],
         EventName::TaskOpened => &["taskId", "agentId", "expiresAt"],

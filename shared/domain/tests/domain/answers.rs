@@ -143,6 +143,7 @@ fn every_error_code_of_a_command_is_in_the_table() {
     // These codes are returned before the state is read, or while waiting for the result.
     let elsewhere = [
         Code::ActorMismatch,
+        Code::Erased,
         Code::InvalidIdempotencyKey,
         Code::OutcomePending,
         Code::PolicyNotActive,
