@@ -23,7 +23,8 @@ export function secretSteps({ page, base, run, submit, checkPage }) {
       await button('Hide secrets').click();
       await button('Reveal secrets').waitFor();
       await button('Approve').click();
-      await page.locator('.map li').getByText('Completed').first().waitFor();
+      await button('Confirm approval').click();
+      await page.locator('main').getByText('execution.completed').first().waitFor();
       await assertHidden();
     },
   };
