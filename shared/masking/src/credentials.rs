@@ -9,7 +9,7 @@ const NAMES: &str = "(?i-u:pass(?:word|wd|phrase)|secret|(?:api|private|secret|a
                      (?:access|refresh|auth|api|bearer|session)[_-]?token)";
 
 /// Formats whose capture group is the credential. None matches a command substitution, which an approver must see.
-const FORMATS: [&str; 12] = [
+const FORMATS: [&str; 17] = [
     r"PRIVATE KEY(?: BLOCK)?-----((?:(?:\s|\\[rn])+[A-Za-z0-9+/=]{16,})+(?:(?:\s|\\[rn])+[A-Za-z0-9+/=]+)?)",
     r"\b(eyJ[A-Za-z0-9_-]{8,}\.[A-Za-z0-9_.-]{16,}[A-Za-z0-9_-])",
     r"\b((?:AKIA|ASIA)[A-Z0-9]{16})\b",
@@ -22,12 +22,17 @@ const FORMATS: [&str; 12] = [
     r#"(?i-u:authorization)["']?: *["']?(?i-u:basic|bearer|token) +([A-Za-z0-9._~+/-]{4,}=*)"#,
     r#"://[^\s/:@"']*:([^\s/?#"'`(;|\\]+)@"#,
     r"[A-Z]_(?:TOKEN|PASS)=([A-Za-z0-9._~+/=-]{8,})",
+    r"(?i-u:password|identified by) +'((?:[^'`(\n]|''){4,})'",
+    r#"--password +([^\s"'$`(;|&<>\\-][^\s"'`();|&<>\\]{3,})"#,
+    r#" (?:-u|--user) +["']?[A-Za-z][A-Za-z0-9._@+-]*:([^\s"'$`(;|&<>/\\]*[A-Z0-9][^\s"'`();|&<>\\]{2,})"#,
+    r#"(?:\bPwd|;(?i-u:pwd))=([^\s"'$`(;|&<>/\\][^\s"'`();|&<>\\]{3,})"#,
+    r"(?i-u:cookie): *[A-Za-z0-9_.-]+=([A-Za-z0-9%._~+/=-]{8,})",
 ];
 
 /// A value that is assigned to a name, as in JSON, YAML, a query string or a shell. After a space, an unquoted value
 /// must contain a digit, which tells it from prose and source code.
 const ASSIGNED: &str = concat!(
-    r#"(?:\\?["']? *[:=] *(?:\\?"([^"$`(\n\\][^"`(\n\\]{3,})\\?"|'([^'`(\n]{4,})')"#,
+    r#"(?:\\?["']? *[:=] *(?:\\?"([^"$`(\n\\][^"`(\n\\]{3,})\\?"|'((?:[^'`(\n]|''){4,})')"#,
     r#"| *[:=] +([^\s"'$`(){;|&<>=\[\\]*[0-9][^\s"'`();|&<>\\]*)|>([^\s<`(;|&]+)</"#,
     r#"|=([^\s"'$`(){;|&<>=\[\\][^\s"'`();|&<>\\]{3,}))"#
 );

@@ -52,6 +52,11 @@ fn credentials_are_recognized_by_their_format_or_context() {
         "password = #\r\n",
         "<password>#</password>",
         "DB_PASS=#",
+        "CREATE USER x WITH PASSWORD '#'",
+        "mysql --password # db",
+        "curl -u bob:# x",
+        "Uid=x;Pwd=#;",
+        "Cookie: session=#",
         "Server=db;Password=#;Database=x",
     ] {
         assert_eq!(
@@ -59,6 +64,10 @@ fn credentials_are_recognized_by_their_format_or_context() {
             template
         );
     }
+    assert_eq!(
+        shown(&Secrets::default(), "set password='Aa1''tail', x='y'"),
+        "set password='#', x='y'"
+    );
     let key = format!("-----BEGIN EC PRIVATE KEY-----\n{random}\n{random}\nab==\n-----END");
     assert_eq!(
         shown(&Secrets::default(), &key),
@@ -79,6 +88,10 @@ fn ordinary_text_and_commands_stay_visible() {
         "PASSWORD=$FROM_ENV",
         "if password == other",
         "password: string;",
+        "docker run -u root:root x",
+        "docker run --user 1000:1000 x",
+        "PWD=/srv/app",
+        "mysql --password --host db",
         "password = form.value",
         "REQUIRE_PASSWORD=false",
         "password=[MASKED",
