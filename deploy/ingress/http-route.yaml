@@ -32,6 +32,18 @@ spec:
             value: /v1/controlPlane.approval.list
         - path:
             type: Exact
+            value: /v1/erasure.list
+        - path:
+            type: Exact
+            value: /v1/controlPlane.erasure.list
+        - path:
+            type: Exact
+            value: /v1/erasure.preview
+        - path:
+            type: Exact
+            value: /v1/controlPlane.erasure.preview
+        - path:
+            type: Exact
             value: /v1/event.list
         - path:
             type: Exact

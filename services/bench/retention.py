@@ -32,7 +32,7 @@ def run_period(binary: Path, data: Path, executions: int, source: random.Random)
                 inputs = {"message": source.randbytes(INPUT_BYTES // 2).hex()}
                 draft = json.dumps({"steps": [{"id": "say", "uses": "core.echo/echo", "with": inputs}]})
                 cli(binary, data, "intent", "submit", "Note", "--draft", draft, "--watch")
-            cli(binary, data, "retention", "set", "1s")
+            cli(binary, data, "retention", "set", "1s", "--force")
         finally:
             up.terminate()
             up.communicate()
@@ -54,7 +54,7 @@ def main() -> None:
             run_period(binary, data, arguments.executions, source)
             before = store_bytes(data)
             time.sleep(1)
-            output = cli(binary, data, "erase", "--data", str(data), "--expired", "--by", "bench", "--reason", "Age")
+            output = cli(binary, data, "erase", "--data", str(data), "--due")
             sizes.append(store_bytes(data))
             erased = len(json.loads(output)["erased"])
             print(f"period {period}: {erased} erased, {before - sizes[-1]} bytes freed, {sizes[-1]} bytes remain")

@@ -8,6 +8,7 @@ pub mod bridge;
 pub mod doctor;
 pub mod drafter;
 pub mod erase;
+pub mod erasure;
 pub mod events;
 pub mod evidence;
 pub mod execution;
@@ -157,6 +158,9 @@ enum Command {
     Restore(Box<restore::Args>),
     /// Permanently erase the content of executions and tasks, while the control plane is stopped
     Erase(Box<erase::Args>),
+    /// Find a data subject's data and request its erasure
+    #[command(subcommand)]
+    Erasure(erasure::Command),
     /// Manage the retention period and legal holds
     #[command(subcommand)]
     Retention(retention::Command),
@@ -247,6 +251,7 @@ async fn dispatch(command: Command, global: &GlobalArgs) -> Result<ExitCode, Fai
         Command::Backup(args) => backup::run(*args, global).await?,
         Command::Restore(args) => Box::pin(restore::run(*args, global)).await?,
         Command::Erase(args) => Box::pin(erase::run(*args, global)).await?,
+        Command::Erasure(command) => erasure::run(command, global).await?,
         Command::Retention(command) => retention::run(command, global).await?,
         Command::Service(command) => return service::exec_service(command),
         Command::Contracts { document } => {

@@ -45,7 +45,7 @@ use tokio::{
     time::{Instant, timeout},
 };
 
-pub use self::shutdown::EFFECT_GRACE_PERIOD;
+pub use self::shutdown::effect_grace_period;
 use self::{
     sending::Start,
     waiting::{ArmedTimer, ShortSleep, sleep},

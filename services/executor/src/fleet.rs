@@ -34,7 +34,7 @@ use tokio_util::sync::CancellationToken;
 use tracing::Instrument as _;
 
 use crate::{
-    driver::{self, EFFECT_GRACE_PERIOD},
+    driver::{self, effect_grace_period},
     held::{Deliveries, is_stale},
     lifting,
     slots::{self, SlotStore},
@@ -138,7 +138,11 @@ async fn stop(fleet: Arc<Fleet>) -> Result<(), Unavailable> {
     /// The time allowed for returning the held deliveries after the effects have finished.
     const GRACE: Duration = Duration::from_secs(1);
     fleet.host.shutdown.cancelled().await;
-    let _ = timeout(EFFECT_GRACE_PERIOD + GRACE, fleet.wait_until_empty()).await;
+    let _ = timeout(
+        effect_grace_period(&fleet.host) + GRACE,
+        fleet.wait_until_empty(),
+    )
+    .await;
     fleet.stopped.cancel();
     Ok(())
 }

@@ -33,8 +33,8 @@ use crate::{
     call::Call,
     caller_step,
     command_response::{created, execution_path, respond_ok},
-    correct, event, execution, hold, incident, intent, many, message, notice, plan, policy,
-    principal, quota, repeat, resolve, retention, run, schedule, size, skill, step, task,
+    correct, erasure, event, execution, hold, incident, intent, many, message, notice, plan,
+    policy, principal, quota, repeat, resolve, retention, run, schedule, size, skill, step, task,
     workspace,
 };
 
@@ -233,6 +233,8 @@ async fn dispatch_command(
         OperationName::ScheduleCreate => execute(call, input, schedule::create).await,
         OperationName::ScheduleDisable => execute(call, input, schedule::disable).await,
         OperationName::RetentionSet => execute(call, input, retention::set).await,
+        OperationName::ErasureRequest => execute(call, input, erasure::request).await,
+        OperationName::ErasureCancel => execute(call, input, erasure::cancel).await,
         OperationName::RetentionHold => execute(call, input, retention::hold).await,
         OperationName::RetentionRelease => execute(call, input, retention::release).await,
         OperationName::NoticeSet => execute(call, input, notice::set).await,

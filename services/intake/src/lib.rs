@@ -29,6 +29,7 @@ pub mod cloud_event;
 mod command_response;
 mod commit;
 mod correct;
+mod erasure;
 mod error_response;
 mod event;
 mod execution;

@@ -31,11 +31,19 @@ pub(crate) async fn set(call: &Call<'_>, input: SetInput) -> Result<RetentionOut
 }
 
 pub(crate) async fn hold(call: &Call<'_>, input: HoldInput) -> Result<RetentionOutput, Problem> {
+    let has_lists = input.execution_ids.is_some() || input.task_ids.is_some();
     let hold = LegalHold {
         name: input.name,
         execution_ids: bounded("/executionIds", input.execution_ids)?,
         task_ids: bounded("/taskIds", input.task_ids)?,
     };
+    if has_lists && hold.covers_workspace() {
+        return Err(one_finding(
+            "/executionIds",
+            INVALID_VALUE,
+            "specify at least one ID, or omit both lists to hold the whole workspace".to_owned(),
+        ));
+    }
     for id in &hold.execution_ids {
         require_content(call, &call.execution(*id), Code::ExecutionNotFound).await?;
     }
@@ -61,6 +69,19 @@ pub(crate) async fn release(
     input: ReleaseInput,
 ) -> Result<RetentionOutput, Problem> {
     commit(call, RetentionChange::Released(input.name), input.reason).await
+}
+
+/// These reasons often concern a leaked secret, and can never be erased.
+pub(crate) fn check_permanent_reason(reason: Option<&str>) -> Result<(), Problem> {
+    check_reason_length(reason, REASON_CHARS_MAX)?;
+    if reason.is_some_and(|it| masking::Secrets::default().mask_text(&mut it.to_owned())) {
+        return Err(one_finding(
+            "/reason",
+            INVALID_VALUE,
+            "is kept permanently: remove the credential from it".to_owned(),
+        ));
+    }
+    Ok(())
 }
 
 fn bounded<T: Ord>(path: &str, ids: Option<Vec<T>>) -> Result<BTreeSet<T>, Problem> {
@@ -100,7 +121,7 @@ async fn commit(
     change: RetentionChange,
     reason: Option<String>,
 ) -> Result<RetentionOutput, Problem> {
-    check_reason_length(reason.as_deref(), REASON_CHARS_MAX)?;
+    check_permanent_reason(reason.as_deref())?;
     let aggregate = AggregateId::erasures(call.principal.workspace.clone());
     let committed = call
         .commit::<Retention, _>(&aggregate, |history, now| {

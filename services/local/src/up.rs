@@ -8,6 +8,7 @@
 //! * [`addresses`]: keeps addresses stable across restarts
 //! * [`broker`]: finds and runs nats-server; [`staging`]: reduces its fsyncs
 //! * [`store_key`]: encryption of the broker's store; [`erasure`]: erases data in it; `store_copy`: replaces it
+//! * [`maintenance`]: scheduled erasure runs
 //! * [`child`]: process supervision; [`readiness`]: readiness checks; [`services`]: starts the services
 //! * [`bridges`]: workers that call external tools; [`drafter`]: the optional drafter
 //! * [`gateway`]: a single address for commands and queries
@@ -26,6 +27,7 @@ pub mod drafter;
 pub mod erasure;
 pub mod gateway;
 pub mod identities;
+pub mod maintenance;
 pub mod readiness;
 pub mod services;
 pub mod setup;
@@ -63,7 +65,7 @@ use self::{
     broker::Broker,
     child::Children,
     directory::Directory,
-    services::ServiceAddresses,
+    maintenance::Maintenance,
     setup::LocalSetup,
     tenants::{Tenants, Updater},
 };
@@ -85,6 +87,8 @@ pub struct LocalControlPlane {
     pub metrics: BTreeMap<Service, String>,
     /// The address of each instance of intake.
     pub intakes: Vec<SocketAddr>,
+    /// Absent with an external broker.
+    pub maintenance: Option<Maintenance>,
 }
 
 /// Starts the broker, the services and the gateway. On failure, `children` holds the processes that were already
@@ -118,6 +122,11 @@ pub async fn start_on(
     mut broker: Broker,
     children: &mut Children,
 ) -> Result<LocalControlPlane, Failure> {
+    let maintenance = broker
+        .live_config
+        .as_ref()
+        .map(|it| Maintenance::new(&setup, it.store.clone(), broker.url.clone()))
+        .transpose()?;
     let updater = match (broker.live_config.take(), &broker.passwords) {
         (Some(live), Some(passwords)) => Some(Updater {
             live,
@@ -145,7 +154,7 @@ pub async fn start_on(
         )),
         None => None,
     };
-    let plane = start_services(setup, broker, inboxes, children).await?;
+    let plane = Box::pin(start_services(setup, broker, inboxes, children)).await?;
     if let Some((file, identity)) = drafter {
         drafter::start(file, identity, &plane.context, directory, children).await?;
     }
@@ -159,7 +168,10 @@ pub async fn start_on(
         .write(&directory.context())
         .context("cannot write the context")?;
     children.enable_restarts()?;
-    Ok(plane)
+    Ok(LocalControlPlane {
+        maintenance,
+        ..plane
+    })
 }
 
 async fn start_services(
@@ -210,11 +222,7 @@ async fn start_services(
     let url = public_url(listener.local_addr(), encryption.is_some())?;
     let checkpoint_key = keys::checkpoint_verifier(&directory.checkpoint_key())?;
     ensure_session_key(directory)?;
-    let ServiceAddresses {
-        upstreams,
-        all,
-        intakes,
-    } = services::start(
+    let addresses = services::start(
         &services::ServiceSettings {
             directory,
             nats_url: &nats_url,
@@ -240,7 +248,7 @@ async fn start_services(
     };
     bridges::start(&args.bridges, directory, &bridge_settings, children, screen).await?;
 
-    let codes = Codes::default();
+    let (codes, upstreams) = (Codes::default(), addresses.upstreams);
     let (known, agents) = (codes.clone(), upstreams.mcp_endpoint(&url)?);
     children
         .start_task(|stop| gateway::serve(known, listener, encryption, upstreams, agents, stop));
@@ -268,8 +276,9 @@ async fn start_services(
         sign_in: approver.map(|it| gateway::sign_in_link(&codes, &context.url, &it.token)),
         context,
         passwords,
-        intakes,
-        metrics: all.into_iter().map(metrics_url).collect(),
+        intakes: addresses.intakes,
+        maintenance: None,
+        metrics: addresses.all.into_iter().map(metrics_url).collect(),
     })
 }
 

@@ -36,7 +36,7 @@ use rmcp::{
     service::RequestContext,
 };
 use serde_json::{Map, Value, json};
-use tokio::time::{Instant, sleep, sleep_until};
+use tokio::time::{Instant, sleep, sleep_until, timeout};
 use tokio_util::sync::CancellationToken;
 
 use crate::{
@@ -61,7 +61,11 @@ const FEED_RETRY: Duration = Duration::from_millis(250);
 /// takes effect only after this wait.
 const SUBMIT_WAIT_MS: u64 = 200;
 
-const ERASED: &str = "has finished and may have taken effect, but an operator erased it and its result (ERASED). Check the \
+/// How long a result is delayed while its collection is recorded. If the client timed out meanwhile, its retry would
+/// repeat the effect.
+const COLLECTION_WAIT: Duration = Duration::from_secs(3);
+
+const ERASED: &str = "has ended, but was erased, so its outcome is no longer available (ERASED). Check the \
                       current state, and do not repeat it unless the user wants it to run again. To do so, pass a new `_callId`.";
 
 /// An MCP request and its caller.
@@ -328,7 +332,12 @@ impl Request {
             && self.is_requester(output)
             && !self.is_abandoned()
         {
-            requests::report(&self.api, record.execution_id, CallerState::Collected).await;
+            let (api, id) = (self.api.clone(), record.execution_id);
+            let report =
+                tokio::spawn(
+                    async move { requests::report(&api, id, CallerState::Collected).await },
+                );
+            let _ = timeout(COLLECTION_WAIT, report).await;
         }
     }
 

@@ -315,6 +315,8 @@ async fn dispatch_query(
         OperationName::PolicyList => respond!(query::policy::bundles::list),
         OperationName::PolicySimulate => respond!(simulation::simulate),
         OperationName::NoticeList => respond!(query::notice::list),
+        OperationName::ErasurePreview => respond!(query::erasure::preview),
+        OperationName::ErasureList => respond!(query::erasure::list),
         OperationName::RetentionGet => respond!(query::retention::get),
         OperationName::HoldList => respond!(query::hold::list),
         OperationName::PrincipalGet => respond!(query::principal::get),

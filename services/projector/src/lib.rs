@@ -104,6 +104,9 @@ pub async fn start(host: Arc<Host>, config: Config) -> anyhow::Result<Work> {
         tokio::spawn(postgres.run(positions.clone()));
     }
     let streams = host.journal.streams();
+    let end = log::end_positions(&host, streams.clone())
+        .await
+        .map_err(|it| anyhow::anyhow!(it.detail))?;
     let authenticator =
         Authenticator::new(principals, Limits::default(), Arc::clone(&host.ambient));
     let progress = {
@@ -114,7 +117,7 @@ pub async fn start(host: Arc<Host>, config: Config) -> anyhow::Result<Work> {
         authenticator: Arc::clone(&authenticator),
         host: Arc::clone(&host),
         reader: Reader::new(readers, Arc::clone(&host.journal)),
-        read_position: ReadPosition::new(positions, streams, waiters),
+        read_position: ReadPosition::new(positions, streams, waiters, end),
         feeds,
         engines: Engines::default(),
         workers: Workers::default(),

@@ -7,6 +7,7 @@ pub mod access;
 pub mod action;
 pub mod approval;
 pub mod cursor;
+pub mod erasure;
 pub mod event;
 pub mod evidence;
 pub mod execution;

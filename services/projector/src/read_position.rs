@@ -26,6 +26,8 @@ pub struct ReadPosition {
     positions: watch::Receiver<Positions>,
     streams: Vec<StreamId>,
     waiters: Arc<Waiters>,
+    /// The end of the log at startup, if the read model was empty then.
+    rebuilt_at: Option<Positions>,
 }
 
 /// The callers waiting for a position. While there are any, the projection does not delay its writes.
@@ -66,12 +68,27 @@ impl ReadPosition {
         positions: watch::Receiver<Positions>,
         streams: Vec<StreamId>,
         waiters: Arc<Waiters>,
+        end: Positions,
     ) -> Self {
+        let is_empty = Positions::start().covers(&positions.borrow());
         Self {
+            rebuilt_at: is_empty.then_some(end),
             positions,
             streams,
             waiters,
         }
+    }
+
+    /// Like [`Self::wait_for`], but also waits for a rebuild, during which a list would silently omit items.
+    pub async fn wait_for_lists(&self, wanted: Option<&Positions>) -> Result<(), Problem> {
+        let rebuilding = |problem| Problem {
+            detail: "the read model is being rebuilt: try again later".to_owned(),
+            ..problem
+        };
+        self.wait_for(self.rebuilt_at.as_ref())
+            .await
+            .map_err(rebuilding)?;
+        self.wait_for(wanted).await
     }
 
     /// Waits until the read model has reached `wanted`.

@@ -89,7 +89,11 @@ pub async fn run(session: &Session, options: &ForwardOptions) -> Result<u64, Fai
 /// Encodes one line per event, and returns the lines and their number.
 fn encode_lines(items: Vec<Item>, payloads: Payloads) -> Result<(Vec<u8>, u64), Failure> {
     let (mut lines, mut count) = (Vec::new(), 0);
-    for message in items.into_iter().filter_map(Item::into_message) {
+    for message in items
+        .into_iter()
+        .filter_map(Item::into_message)
+        .filter(|it| it.entry.stub().is_none())
+    {
         let event = to_cloud_event(&message.entry, payloads).unwrap_or_else(|cause| {
             // A decoding error can quote the payload.
             let cause = match payloads {

@@ -13,6 +13,7 @@ pub mod calls;
 pub mod context;
 pub mod failure;
 pub mod feed;
+pub mod gate;
 pub mod retry;
 pub mod secrets;
 pub mod votes;

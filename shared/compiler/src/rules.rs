@@ -239,6 +239,11 @@ impl Rules {
         self.0 >= 3
     }
 
+    /// Rules 3 and later ignore a signal that arrives after its time limit, for example while no executor is running.
+    pub const fn ignore_late_signals(self) -> bool {
+        self.0 >= 3
+    }
+
     /// Rules 3 and later reject a signal that no step waits for.
     pub const fn reject_unawaited_signals(self) -> bool {
         self.0 >= 3

@@ -1,9 +1,12 @@
 //! The tombstone that remains of an erased history. It contains nothing that a requester or a tool wrote.
 
+mod target;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
+pub use self::target::Target;
 use crate::{
     canonical::Digest,
     ids::{BlockId, PrincipalId, TaskId},
@@ -12,6 +15,41 @@ use crate::{
     task::RepeatedCall,
     time::Timestamp,
 };
+
+/// Who or what caused an erasure.
+#[derive(
+    Debug,
+    Clone,
+    Copy,
+    Default,
+    PartialEq,
+    Eq,
+    PartialOrd,
+    Ord,
+    Serialize,
+    Deserialize,
+    schemars::JsonSchema,
+)]
+#[serde(rename_all = "camelCase")]
+pub enum Basis {
+    /// An operator with access to the store, whose name is not verified.
+    #[default]
+    Operator,
+    /// A principal's erasure request.
+    Request,
+    /// The retention period that a principal set.
+    Retention,
+}
+
+impl Basis {
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::Operator => "operator",
+            Self::Request => "request",
+            Self::Retention => "retention",
+        }
+    }
+}
 
 /// The second line of a signed tombstone, which distinguishes it from other notes of the same signer.
 const KIND: &str = "control plane tombstone v1";
@@ -46,6 +84,9 @@ pub struct ErasedSummary {
 #[serde(rename_all = "camelCase")]
 pub struct ErasedExecution {
     pub status: Status,
+    /// Whether a write may have taken effect without a recorded result.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_unknown_outcome: bool,
     pub task: Option<TaskId>,
     /// The verdicts on each planned action, keyed by `skill/action`.
     pub actions: BTreeMap<String, Vec<Verdict>>,

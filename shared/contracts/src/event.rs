@@ -220,6 +220,8 @@ events! {
     NoticesSet(intake::NoticesSet) = "policy.notices.set", Policy, [Intake];
     NoticeTestRequested(intake::NoticeTestRequested) = "policy.notices.test.requested", Policy, [Intake];
     WorkspaceCreated(crate::events::workspace::WorkspaceCreated) = "policy.workspace.created", Policy, [Intake];
+    ErasureRequested(crate::events::workspace::ErasureRequested) = "policy.erasure.requested", Policy, [Intake];
+    ErasureCancelled(crate::events::workspace::ErasureCancelled) = "policy.erasure.cancelled", Policy, [Intake];
     ErasureRecorded(crate::events::workspace::ErasureRecorded) = "policy.erasure.recorded", Policy, [Intake];
     RetentionChanged(crate::events::workspace::RetentionChanged) = "policy.retention.changed", Policy, [Intake];
     HoldPlaced(intake::HoldPlaced) = "hold.placed", Hold, [Intake];

@@ -212,6 +212,9 @@ text_id! {
     /// The name of a legal hold, such as a case number.
     LegalHoldName("a valid legal hold name: use 1 to 63 characters from `a-z`, `0-9` and `-`", 63, "^[a-z0-9-]+$")
         |text| text.bytes().all(|b| matches!(b, b'a'..=b'z' | b'0'..=b'9' | b'-'));
+    /// The name of an erasure request, such as a ticket number.
+    ErasureName("a valid request name: use 1 to 63 characters from `a-z`, `0-9` and `-`", 63, "^[a-z0-9-]+$")
+        |text| text.bytes().all(|b| matches!(b, b'a'..=b'z' | b'0'..=b'9' | b'-'));
     /// The ID of a schedule, chosen by its creator.
     ScheduleId("a valid schedule ID: use 1 to 63 characters from `a-z`, `0-9` and `-`", 63, "^[a-z0-9-]+$")
         |text| text.bytes().all(|b| matches!(b, b'a'..=b'z' | b'0'..=b'9' | b'-'));

@@ -40,6 +40,7 @@ pub mod action;
 pub mod approval;
 pub mod bounds;
 pub mod call;
+pub mod erasure;
 pub mod event;
 pub mod evidence;
 pub mod execution;

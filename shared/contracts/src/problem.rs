@@ -177,6 +177,8 @@ codes! {
         "check `incidentId` against `incident.list`";
     HoldNotFound = "HOLD_NOT_FOUND", 404, "hold not found",
         "check `scope` against `hold.list`: the hold may already have been lifted";
+    ErasureNotFound = "ERASURE_NOT_FOUND", 404, "erasure request or target not found",
+        "check `name` against `erasure.list`, and a message against `erasure.preview`";
     PrincipalNotFound = "PRINCIPAL_NOT_FOUND", 404, "principal not found",
         "check `principalId` against `principal.list`";
     ScheduleNotFound = "SCHEDULE_NOT_FOUND", 404, "schedule not found",

@@ -14,6 +14,9 @@ pub const KEEP_MS_MAX: u64 = 36_525 * 24 * 60 * 60 * 1000;
 /// The number of executions, and of tasks, that one request can add to a legal hold.
 pub const HELD_PER_REQUEST_MAX: usize = 256;
 
+/// The name of the legal hold that a restore places, because it loses later holds and cancellations.
+pub const RESTORE_HOLD: &str = "restore";
+
 /// Prevents the erasure of executions and tasks. A hold that lists none covers the whole workspace.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]

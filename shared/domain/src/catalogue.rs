@@ -304,6 +304,8 @@ impl Catalogue {
             | Event::BudgetUpdated(_)
             | Event::ErasureRecorded(_)
             | Event::RetentionChanged(_)
+            | Event::ErasureRequested(_)
+            | Event::ErasureCancelled(_)
             | Event::IncidentRaised(_) => {}
         }
     }

@@ -5,7 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use contracts::{
     erasure::{ErasedExecution, ErasedSummary, HistoryDigest},
     event::Event,
-    ids::{BlockId, LegalHoldName},
+    ids::{BlockId, LegalHoldName, PrincipalId},
+    manifest::Effect,
     operations::intent::Join,
     plan::Status,
     record::RecordedEvent,
@@ -30,22 +31,28 @@ pub enum Obstacle {
     #[error("the task is still open: run `task close`")]
     OpenTask,
     #[error(
-        "a step has an unknown outcome: run `execution resolve`, or pass `--include-unresolved`"
+        "a step has an unknown outcome: run `execution resolve`, or request its erasure with `--include-unresolved`"
     )]
     UnknownOutcome,
-    #[error("it has an open incident: run `incident resolve`, or pass `--include-unresolved`")]
+    #[error(
+        "it has an open incident: run `incident resolve`, or request its erasure with `--include-unresolved`"
+    )]
     OpenIncident,
     #[error("its standing approval {approval} in task {task} is still active: revoke it")]
     StandingApproval { task: String, approval: BlockId },
     #[error("it is under the legal hold `{0}`")]
     LegalHold(LegalHoldName),
+    #[error(
+        "`{0}` requested its erasure, but was revoked or lost the grant: repeat or cancel the request"
+    )]
+    Lapsed(PrincipalId),
     #[error("it has not been fully processed: run the control plane until it is idle")]
     Unprocessed,
     #[error("its history is corrupt: check it with `replay --all`")]
     Corrupt,
     #[error("it can only be erased together with `{0}`")]
     Related(AggregateId),
-    #[error("only executions, their incidents and opened tasks can be erased")]
+    #[error("only executions, opened tasks and rejected inbox messages can be erased")]
     NotErasable,
 }
 
@@ -54,7 +61,11 @@ impl Obstacle {
     pub const fn postpones_expiry(&self) -> bool {
         matches!(
             self,
-            Self::Unfinished | Self::OpenTask | Self::StandingApproval { .. } | Self::LegalHold(_)
+            Self::Unfinished
+                | Self::OpenTask
+                | Self::StandingApproval { .. }
+                | Self::LegalHold(_)
+                | Self::Unprocessed
         )
     }
 }
@@ -63,6 +74,16 @@ impl Obstacle {
 pub struct Erasable {
     pub history: HistoryDigest,
     pub summary: ErasedSummary,
+}
+
+/// Returns the opened task that an execution can only be erased with, given its first event.
+pub fn opened_task(first: &RecordedEvent) -> Option<AggregateId> {
+    let Event::IntentReceived(intent) = &first.event else {
+        return None;
+    };
+    let task = intent.actor.task?.id;
+    (!task.is_implicit())
+        .then(|| AggregateId::task(first.subject.aggregate.workspace().clone(), task))
 }
 
 /// Checks a complete history. With `includes_unresolved`, it may still need an operator's attention.
@@ -82,7 +103,7 @@ pub fn assess(
             if !state.is_finished() {
                 return Err(Obstacle::Unfinished);
             }
-            if !includes_unresolved && awaits_resolution(state) {
+            if !includes_unresolved && awaits_resolution(state, events) {
                 return Err(Obstacle::UnknownOutcome);
             }
             requester = Some(state.requester().id.clone());
@@ -133,14 +154,36 @@ pub fn would_join(summary: &ErasedSummary, join: Join, now: Timestamp) -> bool {
         && now.since_ms(summary.updated_at) < JOIN_WINDOW_MS
 }
 
-fn awaits_resolution(state: &ExecutionState) -> bool {
+/// A read has no effect that an operator would have to check.
+fn awaits_resolution(state: &ExecutionState, events: &[RecordedEvent]) -> bool {
+    let facts = events.iter().rev().find_map(|it| {
+        if let Event::PlanVerified(it) = &it.event {
+            Some(&it.facts)
+        } else {
+            None
+        }
+    });
+    let effect = |id| {
+        let facts = facts?;
+        Some(
+            facts
+                .steps
+                .get(id)
+                .or_else(|| facts.steps.get(facts.planned(id)?.0))?
+                .effect,
+        )
+    };
+    let is_read = |id| effect(id) == Some(Effect::Read);
     let Some((run, steps)) = state.run_id().zip(state.steps()) else {
         return false;
     };
     let is_unresolved = |it: &Step| {
         it.may_be_resolved() && !it.unknown_outcomes.is_empty() && it.resolved_after(run).is_none()
     };
-    state.status() == Status::Failed && steps.values().any(is_unresolved)
+    state.status() == Status::Failed
+        && steps
+            .iter()
+            .any(|(id, it)| is_unresolved(it) && !is_read(id))
 }
 
 #[expect(
@@ -151,6 +194,7 @@ fn summarize(state: &ExecutionState, events: &[RecordedEvent], now: Timestamp) -
     let joins = [Join::Always, Join::IfApprovalRequired, Join::IfNotStarted].into_iter();
     let mut summary = ErasedExecution {
         status: state.status(),
+        has_unknown_outcome: awaits_resolution(state, events),
         task: state.requester().task.map(|it| it.id),
         actions: BTreeMap::new(),
         approved_by: BTreeSet::new(),

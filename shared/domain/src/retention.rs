@@ -1,24 +1,36 @@
-//! A workspace's retention period and legal holds.
+//! A workspace's retention period, legal holds and erasure requests.
+
+pub mod requests;
 
 use std::collections::BTreeMap;
 
 use contracts::{
     event::Event,
     events::workspace::RetentionChanged,
-    ids::LegalHoldName,
-    operations::retention::RetentionOutput,
+    ids::{LegalHoldName, PrincipalId},
+    operations::retention::{PlacedLegalHold, RetentionOutput},
     position::Positions,
     record::{Head, RecordedEvent},
-    retention::{LegalHold, RetentionChange},
+    retention::{LegalHold, RESTORE_HOLD, RetentionChange},
     subject::{AggregateId, AggregateKind},
     time::Timestamp,
 };
 
+use self::requests::Requests;
+
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct Retention {
     pub head: Option<Head>,
-    keep_ms: Option<u64>,
-    holds: BTreeMap<LegalHoldName, LegalHold>,
+    pub period: Option<Period>,
+    pub requests: Requests,
+    last_erased_at: Option<Timestamp>,
+    holds: BTreeMap<LegalHoldName, PlacedLegalHold>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Period {
+    pub keep_ms: u64,
+    pub set_by: PrincipalId,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -29,8 +41,11 @@ impl Retention {
     #[must_use]
     pub fn evolve(mut self, recorded: &RecordedEvent) -> Self {
         if let Event::RetentionChanged(event) = &recorded.event {
-            self.apply(&event.change);
+            self.apply(event);
+        } else if let Event::ErasureRecorded(event) = &recorded.event {
+            self.last_erased_at = Some(event.erased_at);
         }
+        self.requests.apply(&recorded.event);
         self.head = Some(recorded.head());
         self
     }
@@ -43,22 +58,34 @@ impl Retention {
             return Err(NotHeld(name.clone()));
         }
         let mut changed = self.clone();
-        changed.apply(&request.change);
+        changed.apply(&request);
         Ok(Vec::from_iter((changed != *self).then(|| request.into())))
     }
 
     /// Placing a hold never narrows the one with the same name.
-    fn apply(&mut self, change: &RetentionChange) {
-        match change {
-            RetentionChange::KeepMs(ms) => self.keep_ms = *ms,
+    fn apply(&mut self, event: &RetentionChanged) {
+        match &event.change {
+            RetentionChange::KeepMs(ms) => {
+                self.period = ms.map(|keep_ms| Period {
+                    keep_ms,
+                    set_by: event.by.id.clone(),
+                });
+            }
             RetentionChange::Released(name) => {
                 self.holds.remove(name);
             }
             RetentionChange::Held(added) => {
-                let hold = self
+                let placed = || PlacedLegalHold {
+                    hold: added.clone(),
+                    placed_by: event.by.id.clone(),
+                    placed_at: event.changed_at,
+                    reason: event.reason.clone(),
+                };
+                let hold = &mut self
                     .holds
                     .entry(added.name.clone())
-                    .or_insert_with(|| added.clone());
+                    .or_insert_with(placed)
+                    .hold;
                 if added.covers_workspace() {
                     hold.clone_from(added);
                 } else if !hold.covers_workspace() {
@@ -69,10 +96,21 @@ impl Retention {
         }
     }
 
+    /// Returns whether an erasure run can have anything to do in the workspace.
+    pub fn may_be_due(&self) -> bool {
+        self.period.is_some() || self.requests.pending().next().is_some()
+    }
+
+    /// Ignores the hold of a restore, which does not protect data that had already been erased.
+    pub fn ignore_restore_hold(&mut self) {
+        self.holds.retain(|name, _| name.as_str() != RESTORE_HOLD);
+    }
+
     /// Returns the time before which data has expired.
     pub fn cutoff(&self, now: Timestamp) -> Option<Timestamp> {
         Some(Timestamp::from_millis(
-            now.as_millis().saturating_sub_unsigned(self.keep_ms?),
+            now.as_millis()
+                .saturating_sub_unsigned(self.period.as_ref()?.keep_ms),
         ))
     }
 
@@ -87,13 +125,18 @@ impl Retention {
                 || execution.is_some_and(|it| hold.execution_ids.contains(&it))
                 || task.is_some_and(|it| hold.task_ids.contains(&it))
         };
-        self.holds.values().find(covers).map(|it| &it.name)
+        self.holds
+            .values()
+            .map(|it| &it.hold)
+            .find(covers)
+            .map(|it| &it.name)
     }
 
     pub fn view(&self, position: Positions) -> RetentionOutput {
         RetentionOutput {
             legal_holds: self.holds.values().cloned().collect(),
-            keep_ms: self.keep_ms,
+            keep_ms: self.period.as_ref().map(|it| it.keep_ms),
+            last_erased_at: self.last_erased_at,
             position: Some(position),
         }
     }

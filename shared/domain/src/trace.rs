@@ -212,6 +212,8 @@ const fn unmasked_fields(event: EventName) -> &'static [&'static str] {
         EventName::NoticeTestRequested => &["destination"],
         EventName::WorkspaceCreated => &["adminId"],
         EventName::RetentionChanged => &["changedAt"],
+        EventName::ErasureRequested => &["requestedAt", "includeUnresolved"],
+        EventName::ErasureCancelled => &["cancelledAt"],
         EventName::ErasureRecorded => &["executions", "tasks"],
         EventName::NoticesReported => &["answers"],
         EventName::BudgetUpdated => &["updatedAt"],
@@ -340,6 +342,8 @@ pub fn actor(event: &Event) -> Option<&Actor> {
         Event::NoticeTestRequested(event) => Some(&event.by),
         Event::WorkspaceCreated(event) => Some(&event.by),
         Event::RetentionChanged(event) => Some(&event.by),
+        Event::ErasureRequested(event) => Some(&event.by),
+        Event::ErasureCancelled(event) => Some(&event.by),
         Event::HoldPlaced(event) => Some(&event.by),
         Event::HoldLifted(event) => Some(&event.by),
         Event::ScheduleCreated(event) => Some(&event.by).filter(|_| !event.restored),
@@ -447,6 +451,8 @@ pub fn step_of(event: &Event) -> Option<&StepId> {
         | Event::NoticeTestRequested(_)
         | Event::WorkspaceCreated(_)
         | Event::RetentionChanged(_)
+        | Event::ErasureRequested(_)
+        | Event::ErasureCancelled(_)
         | Event::ErasureRecorded(_)
         | Event::NoticesReported(_)
         | Event::IncidentResolved(_)

@@ -27,6 +27,9 @@ use crate::{
     probes::{self, Readiness},
 };
 
+/// The time that an executor's calls get to finish after SIGUSR1.
+pub const EXECUTOR_DRAIN_TIMEOUT: Duration = Duration::from_mins(10);
+
 /// The time that in-flight requests get to finish after load balancers have drained. It exceeds the 10 s after
 /// which the API responds that a command is still pending.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(12);
@@ -104,6 +107,7 @@ where
     };
     let signal_state = Arc::clone(&shutdown_state);
     tokio::spawn(async move { signal_state.shut_down_on_signal(signals, grace).await });
+    shutdown::drain_on_signal(Arc::clone(&host))?;
     let requests_ended = CancellationToken::new();
     let access_log = tokio::spawn({
         let (host, stop) = (Arc::clone(&host), requests_ended.clone());

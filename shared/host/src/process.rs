@@ -31,6 +31,8 @@ pub struct Host {
     /// The maximum age of a loaded aggregate state that events may be appended to.
     pub fold_age_max: Duration,
     pub shutdown: CancellationToken,
+    /// Replaces the usual time that calls in flight get to finish at shutdown.
+    pub drain_timeout: OnceLock<Duration>,
     /// The fatal error that is stopping the process, if any.
     pub failure: OnceLock<String>,
     pub metrics: Arc<Metrics>,
@@ -59,6 +61,7 @@ impl Host {
             ack_wait,
             fold_age_max: FOLD_AGE_MAX,
             shutdown,
+            drain_timeout: OnceLock::new(),
             failure: OnceLock::new(),
             metrics: Arc::new(metrics),
             tracer: None,

@@ -3,8 +3,15 @@
 //! A stub has the subject, sequence and hash of its event. Concurrency checks, archive seals and Merkle trees therefore
 //! work as before. The stub of version 1 also contains the history's signed tombstone.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use bytes::Bytes;
-use contracts::{canonical::Digest, erasure::Tombstone, subject::Subject};
+use contracts::{
+    canonical::Digest,
+    erasure::Tombstone,
+    subject::{ROOT, Subject},
+    time::Timestamp,
+};
 
 use crate::stored::{Entry, Raw, Unreadable};
 
@@ -17,6 +24,31 @@ pub struct Stub {
     pub subject: Subject,
     pub hash: Digest,
     pub tombstone: Option<Tombstone>,
+}
+
+/// The changes that one erasure makes to the streams.
+#[derive(Clone)]
+pub struct Redaction {
+    /// The signed tombstone of each history to erase, by subject prefix.
+    pub tombstones: BTreeMap<String, Bytes>,
+    /// The objects that the remaining events refer to. All others are deleted.
+    pub objects: BTreeSet<Digest>,
+    /// The sequences of the rejected inbox messages to delete.
+    pub rejected_messages: BTreeSet<u64>,
+    /// The events to append to the catalog.
+    pub records: Vec<Raw>,
+    pub at: Timestamp,
+}
+
+impl Redaction {
+    /// Looks up the aggregate whose four tokens follow the first `skipped` tokens of the subject.
+    pub(crate) fn tombstone(&self, subject: &str, skipped: usize) -> Option<&Bytes> {
+        let tokens: Vec<_> = [ROOT]
+            .into_iter()
+            .chain(subject.split('.').skip(skipped).take(4))
+            .collect();
+        self.tombstones.get(&tokens.join("."))
+    }
 }
 
 impl Raw {

@@ -92,7 +92,7 @@ pub use self::{
     options::{BrokerTls, ConnectOptions, is_jwt_credentials},
     servers::{Server, ServerDetails},
     settings::{InstallOptions, InstallReport, install},
-    snapshot::{Consumer, Redaction, Snapshot, SnapshotClient, SnapshotError, Stage},
+    snapshot::{Consumer, Snapshot, SnapshotClient, SnapshotError, Stage},
 };
 use crate::{
     Aggregates, Connection, Messaging, Objects, Streams, Timers, Unavailable,
@@ -227,6 +227,15 @@ impl Aggregates for JetStreamJournal {
 
 #[async_trait]
 impl Streams for JetStreamJournal {
+    async fn rejections(
+        &self,
+        workspace: &WorkspaceId,
+        after: u64,
+        max: usize,
+    ) -> Result<Vec<(u64, crate::inbox::InboxRejection)>, Unavailable> {
+        inbox::rejections(&self.link, workspace, after, max).await
+    }
+
     fn stream_count(&self) -> StreamCount {
         self.count
     }

@@ -257,6 +257,17 @@ pub trait Streams: Send + Sync {
     /// Joins a durable consumer, creating it if it does not exist.
     async fn consume(&self, spec: ConsumerSpec) -> Result<Box<dyn Deliveries>, Unavailable>;
 
+    /// Lists up to `max` rejected inbox messages of a workspace, with their sequences, oldest first. Empty if the
+    /// implementation has no inboxes.
+    async fn rejections(
+        &self,
+        _workspace: &WorkspaceId,
+        _after: u64,
+        _max: usize,
+    ) -> Result<Vec<(u64, inbox::InboxRejection)>, Unavailable> {
+        Ok(Vec::new())
+    }
+
     /// Returns the streams of the log: the execution streams, followed by the catalog.
     fn streams(&self) -> Vec<StreamId> {
         self.stream_count().streams()

@@ -143,6 +143,9 @@ pub fn for_service(
         // instead of using `allow_responses`, which would make the broker store the reply subject of every
         // delivery and scan them all on each later delivery.
         Service::Intake | Service::Projector => {
+            // Searches and erasure requests include rejected inbox messages.
+            publish.push(format!("$JS.API.STREAM.MSG.GET.{REJECTED}"));
+
             subscribe.extend(["cp.api.>".to_owned(), "$SRV.>".to_owned()]);
             publish.extend([
                 format!("{CROSS_ACCOUNT_PREFIX}>"),

@@ -7,7 +7,8 @@
 mod append;
 pub mod executions;
 pub mod restore;
-pub mod schedules;
+pub mod retention;
+mod schedules;
 mod tasks;
 
 use std::{
@@ -27,9 +28,8 @@ use futures::future::try_join_all;
 use host::clock::{Ambient as _, System};
 use journal::{
     archive::LIVE_AGE_MIN,
-    jetstream::{
-        ConnectOptions, Consumer, Redaction, Snapshot, SnapshotClient, SnapshotError, Stage,
-    },
+    erased::Redaction,
+    jetstream::{ConnectOptions, Consumer, Snapshot, SnapshotClient, SnapshotError, Stage},
     layout::{ACCESS, StreamCount},
 };
 use serde::{Deserialize, Serialize};
@@ -57,6 +57,9 @@ pub struct Backup {
     pub workspace: Option<WorkspaceId>,
     /// The number of streams that executions are partitioned across.
     streams: u8,
+    /// Whether `erase` wrote the backup, while all services were stopped.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_erased: bool,
     pub files: Vec<SnapshotFile>,
 }
 
@@ -234,6 +237,7 @@ impl Backup {
         redaction: Option<Arc<Redaction>>,
     ) -> Result<Self, Failure> {
         prepare(directory)?;
+        let is_erased = redaction.is_some();
         let client = SnapshotClient::open(options)
             .await
             .map_err(connection_error)?
@@ -246,6 +250,7 @@ impl Backup {
                 };
                 let backup = Backup {
                     format: FORMAT,
+                    is_erased,
                     taken_at,
                     version: env!("CARGO_PKG_VERSION").to_owned(),
                     broker_version,

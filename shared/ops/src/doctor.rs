@@ -22,6 +22,7 @@ pub mod broker;
 pub mod certificates;
 pub mod clocks;
 pub mod disk;
+pub mod erasure;
 pub mod finding;
 pub mod incidents;
 pub mod notices;

@@ -1,48 +1,32 @@
 //! Erases the content of executions and tasks by copying the streams without it.
 //!
 //! The broker cannot reliably remove the bytes of single messages (`shared/docs/internals/event-log.md`, "Erasure").
-//!
-//! * [`selection`], [`search`]: what to erase
-//! * `scan`: indexes the log; `messages`: searches the other streams
-//! * [`plan`], [`outcome`]: what is erased, and what must be kept
-//! * [`list`]: everything that was ever erased
 
-pub mod list;
 mod messages;
-pub mod outcome;
-pub mod plan;
-mod scan;
-pub mod search;
-pub mod selection;
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    path::Path,
-    sync::Arc,
-};
+use std::{path::Path, sync::Arc};
 
-use client::failure::Failure;
-use contracts::{
-    erasure::Tombstone,
-    event::Service,
-    events::{RULES_VERSION, workspace::ErasureRecorded},
-    position::StreamId,
-    record::{Cause, seal},
-    subject::{AggregateId, AggregateKind},
-};
+use anyhow::Context as _;
+use client::{failure::Failure, secrets::write_private};
+use contracts::event::Service;
 use domain::evidence::checkpoint::CheckpointSigner;
+use erasure::{
+    assessment::Unprocessed,
+    list::{self, ErasureList},
+    outcome::Outcome,
+    plan::{Plan, PlanError},
+    scan::Inventory,
+    selection::Selection,
+    signed::Erasure,
+};
 use host::clock::{Ambient as _, System};
 use journal::{
-    jetstream::{Consumer, Redaction, SnapshotClient, Stage},
+    jetstream::{Consumer, SnapshotClient, Stage},
     layout::StreamCount,
     permissions::OPERATOR,
-    stored::Raw,
 };
 use replay::export::last_sequences;
 
-use self::{
-    list::ErasureList, outcome::Outcome, plan::Plan, scan::Inventory, selection::Selection,
-};
 use crate::{
     backup::{self, Backup, snapshot_error},
     broker::BrokerSettings,
@@ -50,127 +34,82 @@ use crate::{
     users::BACKUP,
 };
 
-/// Who erases, and why.
-pub struct Authority {
-    pub by: String,
-    pub reason: String,
-    pub signer: CheckpointSigner,
-}
-
-/// A plan with its record and signed tombstones.
-pub struct Erasure {
-    pub redaction: Arc<Redaction>,
-    /// Includes earlier erasures.
-    pub list: ErasureList,
-    expected: Inventory,
-}
-
-impl Erasure {
-    pub fn sign(plan: Plan, authority: &Authority) -> anyhow::Result<Self> {
-        let Plan {
-            scan,
-            erasable,
-            rejected_messages,
-            ..
-        } = plan;
-        let remaining = scan
-            .objects
-            .iter()
-            .filter(|(_, user)| user.as_ref().is_none_or(|it| !erasable.contains_key(it)));
-        let mut redaction = Redaction {
-            tombstones: BTreeMap::new(),
-            objects: remaining.map(|it| it.0).collect(),
-            rejected_messages: rejected_messages.values().flatten().copied().collect(),
-            records: Vec::new(),
-            at: System.now(),
-        };
-        let (mut expected, mut list) = (scan.inventory, scan.erased);
-        let workspaces: BTreeSet<_> = erasable
-            .keys()
-            .map(AggregateId::workspace)
-            .chain(rejected_messages.keys())
-            .collect();
-        for workspace in workspaces {
-            let own: Vec<_> = erasable
+/// Plans an erasure. The plan can be applied only if no service is running.
+pub async fn plan(broker: &BrokerSettings, selection: &Selection) -> Result<Plan, Failure> {
+    let journal = log::connect(&broker.required_options(OPERATOR)?).await?;
+    let snapshots = SnapshotClient::open(&broker.required_options(BACKUP)?)
+        .await
+        .map_err(log::connection_error)?;
+    let planned = async {
+        snapshots.version().map_err(snapshot_error)?;
+        let mut unprocessed = Unprocessed::new();
+        for stream in journal.streams() {
+            let consumers = snapshots
+                .consumers(&stream.name())
+                .await
+                .map_err(snapshot_error)?;
+            let first = consumers
                 .iter()
-                .filter(|it| it.0.workspace() == workspace)
-                .collect();
-            let count = |kind| own.iter().filter(|it| it.0.kind() == kind).count() as u64;
-            let event = ErasureRecorded {
-                erased_by: authority.by.clone(),
-                reason: authority.reason.clone(),
-                executions: count(AggregateKind::Execution),
-                tasks: count(AggregateKind::Task),
-                tombstones: own.len() as u64,
-                rejected_messages: rejected_messages
-                    .get(workspace)
-                    .map_or(0, |it| it.len() as u64),
-                oldest: own
-                    .iter()
-                    .min_by_key(|it| it.1.summary.created_at)
-                    .map(|it| it.0.prefix().to_owned()),
-                signer: authority.signer.verifier().to_string(),
-                erased_at: redaction.at,
-                rules: RULES_VERSION,
-            };
-            list.add_record(workspace, &event);
-            let (records, head) = (
-                AggregateId::erasures(workspace.clone()),
-                scan.retention.get(workspace).and_then(|it| it.head),
-            );
-            let (envelope, record) = seal(
-                &records,
-                head.as_ref(),
-                event.into(),
-                Service::Intake,
-                &Cause::default(),
-                redaction.at,
-            )?;
-            redaction.records.push(Raw::from(&envelope));
-            expected
-                .streams
-                .entry(StreamId::Catalogue)
-                .or_default()
-                .add(&record.subject.text(), record.hash);
-            for (aggregate, it) in own {
-                expected.erased += it.history.events;
-                list.histories.insert(aggregate.clone());
-                let tombstone = Tombstone {
-                    record: record.hash,
-                    history: it.history,
-                    summary: it.summary.clone(),
-                };
-                let note = authority.signer.sign_note(&tombstone.to_note_body()?);
-                redaction
-                    .tombstones
-                    .insert(aggregate.prefix().to_owned(), note.into());
-            }
+                .filter_map(|it| it.unprocessed_from(Service::Verifier))
+                .min();
+            unprocessed.extend(first.map(|it| (stream, it)));
         }
-        Ok(Self {
-            redaction: Arc::new(redaction),
-            list,
-            expected,
-        })
+        let mut plan = Plan::create(&journal, selection, &unprocessed, System.now())
+            .await
+            .map_err(|error| match error {
+                PlanError::Selection(message) => Failure::Usage(message),
+                PlanError::Log(error) => error.into(),
+            })?;
+        plan.outcome.kept.extend(
+            messages::find(&snapshots, selection)
+                .await
+                .map_err(snapshot_error)?,
+        );
+        Ok(plan)
     }
-
-    /// Checks that a copy has the hash of every event, and lacks only the planned content.
-    pub async fn verify(&self, copy: &BrokerSettings) -> Result<(), Failure> {
-        let journal = log::connect(&copy.required_options(OPERATOR)?).await?;
-        let found = Inventory::take(journal.as_ref(), |_| {}).await;
-        journal.close().await;
-        if found? != self.expected {
-            return Err(Failure::Unsuccessful("the copy of the log is not as planned, so nothing was erased: report this as a bug".to_owned()));
-        }
-        Ok(())
-    }
+    .await;
+    journal.close().await;
+    snapshots.close().await;
+    planned
 }
 
-/// Plans an erasure on a running broker. With a `target`, also writes a backup without the erased content.
+/// Returns whether any workspace has a retention period or a pending request. Reads only the catalog.
+pub async fn may_be_due(broker: &BrokerSettings) -> Result<bool, Failure> {
+    let journal = log::connect(&broker.required_options(OPERATOR)?).await?;
+    let retention = erasure::rules::retention(journal.as_ref()).await;
+    journal.close().await;
+    Ok(retention?
+        .values()
+        .any(domain::retention::Retention::may_be_due))
+}
+
+/// Checks that a copy has the hash of every event, and lacks only the planned content.
+pub async fn verify(erasure: &Erasure, copy: &BrokerSettings) -> Result<(), Failure> {
+    let journal = log::connect(&copy.required_options(OPERATOR)?).await?;
+    let found = Inventory::take(journal.as_ref(), |_| {}).await;
+    journal.close().await;
+    if found? != erasure.expected {
+        return Err(Failure::Unsuccessful(
+            "the copy of the log is not as planned, so nothing was erased: report this as a bug"
+                .to_owned(),
+        ));
+    }
+    Ok(())
+}
+
+pub fn write_list(list: &ErasureList, directory: &Path) -> anyhow::Result<()> {
+    let file = directory.join(list::FILE);
+    write_private(&file, list.to_string().as_bytes())
+        .with_context(|| format!("cannot write `{}`", file.display()))
+}
+
+/// Plans an erasure on a running broker. With a `target`, also writes a backup without the erased content, and
+/// returns whether that was necessary.
 pub async fn erase_to_backup(
     mut broker: BrokerSettings,
     selection: &Selection,
-    target: Option<(&Path, &Authority)>,
-) -> Result<Outcome, Failure> {
+    target: Option<(&Path, &CheckpointSigner)>,
+) -> Result<(Outcome, bool), Failure> {
     let in_use = || {
         Failure::Unsuccessful("the log is in use: stop all services before you erase".to_owned())
     };
@@ -200,25 +139,28 @@ pub async fn erase_to_backup(
     let ends = last_sequences(journal.as_ref())
         .await
         .map_err(anyhow::Error::new)?;
-    let plan = Plan::create(&broker, selection).await?;
-    let outcome = plan.outcome.clone();
-    if let Some((directory, authority)) = target.filter(|_| !outcome.changes_nothing()) {
+    let plan = plan(&broker, selection).await?;
+    let (outcome, is_written) = (
+        plan.outcome.clone(),
+        target.is_some() && !plan.changes_nothing(),
+    );
+    if let Some((directory, signer)) = target.filter(|_| is_written) {
         let Erasure {
             redaction, list, ..
-        } = Erasure::sign(plan, authority)?;
+        } = Erasure::sign(plan, signer)?;
         Backup::create(
             &options,
             directory,
             selection.workspace.clone(),
-            Some(redaction),
+            Some(Arc::new(redaction)),
         )
         .await?;
         if last_sequences(journal.as_ref()).await.ok() != Some(ends) {
             backup::clear(directory);
             return Err(in_use());
         }
-        list.write(directory)?;
+        write_list(&list, directory)?;
     }
     journal.close().await;
-    Ok(outcome)
+    Ok((outcome, is_written))
 }

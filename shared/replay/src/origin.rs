@@ -64,6 +64,8 @@ pub fn requested_at(event: &Event) -> Option<Timestamp> {
         Event::WorkspaceCreated(event) => event.created_at,
         Event::ErasureRecorded(event) => event.erased_at,
         Event::RetentionChanged(event) => event.changed_at,
+        Event::ErasureRequested(event) => event.requested_at,
+        Event::ErasureCancelled(event) => event.cancelled_at,
         Event::HoldPlaced(event) => event.placed_at,
         Event::HoldLifted(event) => event.lifted_at,
         Event::ScheduleCreated(event) => event.created_at,

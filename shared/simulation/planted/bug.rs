@@ -105,10 +105,20 @@ pub enum Bug {
     RetiredItemsStay,
     /// A run never continues after a write with an unknown outcome.
     ContinuesWhileUnknown,
+    /// A legal hold on one execution keeps its whole task.
+    HoldCoversOnlyRoot,
+    /// A task is erased whole or not at all.
+    TaskErasedInPart,
+    /// The retention period starts at the last event.
+    ExpiresFromCreation,
+    /// A cancelled request erases nothing.
+    CancelledRequestRuns,
+    /// The idempotency key of an erased execution cannot be used again.
+    ErasedKeyIsFree,
 }
 
 impl Bug {
-    pub const ALL: [Self; 46] = [
+    pub const ALL: [Self; 51] = [
         Self::AckBeforeRest,
         Self::LostTimer,
         Self::ForeignWakeUp,
@@ -155,6 +165,11 @@ impl Bug {
         Self::OneFailureTooMany,
         Self::RetiredItemsStay,
         Self::ContinuesWhileUnknown,
+        Self::HoldCoversOnlyRoot,
+        Self::TaskErasedInPart,
+        Self::ExpiresFromCreation,
+        Self::CancelledRequestRuns,
+        Self::ErasedKeyIsFree,
     ];
 
     pub const fn as_str(self) -> &'static str {
@@ -205,6 +220,11 @@ impl Bug {
             Self::OneFailureTooMany => "one-failure-too-many",
             Self::RetiredItemsStay => "retired-items-stay",
             Self::ContinuesWhileUnknown => "continues-while-unknown",
+            Self::HoldCoversOnlyRoot => "hold-covers-only-root",
+            Self::TaskErasedInPart => "task-erased-in-part",
+            Self::ExpiresFromCreation => "expires-from-creation",
+            Self::CancelledRequestRuns => "cancelled-request-runs",
+            Self::ErasedKeyIsFree => "erased-key-is-free",
         }
     }
 }

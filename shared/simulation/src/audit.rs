@@ -22,6 +22,7 @@
 //! * [`control_flow`]: continued failures, polls, dates and joins
 //! * [`schedules`]: the runs of each schedule
 //! * [`compensation`]: the rollback of a stopping run
+//! * [`erasure`]: what an erasure run must erase, and what it must keep
 //! * [`idle`]: the timers that an idle execution needs
 //! * [`dispatches`], [`confirmation`], [`durability`]: requests to workers, and responses to callers
 
@@ -37,6 +38,7 @@ mod control_flow;
 mod decision_time;
 mod dispatches;
 mod durability;
+mod erasure;
 mod execution;
 mod holds;
 mod idle;

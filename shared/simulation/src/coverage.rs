@@ -221,12 +221,10 @@ const COMMANDS: [&str; 14] = [
 ];
 
 /// Events that no service emits yet, or that the simulation never causes.
-const UNREACHABLE_EVENTS: [EventName; 9] = [
+const UNREACHABLE_EVENTS: [EventName; 7] = [
     EventName::StepOffered,
     EventName::StepClaimed,
     EventName::WorkspaceCreated,
-    EventName::ErasureRecorded,
-    EventName::RetentionChanged,
     EventName::NoticesSet,
     EventName::NoticeTestRequested,
     EventName::NoticesReported,

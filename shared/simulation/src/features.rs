@@ -35,6 +35,7 @@ pub enum Feature {
     Retry,
     Cancellation,
     Task,
+    Erasure,
 }
 
 impl Feature {
@@ -88,7 +89,19 @@ impl Feature {
             .into_iter()
             .flat_map(|one| Self::WITH_CONTROL_FLOW.map(|other| (one, other)));
         let batches = Self::WITH_BATCHES.map(|other| (Self::Batch, other));
-        general.chain(control_flow).chain(batches)
+        let erased = all().chain([
+            Self::Batch,
+            Self::Poll,
+            Self::Takeover,
+            Self::ConcurrencyLimit,
+            Self::Retry,
+            Self::Cancellation,
+            Self::Task,
+        ]);
+        general
+            .chain(control_flow)
+            .chain(batches)
+            .chain(erased.map(|other| (Self::Erasure, other)))
     }
 }
 
@@ -160,6 +173,10 @@ impl FeatureUsage {
             }
             _ => {}
         }
+    }
+
+    pub fn on_erased(&mut self, id: ExecutionId) {
+        self.0.entry(id).or_default().insert(Feature::Erasure);
     }
 
     /// Returns each pair once for every execution that used both features.

@@ -7,10 +7,12 @@
 //! * [`principals`]: revocations, and agents that send commands to other principals' executions
 //! * [`concurrency`]: concurrency limits
 //! * [`processes`]: batches and control flow
+//! * [`erasure`]: erasure requests, retention and legal holds
 //! * [`tasks`]: declared steps and standing approvals
 
 mod combined;
 mod concurrency;
+mod erasure;
 mod faults;
 mod principals;
 mod processes;
@@ -150,6 +152,7 @@ pub fn script(seed: u64) -> Script {
         actions.extend(scheduled(&mut schedule_rng));
     }
     actions.extend(additional_executions(seed, executions));
+    actions.extend(erasure::erasures(&actions, &mut rng_for("erasure")));
     actions.sort_by_key(|timed| timed.when);
     with_environment(seed, actions, &mut rng)
 }

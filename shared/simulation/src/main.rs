@@ -43,6 +43,9 @@ struct Range {
     /// Check the read model's rows for every Nth seed; 0 disables the check
     #[arg(long, default_value_t = 100)]
     read_model_every: u64,
+    /// Run only the seeds whose scripts contain this action, such as `erase-due`
+    #[arg(long, value_name = "ACTION", value_parser = parse_verb)]
+    with: Option<&'static str>,
     /// Report how often each action, state, response and event occurred
     #[arg(long)]
     coverage: bool,
@@ -130,6 +133,14 @@ fn tell(script: &Script) -> ExitCode {
     }
 }
 
+fn parse_verb(text: &str) -> Result<&'static str, String> {
+    let verbs = simulation::script::Action::VERBS;
+    verbs
+        .into_iter()
+        .find(|it| *it == text)
+        .ok_or_else(|| format!("use one of {}", verbs.join(", ")))
+}
+
 fn cores() -> usize {
     std::thread::available_parallelism().map_or(1, usize::from)
 }
@@ -140,6 +151,7 @@ fn many(range: &Range) -> ExitCode {
         seeds: range.seeds,
         threads: range.threads.unwrap_or_else(cores),
         read_model_every: range.read_model_every,
+        verb: range.with,
     };
     let show_progress = std::io::stderr().is_terminal();
     let progress = |done: u64| {
@@ -197,6 +209,7 @@ fn planted(only: Option<contracts::planted::Bug>, from: u64, threads: usize) -> 
     for PlantedBug {
         bug,
         seeds_max: within,
+        verb,
     } in planted::PLANTED_BUGS
     {
         if only.is_some_and(|only| only != bug) {
@@ -207,6 +220,7 @@ fn planted(only: Option<contracts::planted::Bug>, from: u64, threads: usize) -> 
             seeds: within,
             threads,
             read_model_every: 0,
+            verb,
         };
         let summary = run::run(worlds, &|| contracts::planted::plant(Some(bug)), |_| {});
         if let Some(failure) = summary.failure {

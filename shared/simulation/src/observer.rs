@@ -183,6 +183,14 @@ impl Observer {
         }
     }
 
+    pub fn on_erased(&self, at: Timestamp, erased: &BTreeSet<AggregateId>, is_idle: bool) {
+        let mut observations = self.records();
+        observations.auditor.on_erased(at, erased, is_idle);
+        for id in erased.iter().filter_map(AggregateId::execution_id) {
+            observations.features.on_erased(id);
+        }
+    }
+
     /// Checks a request that reached a worker. `at` is the time at which it was sent.
     pub fn on_dispatched(&self, at: Timestamp, dispatch: &Dispatch<'_>) {
         let (step, attempt) = (dispatch.step, dispatch.attempt);

@@ -8,10 +8,24 @@ pub struct PlantedBug {
     /// The maximum number of seeds to try. It is several times the number needed in practice, so that an unrelated
     /// change to the simulation does not make the test fail by chance.
     pub seeds_max: u64,
+    /// An action without which the bug has no effect.
+    pub verb: Option<&'static str>,
 }
 
 const fn planted_bug(bug: Bug, seeds_max: u64) -> PlantedBug {
-    PlantedBug { bug, seeds_max }
+    PlantedBug {
+        bug,
+        seeds_max,
+        verb: None,
+    }
+}
+
+const fn erasure_bug(bug: Bug, seeds_max: u64) -> PlantedBug {
+    PlantedBug {
+        bug,
+        seeds_max,
+        verb: Some("erase-due"),
+    }
 }
 
 pub const PLANTED_BUGS: [PlantedBug; Bug::ALL.len()] = [
@@ -61,4 +75,9 @@ pub const PLANTED_BUGS: [PlantedBug; Bug::ALL.len()] = [
     planted_bug(Bug::OneFailureTooMany, 1500),
     planted_bug(Bug::RetiredItemsStay, 4000),
     planted_bug(Bug::ContinuesWhileUnknown, 1500),
+    erasure_bug(Bug::HoldCoversOnlyRoot, 6000),
+    erasure_bug(Bug::TaskErasedInPart, 3000),
+    erasure_bug(Bug::ExpiresFromCreation, 500),
+    erasure_bug(Bug::CancelledRequestRuns, 1000),
+    erasure_bug(Bug::ErasedKeyIsFree, 500),
 ];

@@ -22,7 +22,7 @@ use journal::{delivery::ACK_WAIT, jetstream::BrokerTls, memory::MemoryJournal};
 use policy::verifier::PolicyEvaluator;
 use telemetry::logging::LogFormat;
 use tokio::{
-    sync::mpsc,
+    sync::{RwLock, RwLockWriteGuard, mpsc},
     time::{Duration, sleep},
 };
 use tokio_util::sync::CancellationToken;
@@ -33,13 +33,13 @@ use crate::{
     network::Network,
     observer::Observer,
     rng::{SeededRng, hash_label},
-    script::{INSTANCES, Instance},
+    script::{CrashSite, INSTANCES, Instance},
     shop::SHOP_FIXTURE,
 };
 
 /// The minimum and maximum delay before the supervisor restarts a killed process, in milliseconds.
 const RESTART_MS_MIN: u64 = 200;
-const RESTART_MS_MAX: u64 = 2500;
+pub const RESTART_MS_MAX: u64 = 2500;
 
 pub struct Processes {
     network: Arc<Network>,
@@ -51,6 +51,10 @@ pub struct Processes {
     /// The clock offset of each process's machine, in milliseconds. It survives restarts of the process.
     clocks: BTreeMap<Instance, Arc<AtomicI64>>,
     starts: AtomicU64,
+    /// Held exclusively while no process may start.
+    downtime: RwLock<()>,
+    /// Includes the processes that are still shutting down.
+    links: Mutex<Vec<Arc<ProcessLink>>>,
 }
 
 struct RunningProcess {
@@ -81,6 +85,8 @@ impl Processes {
                 .map(|process| (process, Arc::new(AtomicI64::new(0))))
                 .collect(),
             starts: AtomicU64::new(0),
+            downtime: RwLock::new(()),
+            links: Mutex::default(),
         });
         tokio::spawn(supervise(Arc::clone(&processes), exits));
         processes
@@ -96,7 +102,19 @@ impl Processes {
         }
     }
 
+    /// Kills every process. They restart after the guard is dropped.
+    pub async fn stop_all(&self) -> RwLockWriteGuard<'_, ()> {
+        let downtime = self.downtime.write().await;
+        for link in lock(&self.links).drain(..) {
+            link.arm_crash(CrashSite::Now);
+        }
+        // Wait for the messages that the processes had already sent.
+        sleep(Duration::from_millis(self.network.latency_ms_max() + 1)).await;
+        downtime
+    }
+
     async fn start(&self, process: Instance) {
+        let _uptime = self.downtime.read().await;
         let start_number = self.starts.fetch_add(1, Ordering::Relaxed);
         let shutdown = CancellationToken::new();
         let link = Arc::new(ProcessLink::new(
@@ -107,6 +125,7 @@ impl Processes {
             shutdown.clone(),
             self.supervisor.clone(),
         ));
+        lock(&self.links).push(Arc::clone(&link));
         let offset = self.clocks.get(&process).cloned().unwrap_or_default();
         let ambient = Arc::new(SimulatedAmbient {
             network: Arc::clone(&self.network),

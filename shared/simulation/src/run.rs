@@ -31,6 +31,8 @@ pub struct SimulationBatch {
     pub threads: usize,
     /// The read model's rows are checked for every Nth seed. 0 disables the check.
     pub read_model_every: u64,
+    /// Skips the seeds whose scripts lack an action with this verb.
+    pub verb: Option<&'static str>,
 }
 
 #[derive(Debug, Default)]
@@ -70,7 +72,9 @@ pub fn run(worlds: SimulationBatch, begin: &(impl Fn() + Sync), progress: impl F
                     if number >= worlds.seeds {
                         return;
                     }
-                    let result = run_seed(worlds, number, &evaluator);
+                    let Some(result) = run_seed(worlds, number, &evaluator) else {
+                        continue;
+                    };
                     if result.failure.is_some() {
                         failed.store(true, Ordering::Relaxed);
                     }
@@ -106,9 +110,22 @@ struct SeedResult {
     failure: Option<Failure>,
 }
 
-fn run_seed(worlds: SimulationBatch, number: u64, evaluator: &Arc<PolicyEvaluator>) -> SeedResult {
+fn run_seed(
+    worlds: SimulationBatch,
+    number: u64,
+    evaluator: &Arc<PolicyEvaluator>,
+) -> Option<SeedResult> {
     let seed = worlds.from.wrapping_add(number);
     let script = generate::script(seed);
+    let has_verb = |verb| {
+        script
+            .actions
+            .iter()
+            .any(|it| it.action.to_string().split(' ').next() == Some(verb))
+    };
+    if !worlds.verb.is_none_or(has_verb) {
+        return None;
+    }
     let outcome = world::run(&script, evaluator, false);
     let violation = outcome.violation.or_else(|| {
         let should_compare =
@@ -124,7 +141,7 @@ fn run_seed(worlds: SimulationBatch, number: u64, evaluator: &Arc<PolicyEvaluato
             at: outcome.journal.now(),
         })
     });
-    SeedResult {
+    Some(SeedResult {
         events: outcome.events,
         coverage: outcome.coverage,
         failure: violation.map(|violation| Failure {
@@ -132,7 +149,7 @@ fn run_seed(worlds: SimulationBatch, number: u64, evaluator: &Arc<PolicyEvaluato
             violation,
             script,
         }),
-    }
+    })
 }
 
 impl Summary {

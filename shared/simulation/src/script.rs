@@ -123,6 +123,8 @@ pub enum ExecutionRequest {
     Message(MessageKind),
     /// A command by the agent Kit, regardless of who requested the execution.
     Agent(AgentCommand),
+    /// Requests or cancels the erasure of the execution or its task, or changes a legal hold on it.
+    Erasure(ErasureCommand),
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -140,6 +142,21 @@ pub enum CatalogueRequest {
     Unschedule,
     Principal(PrincipalRequest, Person),
     Task(TaskRequest),
+    /// Sets the retention period.
+    Retain {
+        ms: u64,
+    },
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ErasureCommand {
+    Request,
+    /// A request that includes unknown outcomes and open incidents.
+    Force,
+    Cancel,
+    Hold,
+    HoldAll,
+    Release,
 }
 
 /// A request about a task of the agent Tod. Only the latest task is addressed.
@@ -215,6 +232,8 @@ pub enum Fault {
     Reconnect,
     /// The whole system pauses at once, including the broker.
     Jump { ms: u64 },
+    /// Kills all processes, erases the data that is due, and starts them again.
+    Erase,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -391,7 +410,7 @@ pub enum HoldTarget {
 
 impl Action {
     /// The keyword that starts each action in a script's text form.
-    pub const VERBS: [&str; 45] = [
+    pub const VERBS: [&str; 48] = [
         "submit",
         "repeat",
         "offer-draft",
@@ -437,6 +456,9 @@ impl Action {
         "lag",
         "reconnect",
         "jump",
+        "erasure",
+        "retain",
+        "erase-due",
     ];
 }
 

@@ -162,6 +162,8 @@ fn credential(person: Person) -> Option<Credential> {
                 "principal.manage",
                 "task.open",
                 "task.close",
+                "retention.manage",
+                "erasure.request",
             ],
         ),
         Person::Bot => (ActorType::Agent, &["intent.submit", "execution.start"]),

@@ -29,6 +29,7 @@ pub fn describe_fault(fault: Fault) -> String {
             let duration = seconds(ms);
             format!("{process} will pause for {duration} before its next append")
         }
+        Fault::Erase => "all processes stop for an erasure run".to_owned(),
         Fault::Restart { process } => format!("{process} is restarted"),
         Fault::StepClock { process, ms } => {
             let direction = if ms < 0 { "back" } else { "forward" };
@@ -205,6 +206,8 @@ fn describe_payload(event: &Event) -> String {
         Event::PolicyActivated(_) => "the policy is activated".to_owned(),
         Event::PolicyRefused(_) => "the policy is rejected".to_owned(),
         Event::ErasureRecorded(e) => format!("{} erases {} executions", e.erased_by, e.executions),
+        Event::ErasureRequested(e) => by(&e.by, "requests an erasure"),
+        Event::ErasureCancelled(e) => by(&e.by, "cancels an erasure"),
         Event::RetentionChanged(e) => by(&e.by, "changes retention"),
         Event::WorkspaceCreated(e) => by(&e.by, "creates the workspace"),
         Event::NoticesSet(e) => by(&e.by, "configures notifications"),

@@ -2,12 +2,14 @@
 //!
 //! * [`batches`]: dropped and corrected items
 //! * [`catalogue`]: policies, skills, holds and schedules
+//! * [`erasure`]: erasure requests, legal holds and the retention period
 //! * [`interventions`]: corrections and resolutions
 //! * [`principals`]: changes to principals, and an agent's commands
 //! * [`tasks`]: the host of an agent's tasks
 
 mod batches;
 pub mod catalogue;
+mod erasure;
 mod interventions;
 mod principals;
 mod tasks;
@@ -228,6 +230,9 @@ impl SimulatedUsers {
             }
             (Request::Agent(command), Some(target)) => {
                 return self.send_as_agent(target, command).await;
+            }
+            (Request::Erasure(command), Some(target)) => {
+                return self.manage_erasure(target, command).await;
             }
             (Request::GetPlan, Some(target)) => self.request_plan(target).await,
             (Request::Vote(vote), Some(target)) => self.vote(target, vote).await,

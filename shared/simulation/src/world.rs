@@ -1,6 +1,8 @@
 //! One simulation, with two processes of every service on one log. It runs a script, and then continues without
 //! faults until every execution has finished.
 
+mod erasure;
+
 use std::sync::{Arc, LazyLock, Mutex};
 
 use contracts::{event::EventName, position::StreamId, subject::AggregateId, time::Timestamp};
@@ -190,6 +192,14 @@ async fn simulate(
     if observer.is_violation_free() {
         world.replay(evaluator).await;
     }
+    if observer.is_violation_free()
+        && script
+            .actions
+            .iter()
+            .any(|it| it.action == Fault::Erase.into())
+    {
+        world.erase_and_continue(script, evaluator).await;
+    }
     let (violation, mut coverage, transcript) = observer.take_results();
     let events = coverage.events.values().sum();
     world.count_outcomes(&mut coverage).await;
@@ -303,6 +313,7 @@ impl World {
             }
             Fault::Redeliver(RedeliveryScope::Everything) => self.memory.redeliver_all(),
             Fault::Lag { events } => self.memory.lag(events as usize),
+            Fault::Erase => self.erase_due().await,
             Fault::Reconnect => self.memory.reconnect(),
             Fault::Jump { ms } => {
                 self.network.record_pause();

@@ -29,12 +29,32 @@ fn seeded_simulations_violate_no_rule() {
         seeds: SEEDS,
         threads: 2,
         read_model_every: 20,
+        verb: None,
     };
     let summary = run::run(worlds, &|| {}, |_| {});
     if let Some(failure) = summary.failure {
         panic!("{}", failure.shrunk(&Arc::default()));
     }
     assert_eq!(summary.simulations, SEEDS);
+}
+
+#[test]
+fn the_read_model_matches_an_erased_log() {
+    let worlds = SimulationBatch {
+        from: 0,
+        seeds: 30,
+        threads: 2,
+        read_model_every: 1,
+        verb: Some("erase-due"),
+    };
+    let summary = run::run(worlds, &|| {}, |_| {});
+    assert!(summary.failure.is_none(), "{:?}", summary.failure);
+    assert!(
+        summary
+            .coverage
+            .events
+            .contains_key("policy.erasure.recorded")
+    );
 }
 
 #[test]

@@ -8,6 +8,7 @@
 
 pub mod input;
 pub mod listener;
+pub mod prompt;
 pub mod screen;
 pub mod session;
 pub mod stop;

@@ -100,6 +100,11 @@ impl Process {
         self.signal(libc::SIGINT);
     }
 
+    /// Sends SIGUSR1.
+    pub fn notify(&self) {
+        self.signal(libc::SIGUSR1);
+    }
+
     /// Sends SIGQUIT, and blocks until the process has exited.
     pub fn quit(&self) {
         self.signal(libc::SIGQUIT);

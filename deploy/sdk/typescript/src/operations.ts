@@ -9,10 +9,10 @@ export type Code =
   "ACTOR_MISMATCH" | "FORGED_REQUEST" | "WORKSPACE_MISMATCH" | "NOT_ELIGIBLE" | "REQUESTER_CANNOT_APPROVE" |
   "MAY_NOT_RESOLVE" | "OWNER_UNKNOWN" | "TOKEN_INVALID" | "NOT_FOUND" | "INTENT_NOT_FOUND" | "EXECUTION_NOT_FOUND" |
   "TASK_NOT_FOUND" | "STEP_NOT_FOUND" | "PLAN_NOT_FOUND" | "RUN_NOT_FOUND" | "SKILL_NOT_FOUND" | "POLICY_NOT_FOUND" |
-  "INCIDENT_NOT_FOUND" | "HOLD_NOT_FOUND" | "PRINCIPAL_NOT_FOUND" | "SCHEDULE_NOT_FOUND" | "METHOD_NOT_ALLOWED" |
-  "IDEMPOTENCY_CONFLICT" | "ALREADY_STARTED" | "EXECUTION_ENDED" | "EXECUTION_CORRUPT" | "ERASED" |
-  "NOT_AWAITING_DRAFT" | "DRAFT_REQUIRED" | "NOT_VERIFIED" | "MODE_NOT_PERMITTED" | "RUN_ENDED" | "NOT_RUNNING" |
-  "NOT_PAUSED" | "NOT_FAILED" | "RETRY_NOT_PERMITTED" | "MAY_HAVE_BEEN_DONE" | "NOTHING_TO_RESOLVE" |
+  "INCIDENT_NOT_FOUND" | "HOLD_NOT_FOUND" | "ERASURE_NOT_FOUND" | "PRINCIPAL_NOT_FOUND" | "SCHEDULE_NOT_FOUND" |
+  "METHOD_NOT_ALLOWED" | "IDEMPOTENCY_CONFLICT" | "ALREADY_STARTED" | "EXECUTION_ENDED" | "EXECUTION_CORRUPT" |
+  "ERASED" | "NOT_AWAITING_DRAFT" | "DRAFT_REQUIRED" | "NOT_VERIFIED" | "MODE_NOT_PERMITTED" | "RUN_ENDED" |
+  "NOT_RUNNING" | "NOT_PAUSED" | "NOT_FAILED" | "RETRY_NOT_PERMITTED" | "MAY_HAVE_BEEN_DONE" | "NOTHING_TO_RESOLVE" |
   "ALREADY_RESOLVED" | "ALREADY_SIGNALLED" | "STEP_NOT_IN_FLIGHT" | "ALREADY_REPORTED" | "NO_OPEN_BLOCK" |
   "APPROVAL_EXPIRED" | "PLAN_HASH_REQUIRED" | "PLAN_HASH_MISMATCH" | "INPUTS_DIGEST_MISMATCH" | "POLICY_NOT_ACTIVE" |
   "SKILL_VERSION_CONFLICT" | "PRINCIPAL_EXISTS" | "PRINCIPAL_UNCHANGEABLE" | "TASK_ENDED" | "DECLARATION_CLOSED" |
@@ -540,6 +540,107 @@ export interface CallReportOutput {
   /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
   position?: string;
   status: Status;
+}
+
+/** `controlPlane.erasure.cancel`: Cancels the pending part of an erasure request. Not in the reference contract. */
+export interface ErasureCancelInput {
+  name: string;
+  reason?: string;
+}
+
+export type ErasureStatus = "pending" | "completed" | "cancelled";
+
+export interface ErasureRequest {
+  /** The number of targets that have been erased. */
+  erased: number;
+  name: string;
+  pending: string[];
+  reason: string;
+  requestedAt: string;
+  /** The principal that first made the request. */
+  requestedBy: string;
+  status: ErasureStatus;
+  /** The time of the last extension, erasure or cancellation. */
+  updatedAt: string;
+}
+
+export interface ErasureCancelOutput {
+  /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
+  position?: string;
+  request: ErasureRequest;
+}
+
+/**
+ * `controlPlane.erasure.list`: Lists the pending erasure requests, and the 100 that ended last. Not in the reference
+ * contract.
+ */
+export interface ErasureListInput {
+  /** Selects one request, however old, and reports the obstacles of its first 256 pending targets. */
+  name?: string;
+}
+
+export interface ErasureCandidate {
+  /** The number of executions that would be erased. */
+  executions: number;
+  /** The location and surroundings of a search value. Secrets are not masked. */
+  found?: string;
+  /** The target, or the kind and ID of data that can never be erased. */
+  id: string;
+  /** True if the value is only part of a longer word, which may identify someone else. */
+  isPartial?: boolean;
+  /** Whether `id` is a valid target for `erasure.request`. */
+  isTarget: boolean;
+  /** Why the data cannot be erased now. */
+  obstacle?: string;
+}
+
+export interface ErasureListOutput {
+  items: ErasureRequest[];
+  obstacles?: ErasureCandidate[];
+  /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
+  position?: string;
+}
+
+/**
+ * `controlPlane.erasure.preview`: Searches for a data subject's values, or checks whether targets can be erased.
+ * Specify either `containing` or `targets`. Not in the reference contract.
+ */
+export interface ErasurePreviewInput {
+  /** Values of 4 to 256 characters. A search also requires the grants `evidence.read` and `execution.read`. */
+  containing?: string[];
+  cursor?: string;
+  /** Whether to ignore unknown outcomes and open incidents. */
+  includeUnresolved?: boolean;
+  targets?: string[];
+}
+
+export interface ErasurePreviewOutput {
+  /** A page of a search can be empty, and can repeat an item of an earlier page. */
+  items: ErasureCandidate[];
+  /** The indexes in `containing` of the values that this page found. */
+  matchedValues?: number[];
+  nextCursor?: string;
+  /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
+  position?: string;
+}
+
+/**
+ * `controlPlane.erasure.request`: Requests an erasure, or extends the pending request with this name. The data remains
+ * until the next erasure run. Not in the reference contract.
+ */
+export interface ErasureRequestInput {
+  /** Whether to erase executions that have an unknown outcome or an open incident. */
+  includeUnresolved?: boolean;
+  name: string;
+  /** Kept permanently, like the name, so it must not identify the data subject. */
+  reason: string;
+  targets: string[];
+}
+
+export interface ErasureRequestOutput {
+  /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
+  position?: string;
+  request: ErasureRequest;
 }
 
 /**
@@ -2578,16 +2679,21 @@ export interface PrincipalRotateOutput {
 export type RetentionGetInput = Record<string, unknown>;
 
 /** Prevents the erasure of executions and tasks. A hold that lists none covers the whole workspace. */
-export interface LegalHold {
+export interface PlacedLegalHold {
   executionIds: string[];
   name: string;
+  placedAt: string;
+  placedBy: string;
+  reason?: string;
   taskIds: string[];
 }
 
 export interface RetentionGetOutput {
   /** Omitted if everything is kept. */
   keepMs?: number;
-  legalHolds: LegalHold[];
+  /** When data of this workspace was last erased. */
+  lastErasedAt?: string;
+  legalHolds: PlacedLegalHold[];
   /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
   position?: string;
 }
@@ -2607,7 +2713,9 @@ export interface RetentionHoldInput {
 export interface RetentionHoldOutput {
   /** Omitted if everything is kept. */
   keepMs?: number;
-  legalHolds: LegalHold[];
+  /** When data of this workspace was last erased. */
+  lastErasedAt?: string;
+  legalHolds: PlacedLegalHold[];
   /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
   position?: string;
 }
@@ -2621,14 +2729,16 @@ export interface RetentionReleaseInput {
 export interface RetentionReleaseOutput {
   /** Omitted if everything is kept. */
   keepMs?: number;
-  legalHolds: LegalHold[];
+  /** When data of this workspace was last erased. */
+  lastErasedAt?: string;
+  legalHolds: PlacedLegalHold[];
   /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
   position?: string;
 }
 
 /**
- * `controlPlane.retention.set`: Sets how long the workspace keeps finished executions and tasks. They are erased when
- * an operator runs `erase --expired`. Not in the reference contract.
+ * `controlPlane.retention.set`: Sets how long the workspace keeps finished executions and tasks. They are erased in the
+ * first erasure run after they expire. Not in the reference contract.
  */
 export interface RetentionSetInput {
   /** The period after the last event. If omitted, everything is kept. */
@@ -2639,7 +2749,9 @@ export interface RetentionSetInput {
 export interface RetentionSetOutput {
   /** Omitted if everything is kept. */
   keepMs?: number;
-  legalHolds: LegalHold[];
+  /** When data of this workspace was last erased. */
+  lastErasedAt?: string;
+  legalHolds: PlacedLegalHold[];
   /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
   position?: string;
 }
@@ -3404,6 +3516,10 @@ export interface Operations {
   "approval.list": { input: ApprovalListInput; output: ApprovalListOutput };
   "call.authorize": { input: CallAuthorizeInput; output: CallAuthorizeOutput };
   "call.report": { input: CallReportInput; output: CallReportOutput };
+  "erasure.cancel": { input: ErasureCancelInput; output: ErasureCancelOutput };
+  "erasure.list": { input: ErasureListInput; output: ErasureListOutput };
+  "erasure.preview": { input: ErasurePreviewInput; output: ErasurePreviewOutput };
+  "erasure.request": { input: ErasureRequestInput; output: ErasureRequestOutput };
   "event.list": { input: EventListInput; output: EventListOutput };
   "evidence.checkpoint": { input: EvidenceCheckpointInput; output: EvidenceCheckpointOutput };
   "evidence.get": { input: EvidenceGetInput; output: EvidenceGetOutput };

@@ -468,6 +468,10 @@ export function describeEvent(entry: HistoryEvent): string {
       return 'Policy activated';
     case 'policy.workspace.created':
       return 'created the workspace';
+    case 'policy.erasure.requested':
+      return 'requested an erasure';
+    case 'policy.erasure.cancelled':
+      return 'cancelled an erasure';
     case 'policy.erasure.recorded':
       return 'Data erased';
     case 'policy.retention.changed':

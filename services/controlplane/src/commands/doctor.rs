@@ -97,6 +97,12 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<ExitCode, Failure> {
                 findings: incidents::check(&setup).await.into_iter().collect(),
             },
             Group {
+                about: "erasure",
+                findings: ops::doctor::erasure::check(&setup)
+                    .await
+                    .unwrap_or_default(),
+            },
+            Group {
                 about: "workspaces",
                 findings: unchecked_workspaces(global),
             },

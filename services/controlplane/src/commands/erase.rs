@@ -4,12 +4,19 @@ use std::path::{Path, PathBuf};
 
 use client::{context::NatsTls, failure::Failure};
 use contracts::{
+    erasure::Basis,
     ids::{ExecutionId, TaskId, WorkspaceId},
-    subject::{AggregateId, AggregateKind},
+    subject::AggregateId,
     time::Timestamp,
 };
 use domain::evidence::checkpoint::CheckpointSigner;
 use edge::config::Checkpoints;
+use erasure::{
+    list::{self, ErasureList},
+    outcome::{Outcome, totals},
+    search::{Search, SearchValue},
+    selection::{Attribution, Selection},
+};
 use host::clock::{Ambient as _, System};
 use journal::layout::StreamCount;
 use local::up::{
@@ -18,17 +25,7 @@ use local::up::{
     directory::{Directory, PRINCIPALS},
     setup::LocalSetup,
 };
-use ops::{
-    broker::BrokerSettings,
-    erasure::{
-        Authority, erase_to_backup,
-        list::{self, ErasureList},
-        outcome::Outcome,
-        search::{Search, SearchValue},
-        selection::{Age, Selection},
-    },
-    users::Passwords,
-};
+use ops::{broker::BrokerSettings, erasure::erase_to_backup, users::Passwords};
 use serde::Serialize;
 use terminal::{
     screen::{Screen, count, sanitize_text},
@@ -54,7 +51,7 @@ pub struct Args {
     /// Also erase executions that have an unknown outcome or an open incident
     #[arg(long)]
     include_unresolved: bool,
-    /// Workspace to erase in [default: all for `--expired` and `--repeat`, otherwise the one that `up` created]
+    /// Workspace to erase in [default: all for `--due` and `--repeat`, otherwise that of `--data`]
     #[arg(long)]
     workspace: Option<WorkspaceId>,
     /// Erase in every workspace
@@ -64,10 +61,10 @@ pub struct Args {
     #[arg(long)]
     dry_run: bool,
     /// Your name, for the permanent record
-    #[arg(long, value_name = "NAME", required_unless_present = "dry_run", value_parser = parse_text)]
+    #[arg(long, value_name = "NAME", required_unless_present_any = ["dry_run", "due"], conflicts_with = "due", value_parser = parse_text)]
     by: Option<String>,
     /// Reason for the permanent record, such as a ticket number
-    #[arg(long, value_name = "TEXT", required_unless_present = "dry_run", value_parser = parse_text)]
+    #[arg(long, value_name = "TEXT", required_unless_present_any = ["dry_run", "due"], conflicts_with = "due", value_parser = parse_text)]
     reason: Option<String>,
     /// Data directory of `up`
     #[arg(
@@ -119,9 +116,9 @@ struct Targets {
     /// Erase every execution and task whose last event is older: a date, a timestamp, or an age such as 90d
     #[arg(long, value_name = "WHEN", value_parser = parse_cutoff, conflicts_with_all = ["executions", "task", "containing", "repeat"])]
     before: Option<Timestamp>,
-    /// Erase everything that is older than the retention period of its workspace
+    /// Erase what has been requested with `erasure request`, and what has expired
     #[arg(long, conflicts_with_all = ["executions", "task", "containing", "repeat", "before"])]
-    expired: bool,
+    due: bool,
     /// After a restore, repeat the erasures in this `erasures.jsonl`
     #[arg(long, value_name = "FILE", conflicts_with_all = ["executions", "task", "containing"])]
     repeat: Option<PathBuf>,
@@ -147,17 +144,14 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
         ));
     }
     let screen = global.screen().with_notes_to_stderr();
-    let mut outcome = match &args.nats_url {
+    let (mut outcome, has_backup) = match &args.nats_url {
         Some(url) => erase_on_broker(&args, url).await?,
-        None => erase_in_directory(&args, screen).await?,
+        None => (erase_in_directory(&args, screen).await?, false),
     };
     if !args.dry_run {
         outcome.remove_content();
     }
-    let backup = args
-        .output
-        .as_deref()
-        .filter(|_| !args.dry_run && !outcome.changes_nothing());
+    let backup = args.output.as_deref().filter(|_| has_backup);
     let summary = Summary {
         dry_run: args.dry_run,
         backup,
@@ -185,6 +179,12 @@ async fn erase_in_directory(args: &Args, screen: Screen) -> Result<Outcome, Fail
             data.display()
         )));
     }
+    if Directory::is_in_use(&data) {
+        return Err(Failure::Unsuccessful(
+            "the control plane is running: stop it, or use `erasure search` and `erasure request`"
+                .to_owned(),
+        ));
+    }
     let directory = Directory::open(&data)?;
     let up_args = up::Args {
         data,
@@ -195,14 +195,14 @@ async fn erase_in_directory(args: &Args, screen: Screen) -> Result<Outcome, Fail
     let selection = args.selection(Some(&setup.settings.workspace))?;
     // A restored directory has no key yet.
     ops::keys::checkpoint_verifier(&directory.checkpoint_key())?;
-    let authority = args.authority(&selection, &directory.checkpoint_key())?;
+    let signer = args.signer(&selection, &directory.checkpoint_key())?;
     let stop = Stop::on_signals()?;
     let children = Children::new(screen, stop.force_token());
     let erased = stop
         .run_until_stopped(Box::pin(up::erasure::erase(
             &setup,
             &selection,
-            authority.as_ref(),
+            signer.as_ref(),
             &children,
         )))
         .await;
@@ -212,10 +212,10 @@ async fn erase_in_directory(args: &Args, screen: Screen) -> Result<Outcome, Fail
     erased
 }
 
-async fn erase_on_broker(args: &Args, url: &str) -> Result<Outcome, Failure> {
+async fn erase_on_broker(args: &Args, url: &str) -> Result<(Outcome, bool), Failure> {
     let selection = args.selection(None)?;
-    let authority = match (&args.checkpoint_key, &args.checkpoint, &args.output) {
-        (Some(key), Some(_), Some(_)) => args.authority(&selection, key)?,
+    let signer = match (&args.checkpoint_key, &args.checkpoint, &args.output) {
+        (Some(key), Some(_), Some(_)) => args.signer(&selection, key)?,
         _ if args.dry_run => None,
         _ => {
             return Err(Failure::Usage(
@@ -233,7 +233,7 @@ async fn erase_on_broker(args: &Args, url: &str) -> Result<Outcome, Failure> {
     Box::pin(erase_to_backup(
         broker,
         &selection,
-        args.output.as_deref().zip(authority.as_ref()),
+        args.output.as_deref().zip(signer.as_ref()),
     ))
     .await
 }
@@ -241,7 +241,7 @@ async fn erase_on_broker(args: &Args, url: &str) -> Result<Outcome, Failure> {
 impl Args {
     fn selection(&self, default: Option<&WorkspaceId>) -> Result<Selection, Failure> {
         let targets = &self.targets;
-        let covers_all = self.all_workspaces || targets.expired || targets.repeat.is_some();
+        let covers_all = self.all_workspaces || targets.due || targets.repeat.is_some();
         let workspace = self.workspace.as_ref().or(default.filter(|_| !covers_all));
         if workspace.is_none() && !covers_all {
             return Err(Failure::Usage(
@@ -263,35 +263,39 @@ impl Args {
             repeated: targets
                 .repeat
                 .as_deref()
-                .map(ErasureList::read)
+                .map(read_list)
                 .transpose()?
                 .unwrap_or_default(),
             search: Search {
                 values: targets.containing.clone(),
                 includes_partial: self.include_partial,
             },
-            age: targets
-                .before
-                .map(Age::Before)
-                .or(targets.expired.then(|| Age::ExpiredAt(System.now()))),
+            before: targets.before,
+            is_due: targets.due,
+            operator: Attribution {
+                basis: Basis::Operator,
+                by: self.by.clone().unwrap_or_default(),
+                reason: self.reason.clone().unwrap_or_default(),
+            },
             except: self.except.iter().map(ToString::to_string).collect(),
             includes_unresolved: self.include_unresolved,
         })
     }
 
     /// Returns `None` for a dry run.
-    fn authority(&self, selection: &Selection, key: &Path) -> Result<Option<Authority>, Failure> {
-        let Some((by, reason)) = self.by.clone().zip(self.reason.clone()) else {
-            return Ok(None);
-        };
-        if [&by, &reason]
+    fn signer(
+        &self,
+        selection: &Selection,
+        key: &Path,
+    ) -> Result<Option<CheckpointSigner>, Failure> {
+        if [&selection.operator.by, &selection.operator.reason]
             .iter()
             .any(|it| selection.search.in_text(it).is_some())
         {
             return Err(Failure::Usage("`--by` and `--reason` are kept permanently, so they must not contain a value that you erase".to_owned()));
         }
         let signer = load_signer(key, self.checkpoint.as_deref())?;
-        Ok((!self.dry_run).then_some(Authority { by, reason, signer }))
+        Ok((!self.dry_run).then_some(signer))
     }
 }
 
@@ -322,16 +326,11 @@ impl Summary<'_> {
                 );
             }
         }
-        let [executions, tasks] = [AggregateKind::Execution, AggregateKind::Task]
-            .map(|it| count(outcome.count(it), it.as_str()));
-        lines.push(format!(
-            "{verb} {executions}, {tasks} and {}",
-            count(outcome.rejected_messages, "rejected inbox message")
-        ));
+        lines.push(format!("{verb} {}", totals(&outcome.erased)));
         if let Some(backup) = self.backup {
-            lines.push(format!("the broker still has this data: replace its store by restoring `{}`, and delete the read models and process logs", backup.display()));
+            lines.push(format!("the broker still has this data: replace its store by restoring `{}` with `--after-erase`, and delete the read models and process logs", backup.display()));
         }
-        if self.dry_run || outcome.changes_nothing() {
+        if self.dry_run || outcome.erased.is_empty() {
             lines.push("nothing was erased".to_owned());
         }
         lines.extend(self.list.iter().map(|it| {
@@ -365,6 +364,11 @@ fn load_signer(key: &Path, checkpoint: Option<&Path>) -> Result<CheckpointSigner
         return Err(mismatch());
     }
     Ok(signer)
+}
+
+fn read_list(file: &Path) -> Result<ErasureList, Failure> {
+    let list = terminal::input::read_normalized(file)?.parse();
+    list.map_err(|error| Failure::Usage(format!("cannot read `{}`: {error}", file.display())))
 }
 
 fn parse_cutoff(text: &str) -> Result<Timestamp, String> {

@@ -10,7 +10,7 @@ use std::{
 };
 
 use client::{context::NatsTls, failure::Failure};
-use contracts::ids::WorkspaceId;
+use contracts::{ids::WorkspaceId, retention::RESTORE_HOLD};
 use journal::permissions::OPERATOR;
 use local::up::{self, broker, child::Children, directory::Directory, setup::LocalSetup};
 use ops::{
@@ -74,11 +74,19 @@ pub struct Args {
     /// do not deduplicate calls
     #[arg(long, value_enum, default_value_t, value_name = "WHAT")]
     unfinished: UnfinishedAction,
+    /// Confirm that no service has run since `erase` wrote this backup, so that tasks and standing approvals stay valid
+    #[arg(long, requires = "nats_url", conflicts_with = "unfinished")]
+    after_erase: bool,
 }
 
 pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
     let screen = global.screen();
     let backup = Backup::read(&args.directory).await?;
+    if args.after_erase && !backup.is_erased {
+        return Err(Failure::Usage(
+            "`erase` did not write this backup: omit `--after-erase`".to_owned(),
+        ));
+    }
     let text = format!("taken at {}, all files verified", backup.taken_at);
     screen.note("backup", &text);
     let (restored, next) = if let Some(url) = &args.nats_url {
@@ -92,12 +100,13 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
             .restore(
                 &args.directory,
                 args.unfinished,
+                args.after_erase,
                 &broker,
                 args.replicas,
                 screen,
             )
             .await?;
-        let next = "run `controlplane install` on that broker, and start the services";
+        let next = "if the backup is from an earlier release, run `controlplane install` on that broker; then start the services";
         (restored, next.to_owned())
     } else {
         let restored = restore_to_directory(&backup, &args, screen).await?;
@@ -115,16 +124,26 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
              `controlplane user add ID --role ROLE --principals {principals} --workspace {workspace}`\n\
              run `controlplane up --data {data}` to start the control plane with new tokens for its own identities \
              and a new checkpoint key; \
-             repeat any `--bridge`, `--drafter`, `--durability` and `--notices` options, which a backup does not contain{encryption}"
+             repeat any `--bridge`, `--drafter`, `--durability`, `--erase-at` and `--notices` options, which a backup does not contain{encryption}"
         );
         (restored, next)
+    };
+    if args.after_erase {
+        return print_summary(&restored, &next, screen);
+    }
+    let held = restored.held.iter().map(|it| format!("erasure is suspended in `{it}`: when you have repeated them, run `retention release {RESTORE_HOLD}`\n")).collect::<Vec<_>>().concat();
+    let repeats = if restored.replay.summary.unfinished > 0 && restored.cancelled == 0 {
+        "warning: steps that ran after the backup will run again, even if their tool ignores idempotency keys; \
+         check them first, or restore with `--unfinished cancel`\n"
+    } else {
+        ""
     };
     let schedules = match args.unfinished {
         UnfinishedAction::Cancel => "scheduled runs that were due since the backup are skipped\n",
         UnfinishedAction::GoOn => "",
     };
     let users = "users and tokens are as they were at the backup: repeat any later revocations\n\
-                 repeat any later legal holds, and any later erasures with `erase --repeat`\n";
+                 repeat any later erasures with `erase --repeat`, and any later legal holds and erasure requests\n";
     let tasks = if restored.replay.active_tasks.is_empty() {
         ""
     } else {
@@ -132,7 +151,7 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
     };
     print_summary(
         &restored,
-        &format!("{schedules}{tasks}{users}{next}"),
+        &format!("{repeats}{schedules}{tasks}{users}{held}{next}"),
         screen,
     )
 }
@@ -142,6 +161,7 @@ fn print_summary(restored: &RestoreSummary, next: &str, screen: Screen) -> Resul
         cancelled,
         left_out: skipped,
         replay,
+        ..
     } = restored;
     let is_clean = replay.exit_code() == 0;
     screen.print_result(restored, || {
@@ -163,14 +183,8 @@ fn print_summary(restored: &RestoreSummary, next: &str, screen: Screen) -> Resul
                 count(*number, "message")
             ),
         };
-        let repeats = if summary.unfinished > 0 && *cancelled == 0 {
-            "warning: steps that ran after the backup will run again, even if their tool ignores idempotency keys; \
-             check them first, or restore with `--unfinished cancel`\n"
-        } else {
-            ""
-        };
         format!(
-            "{executions} restored, {unfinished}\n{events} replayed with no differences\n{skipped}{repeats}{next}"
+            "{executions} restored, {unfinished}\n{events} replayed with no differences\n{skipped}{next}"
         )
     });
     if is_clean {
@@ -243,6 +257,7 @@ async fn restore_unverified(
             let restoring = backup.restore(
                 &args.directory,
                 unfinished,
+                false,
                 &broker_settings,
                 replicas,
                 screen,

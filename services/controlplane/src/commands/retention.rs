@@ -7,19 +7,25 @@ use contracts::{
     registry::OperationName,
     retention::describe_period,
 };
-use terminal::session::GlobalArgs;
+use terminal::{screen::sanitize_text, session::GlobalArgs};
 
+use super::erasure::NEXT_RUN;
 use crate::arguments::{parse_duration_ms, parse_reason};
+
+const DAY_MS: u64 = 24 * 60 * 60 * 1000;
 
 #[derive(Debug, clap::Subcommand)]
 pub enum Command {
     /// Show the retention period and the legal holds
     Show,
-    /// Set how long finished executions and tasks are kept; `erase --expired` applies it
+    /// Set how long finished executions and tasks are kept
     Set {
-        /// A duration such as 90d, or `forever`
+        /// A duration such as 90d or 7y, or `forever`
         #[arg(value_parser = parse_period)]
         period: Period,
+        /// Allow a period of less than a day
+        #[arg(long)]
+        force: bool,
         #[command(flatten)]
         reason: Reason,
     },
@@ -59,6 +65,10 @@ pub struct Reason {
 pub struct Period(Option<u64>);
 
 fn parse_period(text: &str) -> Result<Period, String> {
+    if let Some(Ok(years)) = text.strip_suffix('y').map(str::parse::<u16>) {
+        // Count every possible leap day, so that data never expires early.
+        return Ok(Period(Some((u64::from(years) * 1461).div_ceil(4) * DAY_MS)));
+    }
     (text != "forever")
         .then(|| parse_duration_ms(text))
         .transpose()
@@ -70,7 +80,14 @@ pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
     let api = &session.api;
     let output: RetentionOutput = match command {
         Command::Show => api.call(OperationName::RetentionGet, &GetInput {}).await?,
-        Command::Set { period, reason } => {
+        Command::Set {
+            period,
+            reason,
+            force,
+        } => {
+            if !force && period.0.is_some_and(|it| it < DAY_MS) {
+                return Err(Failure::Usage("this period is less than a day (`m` means minutes): specify days, such as 90d, or pass `--force`".to_owned()));
+            }
             api.call(
                 OperationName::RetentionSet,
                 &SetInput {
@@ -89,8 +106,8 @@ pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
         } => {
             let input = HoldInput {
                 name,
-                execution_ids: Some(execution),
-                task_ids: Some(task),
+                execution_ids: Some(execution).filter(|it| !it.is_empty()),
+                task_ids: Some(task).filter(|it| !it.is_empty()),
                 reason: reason.text,
             };
             api.call(OperationName::RetentionHold, &input).await?
@@ -113,21 +130,34 @@ pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
             describe_period(output.keep_ms)
         )];
         lines.extend(
-            output.keep_ms.map(|_| {
-                "expired data remains until an operator runs `erase --expired`".to_owned()
-            }),
-        );
-        lines.extend(
             output
-                .legal_holds
-                .iter()
-                .map(|it| format!("legal hold `{}`: {}", it.name, it.describe_scope())),
+                .keep_ms
+                .map(|_| format!("expired data is erased {NEXT_RUN}")),
         );
+        lines.extend(output.legal_holds.iter().map(|it| {
+            let reason = it
+                .reason
+                .as_deref()
+                .map(|it| format!(": {}", sanitize_text(it)))
+                .unwrap_or_default();
+            format!(
+                "legal hold `{}`: {}\n  first placed by {} at {}{reason}",
+                it.hold.name,
+                it.hold.describe_scope(),
+                it.placed_by,
+                it.placed_at
+            )
+        }));
         lines.extend(
             output
                 .legal_holds
                 .is_empty()
                 .then(|| "no legal holds".to_owned()),
+        );
+        lines.extend(
+            output
+                .last_erased_at
+                .map(|it| format!("last erasure: {it}")),
         );
         lines.join("\n")
     });

@@ -26,8 +26,14 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
             .run_until_stopped(Box::pin(start(&directory, &args, screen, &mut children)))
             .await?;
         print_summary(screen, &directory, &plane, global);
-        stop.wait().await;
-        Ok(())
+        let Some(maintenance) = plane.maintenance else {
+            stop.wait().await;
+            return Ok(());
+        };
+        tokio::select! {
+            () = stop.wait() => Ok(()),
+            Err(failure) = Box::pin(maintenance.run(&directory, &children)) => Err(failure),
+        }
     }
     .await;
     shut_down(&directory, screen, children).await;

@@ -94,7 +94,7 @@ fn examples(document: &Value) -> Vec<Example> {
     let rank = |it: &Example| match it.operation.as_str() {
         // These operations remove what another operation's example creates.
         "hold.lift" | "skill.disable" | "schedule.disable" | "principal.revoke"
-        | "retention.release" => 1,
+        | "retention.release" | "erasure.cancel" => 1,
         // The other examples about principals need this one.
         "principal.add" => -1,
         "policy.activate" => 2,
@@ -275,7 +275,8 @@ impl Desk {
     async fn real(&self, operation: &str) -> Real {
         match operation {
             "plan.compile" | "plan.verify" | "execution.start" | "execution.cancel"
-            | "execution.get" | "trace.get" | "policy.explain" | "evidence.get" => {
+            | "execution.get" | "trace.get" | "policy.explain" | "evidence.get"
+            | "erasure.request" => {
                 self.submit(HELLO_MESSAGE, &["--start", "manual"], "verified")
                     .await
             }

@@ -128,6 +128,11 @@ async fn restore_rejects_a_corrupt_backup_and_can_cancel_unfinished_executions()
         .stdout_has("restored, 1 cancelled")
         .stdout_has("scheduled runs that were due since the backup are skipped")
         .stdout_has("principals.json --workspace demo`");
+    let streams = data
+        .join("broker/data/jetstream")
+        .join(journal::broker::ACCOUNT)
+        .join("streams");
+    assert!(streams.join("CONTROL_PLANE_INBOX_demo").exists());
     let principals = data.join("principals.json");
     let mut add = command(&["user", "add", "owner", "--role", "submitter"]);
     let add = add.args(["--workspace", "demo", "--principals"]);

@@ -208,6 +208,11 @@ pub async fn cause(stage: &Stage, around: &mut Around, code: Code) -> Cause {
         Code::ExecutionCorrupt => {
             Cause::Never("callers cannot write events: the intake tests forge a history")
         }
+        Code::ErasureNotFound => caused(
+            "admin",
+            OperationName::ErasureCancel,
+            json!({ "name": "none" }),
+        ),
         Code::Erased => Cause::Never("requires a restart: covered by the erasure tests"),
         Code::MayHaveBeenDone => {
             Cause::Never("requires a payment whose response is lost: covered by the core tests")

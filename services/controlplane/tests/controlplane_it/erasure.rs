@@ -2,6 +2,10 @@
 
 #[path = "erasure/cluster.rs"]
 mod cluster;
+#[path = "erasure/requests.rs"]
+mod requests;
+#[path = "erasure/residue.rs"]
+pub mod residue;
 #[path = "erasure/retention.rs"]
 mod retention;
 #[path = "erasure/tampering.rs"]
@@ -12,22 +16,28 @@ use std::{fs, path::Path, process::Command};
 use host::clock::{Ambient as _, System};
 use serde_json::{Value, json};
 
+use self::residue::contains;
 use crate::{
     agent::eventually,
     backups::{backup, restore},
     cli::{HELLO, edit_json, run},
-    store_encryption::{contains, write_key},
+    store_encryption::write_key,
     world::{Answer, World, command, data_in, directory},
 };
 
-const SUBJECT: &str = "qzj.xwv@erased.example";
+/// Compression removes the repetition, so only a search that decompresses finds it in archives and backups.
+const SUBJECT: &str = "qzj.xwv.qzj.xwv.qzj.xwv@erased.example";
 const RECORD: [&str; 4] = ["--by", "operator", "--reason", "Request 12"];
 
 fn erase_command(data: &Path, options: &[&str]) -> Command {
     command(
         &[
-            &["erase", "--data", data.to_str().unwrap()],
-            &RECORD[..],
+            &["erase", "--data", data.to_str().unwrap()][..],
+            if options.contains(&"--due") {
+                &[]
+            } else {
+                &RECORD[..]
+            },
             options,
         ]
         .concat(),
@@ -42,6 +52,15 @@ pub fn erase(world: &World, options: &[&str]) -> Answer {
 pub async fn stop_when_idle(world: &World) {
     world.run_hello();
     world.stop().await;
+}
+
+/// Starts an erasure run in `up`, and returns its result.
+pub async fn run_due(world: &World) -> String {
+    const RESULT: &str = "\"run f";
+    let up = world.process();
+    let earlier = up.output().iter().filter(|it| it.contains(RESULT)).count();
+    up.notify();
+    up.nth_line(earlier + 1, RESULT).await
 }
 
 pub fn now() -> String {
@@ -149,10 +168,9 @@ async fn a_subject_disappears_and_the_proof_remains() {
         .exits(0)
         .stderr_has("omits 2 erased executions");
 
-    let (after, restored) = (world.scratch("after"), directory());
+    let after = world.scratch("after");
     backup(&world, Path::new(&after)).exits(0);
-    restore(Path::new(&after), &data_in(restored.path()), &[]).exits(0);
-    assert!(!contains(restored.path(), SUBJECT));
+    assert!(contains(Path::new(&before), SUBJECT) && !contains(Path::new(&after), SUBJECT));
 
     let (list, restored) = (
         save(&world, "erasures.jsonl", &["report", "erasures", "--json"]),
@@ -168,7 +186,11 @@ async fn a_subject_disappears_and_the_proof_remains() {
     ))
     .exits(0);
     assert!(!contains(restored.path(), SUBJECT));
-    World::up_in(restored).await.replays_without_differences();
+    World::up_in(restored)
+        .await
+        .type_in(&["replay", "--all"])
+        .exits(0)
+        .stdout_has("first erased at");
 }
 
 #[tokio::test]
@@ -276,6 +298,7 @@ async fn an_interrupted_erasure_of_an_encrypted_store_is_whole_or_absent() {
         world.replays_without_differences();
         assert_eq!(fs::read_dir(world.path("broker")).unwrap().count(), 2);
     }
+    assert!(world.file("erasures.jsonl").contains(&id));
     assert_erased(&world, &id);
     world.stop().await;
     assert!(!contains(&world.path("broker"), "core.echo/echo"));

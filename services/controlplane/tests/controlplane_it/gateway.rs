@@ -42,7 +42,11 @@ async fn service(name: &'static str) -> SocketAddr {
 async fn gateway(intake: SocketAddr, projector: SocketAddr) -> (String, Codes) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = format!("http://{}", listener.local_addr().unwrap());
-    let behind = Upstreams { intake, projector };
+    let behind = Upstreams {
+        gate: client::gate::Gate::default(),
+        intake,
+        projector,
+    };
     // The MCP endpoint has its own HTTP client, which needs the crypto provider that `client` installs.
     let _ = client();
     let agents = behind.mcp_endpoint("http://127.0.0.1").unwrap();

@@ -181,6 +181,14 @@ pub fn refused(shown: &Shown, operation: OperationName) -> (Request, Code) {
         OperationName::RetentionSet | OperationName::RetentionGet => {
             (Request::of("viewer", json!({})), Code::Forbidden)
         }
+        OperationName::ErasurePreview | OperationName::ErasureRequest => (
+            Request::of("admin", json!({ "targets": ["everything"] })),
+            Code::InvalidInput,
+        ),
+        OperationName::ErasureCancel | OperationName::ErasureList => (
+            Request::of("admin", json!({ "name": "none" })),
+            Code::ErasureNotFound,
+        ),
         OperationName::RetentionHold => (
             Request::of("admin", json!({ "name": "case", "executionIds": [NOBODY] })),
             Code::ExecutionNotFound,

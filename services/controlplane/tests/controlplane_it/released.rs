@@ -1,16 +1,17 @@
 //! Data directories written by released versions.
 
-use std::process::Command;
+use std::{path::Path, process::Command};
 
 use crate::{
-    erasure::{erase, now, stop_when_idle},
+    backups::backup,
+    erasure::{erase, now, residue::contains, stop_when_idle},
     store_encryption::write_key,
     world::{World, directory},
 };
 
 const RELEASED: &str = "../../shared/replay/tests/replay/released";
 
-async fn opens_and_replays(release: &str, executions: u64, key: &str) {
+async fn opens_and_replays(release: &str, executions: u64, key: &str, subject: &str) {
     let directory = directory();
     let unpacked = Command::new("tar")
         .args(["-xf", &format!("{RELEASED}/{release}.data.tar.xz"), "-C"])
@@ -25,7 +26,25 @@ async fn opens_and_replays(release: &str, executions: u64, key: &str) {
         .await;
     check(&world, release, executions, key);
 
+    world.stop().await;
+    world.again_with(&["--store-key", "off"]).await;
+
+    for item in world.ask(&["erasure", "search", subject])["items"]
+        .as_array()
+        .unwrap()
+    {
+        let id = item["id"]
+            .as_str()
+            .unwrap()
+            .trim_start_matches("execution:");
+        // It may have finished or expired already.
+        world.type_in(&["execution", "cancel", id]);
+        world.watch(id);
+    }
     stop_when_idle(&world).await;
+    assert!(contains(&world.path("broker"), subject));
+    erase(&world, &["--containing", subject, "--include-unresolved"]).exits(0);
+    assert!(!contains(&world.data(), subject));
     let answer = erase(
         &world,
         &["--json", "--before", &now(), "--include-unresolved"],
@@ -36,6 +55,9 @@ async fn opens_and_replays(release: &str, executions: u64, key: &str) {
         "{outcome:#}"
     );
     world.again().await;
+    let after = world.scratch("after");
+    backup(&world, Path::new(&after)).exits(0);
+    assert!(!contains(Path::new(&after), subject));
     let evidence = format!("{RELEASED}/{release}.evidence.json");
     let report = world.ask(&["replay", "--all", "--checkpoint", &evidence, "--key", key]);
     assert_eq!(report["erasures"][0]["signerVerified"], true);
@@ -55,11 +77,11 @@ fn check(world: &World, release: &str, executions: u64, key: &str) {
 #[tokio::test]
 async fn data_of_rules_1_opens_and_replays() {
     let key = "control-plane+2a590b13+AZzVkIBBVZMmmGpkz7bd/pY1LCaf6bNCxol4DMx60pmb";
-    opens_and_replays("a22c233", 11, key).await;
+    opens_and_replays("a22c233", 11, key, "ada@example.com").await;
 }
 
 #[tokio::test]
 async fn data_of_rules_2_opens_and_replays() {
     let key = "control-plane+9c679961+AeGSSKCM0cCLP81Xzlh1ttmrOdNO5vN62dHhfEL/1Aqs";
-    opens_and_replays("77b665e", 13, key).await;
+    opens_and_replays("77b665e", 13, key, "ann@example.com").await;
 }

@@ -216,6 +216,7 @@ pub fn requests_for(side: &Side, about: &Ids, own: &Ids) -> Vec<(&'static str, O
     let signal = json!({ "name": "go", "data": side.text("now") });
     let resolution = json!({ "resolution": "not_done", "reason": side.text("not there") });
     let report = json!({ "token": "0".repeat(64), "outcome": "completed", "output": {} });
+    let targets = [format!("execution:{execution}")];
     let requests = [
         (Op::ExecutionGet, by_id()),
         (
@@ -296,6 +297,11 @@ pub fn requests_for(side: &Side, about: &Ids, own: &Ids) -> Vec<(&'static str, O
             json!({ "taskId": execution, "approvalId": about.block }),
         ),
         (Op::IncidentList, by_id()),
+        (Op::ErasurePreview, json!({ "targets": targets })),
+        (
+            Op::ErasureRequest,
+            json!({ "name": "privacy", "targets": targets, "reason": "Privacy" }),
+        ),
         (Op::IncidentResolve, json!({ "incidentId": run })),
         (
             Op::SkillDisable,
@@ -331,7 +337,9 @@ fn role(operation: Op) -> &'static str {
 
 /// Operations that create an object or do not refer to an existing one. They cannot be tried on objects of the
 /// other workspace.
-pub const NAMES_NOTHING: [Op; 38] = [
+pub const NAMES_NOTHING: [Op; 40] = [
+    Op::ErasureCancel,
+    Op::ErasureList,
     Op::RetentionSet,
     Op::RetentionHold,
     Op::RetentionRelease,

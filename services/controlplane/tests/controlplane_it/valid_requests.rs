@@ -225,6 +225,29 @@ pub async fn valid(
         OperationName::RetentionSet => {
             Request::of("admin", json!({ "keepMs": 86_400_000 })).typed(&["retention", "set", "1d"])
         }
+        OperationName::ErasurePreview => {
+            Request::of("admin", json!({ "containing": ["absent@example.com"] }))
+        }
+        OperationName::ErasureRequest => {
+            Request::of("admin", erasure_request("privacy", execution))
+        }
+        OperationName::ErasureCancel => {
+            // Only the first transport finds the name unused.
+            let _ = stage
+                .plane
+                .ask(
+                    "admin",
+                    OperationName::ErasureRequest,
+                    &erasure_request("withdrawn", execution),
+                )
+                .await;
+            Request::of("admin", json!({ "name": "withdrawn" })).typed(&[
+                "erasure",
+                "cancel",
+                "withdrawn",
+            ])
+        }
+        OperationName::ErasureList => Request::of("admin", json!({})).typed(&["erasure", "list"]),
         OperationName::RetentionGet => {
             Request::of("admin", json!({})).typed(&["retention", "show"])
         }
@@ -438,4 +461,8 @@ pub async fn valid(
                 .typed(&["--at-least", at_least])
         }
     }
+}
+
+fn erasure_request(name: &str, execution: &str) -> serde_json::Value {
+    json!({ "name": name, "targets": [format!("execution:{execution}")], "reason": "Privacy" })
 }

@@ -199,6 +199,13 @@ fn up_command(directory: &Path, options: &[&str]) -> Command {
     if !options.contains(&"--listen") {
         words.extend(["--listen", "0"]);
     }
+    // A test must not depend on the time of day.
+    if !options
+        .iter()
+        .any(|it| it.starts_with("--nats-url") || *it == "--erase-at")
+    {
+        words.extend(["--erase-at", "off"]);
+    }
     words.extend(["--data", data.to_str().unwrap()]);
     words.extend(options);
     let mut up = command(&words);

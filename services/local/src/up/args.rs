@@ -49,6 +49,10 @@ pub struct Args {
     /// store [default: the previous key, if any]
     #[arg(long, value_name = "FILE", conflicts_with = "nats_url")]
     pub store_key: Option<FileOrOff>,
+    /// When to erase requested and expired data, which pauses the services: a cron expression in UTC, or `off`; saved
+    /// for later starts [default: daily at 03:00]
+    #[arg(long, value_name = "CRON", conflicts_with = "nats_url", value_parser = super::maintenance::validate)]
+    pub erase_at: Option<String>,
     /// Address of the API; port 0 picks a free port and reuses it on later starts [default: the previous address,
     /// 127.0.0.1:8080, or a free port]
     #[arg(long, value_name = "ADDRESS", value_parser = parse_listen_address)]

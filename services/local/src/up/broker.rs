@@ -22,6 +22,7 @@ use super::{
     readiness::{ReadinessCheck, address, broker_address},
     setup::LocalSetup,
     staging::Staging,
+    store_copy::Store,
     store_key::{self, StoreKey},
     tenants::Tenants,
 };
@@ -120,6 +121,7 @@ pub async fn start(setup: &LocalSetup<'_>, children: &mut Children) -> Result<Br
     migrate_streams(&store)?;
     let staging = Staging::locate(&store, &directory.run(), settings.stream_count()?);
     let key = store_key::prepare(setup, &binary, &store, children).await?;
+    let managed = Store::new(setup, &binary, &store, key.clone())?;
     let loopback = IpAddr::V4(Ipv4Addr::LOCALHOST);
     let reserved =
         addresses::listen(directory, Component::Broker, loopback, None, setup.screen).await?;
@@ -163,6 +165,7 @@ pub async fn start(setup: &LocalSetup<'_>, children: &mut Children) -> Result<Br
         is_managed: true,
         staging: (settings.durability == DurabilityLevel::Disk).then_some(staging),
         live_config: Some(LiveConfig {
+            store: managed,
             config,
             file,
             reloader,
@@ -178,6 +181,7 @@ pub(super) fn store_limit(store: &Path) -> Option<u64> {
 
 /// The configuration of the running broker.
 pub struct LiveConfig {
+    pub(super) store: Store,
     pub config: ServerConfig,
     file: PathBuf,
     reloader: Reloader,

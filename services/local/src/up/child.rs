@@ -3,6 +3,7 @@
 mod broker_output;
 mod reloader;
 mod supervisor;
+mod suspension;
 
 use std::{
     env, fs, io,
@@ -12,7 +13,8 @@ use std::{
 };
 
 use anyhow::Context as _;
-use client::failure::Failure;
+use client::{failure::Failure, gate::Gate};
+use contracts::event::Service;
 use terminal::screen::Screen;
 use tokio::{
     process::Command,
@@ -65,6 +67,8 @@ pub struct ChildSpec {
     /// The directory in which the child stores its data, if it is a broker. The child is then restarted after a
     /// storage failure, and is started only when the disk has free space.
     pub store: Option<PathBuf>,
+    /// The service that the child runs, if it is one.
+    pub service: Option<Service>,
 }
 
 impl ChildSpec {
@@ -81,6 +85,7 @@ impl ChildSpec {
             command: Box::new(command),
             readiness,
             store: None,
+            service: None,
         }
     }
 }
@@ -93,6 +98,8 @@ pub struct Child {
     state: watch::Receiver<RunState>,
     stop: CancellationToken,
     task: JoinHandle<()>,
+    service: Option<Service>,
+    is_suspended: watch::Sender<bool>,
     reload_requests: Arc<Notify>,
 }
 
@@ -109,6 +116,7 @@ enum Stage {
     Starting,
     Ready,
     Exited,
+    Suspended,
 }
 
 /// All supervised child processes. Brokers are tracked separately because they start first and stop last.
@@ -123,6 +131,8 @@ pub struct Children {
     /// In-process tasks. They stop before the children that they depend on.
     tasks: Vec<JoinHandle<()>>,
     stop_tasks: CancellationToken,
+    /// Closed while the services are suspended.
+    pub(super) gate: Gate,
 }
 
 impl Children {
@@ -134,6 +144,7 @@ impl Children {
             brokers: Vec::new(),
             others: Vec::new(),
             tasks: Vec::new(),
+            gate: Gate::default(),
             stop_tasks: CancellationToken::new(),
         }
     }
@@ -189,6 +200,7 @@ impl Children {
     }
 
     pub async fn stop(self) {
+        self.finish_draining().await;
         self.stop_tasks.cancel();
         for task in self.tasks {
             let _ = task.await;
@@ -210,7 +222,9 @@ impl Children {
         });
         let stop = CancellationToken::new();
         let reload_requests = Arc::new(Notify::new());
+        let is_suspended = watch::Sender::new(false);
         let watcher = Supervisor {
+            is_suspended: is_suspended.clone(),
             screen: self.screen,
             stop: stop.clone(),
             force_stop: self.force_stop.clone(),
@@ -223,6 +237,8 @@ impl Children {
             log: spec.log.clone(),
             screen: self.screen,
             state: run_state,
+            service: spec.service,
+            is_suspended,
             stop,
             task: tokio::spawn(watcher.supervise(spec)),
             reload_requests,
@@ -248,7 +264,7 @@ impl Child {
     pub async fn ready(&self) -> Result<(), Failure> {
         let mut run_state = self.state.clone();
         let reason = tokio::select! {
-            run_state = run_state.wait_for(|run_state| run_state.stage != Stage::Starting) => match run_state {
+            run_state = run_state.wait_for(|run_state| matches!(run_state.stage, Stage::Ready | Stage::Exited)) => match run_state {
                 Ok(run_state) if run_state.stage == Stage::Ready => return Ok(()),
                 Ok(_) | Err(_) => "exited before it was ready".to_owned(),
             },

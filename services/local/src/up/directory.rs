@@ -77,6 +77,9 @@ pub struct Settings {
     /// The notification destinations file. If absent, no notifier runs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub notices: Option<PathBuf>,
+    /// The schedule of erasure runs, unless it is the default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub erase_at: Option<String>,
     /// See [`FORMAT`]. Missing in directories written by the first version.
     #[serde(default = "first_format")]
     format: u32,
@@ -95,6 +98,12 @@ impl Directory {
             return Err(Failure::Unsuccessful(message));
         }
         prepared
+    }
+
+    /// Returns whether a process is using the directory.
+    pub fn is_in_use(path: &Path) -> bool {
+        File::open(path.join(LOCK))
+            .is_ok_and(|it| matches!(it.try_lock(), Err(TryLockError::WouldBlock)))
     }
 
     fn prepare(path: &Path) -> Result<Self, Failure> {
@@ -212,7 +221,7 @@ impl Directory {
         self.root.join("read-model.sqlite")
     }
 
-    /// Deletes the read models and the process logs, which can repeat the content of events.
+    /// Deletes the read models and empties the process logs, which can repeat the content of events.
     pub(super) fn remove_derived_data(&self) -> anyhow::Result<()> {
         for (directory, prefix) in [(self.root.clone(), "read-model."), (self.logs(), "")] {
             for entry in fs::read_dir(&directory)? {
@@ -224,8 +233,14 @@ impl Directory {
                         "`{}` is a symbolic link: delete it and its target, and repeat the command",
                         file.display()
                     );
-                    fs::remove_file(&file)
-                        .with_context(|| format!("cannot delete `{}`", file.display()))?;
+                    // A running bridge keeps its log open.
+                    let is_log = file.extension().is_some_and(|it| it == "log");
+                    let removed = if is_log {
+                        File::create(&file).and_then(|it| it.sync_all())
+                    } else {
+                        fs::remove_file(&file)
+                    };
+                    removed.with_context(|| format!("cannot delete `{}`", file.display()))?;
                 }
             }
             File::open(directory)?.sync_all()?;
@@ -252,6 +267,7 @@ impl Settings {
             serves: Vec::new(),
             republish: false,
             notices: None,
+            erase_at: None,
             format: first_format(),
         });
         let fixed = |name: &str, is: String, wanted: Option<String>| match wanted {
@@ -275,6 +291,7 @@ impl Settings {
         if let Some(notices) = &args.notices {
             settings.notices = notices.file()?;
         }
+        settings.erase_at = args.erase_at.clone().or(settings.erase_at);
         settings.serves.extend(args.serves.iter().cloned());
         settings.serves.sort();
         settings.serves.dedup();

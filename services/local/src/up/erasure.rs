@@ -1,21 +1,23 @@
 //! Erases data in the data directory of a stopped control plane.
 
 use client::failure::Failure;
-use ops::erasure::{Authority, Erasure, outcome::Outcome, plan::Plan, selection::Selection};
+use domain::evidence::checkpoint::CheckpointSigner;
+use erasure::{outcome::Outcome, selection::Selection, signed::Erasure};
 
 use super::{
     broker,
     child::Children,
+    directory::Directory,
     setup::LocalSetup,
-    store_copy::{self, StoreCopy},
+    store_copy::{self, Store, StoreCopy},
     store_key,
 };
 
-/// Without an authority, only reports what would be erased.
+/// Without a signer, only reports what would be erased.
 pub async fn erase(
     setup: &LocalSetup<'_>,
     selection: &Selection,
-    authority: Option<&Authority>,
+    signer: Option<&CheckpointSigner>,
     children: &Children,
 ) -> Result<Outcome, Failure> {
     let binary = broker::find(setup.args.nats_server.as_deref(), setup.screen).await?;
@@ -27,30 +29,46 @@ pub async fn erase(
             "the data directory has no store: specify its broker with `--nats-url`".to_owned(),
         ));
     }
+    erase_store(
+        setup.directory,
+        &Store::new(setup, &binary, &store, key)?,
+        selection,
+        signer,
+        children,
+    )
+    .await
+}
+
+/// No server may be running on the store.
+pub(super) async fn erase_store(
+    directory: &Directory,
+    store: &Store,
+    selection: &Selection,
+    signer: Option<&CheckpointSigner>,
+    children: &Children,
+) -> Result<Outcome, Failure> {
     let copy = StoreCopy {
-        setup,
-        binary: &binary,
-        store: &store,
-        from: key.clone(),
-        to: key,
+        directory,
+        from: store,
+        to: store.key.clone(),
     };
-    setup.screen.note("log", "reading all events");
+    children.screen().note("log", "reading all events");
     let mut server = children.new_group();
-    let plan = async { Plan::create(&copy.open(&mut server).await?, selection).await }.await;
+    let plan = async { ops::erasure::plan(&copy.open(&mut server).await?, selection).await }.await;
     server.stop().await;
-    store_copy::recover(&store)?;
+    store_copy::recover(&store.path)?;
     let plan = plan?;
-    let outcome = plan.outcome.clone();
-    if let Some(authority) = authority {
-        let erasure = Erasure::sign(plan, authority)?;
-        if !outcome.changes_nothing() {
-            setup
-                .screen
+    let (outcome, changes_nothing) = (plan.outcome.clone(), plan.changes_nothing());
+    if let Some(signer) = signer {
+        let erasure = Erasure::sign(plan, signer)?;
+        if changes_nothing {
+            ops::erasure::write_list(&erasure.list, directory.root())?;
+        } else {
+            children
+                .screen()
                 .note("store", "copying all streams without the erased content");
             Box::pin(copy.replace(Some(&erasure), children)).await?;
         }
-        // An interrupted run may have erased data without listing it.
-        erasure.list.write(setup.directory.root())?;
     }
     Ok(outcome)
 }

@@ -25,6 +25,7 @@ use axum::{
 use client::{
     api::{self, TokenClient},
     failure::Failure,
+    gate::Gate,
     secrets::random_secret,
 };
 use contracts::{
@@ -78,8 +79,9 @@ static HOP_BY_HOP: [HeaderName; 8] = [
 ];
 
 /// The addresses of the services behind the gateway.
-#[derive(Debug, Clone, Copy)]
+#[derive(Clone)]
 pub struct Upstreams {
+    pub gate: Gate,
     pub intake: SocketAddr,
     pub projector: SocketAddr,
 }
@@ -96,7 +98,8 @@ impl Upstreams {
     /// Creates the MCP endpoint, which calls the services like any other client. `url` is the gateway's URL.
     pub fn mcp_endpoint(&self, url: &str) -> Result<McpEndpoint, Failure> {
         let [commands, queries] = [self.intake, self.projector].map(|it| format!("http://{it}"));
-        let token_client = TokenClient::new(api::client()?, commands, queries);
+        let token_client =
+            TokenClient::new(api::client()?, commands, queries).with_gate(self.gate.clone());
         McpEndpoint::new(token_client, url, Vec::new())
     }
 }
@@ -218,6 +221,7 @@ impl Gateway {
         if self.is_encrypted {
             headers.insert(FORWARDED_PROTO.clone(), HeaderValue::from_static("https"));
         }
+        let _in_flight = self.upstreams.gate.enter().await?;
         let pending = timeout(RESPONSE_TIMEOUT, self.client.request(request));
         let response = pending
             .await
@@ -268,7 +272,9 @@ async fn reported_reasons(response: Response) -> Option<String> {
 
 /// Reports ready only if both intake and the projector are ready, because each serves part of the API.
 async fn ready(State(gateway): State<Gateway>) -> (StatusCode, Json<Value>) {
-    let Upstreams { intake, projector } = gateway.upstreams;
+    let Upstreams {
+        intake, projector, ..
+    } = gateway.upstreams;
     let (intake, projector) = tokio::join!(
         gateway.not_ready_reason(intake),
         gateway.not_ready_reason(projector)

@@ -118,6 +118,7 @@ pub async fn start(
     write_targets(settings.directory, &all)?;
     let address_of = |service| all.get(&service).copied().unwrap_or(ANY_ADDRESS);
     let upstreams = Upstreams {
+        gate: children.gate.clone(),
         intake: address_of(Service::Intake),
         projector: address_of(Service::Projector),
     };
@@ -153,7 +154,7 @@ fn child_spec(
         http,
         address: address_file.clone(),
     };
-    ChildSpec::new(settings.directory, &instance.name(), readiness, move || {
+    let spec = ChildSpec::new(settings.directory, &instance.name(), readiness, move || {
         let mut command = Command::new(&program);
         command.arg0(instance.service.as_str());
         // After a restart, the service must keep the address that its clients know.
@@ -167,7 +168,11 @@ fn child_spec(
                 .env(names::ADDRESS_FILE, &address_file)
                 .envs(env.iter().map(|(name, value)| (*name, value)));
         command
-    })
+    });
+    ChildSpec {
+        service: Some(instance.service),
+        ..spec
+    }
 }
 
 fn environment(settings: &ServiceSettings<'_>, instance: Instance) -> Vec<(&'static str, String)> {

@@ -6,21 +6,22 @@
 use std::{
     fs::{self, File},
     io,
-    path::Path,
+    path::{Path, PathBuf},
     sync::Arc,
 };
 
 use anyhow::Context as _;
 use client::{context::NatsTls, failure::Failure, secrets::write_private};
+use erasure::signed::Erasure;
 use host::failpoint;
 use journal::{
     broker::{Durability, ServerConfig},
     jetstream::{SnapshotClient, SnapshotError},
+    layout::StreamCount,
 };
 use ops::{
     broker::BrokerSettings,
     doctor::disk::disk_usage,
-    erasure::Erasure,
     log::connection_error,
     users::{BACKUP, INSTALLER, Passwords},
 };
@@ -28,6 +29,7 @@ use ops::{
 use super::{
     broker,
     child::{ChildSpec, Children},
+    directory::Directory,
     readiness::{ReadinessCheck, broker_address},
     setup::LocalSetup,
     store_key::StoreKey,
@@ -41,11 +43,45 @@ const RUN: &str = "rekey-run";
 /// A timer that fires at the wrong moment fails an attempt.
 const ATTEMPTS_MAX: u32 = 5;
 
+/// A store, and what is needed to start a server on it.
+#[derive(Clone)]
+pub struct Store {
+    pub path: PathBuf,
+    pub key: Option<StoreKey>,
+    binary: PathBuf,
+    config: ServerConfig,
+    streams: StreamCount,
+}
+
+impl Store {
+    pub(super) fn new(
+        setup: &LocalSetup<'_>,
+        binary: &Path,
+        path: &Path,
+        key: Option<StoreKey>,
+    ) -> Result<Self, Failure> {
+        Ok(Self {
+            path: path.to_owned(),
+            key,
+            binary: binary.to_owned(),
+            config: broker::config(setup, &Passwords(setup.directory.secrets()), path)?,
+            streams: setup.settings.stream_count()?,
+        })
+    }
+
+    pub(super) fn served_at(&self, url: String, directory: &Directory) -> BrokerSettings {
+        BrokerSettings {
+            url,
+            tls: NatsTls::default(),
+            passwords: Some(Passwords(directory.secrets())),
+            streams: self.streams,
+        }
+    }
+}
+
 pub struct StoreCopy<'a> {
-    pub setup: &'a LocalSetup<'a>,
-    pub binary: &'a Path,
-    pub store: &'a Path,
-    pub from: Option<StoreKey>,
+    pub directory: &'a Directory,
+    pub from: &'a Store,
     pub to: Option<StoreKey>,
 }
 
@@ -55,10 +91,10 @@ impl StoreCopy<'_> {
         erasure: Option<&Erasure>,
         children: &Children,
     ) -> Result<(), Failure> {
-        if self.store.is_symlink() {
+        if self.from.path.is_symlink() {
             return Err(Failure::Unsuccessful(format!(
                 "cannot replace `{}`, which is a symbolic link: link its parent directory instead",
-                self.store.display()
+                self.from.path.display()
             )));
         }
         self.require_space()?;
@@ -67,22 +103,24 @@ impl StoreCopy<'_> {
         let copied = self.copy(erasure, &mut source).await;
         source.stop().await;
         let committed = copied.and_then(|()| {
-            if erasure.is_some() {
-                self.setup.directory.remove_derived_data()?;
+            if let Some(erasure) = erasure {
+                // The list is committed with the copy, and then moved to the data directory.
+                ops::erasure::write_list(&erasure.list, &self.from.path.with_extension(COPY))?;
+                self.directory.remove_derived_data()?;
             }
             Ok(self.commit()?)
         });
-        recover(self.store)?;
+        recover(&self.from.path)?;
         committed
     }
 
     fn require_space(&self) -> Result<(), Failure> {
         let mut bytes = 0;
-        walk(self.store, &mut |path| {
+        walk(&self.from.path, &mut |path| {
             path.metadata().map(|it| bytes += it.len())
         })
         .context("cannot measure the store")?;
-        if disk_usage(self.store).is_some_and(|it| it.free() < bytes) {
+        if disk_usage(&self.from.path).is_some_and(|it| it.free() < bytes) {
             return Err(Failure::Unsuccessful(format!(
                 "copying the store requires {} MB of free space: free up space, and repeat the command",
                 bytes.div_ceil(1_000_000)
@@ -94,7 +132,12 @@ impl StoreCopy<'_> {
     /// Starts a server on the original store.
     pub async fn open(&self, children: &mut Children) -> Result<BrokerSettings, Failure> {
         let source = self
-            .start("nats-server", self.store, self.from.clone(), children)
+            .start(
+                "nats-server",
+                &self.from.path,
+                self.from.key.clone(),
+                children,
+            )
             .await?;
         let checker = connect(&source, INSTALLER).await?;
         checker
@@ -111,7 +154,7 @@ impl StoreCopy<'_> {
     ) -> Result<(), Failure> {
         let source = connect(&self.open(children).await?, BACKUP)
             .await?
-            .with_redaction(erasure.map(|it| Arc::clone(&it.redaction)));
+            .with_redaction(erasure.map(|it| Arc::new(it.redaction.clone())));
         let mut attempts = 1..ATTEMPTS_MAX;
         loop {
             let mut target = children.new_group();
@@ -133,7 +176,7 @@ impl StoreCopy<'_> {
         erasure: Option<&Erasure>,
         children: &mut Children,
     ) -> Result<Result<(), SnapshotError>, Failure> {
-        let copy = self.store.with_extension(COPY);
+        let copy = self.from.path.with_extension(COPY);
         remove(&copy)?;
         let broker = self
             .start("nats-server-copy", &copy, self.to.clone(), children)
@@ -142,7 +185,7 @@ impl StoreCopy<'_> {
         let copied = source.copy_to(&target).await;
         target.close().await;
         if let (Ok(()), Some(erasure)) = (&copied, erasure) {
-            erasure.verify(&broker).await?;
+            ops::erasure::verify(erasure, &broker).await?;
         }
         Ok(copied)
     }
@@ -155,49 +198,44 @@ impl StoreCopy<'_> {
         key: Option<StoreKey>,
         children: &mut Children,
     ) -> Result<BrokerSettings, Failure> {
-        let passwords = Passwords(self.setup.directory.secrets());
         let config = ServerConfig {
             encrypts_store: key.is_some(),
             durability: Durability::Process,
-            ..broker::config(self.setup, &passwords, store)?
+            data_directory: store.display().to_string(),
+            ..self.from.config.clone()
         };
-        let text = config.render_with_store_limit(broker::store_limit(self.store));
-        let run = self.store.with_extension(RUN).join(name);
+        let text = config.render_with_store_limit(broker::store_limit(&self.from.path));
+        let run = self.from.path.with_extension(RUN).join(name);
         let file = run.join("nats-server.conf");
         remove(&run)?;
         fs::create_dir_all(&run)
             .and_then(|()| write_private(&file, text.as_bytes()))
             .context("cannot write the broker's configuration")?;
-        let (binary, ports) = (self.binary.to_owned(), run.clone());
+        let (binary, ports) = (self.from.binary.clone(), run.clone());
         let command = move || {
             let mut command = broker::command(&binary, &file, &ports);
             command.envs(key.as_ref().map(StoreKey::variable));
             command
         };
         let spec = ChildSpec::new(
-            self.setup.directory,
+            self.directory,
             name,
             ReadinessCheck::Broker { run: run.clone() },
             command,
         );
         children.start_broker(spec).ready().await?;
-        Ok(BrokerSettings {
-            url: broker_address(&run)?,
-            tls: NatsTls::default(),
-            passwords: Some(passwords),
-            streams: self.setup.settings.stream_count()?,
-        })
+        Ok(self.from.served_at(broker_address(&run)?, self.directory))
     }
 
     /// Moves the original aside. From then on, [`recover`] completes the replacement instead of discarding the copy.
     fn commit(&self) -> anyhow::Result<()> {
-        let copy = self.store.with_extension(COPY);
+        let copy = self.from.path.with_extension(COPY);
         if let Some(key) = &self.to {
             key.record_in(&copy)?;
         }
         walk(&copy, &mut sync).context("cannot write the new store to disk")?;
         failpoint::reach("before-store-replaced");
-        rename(self.store, &self.store.with_extension(REPLACED))?;
+        rename(&self.from.path, &self.from.path.with_extension(REPLACED))?;
         failpoint::reach("after-store-replaced");
         Ok(())
     }
@@ -223,6 +261,14 @@ pub fn is_committed(store: &Path) -> bool {
 pub fn recover(store: &Path) -> anyhow::Result<()> {
     if !store.exists() && is_committed(store) {
         rename(&store.with_extension(COPY), store)?;
+    }
+    let list = store.join(erasure::list::FILE);
+    if let Some(root) = store.ancestors().nth(2).filter(|_| list.exists()) {
+        // The broker's directory can be on another file system.
+        fs::read(&list)
+            .and_then(|it| write_private(&root.join(erasure::list::FILE), &it))
+            .and_then(|()| fs::remove_file(&list))
+            .context("cannot move the list of erasures")?;
     }
     [COPY, RUN, REPLACED]
         .iter()

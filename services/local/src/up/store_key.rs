@@ -20,7 +20,7 @@ use super::{
     child::Children,
     directory::read_json,
     setup::LocalSetup,
-    store_copy::{self, StoreCopy},
+    store_copy::{self, Store, StoreCopy},
 };
 
 const KEY_CHARS: RangeInclusive<usize> = 32..=1024;
@@ -146,10 +146,8 @@ pub(super) async fn prepare(
         && recorded.as_ref().map(|it| it.digest) != wanted.as_ref().map(|it| it.record.digest)
     {
         let copy = StoreCopy {
-            setup,
-            binary,
-            store,
-            from: current()?,
+            directory: setup.directory,
+            from: &Store::new(setup, binary, store, current()?)?,
             to: wanted.clone(),
         };
         setup

@@ -31,7 +31,9 @@ pub async fn list(
     let limit = findings.limit(input.limit);
     let after = list_id.read(input.cursor.as_deref(), parse_cursor, &mut findings);
     findings.finish()?;
-    api.read_position.wait_for(input.at_least.as_ref()).await?;
+    api.read_position
+        .wait_for_lists(input.at_least.as_ref())
+        .await?;
     let may_vote = Grant::ExecutionApprove.is_held_by(&principal.actor);
     let approval_filter = ApprovalFilter {
         workspace: principal.workspace.clone(),

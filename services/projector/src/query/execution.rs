@@ -171,7 +171,7 @@ pub async fn list(
     let at_least = input.at_least.clone();
     let is_counted = input.count_by_status == Some(true);
     let execution_filter = build_filter(principal, input);
-    api.read_position.wait_for(at_least.as_ref()).await?;
+    api.read_position.wait_for_lists(at_least.as_ref()).await?;
     let _permit = api.limiter.acquire(principal).await?;
     let (page, counts) = api
         .reader

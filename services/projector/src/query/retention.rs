@@ -3,7 +3,7 @@
 use auth::principals::Principal;
 use contracts::{
     operations::retention::{GetInput, RetentionOutput},
-    position::StreamId,
+    position::{Positions, StreamId},
     problem::Problem,
     subject::AggregateId,
 };
@@ -17,10 +17,16 @@ pub async fn get(
     principal: &Principal,
     _: GetInput,
 ) -> Result<RetentionOutput, Problem> {
+    let (retention, position) = load(api, principal).await?;
+    Ok(retention.view(position))
+}
+
+pub(super) async fn load(
+    api: &Api,
+    principal: &Principal,
+) -> Result<(Retention, Positions), Problem> {
     let position = log::end_positions(&api.host, [StreamId::Catalogue]).await?;
     let aggregate = AggregateId::erasures(principal.workspace.clone());
-    let retention: Retention = load_confirmed(api.host.journal.as_ref(), &aggregate)
-        .await
-        .map_err(log::load_error)?;
-    Ok(retention.view(position))
+    let retention = load_confirmed(api.host.journal.as_ref(), &aggregate).await;
+    Ok((retention.map_err(log::load_error)?, position))
 }

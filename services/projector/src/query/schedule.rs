@@ -31,7 +31,9 @@ pub async fn list(
     let parse = |key: &str| key.parse::<ScheduleId>().ok();
     let after = list_id.read(input.cursor.as_deref(), parse, &mut findings);
     findings.finish()?;
-    api.read_position.wait_for(input.at_least.as_ref()).await?;
+    api.read_position
+        .wait_for_lists(input.at_least.as_ref())
+        .await?;
     let schedule_filter = ScheduleFilter {
         workspace: principal.workspace.clone(),
         id: input.schedule_id,

@@ -45,7 +45,9 @@ pub async fn list(
     }
     let after = list_id.read(input.cursor.as_deref(), parse_cursor, &mut findings);
     findings.finish()?;
-    api.read_position.wait_for(input.at_least.as_ref()).await?;
+    api.read_position
+        .wait_for_lists(input.at_least.as_ref())
+        .await?;
     let (mut skills, position) = api.reader.skills(&principal.workspace).await?;
     if input.include_disabled != Some(true) {
         skills.retain(|listed| listed.skill.status == SkillStatus::Installed);

@@ -46,7 +46,9 @@ pub async fn get(api: &Api, principal: &Principal, input: GetInput) -> Result<Ge
     findings.finish()?;
     let catalogue = log::catalogue(&api.host).await?;
     let id = selected(&input, principal, &catalogue)?;
-    api.read_position.wait_for(input.at_least.as_ref()).await?;
+    api.read_position
+        .wait_for_lists(input.at_least.as_ref())
+        .await?;
     let _permit = api.limiter.acquire(principal).await?;
 
     let task = load(api, &AggregateId::task(workspace.clone(), id), id)

@@ -28,7 +28,9 @@ pub async fn list(
     let limit = findings.limit(input.limit);
     let after = list_id.read(input.cursor.as_deref(), parse_cursor, &mut findings);
     findings.finish()?;
-    api.read_position.wait_for(input.at_least.as_ref()).await?;
+    api.read_position
+        .wait_for_lists(input.at_least.as_ref())
+        .await?;
     let access = PayloadAccess::of(principal);
     // A match would reveal the end user of a task whose personal data is hidden.
     let is_limited = (input.end_user.is_some() && !access.allows(None))

@@ -136,16 +136,9 @@ impl Changes {
                 Change::new(recorded.subject.aggregate.workspace(), Some(&it.by))
                     .details(&format!("first administrator: {}", it.admin_id))
             }
-            Event::ErasureRecorded(it) => Change::new(recorded.subject.aggregate.workspace(), None)
-                .details(&format!(
-                    "erased by: {}; executions: {}; tasks: {}",
-                    it.erased_by, it.executions, it.tasks
-                ))
-                .reason(Some(&it.reason)),
-            Event::RetentionChanged(it) => retention_change(it),
             Event::NoticesSet(it) => Change::new(&"notification rules", Some(&it.by))
                 .details(&join(it.notices.iter().map(describe_rule), "\n")),
-            _ => return None,
+            _ => return erasure_change(recorded),
         })
     }
 
@@ -195,6 +188,31 @@ fn describe_rule(rule: &NoticeRule) -> String {
 fn join(items: impl Iterator<Item = impl ToString>, separator: &str) -> String {
     let items: Vec<String> = items.map(|it| it.to_string()).collect();
     items.join(separator)
+}
+
+#[expect(
+    clippy::wildcard_enum_match_arm,
+    reason = "no other event concerns erasure"
+)]
+fn erasure_change(recorded: &RecordedEvent) -> Option<Change> {
+    let request = |name, by| Change::new(&format!("erasure request {name}"), Some(by));
+    Some(match &recorded.event {
+        Event::ErasureRequested(it) => request(&it.name, &it.by)
+            .details(&join(it.targets.iter(), ", "))
+            .reason(Some(&it.reason)),
+        Event::ErasureCancelled(it) => request(&it.name, &it.by).reason(it.reason.as_ref()),
+        Event::ErasureRecorded(it) => Change::new(recorded.subject.aggregate.workspace(), None)
+            .details(&format!(
+                "basis: {}; erased by: {}; executions: {}; tasks: {}",
+                it.basis.as_str(),
+                it.erased_by,
+                it.executions,
+                it.tasks
+            ))
+            .reason(Some(&it.reason)),
+        Event::RetentionChanged(it) => retention_change(it),
+        _ => return None,
+    })
 }
 
 fn retention_change(event: &RetentionChanged) -> Change {

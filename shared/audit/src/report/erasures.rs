@@ -7,9 +7,10 @@ use journal::erased::Stub;
 
 use super::{Cells, RowSource, cell, period::Period};
 
-pub(super) const COLUMNS: [&str; 12] = [
+pub(super) const COLUMNS: [&str; 13] = [
     "kind",
     "id",
+    "basis",
     "erased_by",
     "reason",
     "requester",
@@ -22,9 +23,6 @@ pub(super) const COLUMNS: [&str; 12] = [
     "rejected_by",
 ];
 
-/// The `kind` of the row for the rejected inbox messages that an erasure deleted.
-pub const REJECTED_MESSAGES: &str = "rejected_messages";
-
 /// The records of erasures, by event hash.
 #[derive(Default)]
 pub(super) struct Erasures(BTreeMap<Digest, RecordedEvent>);
@@ -35,13 +33,16 @@ impl RowSource for Erasures {
             return Vec::new();
         };
         self.0.insert(recorded.hash, recorded.clone());
-        let cells = vec![
-            REJECTED_MESSAGES.to_owned(),
-            String::new(),
-            record.erased_by.clone(),
-            record.reason.clone(),
-        ];
-        Vec::from_iter((record.rejected_messages > 0).then(|| padded(cells)))
+        let cells = |sequence: &u64| {
+            vec![
+                "message".to_owned(),
+                sequence.to_string(),
+                record.basis.as_str().to_owned(),
+                record.erased_by.clone(),
+                record.reason.clone(),
+            ]
+        };
+        record.messages.iter().map(cells).map(padded).collect()
     }
 
     fn apply_stub(&self, stub: &Stub, period: &Period) -> Option<(&RecordedEvent, Cells)> {
@@ -57,6 +58,7 @@ impl RowSource for Erasures {
         let mut cells = vec![
             aggregate.kind().as_str().to_owned(),
             aggregate.id().to_owned(),
+            record.basis.as_str().to_owned(),
             record.erased_by.clone(),
             record.reason.clone(),
             cell(summary.requester.as_ref()),
@@ -68,7 +70,11 @@ impl RowSource for Erasures {
                 format!("{action} ({})", list(verdicts.iter().map(|it| it.as_str())))
             });
             cells.extend([
-                it.status.to_string(),
+                if it.has_unknown_outcome {
+                    "outcome_unknown".to_owned()
+                } else {
+                    it.status.to_string()
+                },
                 cell(it.task),
                 list(actions),
                 list(&it.approved_by),

@@ -1,6 +1,14 @@
 //! Events about whole workspaces.
 
-use crate::{canonical::Digest, facts::Actor, ids::PrincipalId, time::Timestamp};
+use std::collections::BTreeSet;
+
+use crate::{
+    canonical::Digest,
+    erasure::{Basis, Target},
+    facts::Actor,
+    ids::{ErasureName, PrincipalId},
+    time::Timestamp,
+};
 
 payload! {
     /// A workspace was created. Its first administrator is added by a separate event.
@@ -22,17 +30,43 @@ payload! {
         changed_at: Timestamp,
     }
 
+    /// An erasure was requested, or the request with this name was extended.
+    ErasureRequested {
+        name: ErasureName,
+        targets: BTreeSet<Target>,
+        /// Whether an unknown outcome or an open incident may be erased.
+        include_unresolved: bool,
+        by: Actor,
+        reason: String,
+        requested_at: Timestamp,
+    }
+
+    /// The pending part of an erasure request was cancelled.
+    ErasureCancelled {
+        name: ErasureName,
+        by: Actor,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        reason: Option<String>,
+        cancelled_at: Timestamp,
+    }
+
     /// The content of executions and tasks was erased. Each of their tombstones refers to this event.
     ErasureRecorded {
-        /// The operator's name, as stated by the operator.
+        #[serde(default)]
+        basis: Basis,
+        /// The targets of erasure requests that no longer have any content.
+        #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+        fulfilled: BTreeSet<Target>,
+        /// The principal that made the request or set the retention period, or the name that the operator stated.
         erased_by: String,
         reason: String,
         executions: u64,
         tasks: u64,
         /// The number of erased histories: executions, their incidents, and tasks.
         tombstones: u64,
-        /// The number of rejected inbox messages that were deleted.
-        rejected_messages: u64,
+        /// The sequences of the rejected inbox messages that were deleted.
+        #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+        messages: BTreeSet<u64>,
         /// The subject prefix of the oldest erased history. A read model that has its content predates the erasure.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         oldest: Option<String>,

@@ -2,14 +2,15 @@
 
 use crate::{
     hold::REASON_CHARS_MAX,
-    ids::{ExecutionId, LegalHoldName, TaskId},
+    ids::{ExecutionId, LegalHoldName, PrincipalId, TaskId},
     position::Positions,
     retention::{HELD_PER_REQUEST_MAX, KEEP_MS_MAX, KEEP_MS_MIN, LegalHold},
+    time::Timestamp,
 };
 
 message! {
     /// `controlPlane.retention.set`: Sets how long the workspace keeps finished executions and tasks. They are erased
-    /// when an operator runs `erase --expired`. Not in the reference contract.
+    /// in the first erasure run after they expire. Not in the reference contract.
     input SetInput {
     }, optional {
         /// The period after the last event. If omitted, everything is kept.
@@ -45,11 +46,22 @@ message! {
     input GetInput {
     }
 
+    output PlacedLegalHold {
+        #[serde(flatten)]
+        hold: LegalHold,
+        placed_by: PrincipalId,
+        placed_at: Timestamp,
+    }, optional {
+        reason: String,
+    }
+
     output RetentionOutput {
-        legal_holds: Vec<LegalHold>,
+        legal_holds: Vec<PlacedLegalHold>,
     }, optional {
         /// Omitted if everything is kept.
         keep_ms: u64,
+        /// When data of this workspace was last erased.
+        last_erased_at: Timestamp,
         position: Positions,
     }
 }

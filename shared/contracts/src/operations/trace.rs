@@ -174,6 +174,8 @@ impl Stage {
             | EventName::NoticeTestRequested
             | EventName::WorkspaceCreated
             | EventName::RetentionChanged
+            | EventName::ErasureRequested
+            | EventName::ErasureCancelled
             | EventName::ErasureRecorded
             | EventName::TaskOpened
             | EventName::TaskContinued

@@ -74,7 +74,11 @@ grants! {
     NoticeRead = "notice.read";
     /// Permits setting the retention period, and placing and releasing legal holds.
     RetentionManage = "retention.manage";
+    /// Permits reading the retention period, legal holds and erasure requests. `retention.manage` and `erasure.request`
+    /// each include it.
     RetentionRead = "retention.read";
+    /// Permits previewing, requesting and cancelling erasures.
+    ErasureRequest = "erasure.request";
     SkillInstall = "skill.install";
     SkillDisable = "skill.disable";
     SkillRead = "skill.read";
@@ -108,7 +112,7 @@ grants! {
 
 impl Grant {
     /// Returns whether this type of actor may hold the grant. An agent can never vote, resolve a step, manage
-    /// principals or retention, create workspaces, or open and close tasks, regardless of its credential.
+    /// principals or retention, erase, create workspaces, or open and close tasks, regardless of its credential.
     pub const fn may_be_held_by(self, kind: ActorType) -> bool {
         !matches!(
             (self, kind),
@@ -118,6 +122,7 @@ impl Grant {
                     | Self::PrincipalManage
                     | Self::WorkspaceCreate
                     | Self::RetentionManage
+                    | Self::ErasureRequest
                     | Self::TaskOpen
                     | Self::TaskClose
                     | Self::TaskCloseOwn,
@@ -138,6 +143,8 @@ impl Grant {
             &[Self::ExecutionSignal, Self::ExecutionApprove]
         } else if matches!(self, Self::TaskDeclare) {
             &[Self::TaskOpen, Self::IntentSubmit]
+        } else if matches!(self, Self::RetentionRead) {
+            &[Self::RetentionManage, Self::ErasureRequest]
         } else {
             &[]
         }

@@ -3,6 +3,7 @@
 //! * [`table`]: the table of all operations
 //! * [`errors`]: lists of errors that several operations share
 
+mod declare;
 mod errors;
 mod table;
 

@@ -80,7 +80,7 @@ roles! {
         PlanVerify ExecutionStart ExecutionCancel ExecutionPause ExecutionRetry ExecutionResolve HoldSet
         ExecutionSignal ExecutionRead TraceRead TracePayloads EvidenceRead PolicyRead SkillRead
         HealthRead IncidentResolve PolicyActivate SkillInstall SkillDisable NoticeSet NoticeRead
-        ScheduleList ScheduleDisable PrincipalRead AccessRead TaskClose RetentionManage RetentionRead
+        ScheduleList ScheduleDisable PrincipalRead AccessRead TaskClose RetentionManage RetentionRead ErasureRequest
     ];
     UserAdmin = "user-admin", "adds, changes and revokes principals" [
         PrincipalRead PrincipalManage

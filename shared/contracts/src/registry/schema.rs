@@ -98,6 +98,8 @@ fn required_by_reference(event: EventName) -> Option<&'static [&'static str]> {
         | EventName::NoticeTestRequested
         | EventName::WorkspaceCreated
         | EventName::RetentionChanged
+        | EventName::ErasureRequested
+        | EventName::ErasureCancelled
         | EventName::ErasureRecorded
         | EventName::NoticesReported
         | EventName::IncidentResolved

@@ -92,6 +92,8 @@ fn without_grants_nothing_is_allowed() {
         let including = [
             (Grant::ExecutionComment, Grant::ExecutionSignal),
             (Grant::ExecutionComment, Grant::ExecutionApprove),
+            (Grant::RetentionRead, Grant::RetentionManage),
+            (Grant::RetentionRead, Grant::ErasureRequest),
             (Grant::TaskDeclare, Grant::TaskOpen),
             (Grant::TaskDeclare, Grant::IntentSubmit),
         ];
@@ -132,8 +134,9 @@ fn an_agent_cannot_approve_or_resolve_regardless_of_its_grants() {
 }
 
 /// The grants that an agent can never hold.
-const DENIED_TO_AGENTS: [Grant; 7] = [
+const DENIED_TO_AGENTS: [Grant; 8] = [
     Grant::RetentionManage,
+    Grant::ErasureRequest,
     Grant::TaskOpen,
     Grant::TaskClose,
     Grant::ExecutionApprove,

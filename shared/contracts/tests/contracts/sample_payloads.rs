@@ -82,10 +82,10 @@ fn fields(event: EventName) -> Value {
         | EventName::HoldLifted
         | EventName::IncidentRaised
         | EventName::IncidentResolved => catalogue(event),
-        EventName::ErasureRecorded => erasure(),
-        EventName::RetentionChanged => json!({
-            "change": { "keepMs": 86_400_000 }, "by": ada(), "reason": "Company policy", "changedAt": AT,
-        }),
+        EventName::ErasureRecorded
+        | EventName::ErasureRequested
+        | EventName::ErasureCancelled
+        | EventName::RetentionChanged => erasure(event),
         EventName::WorkspaceCreated => json!({
             "adminId": "ada", "adminTokenHash": "5e".repeat(32), "by": ada(), "createdAt": AT,
         }),
@@ -605,9 +605,26 @@ fn principals(event: EventName) -> Value {
     )
 }
 
-fn erasure() -> Value {
-    json!({
-        "erasedBy": "ada", "reason": "Request 12", "executions": 2, "tasks": 1, "tombstones": 3, "rejectedMessages": 0,
-        "oldest": "controlPlane.acme.task.25.id", "signer": "control-plane+00000000+key", "erasedAt": AT,
-    })
+#[expect(
+    clippy::wildcard_enum_match_arm,
+    reason = "the caller selects the events"
+)]
+fn erasure(event: EventName) -> Value {
+    match event {
+        EventName::ErasureRequested => json!({
+            "name": "privacy-12", "targets": ["message:7"], "includeUnresolved": false, "by": ada(),
+            "reason": "Request 12", "requestedAt": AT,
+        }),
+        EventName::ErasureCancelled => {
+            json!({ "name": "privacy-12", "by": ada(), "reason": "Withdrawn", "cancelledAt": AT })
+        }
+        EventName::RetentionChanged => json!({
+            "change": { "keepMs": 86_400_000 }, "by": ada(), "reason": "Company policy", "changedAt": AT,
+        }),
+        _ => json!({
+            "basis": "request", "fulfilled": ["message:7"], "erasedBy": "ada", "reason": "Request 12",
+            "executions": 2, "tasks": 1, "tombstones": 3, "messages": [7],
+            "oldest": "controlPlane.acme.task.25.id", "signer": "control-plane+00000000+key", "erasedAt": AT,
+        }),
+    }
 }

@@ -124,6 +124,7 @@ fn corrupt(recorded: &RecordedEvent, reason: impl Into<String>) -> Execution {
     })
 }
 
+#[expect(clippy::too_many_lines, reason = "the match lists every event")]
 fn apply(known: &mut ExecutionState, recorded: &RecordedEvent) -> FoldResult {
     if known.is_finished() && !is_legal_after_finish(recorded.event.name()) {
         return Err(
@@ -208,6 +209,8 @@ fn apply(known: &mut ExecutionState, recorded: &RecordedEvent) -> FoldResult {
         | Event::NoticeTestRequested(_)
         | Event::WorkspaceCreated(_)
         | Event::RetentionChanged(_)
+        | Event::ErasureRequested(_)
+        | Event::ErasureCancelled(_)
         | Event::ErasureRecorded(_)
         | Event::NoticesReported(_)
         | Event::TaskOpened(_)

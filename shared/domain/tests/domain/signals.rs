@@ -115,3 +115,20 @@ fn the_record_shows_the_latest_comments() {
     assert_eq!(comments[0].text, "comment 10");
     assert!(matches!(world.log[60].event, Event::ExecutionCommented(_)));
 }
+
+#[test]
+fn a_late_signal_does_not_count_although_the_timer_has_not_fired() {
+    let mut world = given_running(&[gate(Some(5000))]);
+    let name = "delivered".parse().unwrap();
+    let late = domain::execution::intake::signal(
+        world.execution(),
+        &name,
+        None,
+        world.execution().requester(),
+        at(5001),
+    );
+    world.store_all(late.unwrap());
+    world
+        .when_timer_at(1, 6000)
+        .then(["gate failed #1: NO_SIGNAL", "failed: STEP_FAILED"]);
+}

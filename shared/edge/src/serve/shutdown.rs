@@ -61,6 +61,17 @@ pub struct ShutdownState {
     scraped_at: watch::Sender<Option<Instant>>,
 }
 
+/// Shuts down on SIGUSR1, with enough time for slow calls to finish.
+pub(super) fn drain_on_signal(host: Arc<Host>) -> std::io::Result<()> {
+    let mut requests = signal(SignalKind::user_defined1())?;
+    tokio::spawn(async move {
+        requests.recv().await;
+        let _ = host.drain_timeout.set(super::EXECUTOR_DRAIN_TIMEOUT);
+        host.shutdown.cancel();
+    });
+    Ok(())
+}
+
 impl ShutdownState {
     pub fn new(host: Arc<Host>) -> Self {
         Self {

@@ -219,27 +219,36 @@ impl RejectionReader {
         after: u64,
         max: usize,
     ) -> Result<Vec<(u64, InboxRejection)>, Unavailable> {
-        let operation = "read rejected messages";
-        let filter = rejected_filter(workspace);
-        let mut found = Vec::new();
-        let mut next = after + 1;
-        while found.len() < max {
-            let request = json!({ "seq": next, "next_by_subj": filter });
-            let stored = fetch_message(&self.link, REJECTED, request).await;
-            let stored = stored.map_err(|error| Unavailable::new(operation, error))?;
-            let Some(stored) = stored else { break };
-            next = stored.seq + 1;
-            match serde_json::from_slice(&stored.payload()) {
-                Ok(rejection) => found.push((stored.seq, rejection)),
-                Err(error) => return Err(Unavailable::new(operation, error)),
-            }
-        }
-        Ok(found)
+        rejections(&self.link, workspace, after, max).await
     }
 
     pub async fn close(&self) {
         self.link.close().await;
     }
+}
+
+pub(super) async fn rejections(
+    link: &Link,
+    workspace: &WorkspaceId,
+    after: u64,
+    max: usize,
+) -> Result<Vec<(u64, InboxRejection)>, Unavailable> {
+    let operation = "read rejected messages";
+    let filter = rejected_filter(workspace);
+    let mut found = Vec::new();
+    let mut next = after.saturating_add(1);
+    while found.len() < max {
+        let request = json!({ "seq": next, "next_by_subj": filter });
+        let stored = fetch_message(link, REJECTED, request).await;
+        let stored = stored.map_err(|error| Unavailable::new(operation, error))?;
+        let Some(stored) = stored else { break };
+        next = stored.seq + 1;
+        match serde_json::from_slice(&stored.payload()) {
+            Ok(rejection) => found.push((stored.seq, rejection)),
+            Err(error) => return Err(Unavailable::new(operation, error)),
+        }
+    }
+    Ok(found)
 }
 
 /// A stored message, with its headers and payload in base64.

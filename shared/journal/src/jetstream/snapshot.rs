@@ -25,7 +25,6 @@ use tokio::{
     time::timeout,
 };
 
-pub use self::redaction::Redaction;
 use super::{
     access,
     call::{CallError, READ_TIMEOUT, parse_response, with_retries},
@@ -35,6 +34,7 @@ use super::{
     settings::{INSUFFICIENT_STORAGE, ensure_access_log},
     versions::is_new_enough,
 };
+use crate::erased::Redaction;
 use crate::layout::{
     ACCESS, ARCHIVE, INBOX, LEGACY_BUDGETS, OBJECTS, REJECTED, StreamCount, TIMERS,
 };

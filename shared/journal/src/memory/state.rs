@@ -1,6 +1,7 @@
 //! The state that a real broker would hold.
 
 mod archived;
+mod erased;
 
 use std::{
     collections::{BTreeMap, BTreeSet},

@@ -4,7 +4,7 @@ use std::{path::Path, sync::Arc};
 
 use audit::verification::replay_with_progress;
 use client::failure::Failure;
-use contracts::operations::access::AccessKind;
+use contracts::{ids::WorkspaceId, operations::access::AccessKind};
 use edge::config::archive;
 use journal::{
     jetstream::{SnapshotClient, Stage},
@@ -15,7 +15,7 @@ use serde::Serialize;
 use terminal::screen::Screen;
 
 use super::{
-    Backup, executions,
+    Backup, executions, retention,
     schedules::{self, MissedRuns},
     snapshot_error, snapshot_path, tasks,
 };
@@ -41,16 +41,21 @@ pub struct RestoreSummary {
     pub cancelled: u64,
     /// The number of intents that were queued for intake and were not restored.
     pub left_out: u64,
+    /// The workspaces in which a legal hold now suspends erasure.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub held: Vec<WorkspaceId>,
     #[serde(flatten)]
     pub replay: Report,
 }
 
 impl Backup {
-    /// Loads all streams into an empty broker and replays the log.
+    /// Loads all streams into an empty broker and replays the log. With `is_current`, nothing has happened since the
+    /// backup.
     pub async fn restore(
         &self,
         directory: &Path,
         unfinished: UnfinishedAction,
+        is_current: bool,
         broker: &BrokerSettings,
         replicas: Option<u8>,
         screen: Screen,
@@ -70,14 +75,18 @@ impl Backup {
         let mut skipped = 0;
         for snapshot_file in &self.files {
             let mut snapshot = snapshot_file.snapshot.clone();
+            if let Some(replicas) = replicas {
+                snapshot = snapshot.with_replicas(replicas);
+            }
             if unfinished == UnfinishedAction::Cancel
                 && Stage::of(&snapshot.stream) == Stage::Inboxes
             {
                 skipped += snapshot.messages();
+                client
+                    .restore_empty(&snapshot)
+                    .await
+                    .map_err(snapshot_error)?;
                 continue;
-            }
-            if let Some(replicas) = replicas {
-                snapshot = snapshot.with_replicas(replicas);
             }
             let file = snapshot_path(directory, &snapshot.stream);
             let input = tokio::fs::File::open(&file).await;
@@ -115,7 +124,12 @@ impl Backup {
         let replay = replay_with_progress(source, &Selection::All, &options, screen).await;
         journal.close().await;
         let mut replay = replay?;
-        tasks::end(broker, &replay.active_tasks).await?;
+        let held = if is_current {
+            Vec::new()
+        } else {
+            tasks::end(broker, &replay.active_tasks).await?;
+            retention::hold(broker).await?
+        };
         let mut cancelled = 0;
         match unfinished {
             UnfinishedAction::GoOn => {
@@ -132,6 +146,7 @@ impl Backup {
         Ok(RestoreSummary {
             cancelled,
             left_out: skipped,
+            held,
             replay,
         })
     }

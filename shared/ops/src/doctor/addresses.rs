@@ -150,7 +150,10 @@ pub fn evaluate(probes: &[Probe]) -> Vec<Finding> {
                 ),
                 "correct the address or the proxy configuration",
             ),
-            Reply::NoResponse(cause) => Finding::problem(
+            Reply::NoResponse(cause) if service_name.contains("executor") => Finding::problem(
+format!("{service_name} is not responding at {url}: {cause}"),
+"unless an erasure run is in progress, start it or check network access; if it exited, its log shows why"),
+Reply::NoResponse(cause) => Finding::problem(
                 format!("{service_name} is not responding at {url}: {cause}"),
                 "start it or check network access; if it exited, its log shows why",
             ),

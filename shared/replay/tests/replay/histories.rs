@@ -52,6 +52,8 @@ async fn the_histories_contain_every_event_that_has_a_decider() {
         EventName::WorkspaceCreated,
         EventName::ErasureRecorded,
         EventName::RetentionChanged,
+        EventName::ErasureRequested,
+        EventName::ErasureCancelled,
         EventName::PrincipalAdded,
         EventName::PrincipalChanged,
         EventName::PrincipalTokensChanged,

@@ -17,6 +17,7 @@ use super::{
     chains::Chains,
     concurrency::Limits,
     dispatches::Dispatch,
+    erasure::Erasures,
     execution::Execution,
     holds::Holds,
     principals::Principals,
@@ -27,6 +28,7 @@ use super::{
 
 pub struct Auditor {
     pub(super) chains: Chains,
+    pub(super) erasures: Erasures,
     pub(super) executions: BTreeMap<ExecutionId, Execution>,
     pub(super) shared: SharedState,
     pub(super) message_ms_max: u64,
@@ -38,6 +40,7 @@ impl Auditor {
     pub fn new(message_ms_max: u64) -> Self {
         Self {
             chains: Chains::default(),
+            erasures: Erasures::default(),
             executions: BTreeMap::new(),
             shared: SharedState {
                 now: Timestamp::from_millis(0),
@@ -157,6 +160,7 @@ impl Auditor {
     }
 
     fn check_event(&mut self, position: Position, recorded: &RecordedEvent) -> Check {
+        self.erasures.apply(recorded)?;
         self.chains.apply(recorded)?;
         self.check_task(&recorded.event)?;
         match recorded.subject.aggregate.kind() {

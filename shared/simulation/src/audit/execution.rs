@@ -60,7 +60,7 @@ pub(super) struct Execution {
     pub steps: BTreeMap<StepId, Step>,
     pub batches: BTreeMap<StepId, Batch>,
     /// The received signals, by name.
-    pub signals: BTreeMap<SignalName, Value>,
+    pub signals: BTreeMap<SignalName, (Value, Timestamp)>,
     /// The latest catalog position specified in an event.
     pub latest_catalogue: u64,
     /// The earliest time at which the current event can have been decided.
@@ -216,7 +216,9 @@ impl Execution {
             Event::StepReopened(event) => self.on_step_reopened(event),
             Event::ExecutionSignalled(event) => {
                 let data = event.data.clone().unwrap_or_default();
-                let earlier = self.signals.insert(event.name.clone(), data);
+                let earlier = self
+                    .signals
+                    .insert(event.name.clone(), (data, event.signalled_at));
                 ensure(earlier.is_none(), Rule::Signal, || {
                     format!("signal `{}` was already received", event.name)
                 })
@@ -252,6 +254,8 @@ impl Execution {
             | Event::NoticeTestRequested(_)
             | Event::WorkspaceCreated(_)
             | Event::RetentionChanged(_)
+            | Event::ErasureRequested(_)
+            | Event::ErasureCancelled(_)
             | Event::ErasureRecorded(_)
             | Event::NoticesReported(_)
             | Event::TaskOpened(_)

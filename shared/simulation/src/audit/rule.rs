@@ -322,6 +322,11 @@ pub enum Rule {
     /// `shared/docs/reference/api.md`, "HTTP": a different body with the same `Idempotency-Key` is a conflict.
     #[error("an idempotency key must always identify the same request")]
     KeyReused,
+    /// `shared/docs/operations/erasure.md`
+    #[error(
+        "a run must erase exactly the finished data that is due and not held, and it must stay erased"
+    )]
+    Erasure,
     /// `shared/docs/internals/architecture.md`, "Invariants": stored events stay readable.
     #[error("everything that is stored or sent must be readable")]
     Unreadable,

@@ -130,6 +130,7 @@ pub(super) struct Attempt {
     pub wake: Option<EventId>,
     pub is_takeover: bool,
     pub stored_at: Timestamp,
+    pub started_at: Timestamp,
     pub timeout_at: Timestamp,
     pub inputs_digest: Digest,
     /// The catalog position that the decision to start the attempt was based on.
@@ -305,6 +306,7 @@ impl Attempt {
             owner: event.owner,
             wake,
             is_takeover: event.takeover,
+            started_at: event.started_at,
             stored_at,
             timeout_at: event.timeout_at,
             inputs_digest: event.inputs_digest,

@@ -113,17 +113,24 @@ impl Execution {
     }
 
     /// Returns the signal that a step waits for, if it has been received.
-    fn received_signal(&self, id: &StepId) -> Option<&Value> {
+    fn received_signal(&self, id: &StepId, attempt: u32) -> Option<&Value> {
         let step = self.steps.get(id).filter(|it| it.is_signal_wait())?;
         let name: SignalName = step.with.get("name")?.as_str()?.parse().ok()?;
-        self.signals.get(&name)
+        let ((data, at), started_at) = (
+            self.signals.get(&name)?,
+            step.attempts.get(&attempt)?.started_at,
+        );
+        let within_ms = step.with.get("withinMs").and_then(Value::as_u64);
+        within_ms
+            .is_none_or(|it| at.since_ms(started_at) <= it)
+            .then_some(data)
     }
 
     /// Checks that a signal step outputs the signal that was received.
     fn check_signal_output(&self, event: &StepCompleted) -> Check {
         let id = &event.step_id;
         let waits_for_signal = self.steps.get(id).is_some_and(Step::is_signal_wait);
-        let signal = self.received_signal(id);
+        let signal = self.received_signal(id, event.attempt);
         let matches_signal = signal.is_some_and(|data| event.output.get("data") == Some(data));
         ensure(!waits_for_signal || matches_signal, Rule::Signal, || {
             format!(
@@ -155,7 +162,8 @@ impl Execution {
         let stops = self.stop.is_some();
         let (id, number) = (&event.step_id, event.attempt);
         self.check_item_awaited(event)?;
-        let is_missed = event.error_code == "NO_SIGNAL" && self.received_signal(id).is_some();
+        let is_missed =
+            event.error_code == "NO_SIGNAL" && self.received_signal(id, event.attempt).is_some();
         ensure(!is_missed, Rule::Signal, || {
             format!("step `{id}` missed a signal that was received")
         })?;

@@ -128,7 +128,9 @@ pub fn is_incident_free(entries: &[Entry]) -> bool {
         let fold = Execution::fold(aggregate.events.iter().copied());
         !matches!(fold, Execution::Corrupt(_))
     };
-    entries.iter().all(|entry| entry.recorded.is_ok())
+    entries
+        .iter()
+        .all(|entry| entry.recorded.is_ok() || entry.stub().is_some())
         && aggregates(&entries).iter().all(|(id, aggregate)| {
             aggregate.is_valid() && (id.kind() != AggregateKind::Execution || legal(aggregate))
         })
@@ -146,6 +148,7 @@ fn aggregates<'a>(entries: &[&'a Entry]) -> BTreeMap<AggregateId, Aggregate<'a>>
                     .events
                     .push(recorded);
             }
+            Err(_) if entry.stub().is_some() => {}
             Err(_) => {
                 if let Ok(subject) = entry.raw.subject.parse::<Subject>() {
                     aggregates.entry(subject.aggregate).or_default().unreadable = true;
@@ -213,7 +216,15 @@ fn event_row(
     let subject = subject.as_ref();
     let recorded = entry.recorded.as_ref().ok();
     let error = entry.recorded.as_ref().err();
-    let nulls = [Cell::Null, Cell::Null].map(ExpectedCell::Is);
+    let erased = entry
+        .stub()
+        .and_then(|it| Some(&it.tombstone.as_ref()?.summary))
+        .filter(|it| it.execution.is_some());
+    let nulls = [
+        Cell::Null,
+        optional(erased.and_then(|it| it.requester.as_ref()), text),
+    ]
+    .map(ExpectedCell::Is);
     let status_cells = status_cells.unwrap_or(&nulls).clone();
     let is_copied =
         entry.position.stream == contracts::position::StreamId::Catalogue || error.is_some();
@@ -225,7 +236,12 @@ fn event_row(
         optional(subject, |it| text(it.aggregate.id())),
         optional(subject, |it| integer(it.version)),
         optional(subject, |it| text(it.event.as_str())),
-        optional(recorded, |it| integer(it.time().as_millis())),
+        optional(
+            recorded
+                .map(RecordedEvent::time)
+                .or(erased.map(|it| it.updated_at)),
+            |it| integer(it.as_millis()),
+        ),
         optional(entry.stored_at, |at| integer(at.as_millis())),
         Cell::Blob(entry.raw.hash().bytes().to_vec()),
         copy(text(&serde_json::to_string(&entry.raw.headers)?)),

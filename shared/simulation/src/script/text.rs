@@ -178,6 +178,7 @@ fn write_request(
         ExecutionRequest::Control(kind) => write!(f, "{kind} {of}"),
         ExecutionRequest::Resolve(by, kind) => write!(f, "resolve {of} by={by} said={kind}"),
         ExecutionRequest::Message(kind) => write!(f, "tell {of} what={kind}"),
+        ExecutionRequest::Erasure(command) => write!(f, "erasure {of} command={command}"),
         ExecutionRequest::Agent(command) => write!(f, "agent {of} command={command}"),
     }?;
     write!(f, " via={via}")
@@ -195,6 +196,7 @@ impl fmt::Display for CatalogueRequest {
                 let overlap = if *skips { "skip" } else { "allow" };
                 write!(f, "schedule plan={plan} overlap={overlap}")
             }
+            Self::Retain { ms } => write!(f, "retain for={ms}"),
             Self::Unschedule => f.write_str("unschedule"),
             Self::Principal(request, person) => write!(f, "{request} {person}"),
             Self::Task(request) => write!(f, "task {request}"),
@@ -218,6 +220,7 @@ impl fmt::Display for Fault {
             Self::LoseAcks { process, count } => write!(f, "lose-acks {process} count={count}"),
             Self::Redeliver(scope) => write!(f, "deliver-again what={scope}"),
             Self::Lag { events } => write!(f, "lag events={events}"),
+            Self::Erase => f.write_str("erase-due"),
             Self::Reconnect => f.write_str("reconnect"),
             Self::Jump { ms } => write!(f, "jump for={ms}"),
         }
@@ -382,6 +385,7 @@ fn parse_execution_request(words: &mut Words<'_>) -> Result<Option<ExecutionRequ
         }),
         "cancel" => ExecutionRequest::Cancel(words.word("by")?),
         "tell" => ExecutionRequest::Message(words.word("what")?),
+        "erasure" => ExecutionRequest::Erasure(words.word("command")?),
         "agent" => ExecutionRequest::Agent(words.word("command")?),
         "start" => ExecutionRequest::Start(words.mode()?),
         "verify" => ExecutionRequest::Verify,
@@ -401,6 +405,9 @@ fn parse_catalogue_request(words: &mut Words<'_>) -> Result<Option<CatalogueRequ
         "schedule" => CatalogueRequest::Schedule {
             plan: words.word("plan")?,
             skips: words.text("overlap")? == "skip",
+        },
+        "retain" => CatalogueRequest::Retain {
+            ms: words.number("for")?,
         },
         "unschedule" => CatalogueRequest::Unschedule,
         "task" => CatalogueRequest::Task(words.object()?),
@@ -450,6 +457,7 @@ fn parse_fault(words: &mut Words<'_>) -> Result<Fault, String> {
         "lag" => Fault::Lag {
             events: words.number("events")?,
         },
+        "erase-due" => Fault::Erase,
         "reconnect" => Fault::Reconnect,
         "jump" => Fault::Jump {
             ms: words.number("for")?,

@@ -3,9 +3,9 @@
 use std::{fmt, str::FromStr};
 
 use super::{
-    AgentCommand, Bundle, Control, CrashSite, EndingBehavior, HoldTarget, LatencyProfile,
-    MessageKind, Person, Plan, PrincipalRequest, RedeliveryScope, ReviewedContent, Skill,
-    SubmittedResolution, TaskRequest, Workers,
+    AgentCommand, Bundle, Control, CrashSite, EndingBehavior, ErasureCommand, HoldTarget,
+    LatencyProfile, MessageKind, Person, Plan, PrincipalRequest, RedeliveryScope, ReviewedContent,
+    Skill, SubmittedResolution, TaskRequest, Workers,
 };
 
 /// Assigns a keyword to each variant of an enum, for formatting and parsing.
@@ -149,6 +149,7 @@ words! {
         "try-tokens" = TryTokens,
     }
     TaskRequest { "open" = Open, "declare" = Declare, "continue" = Continue, "subtask" = Subtask, "revoke" = Revoke, "close" = Close }
+    ErasureCommand { "request" = Request, "force" = Force, "cancel" = Cancel, "hold" = Hold, "hold-all" = HoldAll, "release" = Release }
     AgentCommand {
         "get-plan" = GetPlan,
         "verify" = Verify,

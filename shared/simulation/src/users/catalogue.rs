@@ -29,6 +29,7 @@ impl SimulatedUsers {
             CatalogueRequest::Schedule { plan, skips } => self.schedule(plan, skips, via).await,
             CatalogueRequest::Principal(request, person) => self.manage(request, person, via).await,
             CatalogueRequest::Task(request) => self.host_task(request, via).await,
+            CatalogueRequest::Retain { ms } => self.retain(ms, via).await,
             CatalogueRequest::Unschedule => {
                 let body = json!({ "scheduleId": SCHEDULE });
                 self.send_command(None, Person::Bob, via, "schedule.disable", body)

@@ -15,18 +15,18 @@ Code = Literal[
     "ACTOR_MISMATCH", "FORGED_REQUEST", "WORKSPACE_MISMATCH", "NOT_ELIGIBLE", "REQUESTER_CANNOT_APPROVE",
     "MAY_NOT_RESOLVE", "OWNER_UNKNOWN", "TOKEN_INVALID", "NOT_FOUND", "INTENT_NOT_FOUND", "EXECUTION_NOT_FOUND",
     "TASK_NOT_FOUND", "STEP_NOT_FOUND", "PLAN_NOT_FOUND", "RUN_NOT_FOUND", "SKILL_NOT_FOUND", "POLICY_NOT_FOUND",
-    "INCIDENT_NOT_FOUND", "HOLD_NOT_FOUND", "PRINCIPAL_NOT_FOUND", "SCHEDULE_NOT_FOUND", "METHOD_NOT_ALLOWED",
-    "IDEMPOTENCY_CONFLICT", "ALREADY_STARTED", "EXECUTION_ENDED", "EXECUTION_CORRUPT", "ERASED", "NOT_AWAITING_DRAFT",
-    "DRAFT_REQUIRED", "NOT_VERIFIED", "MODE_NOT_PERMITTED", "RUN_ENDED", "NOT_RUNNING", "NOT_PAUSED", "NOT_FAILED",
-    "RETRY_NOT_PERMITTED", "MAY_HAVE_BEEN_DONE", "NOTHING_TO_RESOLVE", "ALREADY_RESOLVED", "ALREADY_SIGNALLED",
-    "STEP_NOT_IN_FLIGHT", "ALREADY_REPORTED", "NO_OPEN_BLOCK", "APPROVAL_EXPIRED", "PLAN_HASH_REQUIRED",
-    "PLAN_HASH_MISMATCH", "INPUTS_DIGEST_MISMATCH", "POLICY_NOT_ACTIVE", "SKILL_VERSION_CONFLICT", "PRINCIPAL_EXISTS",
-    "PRINCIPAL_UNCHANGEABLE", "TASK_ENDED", "DECLARATION_CLOSED", "STANDING_NOT_POSSIBLE", "WORKSPACE_EXISTS",
-    "SCHEDULE_EXISTS", "TOO_MANY_SCHEDULES", "ANSWER_TOO_LARGE", "BODY_TOO_LARGE", "UNSUPPORTED_MEDIA_TYPE",
-    "PLAN_REJECTED", "POLICY_REFUSED", "BATCH_INCOMPLETE", "NOT_SUPPORTED_YET", "RATE_LIMITED", "NOT_SIGNED",
-    "INTERNAL", "LOG_UNAVAILABLE", "SERVICE_UNAVAILABLE", "TOKEN_UNVERIFIABLE", "POSITION_NOT_REACHED",
-    "OUTCOME_PENDING", "SIGNATURE_INVALID", "SIGNATURE_MISSING", "SIGNATURE_EXPIRED", "MANIFEST_INVALID",
-    "SCHEMA_VERSION_INVALID", "PUBLISHER_UNTRUSTED", "KEY_UNTRUSTED", "PROVENANCE_UNTRUSTED",
+    "INCIDENT_NOT_FOUND", "HOLD_NOT_FOUND", "ERASURE_NOT_FOUND", "PRINCIPAL_NOT_FOUND", "SCHEDULE_NOT_FOUND",
+    "METHOD_NOT_ALLOWED", "IDEMPOTENCY_CONFLICT", "ALREADY_STARTED", "EXECUTION_ENDED", "EXECUTION_CORRUPT", "ERASED",
+    "NOT_AWAITING_DRAFT", "DRAFT_REQUIRED", "NOT_VERIFIED", "MODE_NOT_PERMITTED", "RUN_ENDED", "NOT_RUNNING",
+    "NOT_PAUSED", "NOT_FAILED", "RETRY_NOT_PERMITTED", "MAY_HAVE_BEEN_DONE", "NOTHING_TO_RESOLVE", "ALREADY_RESOLVED",
+    "ALREADY_SIGNALLED", "STEP_NOT_IN_FLIGHT", "ALREADY_REPORTED", "NO_OPEN_BLOCK", "APPROVAL_EXPIRED",
+    "PLAN_HASH_REQUIRED", "PLAN_HASH_MISMATCH", "INPUTS_DIGEST_MISMATCH", "POLICY_NOT_ACTIVE", "SKILL_VERSION_CONFLICT",
+    "PRINCIPAL_EXISTS", "PRINCIPAL_UNCHANGEABLE", "TASK_ENDED", "DECLARATION_CLOSED", "STANDING_NOT_POSSIBLE",
+    "WORKSPACE_EXISTS", "SCHEDULE_EXISTS", "TOO_MANY_SCHEDULES", "ANSWER_TOO_LARGE", "BODY_TOO_LARGE",
+    "UNSUPPORTED_MEDIA_TYPE", "PLAN_REJECTED", "POLICY_REFUSED", "BATCH_INCOMPLETE", "NOT_SUPPORTED_YET",
+    "RATE_LIMITED", "NOT_SIGNED", "INTERNAL", "LOG_UNAVAILABLE", "SERVICE_UNAVAILABLE", "TOKEN_UNVERIFIABLE",
+    "POSITION_NOT_REACHED", "OUTCOME_PENDING", "SIGNATURE_INVALID", "SIGNATURE_MISSING", "SIGNATURE_EXPIRED",
+    "MANIFEST_INVALID", "SCHEMA_VERSION_INVALID", "PUBLISHER_UNTRUSTED", "KEY_UNTRUSTED", "PROVENANCE_UNTRUSTED",
     "ARTIFACT_DIGEST_MISMATCH", "CONTRACTS_SPEC_VERSION_MISSING", "CONTRACTS_SPEC_TOO_OLD", "CONTRACTS_SPEC_TOO_NEW",
     "CONTROL_PLANE_VERSION_MISSING", "CONTROL_PLANE_TOO_OLD", "CONTROL_PLANE_TOO_NEW", "CAPABILITY_MISSING"
 ]
@@ -558,6 +558,105 @@ class CallReportOutput(TypedDict):
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
     status: Status
+
+
+class ErasureCancelInput(TypedDict):
+    """`controlPlane.erasure.cancel`: Cancels the pending part of an erasure request. Not in the reference contract."""
+
+    name: str
+    reason: NotRequired[str]
+
+ErasureStatus = Literal["pending", "completed", "cancelled"]
+
+
+class ErasureRequest(TypedDict):
+    # The number of targets that have been erased.
+    erased: int
+    name: str
+    pending: list[str]
+    reason: str
+    requestedAt: str
+    # The principal that first made the request.
+    requestedBy: str
+    status: ErasureStatus
+    # The time of the last extension, erasure or cancellation.
+    updatedAt: str
+
+
+class ErasureCancelOutput(TypedDict):
+    # An opaque log position. Pass it back unchanged; do not parse or compare it.
+    position: NotRequired[str]
+    request: ErasureRequest
+
+
+class ErasureListInput(TypedDict):
+    """`controlPlane.erasure.list`: Lists the pending erasure requests, and the 100 that ended last. Not in the
+    reference contract."""
+
+    # Selects one request, however old, and reports the obstacles of its first 256 pending targets.
+    name: NotRequired[str]
+
+
+class ErasureCandidate(TypedDict):
+    # The number of executions that would be erased.
+    executions: int
+    # The location and surroundings of a search value. Secrets are not masked.
+    found: NotRequired[str]
+    # The target, or the kind and ID of data that can never be erased.
+    id: str
+    # True if the value is only part of a longer word, which may identify someone else.
+    isPartial: NotRequired[bool]
+    # Whether `id` is a valid target for `erasure.request`.
+    isTarget: bool
+    # Why the data cannot be erased now.
+    obstacle: NotRequired[str]
+
+
+class ErasureListOutput(TypedDict):
+    items: list[ErasureRequest]
+    obstacles: NotRequired[list[ErasureCandidate]]
+    # An opaque log position. Pass it back unchanged; do not parse or compare it.
+    position: NotRequired[str]
+
+
+class ErasurePreviewInput(TypedDict):
+    """`controlPlane.erasure.preview`: Searches for a data subject's values, or checks whether targets can be erased.
+    Specify either `containing` or `targets`. Not in the reference contract."""
+
+    # Values of 4 to 256 characters. A search also requires the grants `evidence.read` and `execution.read`.
+    containing: NotRequired[list[str]]
+    cursor: NotRequired[str]
+    # Whether to ignore unknown outcomes and open incidents.
+    includeUnresolved: NotRequired[bool]
+    targets: NotRequired[list[str]]
+
+
+class ErasurePreviewOutput(TypedDict):
+    # A page of a search can be empty, and can repeat an item of an earlier page.
+    items: list[ErasureCandidate]
+    # The indexes in `containing` of the values that this page found.
+    matchedValues: NotRequired[list[int]]
+    nextCursor: NotRequired[str]
+    # An opaque log position. Pass it back unchanged; do not parse or compare it.
+    position: NotRequired[str]
+
+
+class ErasureRequestInput(TypedDict):
+    """`controlPlane.erasure.request`: Requests an erasure, or extends the pending request with this name. The data
+    remains until the next erasure run. Not in the reference contract."""
+
+    # Whether to erase executions that have an unknown outcome or an open incident.
+    includeUnresolved: NotRequired[bool]
+    name: str
+    # Kept permanently, like the name, so it must not identify the data subject.
+    reason: str
+    targets: list[str]
+
+
+class ErasureRequestOutput(TypedDict):
+    # An opaque log position. Pass it back unchanged; do not parse or compare it.
+    position: NotRequired[str]
+    request: ErasureRequest
 
 
 class EventListInput(TypedDict):
@@ -2475,18 +2574,23 @@ class PrincipalRotateOutput(TypedDict):
 RetentionGetInput = dict[str, Any]
 
 
-class LegalHold(TypedDict):
+class PlacedLegalHold(TypedDict):
     """Prevents the erasure of executions and tasks. A hold that lists none covers the whole workspace."""
 
     executionIds: list[str]
     name: str
+    placedAt: str
+    placedBy: str
+    reason: NotRequired[str]
     taskIds: list[str]
 
 
 class RetentionGetOutput(TypedDict):
     # Omitted if everything is kept.
     keepMs: NotRequired[int]
-    legalHolds: list[LegalHold]
+    # When data of this workspace was last erased.
+    lastErasedAt: NotRequired[str]
+    legalHolds: list[PlacedLegalHold]
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
 
@@ -2505,7 +2609,9 @@ class RetentionHoldInput(TypedDict):
 class RetentionHoldOutput(TypedDict):
     # Omitted if everything is kept.
     keepMs: NotRequired[int]
-    legalHolds: list[LegalHold]
+    # When data of this workspace was last erased.
+    lastErasedAt: NotRequired[str]
+    legalHolds: list[PlacedLegalHold]
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
 
@@ -2520,14 +2626,16 @@ class RetentionReleaseInput(TypedDict):
 class RetentionReleaseOutput(TypedDict):
     # Omitted if everything is kept.
     keepMs: NotRequired[int]
-    legalHolds: list[LegalHold]
+    # When data of this workspace was last erased.
+    lastErasedAt: NotRequired[str]
+    legalHolds: list[PlacedLegalHold]
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
 
 
 class RetentionSetInput(TypedDict):
-    """`controlPlane.retention.set`: Sets how long the workspace keeps finished executions and tasks. They are erased
-    when an operator runs `erase --expired`. Not in the reference contract."""
+    """`controlPlane.retention.set`: Sets how long the workspace keeps finished executions and tasks. They are erased in
+    the first erasure run after they expire. Not in the reference contract."""
 
     # The period after the last event. If omitted, everything is kept.
     keepMs: NotRequired[int]
@@ -2537,7 +2645,9 @@ class RetentionSetInput(TypedDict):
 class RetentionSetOutput(TypedDict):
     # Omitted if everything is kept.
     keepMs: NotRequired[int]
-    legalHolds: list[LegalHold]
+    # When data of this workspace was last erased.
+    lastErasedAt: NotRequired[str]
+    legalHolds: list[PlacedLegalHold]
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
 
@@ -3298,6 +3408,26 @@ class Asks:
 
     @overload
     def ask(
+        self, operation: Literal["erasure.cancel"], input: ErasureCancelInput
+    ) -> ErasureCancelOutput: ...
+
+    @overload
+    def ask(
+        self, operation: Literal["erasure.list"], input: ErasureListInput = ...
+    ) -> ErasureListOutput: ...
+
+    @overload
+    def ask(
+        self, operation: Literal["erasure.preview"], input: ErasurePreviewInput = ...
+    ) -> ErasurePreviewOutput: ...
+
+    @overload
+    def ask(
+        self, operation: Literal["erasure.request"], input: ErasureRequestInput
+    ) -> ErasureRequestOutput: ...
+
+    @overload
+    def ask(
         self, operation: Literal["event.list"], input: EventListInput = ...
     ) -> EventListOutput: ...
 
@@ -3686,6 +3816,26 @@ class AsksAsync:
     async def ask(
         self, operation: Literal["call.report"], input: CallReportInput
     ) -> CallReportOutput: ...
+
+    @overload
+    async def ask(
+        self, operation: Literal["erasure.cancel"], input: ErasureCancelInput
+    ) -> ErasureCancelOutput: ...
+
+    @overload
+    async def ask(
+        self, operation: Literal["erasure.list"], input: ErasureListInput = ...
+    ) -> ErasureListOutput: ...
+
+    @overload
+    async def ask(
+        self, operation: Literal["erasure.preview"], input: ErasurePreviewInput = ...
+    ) -> ErasurePreviewOutput: ...
+
+    @overload
+    async def ask(
+        self, operation: Literal["erasure.request"], input: ErasureRequestInput
+    ) -> ErasureRequestOutput: ...
 
     @overload
     async def ask(

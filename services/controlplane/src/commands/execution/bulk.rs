@@ -1,7 +1,5 @@
 //! Bulk `execution cancel|pause|resume|retry`, by ID or by filter.
 
-use std::io::{self, IsTerminal as _, Write as _};
-
 use client::{failure::Failure, secrets::random_secret};
 use contracts::{
     ids::ExecutionId,
@@ -193,24 +191,12 @@ impl Request {
         if yes || page.total == 0 {
             return Ok(());
         }
-        if screen.is_json() || !io::stdin().is_terminal() || !io::stdout().is_terminal() {
-            return Err(Failure::Usage(format!(
-                "cannot prompt for confirmation, so nothing was {}: pass `--yes` to {verb} the matching executions",
-                self.operation.past_tense()
-            )));
-        }
-        let mut out = io::stdout().lock();
-        let mut answer = String::new();
-        let question = format!("{verb} {}? [y/N] ", count(page.total, "execution"));
-        let request = write!(out, "{question}").and_then(|()| out.flush());
-        let read = request.and_then(|()| io::stdin().read_line(&mut answer));
-        match (read, answer.trim()) {
-            (Ok(_), "y" | "Y" | "yes") => Ok(()),
-            (Ok(_) | Err(_), _) => Err(Failure::Unsuccessful(format!(
-                "nothing was {}",
-                self.operation.past_tense()
-            ))),
-        }
+        terminal::prompt::confirm(
+            screen,
+            &format!("{verb} {}", count(page.total, "execution")),
+            &format!("nothing was {}", self.operation.past_tense()),
+            &format!("{verb} the matching executions"),
+        )
     }
 
     async fn execute(

@@ -1,8 +1,6 @@
 //! `execution approve|reject`: shows a pending step and casts a vote. The vote is bound to the step and inputs that
 //! were shown, so it is rejected if they have changed.
 
-use std::io::{self, IsTerminal as _, Write as _};
-
 use client::{
     api::Api,
     calls::{self, TraceDetail},
@@ -356,17 +354,10 @@ fn confirm(session: &Session, verb: &str, subject: &str, yes: bool) -> Result<()
     if yes {
         return Ok(());
     }
-    if screen.is_json() || !io::stdin().is_terminal() || !io::stdout().is_terminal() {
-        return Err(Failure::Usage(format!(
-            "cannot prompt for confirmation, so no vote was cast: pass `--yes` to {verb} without a prompt"
-        )));
-    }
-    let mut out = io::stdout().lock();
-    let mut answer = String::new();
-    let request = write!(out, "{verb} {subject}? [y/N] ").and_then(|()| out.flush());
-    let read = request.and_then(|()| io::stdin().read_line(&mut answer));
-    match (read, answer.trim()) {
-        (Ok(_), "y" | "Y" | "yes") => Ok(()),
-        (Ok(_) | Err(_), _) => Err(Failure::Unsuccessful("no vote was cast".to_owned())),
-    }
+    terminal::prompt::confirm(
+        screen,
+        &format!("{verb} {subject}"),
+        "no vote was cast",
+        &format!("{verb} without a prompt"),
+    )
 }

@@ -1,6 +1,6 @@
 //! Erasure of live, archived and rejected messages on three brokers.
 
-use std::{fs, time::Duration};
+use std::{fs, path::Path, time::Duration};
 
 use contracts::{
     position::StreamId,
@@ -16,10 +16,9 @@ use journal::{
 };
 use testkit::nats::Cluster;
 
-use super::{RECORD, SUBJECT, assert_erased, echo, save, stop_when_idle};
+use super::{SUBJECT, assert_erased, contains, echo, save, stop_when_idle};
 use crate::{
     cli::run,
-    store_encryption::contains,
     world::{World, command},
 };
 
@@ -53,7 +52,7 @@ async fn store_rejections(cluster: &Cluster) {
         let raw = Raw {
             subject: "cp.inbox.demo.submitter".to_owned(),
             headers: Vec::new(),
-            payload: text.into(),
+            payload: text.encode_utf16().flat_map(u16::to_be_bytes).collect(),
         };
         let rejection = InboxRejection::new(
             sequence,
@@ -71,8 +70,7 @@ async fn store_rejections(cluster: &Cluster) {
     }
 }
 
-#[tokio::test]
-async fn no_server_keeps_erased_data_and_archiving_continues() {
+async fn install_cluster() -> Cluster {
     let cluster = Cluster::start(3).await;
     let url = cluster.url();
     let options = InstallOptions {
@@ -83,62 +81,12 @@ async fn no_server_keeps_erased_data_and_archiving_continues() {
     install(&ConnectOptions::new(&url, "installer"), options)
         .await
         .unwrap();
-    let mut world = World::up_with(&["--nats-url", &url]).await;
-    // The first execution is archived, the second partly, and the third not at all.
-    let ids = [(); 3].map(|()| echo(&world, SUBJECT));
-    store_rejections(&cluster).await;
-    let (checkpoint, output) = (
-        save(&world, "checkpoint", &["evidence", "checkpoint"]),
-        world.scratch("erased"),
-    );
-    let key = world.path("secrets/checkpoints.pem");
-    let words = [
-        "erase",
-        "--containing",
-        SUBJECT,
-        "--workspace",
-        "demo",
-        "--nats-url",
-        &url,
-        "--output",
-        &output,
-        "--checkpoint",
-        &checkpoint,
-        "--checkpoint-key",
-    ];
-    run(command(&words)
-        .arg(world.path("keys/development.pem"))
-        .args(RECORD))
-    .exits(2)
-    .stderr_has("was not signed");
-    let erase = || run(command(&words).arg(&key).args(RECORD));
-    erase().exits(1).stderr_has("stop all services");
-    stop_when_idle(&world).await;
-    archive(&url, 0..2).await;
-    assert!(
-        cluster
-            .servers
-            .iter()
-            .any(|it| contains(&it.directory(), SUBJECT))
-    );
-    erase()
-        .exits(0)
-        .stdout_has("3 executions, 0 tasks and 1 rejected inbox message");
-    drop(cluster);
+    cluster
+}
 
-    let cluster = Cluster::start(3).await;
-    let url = cluster.url();
-    run(&mut command(&["restore", &output, "--nats-url", &url])).exits(0);
-    archive(&url, 2..4).await;
-    let snapshots = SnapshotClient::open(&ConnectOptions::new(&url, "backup"))
-        .await
-        .unwrap();
-    assert_eq!(
-        snapshots.find(REJECTED, |_| Some(())).await.unwrap(),
-        [(2, ())].into()
-    );
-
-    let mut projector = command(&["up", "--listen", "0", "--nats-url", &url, "--data"]);
+/// Checks that the projector rejects a read model with erased content, and deletes it.
+async fn replace_stale_read_model(world: &World, url: &str) {
+    let mut projector = command(&["up", "--listen", "0", "--nats-url", url, "--data"]);
     projector.arg(world.data());
     let stale =
         testkit::process::Process::spawn("up", projector, world.scratch("stale.log").as_ref());
@@ -154,10 +102,106 @@ async fn no_server_keeps_erased_data_and_archiving_continues() {
     for suffix in ["", "-wal", "-shm"] {
         let _ = fs::remove_file(world.path(&format!("read-model.sqlite{suffix}")));
     }
+}
+
+#[tokio::test]
+async fn no_server_keeps_erased_data_and_archiving_continues() {
+    let cluster = install_cluster().await;
+    let url = cluster.url();
+    let mut world = World::up_with(&["--nats-url", &url]).await;
+    // The first execution is archived, the second partly, and the third not at all.
+    let ids = [(); 3].map(|()| echo(&world, SUBJECT));
+    store_rejections(&cluster).await;
+    world
+        .type_in(&[
+            "erasure",
+            "request",
+            "privacy-1",
+            "--containing",
+            SUBJECT,
+            "--reason",
+            "Privacy",
+            "--yes",
+        ])
+        .exits(0)
+        .stdout_has_all(&["message:1", "4 pending"]);
+    let task = world.ask(&["task", "open", "Unrelated", "--agent", "desktop-agent"]);
+    let (checkpoint, output) = (
+        save(&world, "checkpoint", &["evidence", "checkpoint"]),
+        world.scratch("erased"),
+    );
+    let key = world.path("secrets/checkpoints.pem");
+    let words = [
+        "erase",
+        "--due",
+        "--nats-url",
+        &url,
+        "--output",
+        &output,
+        "--checkpoint",
+        &checkpoint,
+        "--checkpoint-key",
+    ];
+    run(command(&words).arg(world.path("keys/development.pem")))
+        .exits(2)
+        .stderr_has("was not signed");
+    let erase = || run(command(&words).arg(&key));
+    erase().exits(1).stderr_has("stop all services");
+    stop_when_idle(&world).await;
+    archive(&url, 0..2).await;
+    let before = world.scratch("before");
+    run(&mut command(&["backup", &before, "--nats-url", &url])).exits(0);
+    assert!(contains(
+        &Path::new(&before).join("CONTROL_PLANE_ARCHIVE.snapshot"),
+        SUBJECT
+    ));
+    run(&mut command(&[
+        "restore",
+        &before,
+        "--nats-url",
+        &url,
+        "--after-erase",
+    ]))
+    .exits(2);
+    erase()
+        .exits(0)
+        .stdout_has("3 executions, 0 tasks and 1 rejected inbox message");
+    assert!(!contains(Path::new(&output), SUBJECT));
+    drop(cluster);
+
+    let cluster = Cluster::start(3).await;
+    let url = cluster.url();
+    run(&mut command(&[
+        "restore",
+        &output,
+        "--nats-url",
+        &url,
+        "--after-erase",
+    ]))
+    .exits(0);
+    archive(&url, 2..4).await;
+    let snapshots = SnapshotClient::open(&ConnectOptions::new(&url, "backup"))
+        .await
+        .unwrap();
+    assert_eq!(
+        snapshots.find(REJECTED, |_| Some(())).await.unwrap(),
+        [(2, ())].into()
+    );
+
+    replace_stale_read_model(&world, &url).await;
     world.again_with(&["--nats-url", &url]).await;
     for id in &ids {
         assert_erased(&world, id);
     }
+    world
+        .type_in(&["erasure", "list"])
+        .stdout_has_all(&["completed", "4 erased"]);
+    world.ask(&[
+        "task",
+        "continue",
+        task["taskId"].as_str().unwrap(),
+        "Still open",
+    ]);
     world.ask(&["replay", "--all", "--checkpoint", &checkpoint]);
     stop_when_idle(&world).await;
     for server in &cluster.servers {

@@ -2,11 +2,10 @@
 
 use std::path::Path;
 
-use super::{SUBJECT, assert_erased, echo, erase, erase_command, stop_when_idle};
+use super::{SUBJECT, assert_erased, contains, echo, erase, erase_command, stop_when_idle};
 use crate::{
     backups::{backup, restore},
     cli::{HELLO, edit_json, run},
-    store_encryption::contains,
     users::{as_user, token_of},
     world::{World, data_in, directory, type_in},
 };
@@ -27,18 +26,25 @@ async fn data_expires_unless_a_legal_hold_covers_it() {
         .watch(&world.submit(&["Outlast the retention period", "--draft", wait]))
         .exits(0);
     stop_when_idle(&world).await;
-    erase(&world, &["--expired"])
-        .exits(2)
-        .stderr_has("no retention period");
+    erase(&world, &["--due"])
+        .exits(0)
+        .stdout_has("nothing was erased");
     erase(&world, &[&expired])
         .exits(1)
         .stdout_has("legal hold `case-2`");
 
     world.again().await;
     world.ask(&["retention", "release", "case-2", "--reason", "Settled"]);
-    world.ask(&["retention", "set", "1s"]);
+    world
+        .type_in(&["retention", "set", "3m"])
+        .exits(2)
+        .stderr_has("minutes");
+    world
+        .type_in(&["retention", "set", "7y"])
+        .stdout_has("2557d");
+    world.ask(&["retention", "set", "1s", "--force"]);
     world.stop().await;
-    erase(&world, &["--expired"])
+    erase(&world, &["--due"])
         .exits(0)
         .stdout_has("legal hold `case-1`");
     erase(&world, &["--containing", SUBJECT])
@@ -58,11 +64,11 @@ async fn data_expires_unless_a_legal_hold_covers_it() {
     world.type_in(&["report", "changes"]).stdout_has_all(&[
         r#""released","Settled""#,
         r#""retention period","admin""#,
-        "erased by: operator",
+        "basis: retention; erased by: admin",
     ]);
     world.replays_without_differences();
     world.stop().await;
-    erase(&world, &["--expired"])
+    erase(&world, &["--due"])
         .exits(0)
         .stdout_has("nothing was erased");
 }

@@ -21,6 +21,12 @@ async fn a_task_is_erased_whole_once_it_has_ended() {
         .ran();
     let (id, token) = (task.id, task.token);
     let world = &mut office.world;
+    world
+        .type_in(&["erasure", "search", "customer-4711"])
+        .stdout_has_all(&[&id, "includes 2 executions", "still open"]);
+    world
+        .type_in(&["erasure", "request", "privacy-1", &call, "--dry-run"])
+        .stderr_has(&format!("`task:{id}`"));
     stop_when_idle(world).await;
     erase(world, &[&call])
         .exits(2)
@@ -115,8 +121,6 @@ async fn an_erased_write_still_makes_an_earlier_result_stale() {
     office.world.stop().await;
     erase(&office.world, &[&last]).exits(0);
     office.world.again().await;
-    // A checkpoint waits for the read model.
-    office.world.ask(&["evidence", "checkpoint"]);
     let agent = office.agent(0).await;
     let later = office
         .world

@@ -11,6 +11,8 @@ use std::{
     time::Duration,
 };
 
+use contracts::event::Service;
+use edge::serve::EXECUTOR_DRAIN_TIMEOUT;
 use terminal::screen::Screen;
 use tokio::{
     sync::{Notify, watch},
@@ -42,6 +44,7 @@ pub(super) struct Supervisor {
     pub startup_complete: CancellationToken,
     pub state_sender: watch::Sender<RunState>,
     pub reload_requests: Arc<Notify>,
+    pub is_suspended: watch::Sender<bool>,
 }
 
 impl Supervisor {
@@ -49,6 +52,16 @@ impl Supervisor {
         let mut wait = RESTART_DELAY_MIN;
         let mut down_since = None;
         loop {
+            if *self.is_suspended.borrow() {
+                self.state_sender
+                    .send_modify(|it| it.stage = Stage::Suspended);
+                self.stop
+                    .run_until_cancelled(self.until_suspended(false))
+                    .await;
+            }
+            if self.stop.is_cancelled() {
+                return;
+            }
             let started_at = Instant::now();
             let log_from = fs::metadata(&spec.log).map_or(0, |log| log.len());
             self.state_sender.send_replace(RunState {
@@ -56,7 +69,7 @@ impl Supervisor {
                 log_offset: log_from,
             });
             let Some(end) = self.run(&spec, log_from, &mut down_since).await else {
-                return;
+                continue;
             };
             self.state_sender
                 .send_modify(|run_state| run_state.stage = Stage::Exited);
@@ -87,7 +100,7 @@ impl Supervisor {
         }
     }
 
-    /// Runs the child once and describes how it ended. Returns `None` if it was stopped on request.
+    /// Runs the child once and describes how it ended. Returns `None` if it was stopped or suspended.
     async fn run(
         &self,
         spec: &ChildSpec,
@@ -113,6 +126,15 @@ impl Supervisor {
                 let _ = process.kill().await;
                 Some("stopped after a storage failure".to_owned())
             }
+            () = self.until_suspended(true) => {
+                if spec.service == Some(Service::Executor) {
+                    signal(pid, libc::SIGUSR1);
+                    let drained = timeout(EXECUTOR_DRAIN_TIMEOUT, process.wait());
+                    self.stop.run_until_cancelled(drained).await;
+                }
+                self.terminate(&mut process).await;
+                None
+            }
             () = self.stop.cancelled() => {
                 self.terminate(&mut process).await;
                 None
@@ -122,6 +144,14 @@ impl Supervisor {
             output.finish().await;
         }
         end
+    }
+
+    async fn until_suspended(&self, wanted: bool) {
+        let _ = self
+            .is_suspended
+            .subscribe()
+            .wait_for(|it| *it == wanted)
+            .await;
     }
 
     /// Waits until a broker has had a storage failure and its disk has free space. Until then, it can still serve

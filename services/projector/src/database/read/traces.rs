@@ -88,6 +88,19 @@ impl Reader {
         Ok(query.fetch_one(&self.pool).await?)
     }
 
+    pub async fn executions_of_task(
+        &self,
+        workspace: &WorkspaceId,
+        task: TaskId,
+    ) -> Result<Vec<ExecutionId>, ReadError> {
+        let query =
+            sqlx::query_scalar("SELECT id FROM executions WHERE workspace = ? AND task = ?")
+                .bind(workspace.as_str())
+                .bind(task.to_string());
+        let ids: Vec<String> = query.fetch_all(&self.pool).await?;
+        Ok(ids.iter().filter_map(|it| it.parse().ok()).collect())
+    }
+
     /// Lists the newest executions of a task that have secrets.
     pub async fn executions_with_secrets(
         &self,

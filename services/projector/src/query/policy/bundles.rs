@@ -24,7 +24,9 @@ pub async fn list(
     let before = |key: &str| key.parse().ok();
     let before = list_id.read(input.cursor.as_deref(), before, &mut findings);
     findings.finish()?;
-    api.read_position.wait_for(input.at_least.as_ref()).await?;
+    api.read_position
+        .wait_for_lists(input.at_least.as_ref())
+        .await?;
     let page = api
         .reader
         .bundles(&principal.workspace, before, limit)
@@ -39,7 +41,9 @@ pub async fn list(
 }
 
 pub async fn get(api: &Api, principal: &Principal, input: GetInput) -> Result<GetOutput, Problem> {
-    api.read_position.wait_for(input.at_least.as_ref()).await?;
+    api.read_position
+        .wait_for_lists(input.at_least.as_ref())
+        .await?;
     let _permit = api.limiter.acquire(principal).await?;
     let (workspace, hash) = (&principal.workspace, input.hash.as_ref());
     let (found, position) = api.reader.policy(workspace, hash).await?;

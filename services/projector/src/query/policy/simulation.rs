@@ -83,7 +83,9 @@ pub async fn simulate(
         // The simulated verdicts would reveal any input to the author of the bundle.
         PayloadAccess::of(principal).read(None, Target::Any)?;
     }
-    api.read_position.wait_for(input.at_least.as_ref()).await?;
+    api.read_position
+        .wait_for_lists(input.at_least.as_ref())
+        .await?;
     let execution_filter = ExecutionFilter {
         ids: input.execution_id.into_iter().collect(),
         skill: input.skill_key,

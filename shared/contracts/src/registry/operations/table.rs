@@ -1,16 +1,19 @@
 //! The single declaration of every operation: name, types, grant, route and example. A row lists only the
 //! fields that differ from [`Operation::of`].
 
-use schemars::Schema;
 use serde_json::json;
 
-use super::{Grant, GrantVariation, InputVisitor, Kind, Operation, Section, errors};
+use super::{
+    Grant, GrantVariation, InputVisitor, Operation, Section,
+    declare::{command, operations, query},
+    errors,
+};
 use crate::{
     event::EventName,
     operations::{
-        access, action, approval, call, event, evidence, execution, health, hold, incident, intent,
-        many, notice, plan, policy, principal, retention, schedule, skill, step, task, trace,
-        workspace,
+        access, action, approval, call, erasure, event, evidence, execution, health, hold,
+        incident, intent, many, notice, plan, policy, principal, retention, schedule, skill, step,
+        task, trace, workspace,
     },
     problem::Code,
     registry::{
@@ -23,64 +26,6 @@ use crate::{
 };
 
 const EXAMPLE_USER: &str = "invoice-reviewer";
-
-/// Declares operations with their names, keys, input and output types, and grants.
-macro_rules! operations {
-    ($($name:ident = $key:literal, $input:ty => $output:ty,
-        $kind:ident($grant:expr) { $($row:tt)* })+) => {
-        /// The name of an implemented operation.
-        #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-        pub enum OperationName { $($name),+ }
-
-        impl OperationName {
-            pub const ALL: [Self; [$($key),+].len()] = [$(Self::$name),+];
-
-            pub fn parse(key: &str) -> Option<Self> {
-                match key { $($key => Some(Self::$name),)+ _ => None }
-            }
-
-            /// Calls `visitor` with the Rust type of the operation's input.
-            pub fn visit_input<V: InputVisitor>(self, visitor: V) -> V::Output {
-                match self { $(Self::$name => visitor.visit::<$input>(),)+ }
-            }
-
-            pub fn entry(self) -> &'static Operation {
-                match self {
-                    $(Self::$name => {
-                        static ENTRY: Operation = Operation {
-                            $($row)*
-                            ..$kind(
-                                $key,
-                                $grant,
-                                || schema::of::<$input>($key, "input"),
-                                || schema::of::<$output>($key, "output"),
-                            )
-                        };
-                        &ENTRY
-                    })+
-                }
-            }
-        }
-    };
-}
-
-const fn command(
-    key: &'static str,
-    grant: Grant,
-    input: fn() -> Schema,
-    output: fn() -> Schema,
-) -> Operation {
-    Operation::of(key, Kind::Command, grant, input, output)
-}
-
-const fn query(
-    key: &'static str,
-    grant: Grant,
-    input: fn() -> Schema,
-    output: fn() -> Schema,
-) -> Operation {
-    Operation::of(key, Kind::Query, grant, input, output)
-}
 
 const CORE: Option<&str> = Some("control-plane.core");
 const APPROVAL: Option<&str> = Some("control-plane.approval");
@@ -733,6 +678,36 @@ operations! {
     RetentionGet = "controlPlane.retention.get", retention::GetInput => retention::RetentionOutput,
         query(Grant::RetentionRead) {
             section: Section::Extension,
+            example: || json!({}),
+        }
+    ErasurePreview = "controlPlane.erasure.preview", erasure::PreviewInput => erasure::PreviewOutput,
+        query(Grant::ErasureRequest) {
+            section: Section::Extension,
+            pii: &["containing"],
+            output_pii: &["items/*/found"],
+            errors: &[Code::ErasureNotFound, Code::ExecutionNotFound, Code::TaskNotFound, Code::PositionNotReached],
+            example: || json!({ "containing": ["customer@example.com"] }),
+        }
+    ErasureRequest = "controlPlane.erasure.request", erasure::RequestInput => erasure::RequestOutput,
+        command(Grant::ErasureRequest) {
+            section: Section::Extension,
+            errors: &[Code::ErasureNotFound, Code::ExecutionNotFound, Code::TaskNotFound, Code::Erased],
+            emits: &[EventName::ErasureRequested],
+            example: || json!({
+                "name": "privacy-12", "targets": [format!("execution:{EXECUTION}")], "reason": "Customer request",
+            }),
+        }
+    ErasureCancel = "controlPlane.erasure.cancel", erasure::CancelInput => erasure::RequestOutput,
+        command(Grant::ErasureRequest) {
+            section: Section::Extension,
+            errors: &[Code::ErasureNotFound, Code::Erased],
+            emits: &[EventName::ErasureCancelled],
+            example: || json!({ "name": "privacy-12" }),
+        }
+    ErasureList = "controlPlane.erasure.list", erasure::ListInput => erasure::ListOutput,
+        query(Grant::RetentionRead) {
+            section: Section::Extension,
+            errors: &[Code::ErasureNotFound, Code::PositionNotReached],
             example: || json!({}),
         }
     HoldPlace = "controlPlane.hold.place", hold::PlaceInput => hold::PlaceOutput,

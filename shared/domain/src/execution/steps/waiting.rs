@@ -93,7 +93,9 @@ pub(super) fn finish_wait(
     context: &Context<'_>,
 ) -> Transition {
     let ends_at = wait_ends_at(known, step, attempt);
-    let signal = awaits_signal(step).then(|| received_signal(known, step));
+    let is_in_time =
+        |it: &&ExecutionSignalled| it.signalled_at <= ends_at || !known.rules.ignore_late_signals();
+    let signal = awaits_signal(step).then(|| received_signal(known, step).filter(is_in_time));
     let output = match signal {
         Some(Some(signal)) => json!({ "data": signal.data }),
         Some(None) | None if context.now < ends_at => return Transition::Idle,

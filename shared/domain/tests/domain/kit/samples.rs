@@ -229,10 +229,30 @@ pub fn sample(name: EventName, world: &World) -> Event {
             executions: 0,
             tasks: 0,
             tombstones: 0,
-            rejected_messages: 1,
+            messages: [1].into(),
+            fulfilled: [].into(),
+            basis: contracts::erasure::Basis::Operator,
             oldest: None,
             signer: String::new(),
             erased_at: time,
+            rules,
+        }
+        .into(),
+        EventName::ErasureRequested => contracts::events::workspace::ErasureRequested {
+            name: "privacy-12".parse().unwrap(),
+            targets: [].into(),
+            include_unresolved: false,
+            by,
+            reason: "Request 12".to_owned(),
+            requested_at: time,
+            rules,
+        }
+        .into(),
+        EventName::ErasureCancelled => contracts::events::workspace::ErasureCancelled {
+            name: "privacy-12".parse().unwrap(),
+            by,
+            reason: None,
+            cancelled_at: time,
             rules,
         }
         .into(),

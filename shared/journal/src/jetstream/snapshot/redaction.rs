@@ -1,13 +1,11 @@
 //! Removes erased content from a snapshot while it is exported. Every remaining message keeps its sequence.
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
     io::{self, Read, Write},
     ops::RangeInclusive,
 };
 
-use bytes::Bytes;
-use contracts::{canonical::Digest, position::StreamId, subject::ROOT, time::Timestamp};
+use contracts::{canonical::Digest, position::StreamId};
 use serde_json::{Value, json};
 
 use super::{
@@ -16,22 +14,9 @@ use super::{
 };
 use crate::{
     archive::{PARTS_ROOT, part},
+    erased::Redaction,
     layout::{ARCHIVE, OBJECTS, REJECTED, TIMERS},
-    stored::Raw,
 };
-
-/// The changes that one erasure makes to the streams.
-pub struct Redaction {
-    /// The signed tombstone of each history to erase, by subject prefix.
-    pub tombstones: BTreeMap<String, Bytes>,
-    /// The objects that the remaining events refer to. All others are deleted.
-    pub objects: BTreeSet<Digest>,
-    /// The sequences of the rejected inbox messages to delete.
-    pub rejected_messages: BTreeSet<u64>,
-    /// The events to append to the catalog.
-    pub records: Vec<Raw>,
-    pub at: Timestamp,
-}
 
 impl Redaction {
     /// Rewrites a snapshot, and returns the number of deleted messages.
@@ -94,15 +79,6 @@ impl Redaction {
             }
         };
         Ok(is_kept.then_some(message))
-    }
-
-    /// Looks up the aggregate whose four tokens follow the first `skipped` tokens of the subject.
-    fn tombstone(&self, subject: &str, skipped: usize) -> Option<&Bytes> {
-        let tokens: Vec<_> = [ROOT]
-            .into_iter()
-            .chain(subject.split('.').skip(skipped).take(4))
-            .collect();
-        self.tombstones.get(&tokens.join("."))
     }
 
     /// Adds the records to the state of the catalog, and returns their sequences. Other streams are unchanged.

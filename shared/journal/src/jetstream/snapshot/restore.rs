@@ -91,6 +91,17 @@ impl SnapshotClient {
         }
     }
 
+    /// Creates the stream of a snapshot, without its messages and consumers.
+    pub async fn restore_empty(&self, snapshot: &Snapshot) -> Result<(), SnapshotError> {
+        let _: IgnoredAny = self
+            .call_api(
+                &format!("STREAM.CREATE.{}", snapshot.stream),
+                &snapshot.config,
+            )
+            .await?;
+        Ok(())
+    }
+
     /// Repeats any purge that happened during the export. Only the archiver has permission to do this.
     pub async fn purge(&self, snapshot: &Snapshot) -> Result<(), SnapshotError> {
         let operation = format!("STREAM.PURGE.{}", snapshot.stream);

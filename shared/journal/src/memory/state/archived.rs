@@ -2,7 +2,7 @@
 
 use contracts::position::StreamId;
 
-use super::{State, StreamMessage};
+use super::{Consumer, State, StreamMessage};
 
 impl State {
     /// Returns the live and archived messages whose subjects start with `prefix`, in sequence order.
@@ -34,18 +34,27 @@ impl State {
             .collect()
     }
 
+    pub(super) fn first_unacknowledged(
+        &self,
+        consumer: &Consumer,
+        stream: StreamId,
+    ) -> Option<u64> {
+        let held = consumer.unacknowledged.keys();
+        let mut held = held.filter(|(of, _)| *of == Some(stream));
+        let cursor = consumer.cursors.get(&stream).copied().unwrap_or(0);
+        let wanted = self.after(stream, cursor);
+        let waiting = wanted.filter(|(_, stored)| consumer.wants(&stored.raw));
+        let waiting = waiting.map(|(sequence, _)| sequence).next();
+        held.next().map(|(_, sequence)| *sequence).or(waiting)
+    }
+
     /// Archives and purges messages up to sequence `through`, but only those that consumers have acknowledged. The
     /// last message is never purged. Returns the last purged sequence.
     pub fn archive(&mut self, stream: StreamId, through: u64) -> u64 {
-        let floors = self.consumers.values().filter_map(|consumer| {
-            let held = consumer.unacknowledged.keys();
-            let mut held = held.filter(|(of, _)| *of == Some(stream));
-            let cursor = consumer.cursors.get(&stream).copied().unwrap_or(0);
-            let wanted = self.after(stream, cursor);
-            let waiting = wanted.filter(|(_, stored)| consumer.wants(&stored.raw));
-            let waiting = waiting.map(|(sequence, _)| sequence).next();
-            held.next().map(|(_, sequence)| *sequence).or(waiting)
-        });
+        let floors = self
+            .consumers
+            .values()
+            .filter_map(|it| self.first_unacknowledged(it, stream));
         let first_unacknowledged = floors.min().unwrap_or(u64::MAX);
         let end = self.end(stream).saturating_sub(1);
         let through = through.min(first_unacknowledged - 1).min(end);

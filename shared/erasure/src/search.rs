@@ -1,11 +1,19 @@
 //! Finds a data subject's values in events and messages.
 
-use std::{fmt::Display, str::FromStr};
+mod decoding;
+
+use std::{
+    fmt::{self, Display},
+    str::FromStr,
+};
 
 use contracts::{canonical::Digest, ids::ExecutionId};
-use journal::stored::{Entry, Raw};
-use percent_encoding::percent_decode_str;
-use serde_json::Value;
+use journal::{
+    inbox::InboxRejection,
+    stored::{Entry, Raw},
+};
+
+use serde_json::{Value, json};
 use unicode_normalization::UnicodeNormalization as _;
 
 const CHARS_MAX: usize = 256;
@@ -53,6 +61,12 @@ impl Found {
     }
 }
 
+impl Display for Found {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}: {}", self.location, self.excerpt)
+    }
+}
+
 impl FromStr for SearchValue {
     type Err = String;
 
@@ -66,8 +80,55 @@ impl FromStr for SearchValue {
 }
 
 impl Search {
+    /// Returns the indexes of the values that `find` finds on their own.
+    pub fn matching_values(
+        &self,
+        find: impl Fn(&Self) -> Option<Found>,
+    ) -> impl Iterator<Item = u32> {
+        (0..).zip(&self.values).filter_map(move |(index, value)| {
+            find(&Self {
+                values: vec![value.clone()],
+                includes_partial: self.includes_partial,
+            })
+            .map(|_| index)
+        })
+    }
+
     /// Returns the best match in an event.
-    pub(super) fn in_entry(&self, entry: &Entry) -> Option<Found> {
+    pub fn in_entry(&self, entry: &Entry) -> Option<Found> {
+        let found = self.in_event(entry)?;
+        let event = entry.raw.subject.splitn(7, '.').last()?;
+        Some(Found {
+            location: format!("{event}{}", found.location),
+            ..found
+        })
+    }
+
+    /// The payload of a rejected message can have any format, such as MessagePack.
+    pub fn in_rejection(&self, rejection: &InboxRejection) -> Option<Found> {
+        if self.values.is_empty() {
+            return None;
+        }
+        let payload = rejection.decoded_payload();
+        let payload = decoding::utf16(&payload).map_or(payload, String::into_bytes);
+        let found = self
+            .in_text(&String::from_utf8_lossy(&payload))
+            .map(|it| Found {
+                // A binary format has no word boundaries.
+                kind: if str::from_utf8(&payload).is_ok() {
+                    it.kind
+                } else {
+                    Match::Whole
+                },
+                ..it.below(&"payload")
+            });
+        found.max(self.in_json(
+            &json!({ "headers": rejection.headers, "problem": rejection.problem }),
+            false,
+        ))
+    }
+
+    fn in_event(&self, entry: &Entry) -> Option<Found> {
         if self.values.is_empty() {
             return None;
         }
@@ -88,7 +149,7 @@ impl Search {
         in_headers.max().max(self.in_json(&payload, false))
     }
 
-    pub(super) fn in_message(&self, raw: &Raw) -> Option<Found> {
+    pub fn in_message(&self, raw: &Raw) -> Option<Found> {
         let headers = raw
             .headers
             .iter()
@@ -128,19 +189,11 @@ impl Search {
             && !self.values.iter().any(|it| it.0.eq_ignore_ascii_case(text))
     }
 
-    /// Also searches the text as embedded JSON, as a URL and as form data.
+    /// Also searches the text's decoded forms.
     pub fn in_text(&self, text: &str) -> Option<Found> {
-        let decode = |text: &str| {
-            String::from_utf8_lossy(&percent_decode_str(text).collect::<Vec<_>>()).into_owned()
-        };
-        let decoded = [
-            text.contains('\\').then(|| unescape(text)),
-            text.contains('%').then(|| decode(text)),
-            text.contains('+').then(|| decode(&text.replace('+', " "))),
-        ];
+        let decoded = decoding::forms(text);
         let forms = decoded
             .iter()
-            .flatten()
             .map(String::as_str)
             .chain([text])
             .map(normalize);
@@ -210,25 +263,6 @@ fn normalize(text: &str) -> String {
     folded.split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
-/// Resolves JSON escapes, however often the text was quoted.
-fn unescape(text: &str) -> String {
-    let mut parts = text.split('\\');
-    let mut units: Vec<u16> = parts.next().unwrap_or_default().encode_utf16().collect();
-    for part in parts {
-        let unit = || {
-            let (digits, rest) = part.strip_prefix('u')?.split_at_checked(4)?;
-            Some((u16::from_str_radix(digits, 16).ok()?, rest))
-        };
-        let escape = part
-            .strip_prefix(['n', 'r', 't'])
-            .map(|rest| (u16::from(b' '), rest))
-            .or_else(unit);
-        units.extend(escape.map(|it| it.0));
-        units.extend(escape.map_or(part, |it| it.1).encode_utf16());
-    }
-    String::from_utf16_lossy(&units)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -239,9 +273,10 @@ mod tests {
             values: vec!["4711".parse().unwrap()],
             includes_partial: false,
         };
-        let mut payload = serde_json::json!({ "durationMs": 4711, "runId": "0198f3b1-4711-7000-8000-000000000000" });
+        let mut payload =
+            json!({ "durationMs": 4711, "runId": "0198f3b1-4711-7000-8000-000000000000" });
         assert_eq!(search.in_json(&payload, false), None);
-        payload["output"] = serde_json::json!([{ "customer": 4711 }]);
+        payload["output"] = json!([{ "customer": 4711 }]);
         assert_eq!(
             search.in_json(&payload, false).unwrap().location,
             "/output/0/customer"
@@ -260,9 +295,30 @@ mod tests {
             ("ann@example.com", "jo.ann@example.com", partial),
             ("ann@example.com", "ann@example.com.au", partial),
             ("ann@example.com", "bob@example.com", None),
+            ("ann@example.com", "YW5uQGV4YW1wbGUuY29t", whole),
+            ("Café Nord", "//5DAGEAZgDpACAATgBvAHIAZAA=", whole),
+            (
+                "ann@example.com",
+                "data:text/plain;base64,VG86IGFubkBleGFtcGxlLmNvbQ==",
+                whole,
+            ),
+            (
+                "ann@example.com",
+                "Encoding: base64\r\n\r\nVG86IGFubkBleGFt\r\ncGxlLmNvbQ",
+                whole,
+            ),
+            (
+                "ann@example.com",
+                r#"{"content": "VG86IGFubkBleGFt\ncGxlLmNvbQ==\n"}"#,
+                whole,
+            ),
+            ("ann@example.com", "Pz8_YW5uQGV4YW1wbGUuY29t", whole),
+            ("ann@example.com", "am9hbm5AZXhhbXBsZS5jb20=", partial),
             ("Große Straße", r"Gro\\u00dfe  STRASSE", whole),
             ("Café Nord", "name=Cafe%CC%81+Nord", whole),
             ("c-1042", "c-10421", partial),
+            ("ann@example.com", "\x1b[1;32mann\x1b[0m@example.com", whole),
+            ("café", ",\0c\0a\0f\0é\0,\0", whole),
             ("c-1042", "c-1042-9", partial),
             ("ann@example.com", "o'ann@example.com", partial),
             ("Café Nord", "'Café Nord's menu'", whole),

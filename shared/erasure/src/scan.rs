@@ -5,14 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use contracts::{
     canonical::Digest,
     erasure::HistoryDigest,
-    event::Event,
-    ids::{ExecutionId, WorkspaceId},
-    position::{Position, StreamId},
-    record::RecordedEvent,
+    position::StreamId,
     subject::{AggregateId, AggregateKind, Subject},
     time::Timestamp,
 };
-use domain::{erasure::Obstacle, retention::Retention, task::Task};
+use domain::erasure::opened_task;
 use journal::{Journal, stored::Entry};
 use replay::export::{self, StreamReader};
 
@@ -27,23 +24,20 @@ pub(super) struct Scan {
     pub histories: BTreeMap<AggregateId, History>,
     /// The objects in use, each with the history that uses it.
     pub objects: BTreeSet<(Digest, Option<AggregateId>)>,
-    pub retention: BTreeMap<WorkspaceId, Retention>,
+
     /// What earlier erasures removed.
     pub erased: ErasureList,
-    /// The last event of each implicit task, which contains its whole state.
-    implicit_tasks: BTreeMap<AggregateId, RecordedEvent>,
 }
 
 /// The properties of a log by which its erased copy is verified.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(super) struct Inventory {
+pub struct Inventory {
     pub streams: BTreeMap<StreamId, HistoryDigest>,
     pub erased: u64,
     pub unreadable: u64,
 }
 
 pub(super) struct History {
-    pub last: Position,
     pub updated_at: Option<Timestamp>,
     pub is_erased: bool,
     /// The history that this one can only be erased with: an execution's opened task, or an incident's execution.
@@ -51,6 +45,9 @@ pub(super) struct History {
     /// The best match of the search.
     pub found: Option<Found>,
 }
+
+/// Histories that are erased together or not at all.
+pub(super) type Group<'a> = Vec<(&'a AggregateId, &'a History)>;
 
 impl Inventory {
     /// Reads every event, and passes it to `visit`.
@@ -99,52 +96,29 @@ impl Scan {
             self.objects
                 .insert((object, subject.as_ref().map(|it| it.aggregate.clone())));
         }
-        let Some(Subject {
-            aggregate, event, ..
-        }) = subject
-        else {
+        let Some(Subject { aggregate, .. }) = subject else {
             return;
         };
         let history = self
             .histories
             .entry(aggregate.clone())
             .or_insert_with(|| History {
-                last: entry.position,
                 updated_at: None,
                 is_erased: entry.stub().is_some(),
                 parent: parent(&aggregate, entry),
                 found: None,
             });
-        history.last = entry.position;
-        if history.is_erased {
-            self.erased.histories.insert(aggregate.clone());
-        }
+        self.erased.observe(entry);
         let best = history.found.as_ref().map(|it| it.kind);
         if !history.is_erased
             && best != Some(Match::Whole)
             && let Some(found) = search.in_entry(entry)
             && Some(found.kind) > best
         {
-            history.found = Some(Found {
-                location: format!("{event}{}", found.location),
-                ..found
-            });
+            history.found = Some(found);
         }
         if let Ok(recorded) = &entry.recorded {
             history.updated_at = Some(recorded.time());
-            if let Event::ErasureRecorded(record) = &recorded.event {
-                self.erased.add_record(aggregate.workspace(), record);
-            }
-            if let Event::ErasureRecorded(_) | Event::RetentionChanged(_) = &recorded.event {
-                let retention = self
-                    .retention
-                    .entry(aggregate.workspace().clone())
-                    .or_default();
-                *retention = std::mem::take(retention).evolve(recorded);
-            }
-            if is_implicit_task(&aggregate) {
-                self.implicit_tasks.insert(aggregate, recorded.clone());
-            }
         }
     }
 
@@ -159,36 +133,17 @@ impl Scan {
             .map_or(aggregate, |it| self.root(it))
     }
 
-    /// Returns the active standing approvals of implicit tasks, by the execution in which each was given.
-    pub fn standing_approvals(&self, now: Timestamp) -> BTreeMap<ExecutionId, Obstacle> {
-        let mut found = BTreeMap::new();
-        for (task, last) in &self.implicit_tasks {
-            let approvals = Task::default()
-                .evolve(last)
-                .summary
-                .approvals
-                .into_iter()
-                .filter(|it| it.is_active(now));
-            found.extend(approvals.map(|it| {
-                (
-                    it.execution_id,
-                    Obstacle::StandingApproval {
-                        task: task.id().to_owned(),
-                        approval: it.id,
-                    },
-                )
-            }));
+    /// Groups the histories that still have content by their root.
+    pub fn groups(&self) -> BTreeMap<&AggregateId, Group<'_>> {
+        let mut groups: BTreeMap<_, Group<'_>> = BTreeMap::new();
+        for history in self.histories.iter().filter(|it| !it.1.is_erased) {
+            groups
+                .entry(self.root(history.0))
+                .or_default()
+                .push(history);
         }
-        found
+        groups
     }
-}
-
-pub(super) fn is_implicit_task(aggregate: &AggregateId) -> bool {
-    aggregate.kind() == AggregateKind::Task
-        && aggregate
-            .id()
-            .parse()
-            .is_ok_and(contracts::ids::TaskId::is_implicit)
 }
 
 fn parent(aggregate: &AggregateId, first: &Entry) -> Option<AggregateId> {
@@ -196,9 +151,5 @@ fn parent(aggregate: &AggregateId, first: &Entry) -> Option<AggregateId> {
     if aggregate.kind() == AggregateKind::Incident {
         return Some(AggregateId::execution(workspace, aggregate.execution_id()?));
     }
-    let Event::IntentReceived(intent) = &first.recorded.as_ref().ok()?.event else {
-        return None;
-    };
-    let task = intent.actor.task?.id;
-    (!task.is_implicit()).then(|| AggregateId::task(workspace, task))
+    opened_task(first.recorded.as_ref().ok()?)
 }

@@ -3,14 +3,18 @@
 use contracts::{
     ids::WorkspaceId,
     subject::{AggregateId, AggregateKind},
+    wording::count,
 };
 use serde::Serialize;
+
+/// The kind of a rejected inbox message.
+pub(super) const MESSAGE: &str = "message";
 
 #[derive(Debug, Clone, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Outcome {
     pub erased: Vec<Item>,
-    pub rejected_messages: u64,
+
     /// What was selected, but cannot be erased.
     pub kept: Vec<Item>,
     /// What was excluded, matched only partially, is not due yet, or has no content in this log.
@@ -41,17 +45,6 @@ impl Item {
 }
 
 impl Outcome {
-    pub fn count(&self, kind: AggregateKind) -> u64 {
-        self.erased
-            .iter()
-            .filter(|it| it.kind == kind.as_str())
-            .count() as u64
-    }
-
-    pub fn changes_nothing(&self) -> bool {
-        self.erased.is_empty() && self.rejected_messages == 0
-    }
-
     /// Removes the search values, so that the outcome can be kept as a record.
     pub fn remove_content(&mut self) {
         for item in [&mut self.erased, &mut self.kept, &mut self.skipped]
@@ -61,4 +54,20 @@ impl Outcome {
             item.found = None;
         }
     }
+}
+
+/// Counts items by kind, in words.
+pub fn totals(items: &[Item]) -> String {
+    let total = |kind, noun| {
+        count(
+            items.iter().filter(|it| it.kind == kind).count() as u64,
+            noun,
+        )
+    };
+    let [executions, tasks] =
+        [AggregateKind::Execution, AggregateKind::Task].map(|it| total(it.as_str(), it.as_str()));
+    format!(
+        "{executions}, {tasks} and {}",
+        total(MESSAGE, "rejected inbox message")
+    )
 }

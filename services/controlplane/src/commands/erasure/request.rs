@@ -1,0 +1,287 @@
+//! `erasure search` and `erasure request`
+
+use std::collections::BTreeMap;
+
+use client::{api::Api, failure::Failure};
+use contracts::{
+    erasure::Target,
+    ids::ErasureName,
+    operations::erasure::{
+        ErasureCandidate, PreviewInput, PreviewOutput, RequestInput, RequestOutput, TARGETS_MAX,
+    },
+    registry::OperationName,
+};
+use erasure::search::{Match, Search};
+use serde_json::json;
+use terminal::{
+    prompt,
+    screen::{count, sanitize_text},
+    session::Session,
+};
+
+use super::{NEXT_RUN, describe};
+use crate::arguments::parse_reason;
+
+#[derive(Debug, clap::Args)]
+#[expect(clippy::struct_excessive_bools, reason = "independent flags")]
+pub struct Args {
+    /// Name for the permanent record, such as privacy-12
+    name: ErasureName,
+    /// What to erase: an execution's ID, `task:ID` or `message:NUMBER`
+    #[arg(value_name = "TARGET", required_unless_present = "containing", value_parser = parse_target)]
+    targets: Vec<Target>,
+    /// Erase everything that now contains this value; can be repeated
+    #[arg(long, value_name = "VALUE")]
+    containing: Vec<String>,
+    /// Omit this match from the request; can be repeated
+    #[arg(long, value_name = "TARGET", requires = "containing", value_parser = parse_target)]
+    except: Vec<Target>,
+    /// Also erase matches inside a longer word or email address
+    #[arg(long, requires = "containing")]
+    include_partial: bool,
+    /// Also erase executions that have an unknown outcome or an open incident
+    #[arg(long)]
+    include_unresolved: bool,
+    /// Reason for the permanent record; required unless you pass `--dry-run`
+    #[arg(long, required_unless_present = "dry_run", value_parser = parse_reason)]
+    reason: Option<String>,
+    /// List what would be requested, and change nothing
+    #[arg(long)]
+    dry_run: bool,
+    /// Do not prompt for confirmation
+    #[arg(long, short)]
+    yes: bool,
+}
+
+/// Candidates by ID.
+type Candidates = BTreeMap<String, ErasureCandidate>;
+
+fn parse_target(text: &str) -> Result<Target, String> {
+    text.parse()
+        .map(Target::Execution)
+        .or_else(|_| text.parse::<Target>())
+        .map_err(|it| it.to_string())
+}
+
+pub async fn search(session: &Session, values: Vec<String>) -> Result<(), Failure> {
+    let input = PreviewInput {
+        containing: Some(values),
+        targets: None,
+        include_unresolved: None,
+        cursor: None,
+    };
+    let items: Vec<_> = preview(&session.api, input).await?.into_values().collect();
+    session.screen.print_result(&json!({ "items": items }), || {
+        let lines = items.iter().map(|it| {
+            render(
+                if it.is_partial == Some(true) {
+                    "partial"
+                } else {
+                    "match"
+                },
+                it,
+            )
+        });
+        let total = format!(
+            "{} in the workspace `{}`",
+            count(items.len() as u64, "result"),
+            session.api.workspace
+        );
+        lines.chain([total]).collect::<Vec<_>>().join("\n")
+    });
+    Ok(())
+}
+
+pub async fn run(session: &Session, args: Args) -> Result<(), Failure> {
+    let (screen, reason) = (session.screen, args.reason.clone().unwrap_or_default());
+    args.check_permanent_text(&reason)?;
+    let (selected, skipped) = args.select(&session.api).await?;
+    let lines = [("erase", &selected), ("skip", &skipped)]
+        .into_iter()
+        .flat_map(|(verb, items)| items.iter().map(move |it| render(verb, it)));
+    let totals = format!(
+        "{} with {}",
+        count(selected.len() as u64, "target"),
+        count(selected.iter().map(|it| it.executions).sum(), "execution")
+    );
+    let listing = lines
+        .chain([format!("selected {totals}")])
+        .collect::<Vec<_>>()
+        .join("\n");
+    if args.dry_run {
+        screen.print_result(&json!({ "selected": selected, "skipped": skipped }), || {
+            format!("{listing}\nnothing was requested")
+        });
+        return Ok(());
+    }
+    screen.line(&listing);
+    if !args.yes && !selected.is_empty() {
+        prompt::confirm(
+            screen,
+            &format!("permanently erase {totals}"),
+            "nothing was requested",
+            "request the erasure",
+        )?;
+    }
+    let targets: Vec<Target> = selected
+        .iter()
+        .filter_map(|it| it.id.parse().ok())
+        .collect();
+    let mut last: Option<RequestOutput> = None;
+    for targets in targets.chunks(TARGETS_MAX) {
+        let input = RequestInput {
+            name: args.name.clone(),
+            targets: targets.to_vec(),
+            reason: reason.clone(),
+            include_unresolved: Some(args.include_unresolved),
+        };
+        let output = session
+            .api
+            .call(OperationName::ErasureRequest, &input)
+            .await;
+        if let (Err(_), Some(earlier)) = (&output, &last) {
+            eprintln!(
+                "warning: the request is incomplete, with {} pending",
+                count(earlier.request.pending.len() as u64, "target")
+            );
+        }
+        last = Some(output?);
+    }
+    let output = last.ok_or_else(|| {
+        Failure::Unsuccessful(
+            "nothing that can be erased was found, so nothing was requested".to_owned(),
+        )
+    })?;
+    screen.print_result(&output, || {
+        format!(
+            "{}\nthe data is still readable, and will be erased {NEXT_RUN}",
+            describe(&output.request)
+        )
+    });
+    let permanent: Vec<_> = skipped
+        .iter()
+        .filter(|it| !it.is_target && it.is_partial == Some(false))
+        .map(|it| it.id.as_str())
+        .collect();
+    if permanent.is_empty() {
+        return Ok(());
+    }
+    Err(Failure::Unsuccessful(format!(
+        "the request was stored, but these matches can never be erased: {}",
+        permanent.join(", ")
+    )))
+}
+
+impl Args {
+    fn check_permanent_text(&self, reason: &str) -> Result<(), Failure> {
+        let search = Search {
+            values: self
+                .containing
+                .iter()
+                .filter_map(|it| it.replace('-', " ").parse().ok())
+                .collect(),
+            includes_partial: false,
+        };
+        let text = format!("{} {reason}", self.name);
+        let has_value = search
+            .in_text(&text.replace('-', " "))
+            .is_some_and(|it| it.kind == Match::Whole);
+        let has_address = reason
+            .split_whitespace()
+            .filter_map(|it| it.split_once('@'))
+            .any(|it| it.1.contains('.'));
+        if has_value || has_address {
+            return Err(Failure::Usage("the name and `--reason` are kept permanently: remove email addresses and the values that you erase".to_owned()));
+        }
+        Ok(())
+    }
+
+    /// Returns the candidates to request, and the others.
+    async fn select(
+        &self,
+        api: &Api,
+    ) -> Result<(Vec<ErasureCandidate>, Vec<ErasureCandidate>), Failure> {
+        let input = |containing, targets| PreviewInput {
+            containing,
+            targets,
+            include_unresolved: Some(self.include_unresolved),
+            cursor: None,
+        };
+        let mut candidates = Candidates::new();
+        if !self.containing.is_empty() {
+            candidates = preview(api, input(Some(self.containing.clone()), None)).await?;
+        }
+        for targets in self.targets.chunks(TARGETS_MAX) {
+            candidates.extend(preview(api, input(None, Some(targets.to_vec()))).await?);
+        }
+        let except: Vec<_> = self.except.iter().map(ToString::to_string).collect();
+        if let Some(id) = except.iter().find(|it| !candidates.contains_key(*it)) {
+            return Err(Failure::Usage(format!(
+                "`--except {id}` is not among the matches: specify an ID that `erasure search` lists"
+            )));
+        }
+        if !self.dry_run && self.yes {
+            // The output of a script is often kept.
+            for it in candidates.values_mut() {
+                it.found = None;
+            }
+        }
+        Ok(candidates.into_values().partition(|it| {
+            it.is_target
+                && !except.contains(&it.id)
+                && (self.include_partial || it.is_partial != Some(true))
+        }))
+    }
+}
+
+/// Reads all pages, and keeps the best match of each candidate.
+async fn preview(api: &Api, mut input: PreviewInput) -> Result<Candidates, Failure> {
+    let mut candidates = Candidates::new();
+    let mut unmatched: Vec<u32> = (0..)
+        .take(input.containing.as_ref().map_or(0, Vec::len))
+        .collect();
+    loop {
+        let page: PreviewOutput = api.call(OperationName::ErasurePreview, &input).await?;
+        unmatched.retain(|index| !page.matched_values.iter().flatten().any(|it| it == index));
+        for item in page.items {
+            if candidates
+                .get(&item.id)
+                .is_none_or(|it| it.is_partial == Some(true))
+            {
+                candidates.insert(item.id.clone(), item);
+            }
+        }
+        input.cursor = page.next_cursor;
+        if input.cursor.is_none() {
+            for index in unmatched.iter().filter(|_| !candidates.is_empty()) {
+                eprintln!("warning: search value {} has no matches", index + 1);
+            }
+            return Ok(candidates);
+        }
+    }
+}
+
+fn render(verb: &str, candidate: &ErasureCandidate) -> String {
+    let is_task = matches!(candidate.id.parse(), Ok(Target::Task(_))) && candidate.is_target;
+    let details = [
+        is_task.then(|| format!("includes {}", count(candidate.executions, "execution"))),
+        candidate.found.clone(),
+        (candidate.is_partial == Some(true))
+            .then(|| "the value is only part of a longer word".to_owned()),
+        candidate.obstacle.as_ref().map(|it| {
+            format!(
+                "cannot be erased{}: {it}",
+                if candidate.is_target { " yet" } else { "" }
+            )
+        }),
+    ];
+    let details = details
+        .iter()
+        .flatten()
+        .map(|it| format!("{:9}{}", "", sanitize_text(it)));
+    [format!("{verb:<8} {}", sanitize_text(&candidate.id))]
+        .into_iter()
+        .chain(details)
+        .collect::<Vec<_>>()
+        .join("\n")
+}

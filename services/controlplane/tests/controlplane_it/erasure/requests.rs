@@ -1,0 +1,202 @@
+//! Erasure requests, and the runs in which `up` applies them.
+
+use std::{future::pending, path::Path, time::Duration};
+
+use base64::{Engine as _, engine::general_purpose::STANDARD};
+use contracts::registry::{OperationName, examples};
+use serde_json::json;
+
+use super::{SUBJECT, assert_erased, contains, echo, erase_command, run_due};
+use crate::{
+    backups::{backup, restore},
+    cli::{HELLO, assert_contains, run},
+    users::{as_user, token_of},
+    world::{World, data_in, directory},
+};
+
+fn request<'a>(name: &'a str, selection: &[&'a str]) -> Vec<&'a str> {
+    [
+        &["erasure", "request", name, "--reason", "Privacy", "--yes"],
+        selection,
+    ]
+    .concat()
+}
+
+#[tokio::test]
+async fn a_request_waits_for_its_obstacles_and_lapses_with_its_principal() {
+    let world = World::up().await;
+    let large = echo(
+        &world,
+        &format!(
+            "{} {}",
+            "0123456789 ".repeat(30_000),
+            STANDARD.encode(SUBJECT)
+        ),
+    );
+    let (held, similar) = (
+        echo(&world, SUBJECT),
+        echo(&world, &format!("a{}", SUBJECT.to_uppercase())),
+    );
+    let blocked = world.submit_blocked(SUBJECT, HELLO).await;
+    world.ask(&["retention", "hold", "case-1", "--execution", &held]);
+    let by_value = request("privacy-1", &["--containing", SUBJECT]);
+    world
+        .type_in(&[&by_value[..], &["--dry-run"]].concat())
+        .exits(0)
+        .stdout_has_all(&[SUBJECT, "3 targets", "longer word"]);
+    world
+        .type_in(&[&by_value[..], &["--as", "submitter"]].concat())
+        .exits(1)
+        .stderr_has("erasure.request");
+    world
+        .type_in(&request("qzj-xwv", &["--containing", "Qzj Xwv"]))
+        .exits(2);
+    assert_contains(&run_due(&world).await, "erased 0 executions");
+    assert!(!world.type_in(&by_value).exits(0).out.contains(SUBJECT));
+
+    let token = token_of(&world.ask(&["user", "add", "officer", "--grant", "erasure.request"]));
+    as_user(&world, "officer", &token, &["erasure", "search", SUBJECT])
+        .exits(1)
+        .stderr_has("evidence.read");
+    as_user(
+        &world,
+        "officer",
+        &token,
+        &request("privacy-2", &[&similar]),
+    )
+    .exits(0);
+    world.ask(&["user", "revoke", "officer"]);
+    world
+        .type_in(&["erasure", "show", "privacy-2"])
+        .stdout_has("was revoked");
+    world.ask(&request("privacy-3", &[&similar]));
+    world
+        .type_in(&[
+            "erasure",
+            "cancel",
+            "privacy-3",
+            "--reason",
+            "password=abc12345",
+        ])
+        .stderr_has("remove the credential");
+    world.ask(&["erasure", "cancel", "privacy-3"]);
+    world
+        .type_in(&request("privacy-3", &[&similar]))
+        .exits(1)
+        .stderr_has("use a new name");
+    world
+        .type_in(&request("privacy-4", &["message:1"]))
+        .exits(1)
+        .stderr_has("not found");
+    world
+        .type_in(&["erasure", "search", "longer than a word", &held])
+        .stderr_has("value 1 has no matches");
+
+    assert_contains(&run_due(&world).await, "erased 1 execution,");
+    assert_erased(&world, &large);
+    assert_eq!(world.ask(&["execution", "list"])["total"], 3);
+    world
+        .type_in(&["erasure", "show", "privacy-1"])
+        .stdout_has_all(&["2 pending, 1 erased", "`case-1`", "has not finished"]);
+    world.ask(&["retention", "release", "case-1"]);
+    world.ask(&["execution", "approve", &blocked, "--yes"]);
+    world.watch(&blocked).exits(0);
+    world.run_hello();
+    assert_contains(&run_due(&world).await, "erased 2 executions");
+    world
+        .type_in(&["erasure", "cancel", "privacy-1"])
+        .exits(1)
+        .stderr_has("is completed");
+    world
+        .type_in(&["report", "erasures"])
+        .stdout_has(r#""request","admin","privacy-1: Privacy""#);
+    world.ask(&["execution", "get", &similar]);
+    assert!(
+        !world
+            .type_in(&["events", "forward"])
+            .exits(0)
+            .stdout_has(&similar)
+            .out
+            .contains("unreadable")
+    );
+    world.replays_without_differences();
+    assert!(!contains(&world.data(), SUBJECT));
+}
+
+#[tokio::test]
+async fn a_run_waits_for_the_calls_in_flight() {
+    /// Longer than an ordinary shutdown waits.
+    const CALL_DURATION: Duration = Duration::from_secs(12);
+    let world = World::up().await;
+    world.ask(&request("privacy-1", &[&echo(&world, SUBJECT)]));
+    let mut manifest = examples::input(OperationName::SkillInstall)["manifest"].take();
+    manifest["skill"] =
+        json!({ "key": "acme.desk", "version": "1.0.0", "entryPoint": "nats:desk" });
+    manifest["metadata"]["actions"] = json!({ "send": { "input": { "type": "object" }, "output": {}, "effect": "write", "risk": "low" } });
+    world.install_skill(&manifest);
+    let (url, password) = (
+        world.context_field("/natsUrl"),
+        world.file("secrets/worker.password"),
+    );
+    let worker =
+        worker::Worker::connect(&url, "worker", password.trim(), worker::Limits::default())
+            .await
+            .unwrap();
+    let (calls, mut called) = tokio::sync::mpsc::unbounded_channel();
+    let send = move |_| {
+        calls.send(()).unwrap();
+        async {
+            tokio::time::sleep(CALL_DURATION).await;
+            Ok(json!({}))
+        }
+    };
+    tokio::spawn(async move { worker.serve("demo", "desk", send, pending()).await });
+    let id = world
+        .submit_blocked(
+            "Send",
+            r#"{"steps": [{"id": "send", "uses": "acme.desk/send"}]}"#,
+        )
+        .await;
+    world.ask(&["execution", "approve", &id, "--yes"]);
+    called.recv().await;
+    world.process().notify();
+    world.process().line("reading all events").await;
+    // The gateway delays this request until the services have resumed.
+    world.run_hello();
+    world.process().line("erased 1 execution,").await;
+    world.watch(&id).exits(0);
+    assert!(called.is_empty());
+}
+
+#[tokio::test]
+async fn a_restore_suspends_erasure_except_for_repetitions() {
+    let world = World::up().await;
+    let (erased, cancelled) = (echo(&world, SUBJECT), echo(&world, "Other"));
+    world.ask(&request("privacy-1", &[&erased]));
+    world.ask(&request("privacy-2", &[&cancelled]));
+    let (before, restored) = (world.scratch("before"), directory());
+    backup(&world, Path::new(&before)).exits(0);
+    world.ask(&["erasure", "cancel", "privacy-2"]);
+    assert_contains(&run_due(&world).await, "erased 1 execution,");
+    world.stop().await;
+
+    let (data, list) = (data_in(restored.path()), world.path("erasures.jsonl"));
+    restore(Path::new(&before), &data, &[])
+        .exits(0)
+        .stdout_has("retention release restore");
+    run(&mut erase_command(
+        &data,
+        &["--repeat", list.to_str().unwrap()],
+    ))
+    .exits(0)
+    .stdout_has("erased 1 execution,");
+    let world = World::up_in(restored).await;
+    assert_contains(&run_due(&world).await, "erased 0 executions");
+    world
+        .type_in(&["erasure", "list"])
+        .stdout_has_all(&["privacy-1: completed", "privacy-2: 1 pending"]);
+    world
+        .type_in(&["doctor"])
+        .stdout_has("has suspended erasure");
+    world.replays_without_differences();
+}

@@ -1,0 +1,105 @@
+//! `controlPlane.erasure.request` and `.cancel`
+
+use std::collections::BTreeSet;
+
+use compiler::{input::one_finding, schema::findings::INVALID_VALUE};
+use contracts::{
+    event::Event,
+    events::{
+        RULES_VERSION,
+        workspace::{ErasureCancelled, ErasureRequested},
+    },
+    ids::ErasureName,
+    operations::erasure::{CancelInput, RequestInput, RequestOutput, TARGETS_MAX},
+    problem::{Code, Problem},
+    subject::AggregateId,
+    time::Timestamp,
+};
+use domain::retention::{
+    Retention,
+    requests::{RequestError, Requests},
+};
+use erasure::target::{Lookup, look_up};
+
+use crate::{call::Call, error_response::load_error, retention::check_permanent_reason};
+
+pub(crate) async fn request(
+    call: &Call<'_>,
+    input: RequestInput,
+) -> Result<RequestOutput, Problem> {
+    check_permanent_reason(Some(&input.reason))?;
+    if input.reason.trim().is_empty() {
+        return Err(one_finding(
+            "/reason",
+            INVALID_VALUE,
+            "must not be empty".to_owned(),
+        ));
+    }
+    if !(1..=TARGETS_MAX).contains(&input.targets.len()) {
+        let message =
+            format!("must have 1 to {TARGETS_MAX} targets: add any others in further calls");
+        return Err(one_finding("/targets", INVALID_VALUE, message));
+    }
+    let mut targets = BTreeSet::new();
+    for target in input.targets {
+        match look_up(call.intake.journal(), &call.principal.workspace, target)
+            .await
+            .map_err(|it| load_error(&it))?
+        {
+            Lookup::Found => {
+                targets.insert(target);
+            }
+            Lookup::Erased => {}
+            Lookup::Invalid(problem) => return Err(problem),
+        }
+    }
+    if targets.is_empty() {
+        return Err(Problem::new(
+            Code::Erased,
+            "all of these targets were already erased",
+        ));
+    }
+    commit(call, &input.name, |requests, now| {
+        requests.request(ErasureRequested {
+            name: input.name.clone(),
+            targets: targets.clone(),
+            include_unresolved: input.include_unresolved == Some(true),
+            by: call.actor().clone(),
+            reason: input.reason.clone(),
+            requested_at: now,
+            rules: RULES_VERSION,
+        })
+    })
+    .await
+}
+
+pub(crate) async fn cancel(call: &Call<'_>, input: CancelInput) -> Result<RequestOutput, Problem> {
+    check_permanent_reason(input.reason.as_deref())?;
+    commit(call, &input.name, |requests, now| {
+        requests.cancel(ErasureCancelled {
+            name: input.name.clone(),
+            by: call.actor().clone(),
+            reason: input.reason.clone(),
+            cancelled_at: now,
+            rules: RULES_VERSION,
+        })
+    })
+    .await
+}
+
+async fn commit(
+    call: &Call<'_>,
+    name: &ErasureName,
+    decide: impl Fn(&Requests, Timestamp) -> Result<Vec<Event>, RequestError> + Sync,
+) -> Result<RequestOutput, Problem> {
+    let aggregate = AggregateId::erasures(call.principal.workspace.clone());
+    let committed = call
+        .commit::<Retention, _>(&aggregate, |history, now| {
+            decide(&history.state().requests, now).map_err(Problem::from)
+        })
+        .await?;
+    Ok(RequestOutput {
+        request: committed.history.state().requests.get(name)?,
+        position: Some(committed.history.position()),
+    })
+}

@@ -1,0 +1,140 @@
+//! Decides whether a group of histories can be erased now. Previews and erasure runs both use it.
+
+use std::collections::BTreeMap;
+
+use contracts::{
+    erasure::Target, event::Event, events::workspace::ErasureRequested, ids::WorkspaceId,
+    position::StreamId, record::RecordedEvent, registry::Grant, subject::AggregateId,
+    time::Timestamp,
+};
+use domain::{
+    catalogue::Catalogue,
+    erasure::{Erasable, Obstacle, assess},
+    retention::Retention,
+    task::{Task, implicit_id},
+};
+use host::aggregate::check_rules_version;
+use journal::{
+    Journal,
+    history::{LoadError, ReadConsistency},
+};
+
+/// Where the verifier's backlog begins. It releases unused budget reservations after an execution has finished.
+pub type Unprocessed = BTreeMap<StreamId, u64>;
+
+pub type Assessment = Result<Erasable, Obstacle>;
+
+#[derive(Clone, Copy)]
+pub struct Assessor<'a> {
+    pub journal: &'a dyn Journal,
+    pub catalogue: &'a Catalogue,
+    pub workspace: &'a WorkspaceId,
+    pub retention: &'a Retention,
+    pub unprocessed: &'a Unprocessed,
+    pub now: Timestamp,
+}
+
+impl Assessor<'_> {
+    /// Assesses each of the `members`, which include the `root`. Either all of them can be erased, or none.
+    pub async fn group(
+        &self,
+        root: &AggregateId,
+        members: &[&AggregateId],
+        includes_unresolved: bool,
+    ) -> Result<Vec<Assessment>, LoadError> {
+        let shared = match Target::of(root) {
+            Some(_) => members.iter().find_map(|it| self.hold_on(Some(it))),
+            None => Some(Obstacle::NotErasable),
+        };
+        let mut assessed = Vec::new();
+        for member in members {
+            assessed.push(match &shared {
+                Some(obstacle) => Err(obstacle.clone()),
+                None => self.history(member, includes_unresolved).await?,
+            });
+        }
+        if let Some((&blocked, _)) = members.iter().zip(&assessed).find(|it| it.1.is_err()) {
+            for it in assessed.iter_mut().filter(|it| it.is_ok()) {
+                *it = Err(Obstacle::Related(blocked.clone()));
+            }
+        }
+        Ok(assessed)
+    }
+
+    /// `None` represents a rejected inbox message.
+    pub fn hold_on(&self, history: Option<&AggregateId>) -> Option<Obstacle> {
+        self.retention
+            .hold_on(history)
+            .cloned()
+            .map(Obstacle::LegalHold)
+    }
+
+    /// Like a vote, a request counts only while its principal may make it.
+    pub fn lapse(&self, request: &ErasureRequested) -> Option<Obstacle> {
+        let (principals, by) = (self.catalogue.principals(), &request.by);
+        let has_lapsed = principals.is_revoked(self.workspace, by)
+            || principals.has_lost(self.workspace, by, Grant::ErasureRequest.as_str());
+        has_lapsed.then(|| Obstacle::Lapsed(by.id.clone()))
+    }
+
+    async fn history(
+        &self,
+        aggregate: &AggregateId,
+        includes_unresolved: bool,
+    ) -> Result<Assessment, LoadError> {
+        let (positions, events): (Vec<_>, Vec<_>) = match self
+            .journal
+            .load(aggregate, ReadConsistency::Confirmed)
+            .await
+        {
+            Err(LoadError::Corrupt { .. } | LoadError::Unreadable { .. }) => {
+                return Ok(Err(Obstacle::Corrupt));
+            }
+            loaded => loaded?.into_iter().unzip(),
+        };
+        events.iter().try_for_each(check_rules_version)?;
+        let is_unprocessed = positions.last().is_some_and(|last| {
+            self.unprocessed
+                .get(&last.stream)
+                .is_some_and(|it| *it <= last.sequence)
+        });
+        let obstacle = self
+            .standing_approval(&events)
+            .await?
+            .or(is_unprocessed.then_some(Obstacle::Unprocessed));
+        Ok(assess(&events, includes_unresolved, self.now)
+            .and_then(|it| obstacle.map_or(Ok(it), Err)))
+    }
+
+    /// Finds an active standing approval that the execution gave to its requester's implicit task.
+    async fn standing_approval(
+        &self,
+        events: &[RecordedEvent],
+    ) -> Result<Option<Obstacle>, LoadError> {
+        let is_standing = |it: &RecordedEvent| matches!(&it.event, Event::ExecutionApproved(vote) if vote.standing.is_some());
+        let first = events.first().filter(|_| events.iter().any(is_standing));
+        let Some(Event::IntentReceived(intent)) = first.map(|it| &it.event) else {
+            return Ok(None);
+        };
+        let id = implicit_id(
+            self.catalogue,
+            self.workspace,
+            intent.actor.acting_principal(),
+        );
+        // The last event of an implicit task contains its whole state.
+        let last = self
+            .journal
+            .latest(&AggregateId::task(self.workspace.clone(), id), 1)
+            .await?;
+        let task = last.iter().fold(Task::default(), Task::evolve);
+        let active = task
+            .summary
+            .approvals
+            .iter()
+            .find(|it| it.execution_id == intent.execution_id && it.is_active(self.now));
+        Ok(active.map(|it| Obstacle::StandingApproval {
+            task: id.to_string(),
+            approval: it.id,
+        }))
+    }
+}
