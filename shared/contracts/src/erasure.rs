@@ -90,6 +90,7 @@ pub struct ErasedExecution {
     pub task: Option<TaskId>,
     /// The verdicts on each planned action, keyed by `skill/action`.
     pub actions: BTreeMap<String, Vec<Verdict>>,
+    /// Includes the principals whose standing approval covered a step.
     pub approved_by: BTreeSet<PrincipalId>,
     pub rejected_by: BTreeSet<PrincipalId>,
     /// The votes for standing approvals, which the verdicts of other executions cite.

@@ -215,6 +215,12 @@ fn summarize(state: &ExecutionState, events: &[RecordedEvent], now: Timestamp) -
             }
             Event::StepJudged(it) => {
                 verdicts.insert(&it.step_id, it.verdict.verdict);
+                let standing = it.facts.task.iter().filter_map(|it| it.standing.as_ref());
+                summary.approved_by.extend(
+                    standing
+                        .flat_map(|it| &it.approvers)
+                        .map(|it| it.id.clone()),
+                );
             }
             Event::ExecutionApproved(it) => {
                 summary.approved_by.insert(it.by.id.clone());

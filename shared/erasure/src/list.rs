@@ -43,6 +43,15 @@ struct Row {
 pub struct InvalidLine(u64);
 
 impl ErasureList {
+    /// Adds the erasures that this log lost in a restore. Other backups may still contain their data.
+    pub fn include(&mut self, earlier: &Self) {
+        for (key, origin) in &earlier.targets {
+            self.targets
+                .entry(key.clone())
+                .or_insert_with(|| Arc::clone(origin));
+        }
+    }
+
     /// Adds a record or a tombstone. The catalog must be read first.
     pub(super) fn observe(&mut self, entry: &Entry) {
         if let Ok(recorded) = &entry.recorded

@@ -19,6 +19,8 @@ pub struct Outcome {
     pub kept: Vec<Item>,
     /// What was excluded, matched only partially, is not due yet, or has no content in this log.
     pub skipped: Vec<Item>,
+    /// The number of earlier erased executions and tasks that a restored log does not have.
+    pub absent: u64,
 }
 
 #[derive(Debug, Clone, Serialize)]

@@ -69,7 +69,8 @@ impl Plan {
         unprocessed: &Unprocessed,
         now: Timestamp,
     ) -> Result<Self, PlanError> {
-        let scan = Scan::run(journal.as_ref(), &selection.search).await?;
+        let mut scan = Scan::run(journal.as_ref(), &selection.search).await?;
+        scan.erased.include(&selection.repeated);
         selection.validate(&scan).map_err(PlanError::Selection)?;
         let (catalogue, mut retention) = (
             rules::catalogue(journal).await?,
@@ -117,6 +118,14 @@ impl Plan {
         outcome
             .skipped
             .extend(erased.map(|it| Item::of(it, "already erased")));
+        let repeated = selection
+            .repeated
+            .targets
+            .keys()
+            .filter_map(|(workspace, it)| it.history(workspace));
+        outcome.absent = repeated
+            .filter(|it| !scan.histories.contains_key(it))
+            .count() as u64;
         Ok(Self {
             outcome,
             scan,

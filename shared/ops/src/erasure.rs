@@ -97,6 +97,11 @@ pub async fn verify(erasure: &Erasure, copy: &BrokerSettings) -> Result<(), Fail
     Ok(())
 }
 
+pub fn read_list(file: &Path) -> Result<ErasureList, Failure> {
+    let list = terminal::input::read_normalized(file)?.parse();
+    list.map_err(|error| Failure::Usage(format!("cannot read `{}`: {error}", file.display())))
+}
+
 pub fn write_list(list: &ErasureList, directory: &Path) -> anyhow::Result<()> {
     let file = directory.join(list::FILE);
     write_private(&file, list.to_string().as_bytes())

@@ -12,7 +12,7 @@ use contracts::{
 use domain::evidence::checkpoint::CheckpointSigner;
 use edge::config::Checkpoints;
 use erasure::{
-    list::{self, ErasureList},
+    list,
     outcome::{Outcome, totals},
     search::{Search, SearchValue},
     selection::{Attribution, Selection},
@@ -25,7 +25,11 @@ use local::up::{
     directory::{Directory, PRINCIPALS},
     setup::LocalSetup,
 };
-use ops::{broker::BrokerSettings, erasure::erase_to_backup, users::Passwords};
+use ops::{
+    broker::BrokerSettings,
+    erasure::{erase_to_backup, read_list},
+    users::Passwords,
+};
 use serde::Serialize;
 use terminal::{
     screen::{Screen, count, sanitize_text},
@@ -327,6 +331,9 @@ impl Summary<'_> {
             }
         }
         lines.push(format!("{verb} {}", totals(&outcome.erased)));
+        if outcome.absent > 0 {
+            lines.push(format!("warning: this log lacks {} of the listed executions and tasks, so resubmitting one would run it again", outcome.absent));
+        }
         if let Some(backup) = self.backup {
             lines.push(format!("the broker still has this data: replace its store by restoring `{}` with `--after-erase`, and delete the read models and process logs", backup.display()));
         }
@@ -364,11 +371,6 @@ fn load_signer(key: &Path, checkpoint: Option<&Path>) -> Result<CheckpointSigner
         return Err(mismatch());
     }
     Ok(signer)
-}
-
-fn read_list(file: &Path) -> Result<ErasureList, Failure> {
-    let list = terminal::input::read_normalized(file)?.parse();
-    list.map_err(|error| Failure::Usage(format!("cannot read `{}`: {error}", file.display())))
 }
 
 fn parse_cutoff(text: &str) -> Result<Timestamp, String> {

@@ -132,7 +132,7 @@ pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
         lines.extend(
             output
                 .keep_ms
-                .map(|_| format!("expired data is erased {NEXT_RUN}")),
+                .map(|_| format!("expired data that is not held is erased {NEXT_RUN}")),
         );
         lines.extend(output.legal_holds.iter().map(|it| {
             let reason = it

@@ -60,7 +60,11 @@ pub(super) async fn erase_store(
     let plan = plan?;
     let (outcome, changes_nothing) = (plan.outcome.clone(), plan.changes_nothing());
     if let Some(signer) = signer {
-        let erasure = Erasure::sign(plan, signer)?;
+        let mut erasure = Erasure::sign(plan, signer)?;
+        let earlier = directory.root().join(erasure::list::FILE);
+        if earlier.exists() {
+            erasure.list.include(&ops::erasure::read_list(&earlier)?);
+        }
         if changes_nothing {
             ops::erasure::write_list(&erasure.list, directory.root())?;
         } else {

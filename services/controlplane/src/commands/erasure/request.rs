@@ -105,7 +105,7 @@ pub async fn run(session: &Session, args: Args) -> Result<(), Failure> {
         count(selected.iter().map(|it| it.executions).sum(), "execution")
     );
     let listing = lines
-        .chain([format!("selected {totals}")])
+        .chain([format!("selected {totals}, and skipped {}", skipped.len())])
         .collect::<Vec<_>>()
         .join("\n");
     if args.dry_run {
@@ -267,7 +267,7 @@ fn render(verb: &str, candidate: &ErasureCandidate) -> String {
         is_task.then(|| format!("includes {}", count(candidate.executions, "execution"))),
         candidate.found.clone(),
         (candidate.is_partial == Some(true))
-            .then(|| "the value is only part of a longer word".to_owned()),
+            .then(|| "the value is only part of a longer word: see `--include-partial`".to_owned()),
         candidate.obstacle.as_ref().map(|it| {
             format!(
                 "cannot be erased{}: {it}",

@@ -176,8 +176,11 @@ async fn a_restore_suspends_erasure_except_for_repetitions() {
     world.ask(&request("privacy-2", &[&cancelled]));
     let (before, restored) = (world.scratch("before"), directory());
     backup(&world, Path::new(&before)).exits(0);
+    let later = echo(&world, SUBJECT);
+    world.ask(&request("privacy-1", &[&later]));
     world.ask(&["erasure", "cancel", "privacy-2"]);
-    assert_contains(&run_due(&world).await, "erased 1 execution,");
+    world.run_hello();
+    assert_contains(&run_due(&world).await, "erased 2 executions,");
     world.stop().await;
 
     let (data, list) = (data_in(restored.path()), world.path("erasures.jsonl"));
@@ -189,8 +192,12 @@ async fn a_restore_suspends_erasure_except_for_repetitions() {
         &["--repeat", list.to_str().unwrap()],
     ))
     .exits(0)
-    .stdout_has("erased 1 execution,");
+    .stdout_has_all(&["erased 1 execution,", "lacks 1 of"]);
+    run(&mut erase_command(&data, &["--due"]))
+        .exits(1)
+        .stdout_has("`restore`");
     let world = World::up_in(restored).await;
+    assert_contains(&world.file("erasures.jsonl"), &later);
     assert_contains(&run_due(&world).await, "erased 0 executions");
     world
         .type_in(&["erasure", "list"])

@@ -83,8 +83,12 @@ async fn the_source_of_a_standing_approval_is_kept_until_that_ends() {
         "completed",
     );
     stop_when_idle(&office.world).await;
-    erase(&office.world, &[&first]).exits(0);
+    erase(&office.world, &["--containing", "bob@example.com"]).exits(0);
     office.world.again().await;
+    office
+        .world
+        .type_in(&["report", "erasures"])
+        .stdout_has(r#"(autonomous)","approver""#);
     // The agent never collected the first result, so this is a retry.
     let retry = office
         .agent(0)

@@ -707,6 +707,7 @@ operations! {
     ErasureList = "controlPlane.erasure.list", erasure::ListInput => erasure::ListOutput,
         query(Grant::RetentionRead) {
             section: Section::Extension,
+            output_pii: &["obstacles/*/found"],
             errors: &[Code::ErasureNotFound, Code::PositionNotReached],
             example: || json!({}),
         }

@@ -5,7 +5,10 @@ use std::time::Duration;
 use bytes::Bytes;
 use serde::{Deserialize, de::IgnoredAny};
 use serde_json::{Value, json};
-use tokio::io::{AsyncRead, AsyncReadExt as _};
+use tokio::{
+    io::{AsyncRead, AsyncReadExt as _},
+    time::{Instant, sleep},
+};
 
 use super::{
     Consumer, RESPONSE_TIMEOUT, Snapshot, SnapshotClient, SnapshotError, Stage, State, broker_error,
@@ -17,6 +20,8 @@ const STREAM_READY_TIMEOUT: Duration = Duration::from_mins(10);
 
 /// The timeout for consumers to become ready. A cluster must first elect their leaders.
 const CONSUMER_READY_TIMEOUT: Duration = Duration::from_secs(20);
+
+const REDELIVERY_DELAY: Duration = Duration::from_millis(100);
 
 /// The size of each chunk sent to the broker.
 const CHUNK_BYTES: usize = 256 * 1024;
@@ -56,8 +61,8 @@ impl SnapshotClient {
         let subject = format!("$JS.API.STREAM.RESTORE.{stream}");
         let request = json!({ "config": config, "state": state });
         let request = request.to_string().into();
-        let started = self.link.call_within(RESPONSE_TIMEOUT, &subject, request);
-        let started = parse_response(&started.await.map_err(failed)?.payload);
+        let started = self.deliver(RESPONSE_TIMEOUT, &subject, request);
+        let started = parse_response(&started.await.map_err(failed)?);
         let Begun { deliver_subject } = started.map_err(failed)?;
         let mut chunk = vec![0; CHUNK_BYTES];
         loop {
@@ -69,8 +74,8 @@ impl SnapshotClient {
                 RESPONSE_TIMEOUT
             };
             let bytes = Bytes::copy_from_slice(bytes);
-            let response = self.link.call_within(time_limit, &deliver_subject, bytes);
-            let response = response.await.map_err(failed)?.payload;
+            let response = self.deliver(time_limit, &deliver_subject, bytes);
+            let response = response.await.map_err(failed)?;
             if length == 0 {
                 let Made { state: restored } = parse_response(&response).map_err(failed)?;
                 let last = state.get("last_seq").and_then(Value::as_u64);
@@ -87,6 +92,28 @@ impl SnapshotClient {
             }
             if !response.is_empty() {
                 parse_response::<IgnoredAny>(&response).map_err(failed)?;
+            }
+        }
+    }
+
+    /// Repeats a request only if no server received it. In a cluster, a new subscription takes time to reach all servers.
+    async fn deliver(
+        &self,
+        time_limit: Duration,
+        subject: &str,
+        bytes: Bytes,
+    ) -> Result<Bytes, CallError> {
+        let until = Instant::now() + RESPONSE_TIMEOUT;
+        loop {
+            match self
+                .link
+                .call_within(time_limit, subject, bytes.clone())
+                .await
+            {
+                Err(CallError::NoResponders) if Instant::now() < until => {
+                    sleep(REDELIVERY_DELAY).await
+                }
+                response => return Ok(response?.payload),
             }
         }
     }
