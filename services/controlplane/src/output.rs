@@ -9,3 +9,6 @@ pub mod watch;
 
 pub const REVEAL_HINT: &str =
     "secrets are masked: `--reveal` shows them if you have the `trace.payloads` grant";
+
+/// When data that is due will be erased.
+pub const NEXT_RUN: &str = "in the next erasure run: see `up --erase-at` and `erase --due`";

@@ -89,6 +89,10 @@ pub async fn start(host: Arc<Host>, config: Config) -> anyhow::Result<Work> {
         )
     })?;
     let Database { writer, readers } = Database::open(&url).await?;
+    let streams = host.journal.streams();
+    let end = log::end_positions(&host, streams.clone())
+        .await
+        .map_err(|it| anyhow::anyhow!(it.detail))?;
     let feeds = Arc::new(Feeds::default());
     let waiters = Arc::new(Waiters::default());
     let (projection, positions) = Projection::start(
@@ -103,10 +107,6 @@ pub async fn start(host: Arc<Host>, config: Config) -> anyhow::Result<Work> {
         // Nothing waits for this task, so PostgreSQL cannot delay queries, archiving or shutdown.
         tokio::spawn(postgres.run(positions.clone()));
     }
-    let streams = host.journal.streams();
-    let end = log::end_positions(&host, streams.clone())
-        .await
-        .map_err(|it| anyhow::anyhow!(it.detail))?;
     let authenticator =
         Authenticator::new(principals, Limits::default(), Arc::clone(&host.ambient));
     let progress = {

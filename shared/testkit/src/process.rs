@@ -152,7 +152,7 @@ impl Process {
 
     /// Waits until a service is running, and returns the address on which it listens.
     pub async fn address(&self) -> SocketAddr {
-        let line = self.line("running").await;
+        let line = self.line("running service=").await;
         let (_, rest) = line.split_once("address=").unwrap();
         rest.split(' ').next().unwrap().parse().unwrap()
     }

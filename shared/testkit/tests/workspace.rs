@@ -26,7 +26,7 @@ const LAYERS: &[&[&str]] = &[
     &["skills", "telemetry", "masking"],
     &["policy", "host"],
     &["replay", "auth", "warehouse", "offline"],
-    &["edge"],
+    &["edge", "erasure"],
     &[
         "intake",
         "planner",

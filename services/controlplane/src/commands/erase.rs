@@ -332,7 +332,7 @@ impl Summary<'_> {
         }
         lines.push(format!("{verb} {}", totals(&outcome.erased)));
         if outcome.absent > 0 {
-            lines.push(format!("warning: this log lacks {} of the listed executions and tasks, so resubmitting one would run it again", outcome.absent));
+            lines.push(format!("warning: this log lacks {} of the listed executions and tasks, so a resubmission or a schedule's catch-up can run them again", outcome.absent));
         }
         if let Some(backup) = self.backup {
             lines.push(format!("the broker still has this data: replace its store by restoring `{}` with `--after-erase`, and delete the read models and process logs", backup.display()));

@@ -14,8 +14,6 @@ use terminal::{screen::sanitize_text, session::GlobalArgs};
 
 use crate::arguments::parse_reason;
 
-pub const NEXT_RUN: &str = "in the next erasure run: see `up --erase-at` and `erase --due`";
-
 #[derive(Debug, clap::Subcommand)]
 pub enum Command {
     /// List the executions, tasks and rejected inbox messages that contain any of the values

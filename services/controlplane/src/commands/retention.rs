@@ -9,8 +9,10 @@ use contracts::{
 };
 use terminal::{screen::sanitize_text, session::GlobalArgs};
 
-use super::erasure::NEXT_RUN;
-use crate::arguments::{parse_duration_ms, parse_reason};
+use crate::{
+    arguments::{parse_duration_ms, parse_reason},
+    output::NEXT_RUN,
+};
 
 const DAY_MS: u64 = 24 * 60 * 60 * 1000;
 

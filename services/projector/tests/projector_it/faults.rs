@@ -355,7 +355,9 @@ async fn execution_decided_under_newer_rules_is_not_served() {
 #[tokio::test]
 async fn projector_is_ready_once_it_has_caught_up() {
     let world = World::with_policy().await;
-    world.projector().await.stop().await;
+    let (projector, caller) = world.projector_for(READER).await;
+    caller.list(&world.story).await;
+    projector.stop().await;
     world.story.submitted(Mode::Autonomous, &echo()).await;
     let end = world.story.end().await;
     // The trigger keeps the projector from storing anything for a while.
@@ -377,6 +379,19 @@ async fn projector_is_ready_once_it_has_caught_up() {
     assert_eq!(list["total"], 1);
     let (status, ready) = caller.get("/readyz").await;
     assert_eq!(status, 200, "{ready}");
+    projector.stop().await;
+}
+
+#[tokio::test]
+async fn a_list_is_not_served_from_an_unfinished_rebuild() {
+    let world = World::with_policy().await;
+    world.projector().await.stop().await;
+    let mut database = connect(&world.database()).await;
+    let stall = "DELETE FROM positions; CREATE TRIGGER held BEFORE INSERT ON events BEGIN SELECT RAISE(ABORT, 'held'); END";
+    sqlx::query(stall).execute(&mut database).await.unwrap();
+    let (projector, caller) = world.projector_for(READER).await;
+    let (_, problem) = caller.get("/v1/executions").await;
+    assert_eq!(problem["code"], "POSITION_NOT_REACHED");
     projector.stop().await;
 }
 

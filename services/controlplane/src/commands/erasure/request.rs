@@ -19,8 +19,8 @@ use terminal::{
     session::Session,
 };
 
-use super::{NEXT_RUN, describe};
-use crate::arguments::parse_reason;
+use super::describe;
+use crate::{arguments::parse_reason, output::NEXT_RUN};
 
 #[derive(Debug, clap::Args)]
 #[expect(clippy::struct_excessive_bools, reason = "independent flags")]
@@ -267,7 +267,7 @@ fn render(verb: &str, candidate: &ErasureCandidate) -> String {
         is_task.then(|| format!("includes {}", count(candidate.executions, "execution"))),
         candidate.found.clone(),
         (candidate.is_partial == Some(true))
-            .then(|| "the value is only part of a longer word: see `--include-partial`".to_owned()),
+            .then(|| "the value is only part of a longer word, so it is erased only with `--include-partial`".to_owned()),
         candidate.obstacle.as_ref().map(|it| {
             format!(
                 "cannot be erased{}: {it}",
