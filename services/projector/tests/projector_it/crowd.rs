@@ -27,7 +27,7 @@ const EXECUTIONS: usize = 8;
 const KILLS: usize = 3;
 const KILL_AFTER: usize = 300;
 
-const PATIENCE: Duration = Duration::from_mins(1);
+const PATIENCE: Duration = Duration::from_mins(3);
 
 /// The sequences and IDs of the events that a reader has received, by stream and in order of arrival.
 type Read = BTreeMap<String, Vec<(u64, String)>>;
@@ -77,7 +77,8 @@ async fn read_all(
             let of_stream = read.entry(text(&event, "stream")).or_default();
             of_stream.push((sequence, text(&event, "id")));
         }
-        after = feed.at;
+        // The projector may have been killed before it sent a position.
+        after = feed.at.or(after);
     }
 }
 

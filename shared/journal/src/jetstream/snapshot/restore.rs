@@ -111,7 +111,7 @@ impl SnapshotClient {
                 .await
             {
                 Err(CallError::NoResponders) if Instant::now() < until => {
-                    sleep(REDELIVERY_DELAY).await
+                    sleep(REDELIVERY_DELAY).await;
                 }
                 response => return Ok(response?.payload),
             }
