@@ -185,7 +185,7 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
         ),
         Some(Command::Flood(flood)) => {
             return run_in_environment(&flood.conditions, global, async |environment| {
-                environment.measure_flood(&flood, global.transport()).await
+                Box::pin(environment.measure_flood(&flood, global.transport())).await
             })
             .await;
         }
@@ -196,9 +196,7 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
         Some(Command::Worker(args)) => return Ok(worker_process::run(args, WORKER).await?),
     };
     run_in_environment(&run.conditions, global, async |environment| {
-        environment
-            .measure(&run, only_floor, global.transport())
-            .await
+        Box::pin(environment.measure(&run, only_floor, global.transport())).await
     })
     .await
 }

@@ -113,7 +113,7 @@ pub async fn start(
         },
         None => broker::start(&setup, children).await?,
     };
-    start_on(setup, broker, children).await
+    Box::pin(start_on(setup, broker, children)).await
 }
 
 /// Like [`start`], on a broker that is already running.
