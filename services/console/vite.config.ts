@@ -7,9 +7,8 @@ export default defineConfig({
     modulePreload: { polyfill: false },
     rollupOptions: {
       output: {
-        // The server sends an ETag with each file, so file names need no hash and diffs stay readable.
-        entryFileNames: 'assets/console.js',
-        assetFileNames: 'assets/console[extname]',
+        // The hashes keep an open tab from combining files of two releases.
+        entryFileNames: 'assets/console-[hash].js',
       },
     },
   },

@@ -11,12 +11,9 @@
 // `controlplane` on PATH adds users. `--only` selects steps by a regular expression.
 
 import assert from 'node:assert/strict';
-import { execFileSync } from 'node:child_process';
-import { mkdirSync, readFileSync } from 'node:fs';
-import { createRequire } from 'node:module';
 import { parseArgs } from 'node:util';
-import { chromium } from 'playwright-core';
 import { batchSteps } from './batches.mjs';
+import { DESK, launch } from './browser.mjs';
 import { identitySteps } from './identity.mjs';
 import { paymentSteps } from './payments.mjs';
 import { secretSteps } from './secrets.mjs';
@@ -40,43 +37,14 @@ const { values: options } = parseArgs({
 const base = new URL(options.link ?? options.url ?? 'http://127.0.0.1:8080').origin;
 assert(options.link || options.token, 'specify an approver with --link or --token');
 assert(options.submitter, 'specify a submitter with --submitter');
-mkdirSync(options.out, { recursive: true });
 
-const axe = readFileSync(createRequire(import.meta.url).resolve('axe-core/axe.min.js'), 'utf8');
 const run = Date.now().toString(36);
-const browser = await chromium.launch({
-  executablePath: execFileSync('which', ['chromium'], { encoding: 'utf8' }).trim(),
-  chromiumSandbox: process.getuid?.() !== 0,
-  args: ['--disable-gpu', '--disable-quic', '--disable-background-networking', '--disable-component-update'],
-});
-
-async function newContext(settings) {
-  const created = await browser.newContext(settings);
-  if (options.dist) {
-    await created.route(`${base}/assets/*`, (route) =>
-      route.fulfill({ path: options.dist + new URL(route.request().url()).pathname }),
-    );
-  }
-  return created;
-}
-
+const { browser, newContext, watchErrors, browserErrors, ...checks } = await launch(base, options);
 const context = await newContext({ viewport: { width: 1440, height: 900 }, colorScheme: 'light' });
 const own = await context.newPage();
 const page = own;
 page.setDefaultTimeout(20_000);
-const browserErrors = [];
 watchErrors(page);
-function watchErrors(page) {
-  for (const kind of ['console', 'pageerror']) {
-    page.on(kind, (message) => {
-      const text = kind === 'console' ? message.text() : message.message;
-      // Browsers log every error response, and some of those are expected.
-      if (kind === 'console' && (message.type() !== 'error' || text.startsWith('Failed to load resource')))
-        return;
-      browserErrors.push(text);
-    });
-  }
-}
 
 const GREETING = [
   { id: 'greet', uses: 'core.echo/echo', with: { message: `Good morning, ${run}` } },
@@ -100,33 +68,7 @@ async function submit(text, steps = GREETING, more = { mode: 'assist' }) {
   return result.executionId;
 }
 
-const PHONE = { width: 390, height: 844 };
-const DESK = { width: 1440, height: 900 };
-
-/** Runs accessibility checks and takes screenshots in both themes, at desktop and phone sizes. */
-async function checkPage(name, page = own) {
-  for (const colorScheme of ['light', 'dark']) {
-    await page.emulateMedia({ colorScheme, reducedMotion: 'reduce' });
-    for (const [device, size] of Object.entries({ desk: DESK, phone: PHONE })) {
-      await page.setViewportSize(size);
-      const isWide = await page.evaluate(
-        () => document.documentElement.scrollWidth > document.documentElement.clientWidth,
-      );
-      assert(!isWide, `${name} overflows the ${device} viewport`);
-      await page.screenshot({ path: `${options.out}/${name}-${colorScheme}-${device}.png` });
-      // The themes differ only in color, and the colors are the same on phones.
-      if (colorScheme === 'dark' && device === 'phone') continue;
-      await page.evaluate(axe);
-      const { violations } = await page.evaluate(() => window.axe.run());
-      const serious = violations.filter(({ impact }) => impact === 'serious' || impact === 'critical');
-      const details = serious.map(({ id, nodes }) => `${id}: ${nodes.map(({ html }) => html).join('\n  ')}`);
-      assert.equal(serious.length, 0, `${name}, ${colorScheme}, ${device}\n${details.join('\n')}`);
-    }
-  }
-  await page.emulateMedia({ colorScheme: 'light', reducedMotion: 'reduce' });
-  await page.setViewportSize(DESK);
-}
-
+const checkPage = (name, page = own) => checks.checkPage(name, page);
 const heading = (name) => page.getByRole('heading', { level: 1, name });
 const sentence = page.locator('.verdict p');
 const goTo = (name) => page.getByRole('navigation', { name: 'Pages' }).getByRole('link', { name }).click();
