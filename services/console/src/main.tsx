@@ -18,6 +18,9 @@ const Executions = lazy(async () => (await import('./pages/executions')).Executi
 const Health = lazy(async () => (await import('./pages/health')).Health);
 const Incidents = lazy(async () => (await import('./pages/incidents')).Incidents);
 const Log = lazy(async () => (await import('./pages/log')).Log);
+const Overview = lazy(async () => (await import('./pages/overview')).Overview);
+const Admin = lazy(async () => (await import('./pages/admin')).Admin);
+const NewExecution = lazy(async () => (await import('./pages/new-execution')).NewExecution);
 const Policies = lazy(async () => (await import('./pages/policies')).Policies);
 const PolicySimulation = lazy(async () => (await import('./pages/policy-simulation')).PolicySimulation);
 const Schedules = lazy(async () => (await import('./pages/schedules')).Schedules);
@@ -58,7 +61,12 @@ function page(url: URL) {
   const id = url.pathname.split('/')[2];
   const task = url.searchParams.get('id');
   switch (current?.path.slice(1)) {
+    case 'overview':
+      return <Overview />;
+    case 'admin':
+      return <Admin />;
     case 'executions':
+      if (id === 'new') return <NewExecution />;
       return id ? <Execution key={id} id={id} /> : <Executions />;
     case 'tasks':
       return task ? <Task key={task} id={task} /> : <Tasks />;

@@ -141,7 +141,12 @@ export function Executions() {
     <>
       <div class="page-head">
         <h1>Executions</h1>
-        <SearchFilters url={url} />
+        <SearchFilters url={url} />{' '}
+        {may('intent.submit') && (
+          <a class="button main" href="/executions/new">
+            New execution
+          </a>
+        )}
       </div>
       <nav class="views" aria-label="Filter by status">
         <a href={withQuery(url, { state: null })} aria-current={view ? undefined : 'true'}>

@@ -22,12 +22,14 @@ export const PAGES: NavItem[] = [
     icon: 'M3 5h14M3 10h14M3 15h9',
   },
   { path: '/approvals', name: 'Approvals', grant: 'execution.read', icon: 'M4 10.5l4 4l8-9' },
+  { path: '/overview', name: 'Overview', grant: 'execution.read', icon: 'M4 17v-6M10 17V3M16 17V8' },
   { path: '/tasks', name: 'Tasks', grant: 'execution.read', acceptsOwn: true, icon: '', isSecondary: true },
   {
     path: '/skills',
     name: 'Skills',
     grant: 'skill.read',
-    icon: 'M4 4h5v5H4zM11 4h5v5h-5zM4 11h5v5H4zM11 13.5h5M13.5 11v5',
+    icon: '',
+    isSecondary: true,
   },
   { path: '/policies', name: 'Policies', grant: 'policy.read', icon: 'M5 3h10v14H5zM8 7h4M8 10h4M8 13h2' },
   {
@@ -46,6 +48,7 @@ export const PAGES: NavItem[] = [
   },
   { path: '/log', name: 'Log', grant: 'execution.read', acceptsOwn: true, icon: '', isSecondary: true },
   { path: '/health', name: 'Health', grant: 'health.read', icon: '', isSecondary: true },
+  { path: '/admin', name: 'Admin', grant: 'principal.manage', icon: '', isSecondary: true },
 ];
 
 export const mayOpen = ({ grant, acceptsOwn }: NavItem) => (acceptsOwn ? mayOwn(grant) : may(grant));

@@ -1,0 +1,1 @@
+export const NewExecution = () => <h1>New execution</h1>;
