@@ -80,6 +80,24 @@ spec:
             value: /v1/controlPlane.notice.list
         - path:
             type: Exact
+            value: /v1/policy.check
+        - path:
+            type: Exact
+            value: /v1/controlPlane.policy.check
+        - path:
+            type: Exact
+            value: /v1/overview.get
+        - path:
+            type: Exact
+            value: /v1/controlPlane.overview.get
+        - path:
+            type: Exact
+            value: /v1/task.approval.list
+        - path:
+            type: Exact
+            value: /v1/controlPlane.task.approval.list
+        - path:
+            type: Exact
             value: /v1/policy.explain
         - path:
             type: Exact
@@ -215,6 +233,12 @@ spec:
         - path:
             type: PathPrefix
             value: /tasks
+        - path:
+            type: PathPrefix
+            value: /overview
+        - path:
+            type: PathPrefix
+            value: /admin
         - path:
             type: PathPrefix
             value: /log

@@ -12,6 +12,7 @@ use client::failure::Failure;
 use contracts::{
     bundle::{Bundle, Trust},
     limit::{InputType, Limit},
+    slack::SlackMaxRisk,
     task::TaskSettings,
     visible::VisibleInput,
     wording::edit_distance,
@@ -137,6 +138,7 @@ fn write_to(directory: &Path, bundle: &Bundle) -> std::io::Result<()> {
         limits,
         concurrency,
         time_zone,
+        slack_max_risk,
     } = bundle;
     let settings = Settings {
         schema,
@@ -149,6 +151,7 @@ fn write_to(directory: &Path, bundle: &Bundle) -> std::io::Result<()> {
         limits,
         concurrency,
         time_zone: time_zone.as_deref(),
+        slack_max_risk: *slack_max_risk,
     };
     let text = serde_json::to_string_pretty(&settings)?;
     write(SETTINGS_FILE, &(text + "\n"))
@@ -176,6 +179,8 @@ struct Settings<'a> {
     concurrency: &'a BTreeMap<String, u32>,
     #[serde(skip_serializing_if = "Option::is_none")]
     time_zone: Option<&'a str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    slack_max_risk: Option<SlackMaxRisk>,
 }
 
 pub fn read(path: &Path) -> Result<Bundle, Failure> {

@@ -41,10 +41,14 @@ const CHECKPOINT_PAGES: &str = "4096";
 
 /// The version of the projection logic that derives rows from events. Increment it whenever that logic changes.
 /// When a database is opened, rows from a different version are deleted and rebuilt from the log.
-const PROJECTION_VERSION: i64 = 16;
+const PROJECTION_VERSION: i64 = 17;
 
 /// The statements that delete every row whose content depends on [`PROJECTION_VERSION`].
-const CLEAR_STATEMENTS: [&str; 16] = [
+const CLEAR_STATEMENTS: [&str; 20] = [
+    "DELETE FROM statistics",
+    "DELETE FROM search_terms",
+    "DELETE FROM budgets",
+    "DELETE FROM standing_approvals",
     "DELETE FROM events",
     "DELETE FROM executions",
     "INSERT INTO texts (texts) VALUES ('delete-all')",
@@ -203,109 +207,46 @@ fn create(path: &Path) -> io::Result<()> {
         .map(drop)
 }
 
-#[expect(clippy::too_many_lines, reason = "one entry for each migration")]
 fn migrations() -> Migrator {
-    let migration = |version, description: &'static str, sql: &'static str| {
-        let sql = sql.into_sql_str();
+    macro_rules! files {
+        ($($name:literal,)+) => {
+            [$(($name, include_str!(concat!("../migrations/", $name, ".sql"))),)+]
+        };
+    }
+    let files = files![
+        "0001_read_model",
+        "0002_filters_and_feeds",
+        "0003_modes",
+        "0004_sparse_feeds",
+        "0005_narrow_events",
+        "0006_who_asked_for_bundles",
+        "0007_trees",
+        "0008_what_is_voted_on",
+        "0009_records",
+        "0010_consoles",
+        "0011_incidents",
+        "0012_searching",
+        "0013_schedules",
+        "0014_deputies",
+        "0015_reused_names",
+        "0016_tasks",
+        "0017_task_list",
+        "0018_event_index",
+        "0019_effect_identity",
+        "0020_secret_sources",
+        "0021_erased_executions",
+        "0022_overview",
+    ];
+    let migrations = (1..).zip(files).map(|(version, (name, sql))| {
         Migration::new(
             version,
-            description.into(),
+            name.into(),
             MigrationType::Simple,
-            sql,
+            sql.into_sql_str(),
             false,
         )
-    };
-    Migrator::with_migrations(vec![
-        migration(
-            1,
-            "read model",
-            include_str!("../migrations/0001_read_model.sql"),
-        ),
-        migration(
-            2,
-            "filters and feeds",
-            include_str!("../migrations/0002_filters_and_feeds.sql"),
-        ),
-        migration(3, "modes", include_str!("../migrations/0003_modes.sql")),
-        migration(
-            4,
-            "sparse feeds",
-            include_str!("../migrations/0004_sparse_feeds.sql"),
-        ),
-        migration(
-            5,
-            "narrow events",
-            include_str!("../migrations/0005_narrow_events.sql"),
-        ),
-        migration(
-            6,
-            "who asked for bundles",
-            include_str!("../migrations/0006_who_asked_for_bundles.sql"),
-        ),
-        migration(7, "trees", include_str!("../migrations/0007_trees.sql")),
-        migration(
-            8,
-            "what is voted on",
-            include_str!("../migrations/0008_what_is_voted_on.sql"),
-        ),
-        migration(9, "records", include_str!("../migrations/0009_records.sql")),
-        migration(
-            10,
-            "consoles",
-            include_str!("../migrations/0010_consoles.sql"),
-        ),
-        migration(
-            11,
-            "incidents",
-            include_str!("../migrations/0011_incidents.sql"),
-        ),
-        migration(
-            12,
-            "searching",
-            include_str!("../migrations/0012_searching.sql"),
-        ),
-        migration(
-            13,
-            "schedules",
-            include_str!("../migrations/0013_schedules.sql"),
-        ),
-        migration(
-            14,
-            "deputies",
-            include_str!("../migrations/0014_deputies.sql"),
-        ),
-        migration(
-            15,
-            "reused names",
-            include_str!("../migrations/0015_reused_names.sql"),
-        ),
-        migration(16, "tasks", include_str!("../migrations/0016_tasks.sql")),
-        migration(
-            17,
-            "task list",
-            include_str!("../migrations/0017_task_list.sql"),
-        ),
-        migration(
-            18,
-            "event index",
-            include_str!("../migrations/0018_event_index.sql"),
-        ),
-        migration(
-            19,
-            "effect identity",
-            include_str!("../migrations/0019_effect_identity.sql"),
-        ),
-        migration(
-            20,
-            "secret sources",
-            include_str!("../migrations/0020_secret_sources.sql"),
-        ),
-        migration(
-            21,
-            "erased executions",
-            include_str!("../migrations/0021_erased_executions.sql"),
-        ),
-    ])
+    });
+    Migrator::with_migrations(migrations.collect())
 }
 
 /// Atomically deletes all rows if they were written by a different projection version.

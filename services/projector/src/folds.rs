@@ -3,15 +3,23 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use contracts::{event::Event, ids::SkillKey, record::Head, subject::AggregateId};
+use contracts::{
+    event::Event,
+    ids::SkillKey,
+    record::{Head, RecordedEvent},
+    subject::AggregateId,
+};
 use domain::{
+    catalogue::Catalogue,
     execution::{Execution, ExecutionState},
     record::progress::Progress,
 };
 use journal::history::{PAGE_BYTES, PAGE_EVENTS_MAX};
 use masking::SecretCollector;
 
-use crate::{database::rows::Requester, effects::Effects};
+use crate::{
+    database::rows::Requester, effects::Effects, measures::Measures, search_terms::SearchTerms,
+};
 
 /// The maximum number of cached execution states.
 const FOLDS_MAX: usize = 10_000;
@@ -55,6 +63,8 @@ pub struct Fold {
     pub requester: Option<Requester>,
     pub effects: Effects,
     pub progress: Progress,
+    pub measures: Measures,
+    pub search_terms: SearchTerms,
     pub collector: SecretCollector,
 }
 
@@ -69,8 +79,25 @@ pub fn retained_size(event: &Event, bytes: usize) -> usize {
 }
 
 impl Fold {
+    /// Updates everything that is derived from the events, once `state` includes `recorded`. Returns whether the event adds
+    /// secrets.
+    pub fn derive(&mut self, recorded: &RecordedEvent, catalogue: &Catalogue) -> bool {
+        let adds_secrets = self.collector.apply(recorded, catalogue);
+        let (event, secrets) = (&recorded.event, &self.collector.secrets);
+        if adds_secrets {
+            self.search_terms.mask(secrets);
+        }
+        if let Some(state) = self.state.valid_state() {
+            self.effects.apply(event);
+            self.progress.apply(event);
+            self.measures.apply(event, state);
+            self.search_terms.apply(event, secrets);
+        }
+        adds_secrets
+    }
+
     fn memory_size(&self) -> usize {
-        self.retained_bytes + self.collector.secrets.memory_size()
+        self.retained_bytes + self.collector.secrets.memory_size() + self.search_terms.memory_size()
     }
 
     /// Returns the head of the history if it spans more than one page of the log. Shorter histories need no stored
@@ -96,6 +123,8 @@ impl Fold {
             requester: None,
             effects: Effects::default(),
             progress: Progress::default(),
+            measures: Measures::default(),
+            search_terms: SearchTerms::default(),
             collector: SecretCollector::default(),
         }
     }

@@ -15,6 +15,7 @@ pub mod health;
 pub mod hold;
 pub mod incident;
 pub mod notice;
+pub mod overview;
 pub mod policy;
 pub mod principal;
 mod quorum;
@@ -59,10 +60,10 @@ impl Findings {
     }
 
     /// Checks the length of the search text.
-    fn search_text(&mut self, text: Option<&str>) {
+    fn search_text(&mut self, path: &str, text: Option<&str>) {
         if text.is_some_and(|text| !(1..=SEARCH_CHARS_MAX).contains(&text.chars().count())) {
             let message = format!("use 1 to {SEARCH_CHARS_MAX} characters");
-            self.add("/text", INVALID_VALUE, message);
+            self.add(path, INVALID_VALUE, message);
         }
     }
 

@@ -10,6 +10,7 @@ use crate::{
     canonical::{Digest, NotCanonical, Version},
     limit::{InputType, Limit},
     plan::Finding,
+    slack::SlackMaxRisk,
     task::TaskSettings,
     time::Timestamp,
     visible::VisibleInput,
@@ -53,6 +54,10 @@ pub struct Bundle {
     /// The time zone for `context.time` and budgets, such as `Europe/Berlin`. Defaults to UTC.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub time_zone: Option<String>,
+    /// The highest risk tier that can be approved in Slack. Defaults to `medium`, so that high risk requires the console,
+    /// the CLI or the API.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub slack_max_risk: Option<SlackMaxRisk>,
 }
 
 /// The publishers whose skills are trusted. A manifest is accepted only if its publisher is listed, its provenance

@@ -45,6 +45,7 @@ pub mod registry;
 pub mod retention;
 pub mod schedule;
 pub mod size;
+pub mod slack;
 pub mod subject;
 pub mod task;
 mod text;

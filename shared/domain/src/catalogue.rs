@@ -146,6 +146,15 @@ impl Catalogue {
         catalogue
     }
 
+    /// Like [`Self::assume`], with the skills of this catalog.
+    #[must_use]
+    pub fn assume_policy(&self, workspace: &WorkspaceId, policy: ActivePolicy) -> Self {
+        Self {
+            skills: self.skills.clone(),
+            ..Self::assume(workspace, policy, Vec::new())
+        }
+    }
+
     /// Returns the sequence of the last applied event.
     pub fn sequence(&self) -> u64 {
         self.sequence

@@ -9,6 +9,7 @@
 //! * `rollback`: the status of a rollback
 
 pub mod explanation;
+pub mod impact;
 pub mod progress;
 pub mod review;
 mod rollback;

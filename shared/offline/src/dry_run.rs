@@ -75,6 +75,10 @@ impl<'a> DryRun<'a> {
             (Execution::NeverReceived, Report::default(), BTreeSet::new());
         let mut events = intake::submit(&state, id, &request.submission()?, self.now)?;
         while !events.is_empty() {
+            ensure!(
+                !(self.workspace.is_out_of_time)(),
+                "the time limit was reached: run fewer cases, or use `controlplane policy test`"
+            );
             for event in events {
                 if let Event::PlanCompiled(compiled) = &event {
                     request.check_samples(&compiled.plan)?;

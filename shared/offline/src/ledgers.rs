@@ -58,6 +58,7 @@ impl Ledgers {
             id,
             catalogue,
             evaluator,
+            ..
         } = workspace;
         let (task_id, mut no_task) = (evaluator.required_task(state, catalogue), Task::default());
         let task = task_id.map_or(&mut no_task, |it| self.tasks.entry(it).or_default());

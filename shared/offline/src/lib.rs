@@ -1,16 +1,19 @@
 //! Evaluates plans and policies without a server, by running the services' own deciders in memory.
 //!
 //! * [`Workspace`]: the skills and the policy
+//! * [`diagnostics`], [`references`]: the errors and warnings of a bundle
 //! * [`request`]: what is submitted, and by whom
 //! * [`dry_run`]: runs requests with sample outputs instead of workers
 //! * `ledgers`: the budgets and tasks of a dry run
 //! * [`report`], [`diagram`]: the result of a request
 //! * [`suite`], [`junit`]: policy test cases and their results
 
+pub mod diagnostics;
 pub mod diagram;
 pub mod dry_run;
 pub mod junit;
 mod ledgers;
+pub mod references;
 pub mod report;
 pub mod request;
 pub mod suite;
@@ -30,6 +33,8 @@ pub struct Workspace {
     id: WorkspaceId,
     catalogue: Catalogue,
     evaluator: PolicyEvaluator,
+    /// Ends a dry run with an error once it returns true.
+    is_out_of_time: Box<dyn Fn() -> bool + Send + Sync>,
 }
 
 impl Workspace {
@@ -67,7 +72,23 @@ impl Workspace {
             catalogue: Catalogue::assume(&id, policy, installed),
             id,
             evaluator: PolicyEvaluator::default(),
+            is_out_of_time: Box::new(|| false),
         })
+    }
+
+    /// Combines a valid bundle with the skills that a control plane has installed.
+    pub fn with_installed_skills(
+        id: WorkspaceId,
+        installed: &Catalogue,
+        policy: ActivePolicy,
+        is_out_of_time: impl Fn() -> bool + Send + Sync + 'static,
+    ) -> Self {
+        Self {
+            catalogue: installed.assume_policy(&id, policy),
+            id,
+            evaluator: PolicyEvaluator::default(),
+            is_out_of_time: Box::new(is_out_of_time),
+        }
     }
 
     pub fn actions(&self) -> Vec<ActionSummary> {

@@ -92,7 +92,7 @@ pub fn accessed_names(tree: &Value) -> BTreeSet<(String, String)> {
 }
 
 /// Iterates over a JSON value and all values nested in it.
-fn nodes(tree: &Value) -> impl Iterator<Item = &Value> {
+pub(crate) fn nodes(tree: &Value) -> impl Iterator<Item = &Value> {
     let mut rest = vec![tree];
     std::iter::from_fn(move || {
         let node = rest.pop()?;
@@ -122,7 +122,7 @@ pub fn compared_input_attributes(tree: &Value) -> BTreeSet<(String, String, Stri
 }
 
 /// Returns each operand of an equality or membership test, paired with each string literal of that test.
-fn string_comparisons(tree: &Value) -> impl Iterator<Item = (&Value, &str)> {
+pub(crate) fn string_comparisons(tree: &Value) -> impl Iterator<Item = (&Value, &str)> {
     const OPERATORS: [&str; 5] = ["==", "!=", "contains", "containsAny", "containsAll"];
     let tests = nodes(tree).filter_map(|node| OPERATORS.iter().find_map(|it| node.get(it)));
     tests.filter_map(Value::as_object).flat_map(|operands| {
@@ -135,7 +135,7 @@ fn string_comparisons(tree: &Value) -> impl Iterator<Item = (&Value, &str)> {
 
 /// Returns the attribute path, if `operands` belongs to an attribute access rooted at `context`. For example,
 /// `context.limits.refunds` yields `["limits", "refunds"]`.
-fn accessed_path(operands: &Value) -> Option<Vec<&str>> {
+pub(crate) fn accessed_path(operands: &Value) -> Option<Vec<&str>> {
     let left = operands.get("left")?;
     let mut path = match left.get("Var") {
         Some(variable) if variable == "context" => Vec::new(),

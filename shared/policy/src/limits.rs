@@ -6,6 +6,7 @@
 //! * [`window`]: hours, days and months in a time zone
 //! * [`backtest`]: evaluates past steps against the limits of a different bundle
 //! * [`resets`]: budgets that a new bundle would reset to zero
+//! * [`thresholds`]: the numbers that policies compare totals with
 //! * `check`: validates a bundle's limits and generates their Cedar types
 //! * `context`: converts limits to Cedar context attributes
 //! * [`describe`]: human-readable descriptions of limits
@@ -15,6 +16,7 @@ pub(crate) mod check;
 pub(crate) mod context;
 pub mod describe;
 pub mod resets;
+pub mod thresholds;
 pub mod window;
 
 use contracts::{

@@ -323,6 +323,18 @@ export interface Comment {
   text: string;
 }
 
+/** The parts of an action's definition that help to display its inputs. */
+export interface ActionOutline {
+  /** The JSON pointers of the inputs that contain the amount and the currency. */
+  amountInputs: string[];
+  description?: string;
+  effect: Effect;
+  /** The JSON Schema of the inputs. Omitted if it is larger than 16 KiB. */
+  inputSchema?: unknown;
+  /** The kind of each input that selects a target, by JSON pointer. Includes those that the active policy marks. */
+  sensitiveInputs: Record<string, string>;
+}
+
 /** An earlier effect of a step that runs again. */
 export interface EarlierEffect {
   amount?: Amount;
@@ -330,6 +342,87 @@ export interface EarlierEffect {
   at: string;
   /** `completed` or `may_have_been_done`. */
   status: AlikeStatus;
+}
+
+/**
+ * The next number that a rule compares a budget's total with, or the highest one if the total exceeds all of them. The
+ * rule's other conditions are not evaluated.
+ */
+export interface BudgetThreshold {
+  /** The threshold for display, such as `500.00 EUR` or `3 steps`. */
+  label: string;
+  policyId: string;
+  /** The total as a percentage of the threshold, rounded down. It can exceed 100. */
+  usedPercent: number;
+}
+
+export interface BudgetUsage {
+  amountText?: string;
+  count: number;
+  name: string;
+  /** Present if the active policy compares the total with a number or a named threshold. */
+  threshold?: BudgetThreshold;
+  /** The hour, day or month, such as `2026-03-02`. */
+  window: string;
+}
+
+export interface RelatedStep {
+  stepId: string;
+  /** The action, such as `support.refunds/refund`. */
+  uses: string;
+}
+
+/** What rejecting a step does. */
+export type RejectionEffect = "stops_execution" | "drops_item" | "skips_compensation";
+
+/** A step that was allowed to start in a task. */
+export interface TaskCall {
+  executionId: string;
+  /** The position among the task's calls, starting at 1. */
+  number: number;
+  /** The action, as `skill.key/action`. */
+  uses: string;
+}
+
+/** A source of a value that is normally trusted. */
+export type IgnoredSource = "trusted_field" | "later_message";
+
+/** The source of a value. */
+export type Origin = "unknown" | "request" | "trusted" | "untrusted";
+
+/** Where the value of a sensitive input came from. */
+export interface InputOrigin {
+  /** The call that first returned the value, if the origin is `trusted` or `untrusted`. */
+  call?: TaskCall;
+  /** Why a source that is normally trusted was ignored. */
+  ignored?: IgnoredSource;
+  /** A JSON pointer into the step's inputs. */
+  input: string;
+  kind: string;
+  /**
+   * Whether the action's input schema lacks the marked input, for example after a rename. The origin is then unknown.
+   */
+  notInSchema?: boolean;
+  origin: Origin;
+}
+
+/** The consequences of a vote. */
+export interface ApprovalImpact {
+  /** The totals that the step would reach, as of the approval request. */
+  budgets: BudgetUsage[];
+  /** The step that this one reverses. */
+  compensates?: string;
+  /** Up to 20 compensations that are due if a rejection stops the run now. */
+  compensations: RelatedStep[];
+  /** The amount of each item of a batch for display, in list order. Requires the same grants as `inputs`. */
+  itemAmounts?: string[];
+  /** Up to 20 steps that wait directly for this one. */
+  nextSteps: RelatedStep[];
+  onRejection: RejectionEffect;
+  /** Where the task found each sensitive value. Requires the same grants as `inputs`. */
+  origins?: InputOrigin[];
+  /** The indexes of the batch items that the vote does not cover, because they have started or were corrected. */
+  uncoveredItems?: number[];
 }
 
 export type RiskTier = "low" | "medium" | "blocked" | "high";
@@ -388,11 +481,14 @@ export interface ApprovalSummary {
   commentCount?: number;
   /** The last five comments on the execution, oldest first. */
   comments?: Comment[];
+  /** The action, as described by the skill version that the plan uses. */
+  definition?: ActionOutline;
   /** Effects that earlier attempts of this step had or may have had. */
   earlierEffects?: EarlierEffect[];
   executionId: string;
   /** True if the step will not start after its approval, because a hold covers it. */
   held?: boolean;
+  impact?: ApprovalImpact;
   /**
    * The inputs that the action would receive. Returned only to the requester and to callers with both `trace.read` and
    * `trace.payloads`.
@@ -1379,6 +1475,8 @@ export interface ExecutionListInput {
   /** Filters by execution ID. The other filters still apply. */
   executionId?: string | string[];
   limit?: number;
+  /** Filters by whether a step has an unknown outcome. */
+  mayHaveBeenDone?: boolean;
   /** Filters by execution mode. Use `observe` for executions that were evaluated but not run. */
   mode?: Mode | Mode[];
   /** The number of items to skip. Cannot be combined with `cursor`. */
@@ -1388,6 +1486,13 @@ export interface ExecutionListInput {
   riskTier?: RiskTier | RiskTier[];
   /** Filters by the schedule that submitted the execution. */
   scheduleId?: string;
+  /**
+   * Like `text`, but also matches the start of an execution ID. If the caller may read an execution's payloads, it also
+   * matches words in its inputs, and amounts such as `1,250.00` or `1250 EUR`. Secrets never match.
+   */
+  search?: string;
+  /** Filters by a `segment` from `overview.get`. */
+  segment?: string;
   /** Filters by a skill that the plan uses. */
   skillKey?: string;
   /**
@@ -2036,6 +2141,94 @@ export interface NoticeTestOutput {
   position?: string;
 }
 
+/** The period after which a budget resets, in the bundle's time zone. */
+export type Window = "hour" | "day" | "month";
+
+/**
+ * `controlPlane.overview.get`: Returns statistics on recent executions, and the current budget totals. Previews and
+ * erased executions are not counted. Not in the reference contract.
+ */
+export interface OverviewGetInput {
+  /** The minimum log position that the response must reflect. */
+  atLeast?: string;
+  /** The length of a period. Defaults to `day`. */
+  per?: Window;
+  /** The number of periods, including the current one. Defaults to 7. */
+  periods?: number;
+  /** The time zone in which periods start, such as `Europe/Berlin`. Defaults to UTC. */
+  timeZone?: string;
+}
+
+/** One total of a budget. A budget with `by` has several. */
+export interface BudgetTotal {
+  /** The requester, if the budget is counted by `actor`. */
+  actorId?: string;
+  by: string[];
+  /** The execution that last changed the total. */
+  executionId?: string;
+  /** The start of the window. */
+  from: string;
+  segment: string;
+  usage: BudgetUsage;
+}
+
+export interface DecisionTime {
+  count: number;
+  segment: string;
+  /** The exclusive upper bound. Omitted for the last range. */
+  underMs?: number;
+}
+
+export interface VerdictCount {
+  count: number;
+  /** The `segment` filter of `execution.list` that selects these executions. */
+  segment: string;
+  /** `blocked` if policy denied a step, otherwise `assist` if a step requested approval, otherwise `autonomous`. */
+  verdict: Verdict;
+}
+
+export interface VerdictAmount {
+  amount: Amount;
+  amountText: string;
+  segment: string;
+  /**
+   * `autonomous` and `assist` sum the steps that completed without and with a vote, and were not compensated. `blocked`
+   * sums the steps that policy denied.
+   */
+  verdict: Verdict;
+}
+
+/** Statistics on the executions that were created in a period. */
+export interface PeriodStatistics {
+  executions: VerdictCount[];
+  from: string;
+  money: VerdictAmount[];
+}
+
+export interface RuleCount {
+  count: number;
+  policyId: string;
+  segment: string;
+}
+
+export interface OverviewGetOutput {
+  /** The five largest totals of each budget in its current window. Requires the grant `policy.read`. */
+  budgets?: BudgetTotal[];
+  /** The approval requests that were approved or rejected, by the time that the decision took. */
+  decisionTimes: DecisionTime[];
+  meanDecisionMs?: number;
+  /** Oldest first. Each period ends where the next one starts. */
+  periods: PeriodStatistics[];
+  /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
+  position?: string;
+  /** The ten rules that caused the most approval requests. A request can have several rules. */
+  rules: RuleCount[];
+  /** The sum of all periods. */
+  total: PeriodStatistics;
+  /** The number of executions of any age that have a step with an unknown outcome. */
+  unknownOutcomes: number;
+}
+
 /**
  * `controlPlane.plan.compile`: Submits a draft to an execution that is waiting for one. If `draft` is omitted, the
  * operation waits until the plan is compiled and returns it.
@@ -2091,9 +2284,6 @@ export interface PlanVerifyOutput {
 /** The type of an input that is visible to policies. */
 export type InputType = "string" | "boolean" | "integer";
 
-/** The period after which a budget resets, in the bundle's time zone. */
-export type Window = "hour" | "day" | "month";
-
 /** A budget, which tracks the number of steps and the money they move per hour, day or month. */
 export interface Limit {
   /**
@@ -2114,6 +2304,9 @@ export interface Limit {
   of: string[];
   per: Window;
 }
+
+/** The highest risk tier that can be approved in Slack. */
+export type SlackMaxRisk = "none" | "low" | "medium" | "high";
 
 /** The task settings of a policy bundle. */
 export interface TaskSettings {
@@ -2212,6 +2405,11 @@ export interface Bundle {
   policies?: Record<string, string>;
   /** A Cedar schema in Cedar syntax. If empty, the schema included in this build is used. */
   schema?: string;
+  /**
+   * The highest risk tier that can be approved in Slack. Defaults to `medium`, so that high risk requires the console,
+   * the CLI or the API.
+   */
+  slackMaxRisk?: SlackMaxRisk;
   /** Settings for the tasks that policies read as `context.task`. */
   tasks?: TaskSettings;
   /** Named numeric thresholds that policies can compare values against. */
@@ -2249,6 +2447,52 @@ export interface PolicyActivateOutput {
   /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
   position?: string;
   status: BundleStatus;
+}
+
+/**
+ * `controlPlane.policy.check`: Validates a bundle and runs test cases against it, without activating it. Not in the
+ * reference contract.
+ */
+export interface PolicyCheckInput {
+  bundle: Bundle;
+  /**
+   * Test cases in YAML or JSON, as for `controlplane policy test`. They run against the installed skills, so `skills`
+   * is ignored, and `draftFile` is rejected. Cases that do not finish within 10 seconds in total fail.
+   */
+  tests?: string;
+}
+
+export interface TestResult {
+  /** The verdict on each step, with its reasons. */
+  details: string[];
+  /** Empty if the case passed. */
+  failures: string[];
+  name: string;
+}
+
+export interface LocatedFinding {
+  code: string;
+  /** The name of the policy file. */
+  file?: string;
+  hint?: string;
+  /** The line in `file`, starting at 1. */
+  line?: number;
+  message: string;
+  /** A JSON pointer to the location in the bundle. */
+  path: string;
+}
+
+export interface PolicyCheckOutput {
+  cases?: TestResult[];
+  /** The reasons why the bundle would be rejected. If there are any, no tests run. */
+  findings: LocatedFinding[];
+  hash?: string;
+  /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
+  position?: string;
+  /** The rules that no case exercises. */
+  untestedRules?: string[];
+  /** Probable mistakes that do not prevent activation. */
+  warnings: string[];
 }
 
 /** `controlPlane.policy.explain`: Explains the latest verdict on a plan or step. */
@@ -3089,6 +3333,63 @@ export interface SkillVerifyOutput {
   verifiedAt: string;
 }
 
+/**
+ * `controlPlane.task.approval.list`: Lists the standing approvals of all tasks that have uses left, ordered by earliest
+ * expiry. Not in the reference contract.
+ */
+export interface TaskApprovalListInput {
+  /** The minimum log position that the response must reflect. */
+  atLeast?: string;
+  /** The `nextCursor` from the previous response. */
+  cursor?: string;
+  limit?: number;
+}
+
+/** An approval that covers later calls, and the votes behind it. */
+export interface StandingApproval {
+  action: string;
+  amountMax?: Amount;
+  approvers: Actor[];
+  /** The log position of the catalog when the approval began. */
+  catalogue: number;
+  /** Identifies the requester, the inputs that may not differ, and the sensitive values. */
+  covers: string;
+  executionId: string;
+  expiresAt: string;
+  /** The ID of the approval request that the votes were cast on. */
+  id: string;
+  /** The policies that required the approval. A call that other policies stop is not covered. */
+  policyIds: string[];
+  revoked?: boolean;
+  /** The digest of the approval rule that the votes satisfied. */
+  ruleDigest: string;
+  stepId: string;
+  uses: string;
+  usesLeft: number;
+  vary?: string[];
+  /** Whether a declared step covered the approved call. The calls that the approval covers then count as declared. */
+  wasDeclared?: boolean;
+}
+
+export interface ListedStandingApproval {
+  /** The requester of the approved step. */
+  agentId?: string;
+  /** `approval.amountMax` for display. */
+  amountMaxText?: string;
+  approval: StandingApproval;
+  /** The task, which may be implicit. */
+  taskId: string;
+}
+
+export interface TaskApprovalListOutput {
+  items: ListedStandingApproval[];
+  /** The cursor for the next page. Omitted on the last page. */
+  nextCursor?: string;
+  /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
+  position?: string;
+  total: number;
+}
+
 /** `controlPlane.task.approval.revoke`: Revokes a standing approval. */
 export interface TaskApprovalRevokeInput {
   approvalId: string;
@@ -3192,15 +3493,6 @@ export interface DeclaredUse {
   used: number;
 }
 
-/** A step that was allowed to start in a task. */
-export interface TaskCall {
-  executionId: string;
-  /** The position among the task's calls, starting at 1. */
-  number: number;
-  /** The action, as `skill.key/action`. */
-  uses: string;
-}
-
 /** A kind of data that a call may return. */
 export type DataLabel = "personal" | "secret" | "untrusted";
 
@@ -3211,32 +3503,6 @@ export interface TaskRead {
   label: DataLabel;
   /** The time of the latest such call. */
   lastAt: string;
-}
-
-/** An approval that covers later calls, and the votes behind it. */
-export interface StandingApproval {
-  action: string;
-  amountMax?: Amount;
-  approvers: Actor[];
-  /** The log position of the catalog when the approval began. */
-  catalogue: number;
-  /** Identifies the requester, the inputs that may not differ, and the sensitive values. */
-  covers: string;
-  executionId: string;
-  expiresAt: string;
-  /** The ID of the approval request that the votes were cast on. */
-  id: string;
-  /** The policies that required the approval. A call that other policies stop is not covered. */
-  policyIds: string[];
-  revoked?: boolean;
-  /** The digest of the approval rule that the votes satisfied. */
-  ruleDigest: string;
-  stepId: string;
-  uses: string;
-  usesLeft: number;
-  vary?: string[];
-  /** Whether a declared step covered the approved call. The calls that the approval covers then count as declared. */
-  wasDeclared?: boolean;
 }
 
 /**
@@ -3261,28 +3527,6 @@ export interface TaskRecord {
   taskId: string;
   /** True if the agent or the host has been revoked, so that the task's token no longer works. */
   tokenRevoked?: boolean;
-}
-
-/** A source of a value that is normally trusted. */
-export type IgnoredSource = "trusted_field" | "later_message";
-
-/** The source of a value. */
-export type Origin = "unknown" | "request" | "trusted" | "untrusted";
-
-/** Where the value of a sensitive input came from. */
-export interface InputOrigin {
-  /** The call that first returned the value, if the origin is `trusted` or `untrusted`. */
-  call?: TaskCall;
-  /** Why a source that is normally trusted was ignored. */
-  ignored?: IgnoredSource;
-  /** A JSON pointer into the step's inputs. */
-  input: string;
-  kind: string;
-  /**
-   * Whether the action's input schema lacks the marked input, for example after a rename. The origin is then unknown.
-   */
-  notInSchema?: boolean;
-  origin: Origin;
 }
 
 export interface TaskStep {
@@ -3554,9 +3798,11 @@ export interface Operations {
   "notice.list": { input: NoticeListInput; output: NoticeListOutput };
   "notice.set": { input: NoticeSetInput; output: NoticeSetOutput };
   "notice.test": { input: NoticeTestInput; output: NoticeTestOutput };
+  "overview.get": { input: OverviewGetInput; output: OverviewGetOutput };
   "plan.compile": { input: PlanCompileInput; output: PlanCompileOutput };
   "plan.verify": { input: PlanVerifyInput; output: PlanVerifyOutput };
   "policy.activate": { input: PolicyActivateInput; output: PolicyActivateOutput };
+  "policy.check": { input: PolicyCheckInput; output: PolicyCheckOutput };
   "policy.explain": { input: PolicyExplainInput; output: PolicyExplainOutput };
   "policy.get": { input: PolicyGetInput; output: PolicyGetOutput };
   "policy.list": { input: PolicyListInput; output: PolicyListOutput };
@@ -3579,6 +3825,7 @@ export interface Operations {
   "skill.install": { input: SkillInstallInput; output: SkillInstallOutput };
   "skill.list": { input: SkillListInput; output: SkillListOutput };
   "skill.verify": { input: SkillVerifyInput; output: SkillVerifyOutput };
+  "task.approval.list": { input: TaskApprovalListInput; output: TaskApprovalListOutput };
   "task.approval.revoke": { input: TaskApprovalRevokeInput; output: TaskApprovalRevokeOutput };
   "task.close": { input: TaskCloseInput; output: TaskCloseOutput };
   "task.continue": { input: TaskContinueInput; output: TaskContinueOutput };

@@ -309,24 +309,12 @@ fn default(global: &GlobalArgs, write: Option<&Path>) -> Result<(), Failure> {
 /// probably a mistake.
 async fn warnings(bundle: &Bundle, global: &GlobalArgs) -> Vec<String> {
     let approvers = approvers::approver_warnings(bundle, global).await;
-    let policies = bundle.policies.is_empty();
-    let policies = policies.then_some("this bundle has no policies, so it denies everything");
-    let trust = bundle.trust.publishers.is_empty();
-    let trust =
-        trust.then_some("this bundle trusts no publishers, so no skills can be installed and installed skills are denied");
-    let omissions = policies.into_iter().chain(trust).map(str::to_owned);
-    let is_bounded = ::policy::bounds::findings(bundle).is_empty();
-    let engine = is_bounded
-        .then(|| ::policy::engine::Engine::load(bundle).ok())
-        .flatten();
-    omissions
-        .chain(
-            engine
-                .iter()
-                .flat_map(::policy::engine::Engine::undeclared_names),
-        )
-        .chain(approvers)
-        .collect()
+    let engine = offline::diagnostics::load(bundle).ok();
+    [
+        offline::diagnostics::omissions(bundle, engine.as_ref()),
+        approvers,
+    ]
+    .concat()
 }
 
 pub async fn explain(

@@ -1,6 +1,10 @@
 //! Rows for events, and for the aggregates derived from them.
 
-use std::{borrow::Cow, collections::BTreeSet, sync::Arc};
+use std::{
+    borrow::Cow,
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use compiler::skills::InstalledSkill;
 use contracts::{
@@ -10,8 +14,9 @@ use contracts::{
     events::intake::{PolicyActivationRequested, ScheduleCreated, ScheduleDisabled},
     facts::{Actor, Amount},
     ids::{ActionName, Pin, PrincipalId, SkillKey, SkillVersion, StepId, WorkspaceId},
+    limit::LimitStanding,
     operations::{
-        approval::{EarlierEffect, InputChange, StandingOptions},
+        approval::{ApprovalImpact, EarlierEffect, InputChange, StandingOptions},
         execution::{Comment, ExecutionRecord, OpenApproval},
         policy::BundleState,
         skill::SkillStatus,
@@ -148,6 +153,7 @@ pub struct ExecutionRow {
     pub record: ExecutionRecord,
     pub listed_text: String,
     pub has_secrets: bool,
+    pub measures: BTreeMap<String, i64>,
     pub approvals: Vec<ApprovalRow>,
 }
 
@@ -180,6 +186,8 @@ pub struct VoteSubject {
     pub excluded: Option<BTreeSet<PrincipalId>>,
     pub runs_in_caller: bool,
     pub standing: Option<StandingOptions>,
+    pub impact: ApprovalImpact,
+    pub budgets: BTreeMap<String, LimitStanding>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub batch: Option<contracts::operations::execution::BatchProgress>,
 }
@@ -206,6 +214,12 @@ impl VoteSubject {
             amount: review.amount,
             runs_in_caller: review.step.runs_in_caller,
             standing: standing_options(state, block),
+            impact: record::impact::of(state, review.step),
+            budgets: state
+                .effective_for(review.step)
+                .facts()
+                .map(|it| it.limits.clone())
+                .unwrap_or_default(),
             changes: review.changes,
             earlier_effects: review.earlier_effects,
             comments: review.comments,
@@ -249,6 +263,7 @@ impl ExecutionRow {
             record: record::record(state),
             listed_text,
             has_secrets: !secrets.is_empty(),
+            measures: BTreeMap::new(),
             approvals: approvals.collect(),
         }
     }

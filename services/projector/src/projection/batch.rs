@@ -18,14 +18,14 @@ use contracts::{
 use domain::{
     catalogue::Catalogue,
     execution::{EffectiveStep, Execution, ExecutionState},
-    record::{self, progress::Progress},
+    record,
     schedule::Schedule,
     skill::Skill,
 };
 use futures::{StreamExt as _, TryStreamExt as _};
 use host::incident::Incident;
 use journal::{Journal, history::HistoryError, stored::Entry};
-use masking::{SecretCollector, Secrets};
+use masking::Secrets;
 
 use super::{Model, StoreOutcome, incidents};
 use crate::{
@@ -36,7 +36,6 @@ use crate::{
         },
         write::{self, Write, WriteError},
     },
-    effects::Effects,
     feed::parameters::APPROVAL_EVENTS,
     folds::{Fold, FoldState, Folds, retained_size},
     history::{self, HistoryBreak},
@@ -157,7 +156,8 @@ impl<'e> Batch<'_, 'e> {
             }
             AggregateKind::Incident => self.reported.push(recorded),
             AggregateKind::Task => self.write.task(recorded).await?,
-            AggregateKind::Budget | AggregateKind::Hold | AggregateKind::Principal => {}
+            AggregateKind::Budget => self.write.budget(recorded).await?,
+            AggregateKind::Hold | AggregateKind::Principal => {}
         }
         let version = recorded.version();
         let is_duplicate = !self.versions.insert((aggregate.clone(), version))
@@ -204,12 +204,8 @@ impl<'e> Batch<'_, 'e> {
             FoldState::Intact(state) => apply_event(state, recorded),
             FoldState::Corrupt => (FoldState::Corrupt, None),
         };
-        if let FoldState::Intact(_) = &fold_state {
-            fold.effects.apply(&recorded.event);
-            fold.progress.apply(&recorded.event);
-        }
         fold.state = fold_state;
-        let adds_secrets = fold.collector.apply(recorded, catalogue);
+        let adds_secrets = fold.derive(recorded, catalogue);
         let state_after = state_after_event(fold)?;
         let is_approval_event = APPROVAL_EVENTS.contains(&recorded.event.name());
         let requester = fold.requester.as_ref().filter(|_| is_approval_event);
@@ -264,42 +260,26 @@ impl<'e> Batch<'_, 'e> {
     }
 
     async fn stored_fold(&mut self, aggregate: &AggregateId) -> Result<Fold, WriteError> {
-        let (mut fold_state, mut bytes, mut kept) =
-            (FoldState::Intact(Execution::NeverReceived), 0, 0);
-        let mut collector = SecretCollector::default();
-        let (mut effects, mut progress) = (Effects::default(), Progress::default());
+        let mut fold = Fold::empty();
         let mut stored = messages::load_gradually(self.log, self.write.events_of(aggregate).await?);
         while let Some(raw) = stored.try_next().await? {
-            bytes += raw.payload.len();
-            fold_state = match (fold_state, raw.decode()) {
-                (FoldState::Intact(state), Ok(recorded)) => {
-                    kept += retained_size(&recorded.event, raw.payload.len());
-                    collector.apply(&recorded, self.catalogue);
-                    let fold_state = apply_event(state, &recorded).0;
-                    if let FoldState::Intact(_) = &fold_state {
-                        effects.apply(&recorded.event);
-                        progress.apply(&recorded.event);
-                    }
-                    fold_state
-                }
-                (FoldState::Intact(_), Err(_)) | (FoldState::Corrupt, _) => FoldState::Corrupt,
-            };
+            fold.bytes += raw.payload.len();
+            if let (FoldState::Intact(state), Ok(recorded)) = (
+                mem::replace(&mut fold.state, FoldState::Corrupt),
+                raw.decode(),
+            ) {
+                fold.retained_bytes += retained_size(&recorded.event, raw.payload.len());
+                fold.state = apply_event(state, &recorded).0;
+                fold.derive(&recorded, self.catalogue);
+            }
         }
         // Discard the changes from replaying stored events, because their rows are already written.
-        let _ = effects.take_changes();
-        let row = row(&fold_state, &collector.secrets);
-        Ok(Fold {
-            bytes,
-            retained_bytes: kept,
-            sequence: 0,
-            waiting: row.as_ref().is_some_and(|row| !row.approvals.is_empty()),
-            skills: row.map(|row| row.skills()).unwrap_or_default(),
-            state: fold_state,
-            requester: None,
-            effects,
-            progress,
-            collector,
-        })
+        let _ = (fold.effects.take_changes(), fold.search_terms.take_change());
+        if let Some(row) = row(&fold.state, &fold.collector.secrets) {
+            fold.waiting = !row.approvals.is_empty();
+            fold.skills = row.skills();
+        }
+        Ok(fold)
     }
 
     async fn store(
@@ -418,6 +398,7 @@ async fn execution_rows(
     let mut votes_changed = Vec::new();
     let mut skills = Vec::new();
     let mut effects = Vec::new();
+    let mut search_rows = Vec::new();
     for (aggregate, fold) in touched {
         let (row, is_intact) = match &fold.state {
             FoldState::Intact(_) => (row(&fold.state, &fold.collector.secrets), true),
@@ -464,11 +445,14 @@ async fn execution_rows(
             skills.extend(used.iter().map(|skill| (&*aggregate, skill.clone())));
         }
         fold.skills = used;
+        row.measures = fold.measures.by_name(row.record.mode);
+        search_rows.extend(fold.search_terms.take_change().map(|it| (&*aggregate, it)));
         rows.push(row);
     }
     write.executions(&rows).await?;
     write.execution_skills(&skills).await?;
     write.effects(&effects).await?;
+    write.search_terms(&search_rows).await?;
     for row in votes_changed
         .into_iter()
         .filter_map(|index| rows.get(index))

@@ -40,7 +40,7 @@ pub async fn list(
     let mut findings = Findings::default();
     let limit = findings.limit(input.limit);
     let after = list_id.read(input.cursor.as_deref(), parse_cursor, &mut findings);
-    findings.search_text(input.text.as_deref());
+    findings.search_text("/text", input.text.as_deref());
     findings.finish()?;
     if let Some(wanted) = &input.at_least {
         api.read_position.check(wanted)?;

@@ -1,15 +1,17 @@
 //! `controlPlane.approval.list`
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, sync::Arc};
 
 use auth::principals::Principal;
 use contracts::{
     facts::Actor,
-    operations::approval::{ApprovalSummary, ListInput, ListOutput},
+    ids::WorkspaceId,
+    operations::approval::{ActionOutline, ApprovalSummary, ListInput, ListOutput},
     problem::Problem,
     registry::{Grant, OperationName},
     time::Timestamp,
 };
+use domain::catalogue::Catalogue;
 
 use super::{Findings, cursor::ListId, quorum::Approvers};
 use crate::{
@@ -18,6 +20,9 @@ use crate::{
     payload_access::{PayloadAccess, Target},
     secrets,
 };
+
+/// The size of the largest input schema that is repeated in each entry.
+const SCHEMA_BYTES_MAX: usize = 16 * 1024;
 
 /// Lists pending approvals. A caller without the `execution.approve` grant sees them only if the request sets
 /// `all`.
@@ -54,7 +59,13 @@ pub async fn list(
     let catalogue = api.host.catalogue.unconfirmed();
     let (workspace, principals) = (&principal.workspace, api.authenticator.principals());
     let approvers = Approvers::of(workspace, catalogue.principals(), principals);
-    let with_warnings = |mut item: PendingApproval| {
+    // Thresholds are part of the policy.
+    let thresholds = if Grant::PolicyRead.is_held_by(&principal.actor) {
+        api.engines.thresholds.of(workspace, &catalogue).await
+    } else {
+        Arc::default()
+    };
+    let with_details = |mut item: PendingApproval| {
         let (summary, requester) = (&mut item.summary, item.requester.as_ref());
         let is_revoked =
             requester.is_some_and(|it| catalogue.principals().is_revoked(workspace, it));
@@ -64,6 +75,14 @@ pub async fn list(
         let is_reachable = approvers.can_reach(&summary.approval, &barred, approval_filter.now);
         summary.requester_revoked = is_revoked.then_some(true);
         summary.held = hold.map(|_| true);
+        summary.definition = outline(&catalogue, workspace, summary);
+        if let Some(impact) = &mut summary.impact {
+            impact.budgets = item
+                .budgets
+                .iter()
+                .map(|(name, it)| thresholds.usage(name, &it.window, &it.tally))
+                .collect();
+        }
         summary.quorum_unreachable = (!is_reachable).then_some(true);
         item
     };
@@ -72,10 +91,45 @@ pub async fn list(
         items: page
             .items
             .into_iter()
-            .map(|it| redact_for_caller(&access, target, with_warnings(it)))
+            .map(|it| redact_for_caller(&access, target, with_details(it)))
             .collect(),
         total: page.total,
         position: Some(page.position),
+    })
+}
+
+fn outline(
+    catalogue: &Catalogue,
+    workspace: &WorkspaceId,
+    summary: &ApprovalSummary,
+) -> Option<ActionOutline> {
+    let (pin, name) = (summary.uses.as_ref()?, summary.action.as_ref()?);
+    let (_, action) = catalogue.action(workspace, pin, name)?;
+    let scopes = [pin.key.to_string(), format!("{}/{name}", pin.key)];
+    let in_policy = scopes.iter().filter_map(|it| {
+        catalogue
+            .active_policy(workspace)?
+            .bundle
+            .tasks
+            .sensitive_inputs
+            .get(it)
+    });
+    let amount_inputs = action
+        .amount
+        .iter()
+        .flat_map(|it| [&it.minor, &it.decimal, &it.currency]);
+    Some(ActionOutline {
+        effect: action.effect,
+        sensitive_inputs: action
+            .sensitive_inputs
+            .iter()
+            .chain(in_policy)
+            .flat_map(Clone::clone)
+            .collect(),
+        amount_inputs: amount_inputs.flatten().cloned().collect(),
+        description: action.description.clone(),
+        input_schema: (action.input.to_string().len() <= SCHEMA_BYTES_MAX)
+            .then(|| action.input.clone()),
     })
 }
 
@@ -119,6 +173,7 @@ fn redact_for_caller(
         mut summary,
         requester,
         task,
+        ..
     } = item;
     summary.task = task.map(|it| super::task_list::redact(access, target, it));
     if summary
@@ -134,6 +189,9 @@ fn redact_for_caller(
         summary.inputs = None;
         summary.inputs_are_cut = None;
         summary.inputs_are_masked = None;
+        if let Some(impact) = &mut summary.impact {
+            (impact.origins, impact.item_amounts) = (None, None);
+        }
         if let Some(options) = &mut summary.standing {
             options.vary.clear();
         }

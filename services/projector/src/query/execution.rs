@@ -24,7 +24,10 @@ use super::{Findings, cursor::ListId, trace};
 use crate::{
     api::Api,
     database::read::executions::{ExecutionCursor, ExecutionFilter, PageStart, TimeRange},
-    log, ownership,
+    database::read::search::Search,
+    log,
+    measures::Measure,
+    ownership,
     payload_access::{PayloadAccess, Target},
     secrets,
 };
@@ -166,7 +169,19 @@ pub async fn list(
     let mut findings = Findings::default();
     let limit = findings.limit(input.limit);
     let from = parse_page_start(&list_id, &input, &mut findings);
-    findings.search_text(input.text.as_deref());
+    findings.search_text("/text", input.text.as_deref());
+    findings.search_text("/search", input.search.as_deref().map(str::trim));
+    if input
+        .segment
+        .as_deref()
+        .is_some_and(|it| Measure::parse(it).is_none())
+    {
+        findings.add(
+            "/segment",
+            INVALID_VALUE,
+            "use a `segment` from `overview.get`",
+        );
+    }
     findings.finish()?;
     let at_least = input.at_least.clone();
     let is_counted = input.count_by_status == Some(true);
@@ -177,6 +192,10 @@ pub async fn list(
         .reader
         .executions(&execution_filter, from, limit, is_counted)
         .await?;
+    if execution_filter.search.is_some() {
+        // A match reveals an input value.
+        PayloadAccess::of(principal).note_read(None, Target::Any);
+    }
     let last = page.items.last().filter(|_| page.more);
     let last = last.and_then(|last| key(last, execution_filter.sort));
     let is_visible = |id: &&str| {
@@ -229,6 +248,13 @@ fn build_filter(principal: &Principal, input: ListInput) -> ExecutionFilter {
         schedule: input.schedule_id,
         task: input.task_id,
         text: input.text,
+        search: input.search.map(|text| Search {
+            text,
+            reader: principal.actor.clone(),
+            reads_all_payloads: PayloadAccess::of(principal).allows(None),
+        }),
+        segment: input.segment.as_deref().and_then(Measure::parse),
+        outcome_unknown: input.may_have_been_done,
         created: TimeRange {
             from: input.created_from,
             to: input.created_to,

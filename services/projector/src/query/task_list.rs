@@ -1,9 +1,10 @@
-//! `controlPlane.task.list`
+//! `controlPlane.task.list` and `controlPlane.task.approval.list`
 
 use auth::principals::Principal;
 use contracts::{
-    ids::TaskId,
-    operations::task::{ListInput, ListOutput, TaskOverview},
+    operations::task::{
+        ApprovalListInput, ApprovalListOutput, ListInput, ListOutput, TaskOverview,
+    },
     problem::Problem,
     registry::OperationName,
     time::Timestamp,
@@ -63,6 +64,41 @@ pub async fn list(
     })
 }
 
+pub async fn standing_approvals(
+    api: &Api,
+    principal: &Principal,
+    input: ApprovalListInput,
+) -> Result<ApprovalListOutput, Problem> {
+    let list_id = ListId::of(
+        OperationName::TaskApprovalList,
+        &principal.workspace,
+        &input,
+    );
+    let mut findings = Findings::default();
+    let limit = findings.limit(input.limit);
+    let after = list_id.read(input.cursor.as_deref(), parse_cursor, &mut findings);
+    findings.finish()?;
+    api.read_position
+        .wait_for_lists(input.at_least.as_ref())
+        .await?;
+    let page = api
+        .reader
+        .standing_approvals(&principal.workspace, api.host.now(), after, limit)
+        .await?;
+    let last = page
+        .items
+        .last()
+        .filter(|_| page.more)
+        .map(|it| &it.approval);
+    Ok(ApprovalListOutput {
+        next_cursor: last
+            .map(|it| list_id.cursor_after(&format!("{} {}", it.expires_at.as_millis(), it.id))),
+        items: page.items,
+        total: page.total,
+        position: Some(page.position),
+    })
+}
+
 /// Returns a task as the caller may see it.
 pub(super) fn redact(
     access: &PayloadAccess,
@@ -79,7 +115,7 @@ fn key(task: &TaskOverview) -> String {
     format!("{} {}", task.opened_at.as_millis(), task.task_id)
 }
 
-fn parse_cursor(key: &str) -> Option<(Timestamp, TaskId)> {
+fn parse_cursor<Id: std::str::FromStr>(key: &str) -> Option<(Timestamp, Id)> {
     let (at, id) = key.split_once(' ')?;
     Some((Timestamp::from_millis(at.parse().ok()?), id.parse().ok()?))
 }

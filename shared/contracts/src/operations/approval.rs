@@ -6,12 +6,15 @@ use serde_json::Value;
 
 use super::bounds::LIMIT_MAX;
 use super::execution::{Comment, OpenApproval};
+use super::overview::BudgetUsage;
 use super::task::TaskOverview;
 use crate::{
     facts::Amount,
     ids::{ActionName, ExecutionId, Pin, PrincipalId, StepId, TaskId},
+    manifest::Effect,
     plan::RiskTier,
     position::Positions,
+    task::{FieldKinds, InputOrigin},
     time::Timestamp,
 };
 
@@ -103,6 +106,48 @@ message! {
         runs_in_caller: bool,
         /// Present if a vote on the step can create a standing approval.
         standing: StandingOptions,
+        /// The action, as described by the skill version that the plan uses.
+        definition: ActionOutline,
+        impact: ApprovalImpact,
+    }
+
+    /// The parts of an action's definition that help to display its inputs.
+    output ActionOutline {
+        effect: Effect,
+        /// The kind of each input that selects a target, by JSON pointer. Includes those that the active policy marks.
+        sensitive_inputs: FieldKinds,
+        /// The JSON pointers of the inputs that contain the amount and the currency.
+        amount_inputs: Vec<String>,
+    }, optional {
+        description: String,
+        /// The JSON Schema of the inputs. Omitted if it is larger than 16 KiB.
+        input_schema: Value,
+    }
+
+    /// The consequences of a vote.
+    output ApprovalImpact {
+        on_rejection: RejectionEffect,
+        /// Up to 20 steps that wait directly for this one.
+        next_steps: Vec<RelatedStep>,
+        /// Up to 20 compensations that are due if a rejection stops the run now.
+        compensations: Vec<RelatedStep>,
+        /// The totals that the step would reach, as of the approval request.
+        budgets: Vec<BudgetUsage>,
+    }, optional {
+        /// The step that this one reverses.
+        compensates: StepId,
+        /// Where the task found each sensitive value. Requires the same grants as `inputs`.
+        origins: Vec<InputOrigin>,
+        /// The amount of each item of a batch for display, in list order. Requires the same grants as `inputs`.
+        item_amounts: Vec<String>,
+        /// The indexes of the batch items that the vote does not cover, because they have started or were corrected.
+        uncovered_items: Vec<u32>,
+    }
+
+    output RelatedStep {
+        step_id: StepId,
+        /// The action, such as `support.refunds/refund`.
+        uses: String,
     }
 
     /// The terms that an approver can choose for a standing approval.
@@ -158,6 +203,18 @@ message! {
         /// The item that has the same inputs, if the request is for a batch.
         item: StepId,
     }
+}
+
+/// What rejecting a step does.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum RejectionEffect {
+    /// The whole execution stops, including other steps that wait for approval.
+    StopsExecution,
+    /// The item is dropped from its batch, and the others continue.
+    DropsItem,
+    /// The compensation is skipped, so the effect that it would reverse remains.
+    SkipsCompensation,
 }
 
 /// The kind of change that affected a step's inputs.

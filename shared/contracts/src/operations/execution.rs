@@ -417,6 +417,14 @@ message! {
         /// Text to search for in the intent's text. Case-insensitive, 1 to 200 characters.
         #[schemars(extend("minLength" = 1, "maxLength" = SEARCH_CHARS_MAX))]
         text: String,
+        /// Like `text`, but also matches the start of an execution ID. If the caller may read an execution's payloads, it
+        /// also matches words in its inputs, and amounts such as `1,250.00` or `1250 EUR`. Secrets never match.
+        #[schemars(extend("minLength" = 1, "maxLength" = SEARCH_CHARS_MAX))]
+        search: String,
+        /// Filters by a `segment` from `overview.get`.
+        segment: String,
+        /// Filters by whether a step has an unknown outcome.
+        may_have_been_done: bool,
         /// Returns only executions created at or after this time.
         created_from: Timestamp,
         /// Returns only executions created before this time.

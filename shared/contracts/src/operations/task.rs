@@ -22,6 +22,38 @@ pub const DECLARED_MAX: usize = 100;
 pub const NAME_CHARS_MAX: usize = 256;
 
 message! {
+    /// `controlPlane.task.approval.list`: Lists the standing approvals of all tasks that have uses left, ordered by
+    /// earliest expiry. Not in the reference contract.
+    input ApprovalListInput {
+    }, optional {
+        #[schemars(extend("minimum" = 1, "maximum" = LIMIT_MAX))]
+        limit: u32,
+        /// The `nextCursor` from the previous response.
+        cursor: String,
+        /// The minimum log position that the response must reflect.
+        at_least: Positions,
+    }
+
+    output ApprovalListOutput {
+        items: Vec<ListedStandingApproval>,
+        total: u64,
+    }, optional {
+        /// The cursor for the next page. Omitted on the last page.
+        next_cursor: String,
+        position: Positions,
+    }
+
+    output ListedStandingApproval {
+        /// The task, which may be implicit.
+        task_id: TaskId,
+        approval: StandingApproval,
+    }, optional {
+        /// The requester of the approved step.
+        agent_id: PrincipalId,
+        /// `approval.amountMax` for display.
+        amount_max_text: String,
+    }
+
     /// `controlPlane.task.open`: Opens a task, and returns a token with which an agent makes the task's calls. An
     /// agent cannot call this operation.
     input OpenInput {

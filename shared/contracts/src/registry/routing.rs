@@ -12,8 +12,10 @@ pub const PREFIX: &str = "/v1/";
 
 /// The pages of the web console. The projector serves the same document for each, and its script renders the page
 /// for the path.
-pub const PAGES: [&str; 12] = [
+pub const PAGES: [&str; 14] = [
     "/",
+    "/overview",
+    "/admin",
     "/executions",
     "/executions/{executionId}",
     "/approvals",

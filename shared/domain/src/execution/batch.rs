@@ -132,7 +132,7 @@ impl BatchState {
     }
 
     /// Returns the indexes of the items that a new vote on the batch cannot cover: they may have taken effect, or were corrected.
-    pub(super) fn uncovered_items(
+    pub(crate) fn uncovered_items(
         &self,
         steps: &BTreeMap<StepId, Step>,
     ) -> impl Iterator<Item = u32> {

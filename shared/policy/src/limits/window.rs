@@ -27,14 +27,14 @@ pub fn find_zone(name: &str) -> Option<TimeZone> {
 }
 
 /// Returns a bundle's time zone. An unknown name is reported as an error when the bundle is loaded.
-pub(crate) fn bundle_zone(bundle: &Bundle) -> TimeZone {
+pub fn bundle_zone(bundle: &Bundle) -> TimeZone {
     let named = bundle.time_zone.as_deref().and_then(find_zone);
     named.unwrap_or(TimeZone::UTC)
 }
 
 /// Returns the name of the window that contains `now`. An hour that repeats at the end of daylight saving time is
 /// two windows.
-pub(crate) fn name_at(zone: &TimeZone, per: Window, now: Timestamp) -> String {
+pub fn name_at(zone: &TimeZone, per: Window, now: Timestamp) -> String {
     let format = match per {
         Window::Hour => "%Y-%m-%dT%H%:z",
         Window::Day => "%Y-%m-%d",
@@ -45,7 +45,7 @@ pub(crate) fn name_at(zone: &TimeZone, per: Window, now: Timestamp) -> String {
 
 /// Returns the start of the window that contains `now`. If clocks move forward at midnight, the day starts an hour
 /// later.
-pub(crate) fn start_at(zone: &TimeZone, per: Window, now: Timestamp) -> Timestamp {
+pub fn start_at(zone: &TimeZone, per: Window, now: Timestamp) -> Timestamp {
     let now = zoned_date_time(zone, now);
     let (date, hour) = match per {
         Window::Hour => (now.date(), now.hour()),

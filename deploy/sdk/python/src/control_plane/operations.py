@@ -358,6 +358,19 @@ class Comment(TypedDict):
     text: str
 
 
+class ActionOutline(TypedDict):
+    """The parts of an action's definition that help to display its inputs."""
+
+    # The JSON pointers of the inputs that contain the amount and the currency.
+    amountInputs: list[str]
+    description: NotRequired[str]
+    effect: Effect
+    # The JSON Schema of the inputs. Omitted if it is larger than 16 KiB.
+    inputSchema: NotRequired[Any]
+    # The kind of each input that selects a target, by JSON pointer. Includes those that the active policy marks.
+    sensitiveInputs: dict[str, str]
+
+
 class EarlierEffect(TypedDict):
     """An earlier effect of a step that runs again."""
 
@@ -366,6 +379,87 @@ class EarlierEffect(TypedDict):
     at: str
     # `completed` or `may_have_been_done`.
     status: AlikeStatus
+
+
+class BudgetThreshold(TypedDict):
+    """The next number that a rule compares a budget's total with, or the highest one if the total exceeds all of them.
+    The rule's other conditions are not evaluated."""
+
+    # The threshold for display, such as `500.00 EUR` or `3 steps`.
+    label: str
+    policyId: str
+    # The total as a percentage of the threshold, rounded down. It can exceed 100.
+    usedPercent: int
+
+
+class BudgetUsage(TypedDict):
+    amountText: NotRequired[str]
+    count: int
+    name: str
+    # Present if the active policy compares the total with a number or a named threshold.
+    threshold: NotRequired[BudgetThreshold]
+    # The hour, day or month, such as `2026-03-02`.
+    window: str
+
+
+class RelatedStep(TypedDict):
+    stepId: str
+    # The action, such as `support.refunds/refund`.
+    uses: str
+
+# What rejecting a step does.
+RejectionEffect = Literal["stops_execution", "drops_item", "skips_compensation"]
+
+
+class TaskCall(TypedDict):
+    """A step that was allowed to start in a task."""
+
+    executionId: str
+    # The position among the task's calls, starting at 1.
+    number: int
+    # The action, as `skill.key/action`.
+    uses: str
+
+# A source of a value that is normally trusted.
+IgnoredSource = Literal["trusted_field", "later_message"]
+
+# The source of a value.
+Origin = Literal["unknown", "request", "trusted", "untrusted"]
+
+
+class InputOrigin(TypedDict):
+    """Where the value of a sensitive input came from."""
+
+    # The call that first returned the value, if the origin is `trusted` or `untrusted`.
+    call: NotRequired[TaskCall]
+    # Why a source that is normally trusted was ignored.
+    ignored: NotRequired[IgnoredSource]
+    # A JSON pointer into the step's inputs.
+    input: str
+    kind: str
+    # Whether the action's input schema lacks the marked input, for example after a rename. The origin is then unknown.
+    notInSchema: NotRequired[bool]
+    origin: Origin
+
+
+class ApprovalImpact(TypedDict):
+    """The consequences of a vote."""
+
+    # The totals that the step would reach, as of the approval request.
+    budgets: list[BudgetUsage]
+    # The step that this one reverses.
+    compensates: NotRequired[str]
+    # Up to 20 compensations that are due if a rejection stops the run now.
+    compensations: list[RelatedStep]
+    # The amount of each item of a batch for display, in list order. Requires the same grants as `inputs`.
+    itemAmounts: NotRequired[list[str]]
+    # Up to 20 steps that wait directly for this one.
+    nextSteps: list[RelatedStep]
+    onRejection: RejectionEffect
+    # Where the task found each sensitive value. Requires the same grants as `inputs`.
+    origins: NotRequired[list[InputOrigin]]
+    # The indexes of the batch items that the vote does not cover, because they have started or were corrected.
+    uncoveredItems: NotRequired[list[int]]
 
 RiskTier = Literal["low", "medium", "blocked", "high"]
 
@@ -421,11 +515,14 @@ class ApprovalSummary(TypedDict):
     commentCount: NotRequired[int]
     # The last five comments on the execution, oldest first.
     comments: NotRequired[list[Comment]]
+    # The action, as described by the skill version that the plan uses.
+    definition: NotRequired[ActionOutline]
     # Effects that earlier attempts of this step had or may have had.
     earlierEffects: NotRequired[list[EarlierEffect]]
     executionId: str
     # True if the step will not start after its approval, because a hold covers it.
     held: NotRequired[bool]
+    impact: NotRequired[ApprovalImpact]
     # The inputs that the action would receive. Returned only to the requester and to callers with both `trace.read` and
     # `trace.payloads`.
     inputs: NotRequired[Any]
@@ -1363,6 +1460,8 @@ class ExecutionListInput(TypedDict):
     # Filters by execution ID. The other filters still apply.
     executionId: NotRequired[str | list[str]]
     limit: NotRequired[int]
+    # Filters by whether a step has an unknown outcome.
+    mayHaveBeenDone: NotRequired[bool]
     # Filters by execution mode. Use `observe` for executions that were evaluated but not run.
     mode: NotRequired[Mode | list[Mode]]
     # The number of items to skip. Cannot be combined with `cursor`.
@@ -1372,6 +1471,11 @@ class ExecutionListInput(TypedDict):
     riskTier: NotRequired[RiskTier | list[RiskTier]]
     # Filters by the schedule that submitted the execution.
     scheduleId: NotRequired[str]
+    # Like `text`, but also matches the start of an execution ID. If the caller may read an execution's payloads, it
+    # also matches words in its inputs, and amounts such as `1,250.00` or `1250 EUR`. Secrets never match.
+    search: NotRequired[str]
+    # Filters by a `segment` from `overview.get`.
+    segment: NotRequired[str]
     # Filters by a skill that the plan uses.
     skillKey: NotRequired[str]
     # The timestamp to sort by, newest first. With `updatedAt`, an execution that changes during pagination moves to the
@@ -1974,6 +2078,86 @@ class NoticeTestOutput(TypedDict):
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
 
+# The period after which a budget resets, in the bundle's time zone.
+Window = Literal["hour", "day", "month"]
+
+
+class OverviewGetInput(TypedDict):
+    """`controlPlane.overview.get`: Returns statistics on recent executions, and the current budget totals. Previews and
+    erased executions are not counted. Not in the reference contract."""
+
+    # The minimum log position that the response must reflect.
+    atLeast: NotRequired[str]
+    # The length of a period. Defaults to `day`.
+    per: NotRequired[Window]
+    # The number of periods, including the current one. Defaults to 7.
+    periods: NotRequired[int]
+    # The time zone in which periods start, such as `Europe/Berlin`. Defaults to UTC.
+    timeZone: NotRequired[str]
+
+BudgetTotal = TypedDict("BudgetTotal", {
+    "actorId": "NotRequired[str]",
+    "by": "list[str]",
+    "executionId": "NotRequired[str]",
+    "from": "str",
+    "segment": "str",
+    "usage": "BudgetUsage",
+})
+
+
+class DecisionTime(TypedDict):
+    count: int
+    segment: str
+    # The exclusive upper bound. Omitted for the last range.
+    underMs: NotRequired[int]
+
+
+class VerdictCount(TypedDict):
+    count: int
+    # The `segment` filter of `execution.list` that selects these executions.
+    segment: str
+    # `blocked` if policy denied a step, otherwise `assist` if a step requested approval, otherwise `autonomous`.
+    verdict: Verdict
+
+
+class VerdictAmount(TypedDict):
+    amount: Amount
+    amountText: str
+    segment: str
+    # `autonomous` and `assist` sum the steps that completed without and with a vote, and were not compensated.
+    # `blocked` sums the steps that policy denied.
+    verdict: Verdict
+
+PeriodStatistics = TypedDict("PeriodStatistics", {
+    "executions": "list[VerdictCount]",
+    "from": "str",
+    "money": "list[VerdictAmount]",
+})
+
+
+class RuleCount(TypedDict):
+    count: int
+    policyId: str
+    segment: str
+
+
+class OverviewGetOutput(TypedDict):
+    # The five largest totals of each budget in its current window. Requires the grant `policy.read`.
+    budgets: NotRequired[list[BudgetTotal]]
+    # The approval requests that were approved or rejected, by the time that the decision took.
+    decisionTimes: list[DecisionTime]
+    meanDecisionMs: NotRequired[int]
+    # Oldest first. Each period ends where the next one starts.
+    periods: list[PeriodStatistics]
+    # An opaque log position. Pass it back unchanged; do not parse or compare it.
+    position: NotRequired[str]
+    # The ten rules that caused the most approval requests. A request can have several rules.
+    rules: list[RuleCount]
+    # The sum of all periods.
+    total: PeriodStatistics
+    # The number of executions of any age that have a step with an unknown outcome.
+    unknownOutcomes: int
+
 
 class PlanCompileInput(TypedDict):
     """`controlPlane.plan.compile`: Submits a draft to an execution that is waiting for one. If `draft` is omitted, the
@@ -2025,9 +2209,6 @@ class PlanVerifyOutput(TypedDict):
 # The type of an input that is visible to policies.
 InputType = Literal["string", "boolean", "integer"]
 
-# The period after which a budget resets, in the bundle's time zone.
-Window = Literal["hour", "day", "month"]
-
 
 class Limit(TypedDict):
     """A budget, which tracks the number of steps and the money they move per hour, day or month."""
@@ -2043,6 +2224,9 @@ class Limit(TypedDict):
     # The actions to count: `skill.key` for all actions of a skill, or `skill.key/action` for one.
     of: list[str]
     per: Window
+
+# The highest risk tier that can be approved in Slack.
+SlackMaxRisk = Literal["none", "low", "medium", "high"]
 
 
 class TaskSettings(TypedDict):
@@ -2120,6 +2304,9 @@ class Bundle(TypedDict):
     policies: NotRequired[dict[str, str]]
     # A Cedar schema in Cedar syntax. If empty, the schema included in this build is used.
     schema: NotRequired[str]
+    # The highest risk tier that can be approved in Slack. Defaults to `medium`, so that high risk requires the console,
+    # the CLI or the API.
+    slackMaxRisk: NotRequired[SlackMaxRisk]
     # Settings for the tasks that policies read as `context.task`.
     tasks: NotRequired[TaskSettings]
     # Named numeric thresholds that policies can compare values against.
@@ -2159,6 +2346,49 @@ class PolicyActivateOutput(TypedDict):
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
     status: BundleStatus
+
+
+class PolicyCheckInput(TypedDict):
+    """`controlPlane.policy.check`: Validates a bundle and runs test cases against it, without activating it. Not in the
+    reference contract."""
+
+    bundle: Bundle
+    # Test cases in YAML or JSON, as for `controlplane policy test`. They run against the installed skills, so `skills`
+    # is ignored, and `draftFile` is rejected. Cases that do not finish within 10 seconds in total fail.
+    tests: NotRequired[str]
+
+
+class TestResult(TypedDict):
+    # The verdict on each step, with its reasons.
+    details: list[str]
+    # Empty if the case passed.
+    failures: list[str]
+    name: str
+
+
+class LocatedFinding(TypedDict):
+    code: str
+    # The name of the policy file.
+    file: NotRequired[str]
+    hint: NotRequired[str]
+    # The line in `file`, starting at 1.
+    line: NotRequired[int]
+    message: str
+    # A JSON pointer to the location in the bundle.
+    path: str
+
+
+class PolicyCheckOutput(TypedDict):
+    cases: NotRequired[list[TestResult]]
+    # The reasons why the bundle would be rejected. If there are any, no tests run.
+    findings: list[LocatedFinding]
+    hash: NotRequired[str]
+    # An opaque log position. Pass it back unchanged; do not parse or compare it.
+    position: NotRequired[str]
+    # The rules that no case exercises.
+    untestedRules: NotRequired[list[str]]
+    # Probable mistakes that do not prevent activation.
+    warnings: list[str]
 
 
 class PolicyExplainInput(TypedDict):
@@ -2972,6 +3202,63 @@ class SkillVerifyOutput(TypedDict):
     verifiedAt: str
 
 
+class TaskApprovalListInput(TypedDict):
+    """`controlPlane.task.approval.list`: Lists the standing approvals of all tasks that have uses left, ordered by
+    earliest expiry. Not in the reference contract."""
+
+    # The minimum log position that the response must reflect.
+    atLeast: NotRequired[str]
+    # The `nextCursor` from the previous response.
+    cursor: NotRequired[str]
+    limit: NotRequired[int]
+
+
+class StandingApproval(TypedDict):
+    """An approval that covers later calls, and the votes behind it."""
+
+    action: str
+    amountMax: NotRequired[Amount]
+    approvers: list[Actor]
+    # The log position of the catalog when the approval began.
+    catalogue: int
+    # Identifies the requester, the inputs that may not differ, and the sensitive values.
+    covers: str
+    executionId: str
+    expiresAt: str
+    # The ID of the approval request that the votes were cast on.
+    id: str
+    # The policies that required the approval. A call that other policies stop is not covered.
+    policyIds: list[str]
+    revoked: NotRequired[bool]
+    # The digest of the approval rule that the votes satisfied.
+    ruleDigest: str
+    stepId: str
+    uses: str
+    usesLeft: int
+    vary: NotRequired[list[str]]
+    # Whether a declared step covered the approved call. The calls that the approval covers then count as declared.
+    wasDeclared: NotRequired[bool]
+
+
+class ListedStandingApproval(TypedDict):
+    # The requester of the approved step.
+    agentId: NotRequired[str]
+    # `approval.amountMax` for display.
+    amountMaxText: NotRequired[str]
+    approval: StandingApproval
+    # The task, which may be implicit.
+    taskId: str
+
+
+class TaskApprovalListOutput(TypedDict):
+    items: list[ListedStandingApproval]
+    # The cursor for the next page. Omitted on the last page.
+    nextCursor: NotRequired[str]
+    # An opaque log position. Pass it back unchanged; do not parse or compare it.
+    position: NotRequired[str]
+    total: int
+
+
 class TaskApprovalRevokeInput(TypedDict):
     """`controlPlane.task.approval.revoke`: Revokes a standing approval."""
 
@@ -3070,16 +3357,6 @@ class DeclaredUse(TypedDict):
     step: DeclaredStep
     used: int
 
-
-class TaskCall(TypedDict):
-    """A step that was allowed to start in a task."""
-
-    executionId: str
-    # The position among the task's calls, starting at 1.
-    number: int
-    # The action, as `skill.key/action`.
-    uses: str
-
 # A kind of data that a call may return.
 DataLabel = Literal["personal", "secret", "untrusted"]
 
@@ -3092,33 +3369,6 @@ class TaskRead(TypedDict):
     label: DataLabel
     # The time of the latest such call.
     lastAt: str
-
-
-class StandingApproval(TypedDict):
-    """An approval that covers later calls, and the votes behind it."""
-
-    action: str
-    amountMax: NotRequired[Amount]
-    approvers: list[Actor]
-    # The log position of the catalog when the approval began.
-    catalogue: int
-    # Identifies the requester, the inputs that may not differ, and the sensitive values.
-    covers: str
-    executionId: str
-    expiresAt: str
-    # The ID of the approval request that the votes were cast on.
-    id: str
-    # The policies that required the approval. A call that other policies stop is not covered.
-    policyIds: list[str]
-    revoked: NotRequired[bool]
-    # The digest of the approval rule that the votes satisfied.
-    ruleDigest: str
-    stepId: str
-    uses: str
-    usesLeft: int
-    vary: NotRequired[list[str]]
-    # Whether a declared step covered the approved call. The calls that the approval covers then count as declared.
-    wasDeclared: NotRequired[bool]
 
 
 class TaskRecord(TypedDict):
@@ -3142,27 +3392,6 @@ class TaskRecord(TypedDict):
     taskId: str
     # True if the agent or the host has been revoked, so that the task's token no longer works.
     tokenRevoked: NotRequired[bool]
-
-# A source of a value that is normally trusted.
-IgnoredSource = Literal["trusted_field", "later_message"]
-
-# The source of a value.
-Origin = Literal["unknown", "request", "trusted", "untrusted"]
-
-
-class InputOrigin(TypedDict):
-    """Where the value of a sensitive input came from."""
-
-    # The call that first returned the value, if the origin is `trusted` or `untrusted`.
-    call: NotRequired[TaskCall]
-    # Why a source that is normally trusted was ignored.
-    ignored: NotRequired[IgnoredSource]
-    # A JSON pointer into the step's inputs.
-    input: str
-    kind: str
-    # Whether the action's input schema lacks the marked input, for example after a rename. The origin is then unknown.
-    notInSchema: NotRequired[bool]
-    origin: Origin
 
 
 class TaskStep(TypedDict):
@@ -3603,6 +3832,11 @@ class Asks:
 
     @overload
     def ask(
+        self, operation: Literal["overview.get"], input: OverviewGetInput = ...
+    ) -> OverviewGetOutput: ...
+
+    @overload
+    def ask(
         self, operation: Literal["plan.compile"], input: PlanCompileInput
     ) -> PlanCompileOutput: ...
 
@@ -3615,6 +3849,11 @@ class Asks:
     def ask(
         self, operation: Literal["policy.activate"], input: PolicyActivateInput
     ) -> PolicyActivateOutput: ...
+
+    @overload
+    def ask(
+        self, operation: Literal["policy.check"], input: PolicyCheckInput
+    ) -> PolicyCheckOutput: ...
 
     @overload
     def ask(
@@ -3725,6 +3964,11 @@ class Asks:
     def ask(
         self, operation: Literal["skill.verify"], input: SkillVerifyInput
     ) -> SkillVerifyOutput: ...
+
+    @overload
+    def ask(
+        self, operation: Literal["task.approval.list"], input: TaskApprovalListInput = ...
+    ) -> TaskApprovalListOutput: ...
 
     @overload
     def ask(
@@ -4014,6 +4258,11 @@ class AsksAsync:
 
     @overload
     async def ask(
+        self, operation: Literal["overview.get"], input: OverviewGetInput = ...
+    ) -> OverviewGetOutput: ...
+
+    @overload
+    async def ask(
         self, operation: Literal["plan.compile"], input: PlanCompileInput
     ) -> PlanCompileOutput: ...
 
@@ -4026,6 +4275,11 @@ class AsksAsync:
     async def ask(
         self, operation: Literal["policy.activate"], input: PolicyActivateInput
     ) -> PolicyActivateOutput: ...
+
+    @overload
+    async def ask(
+        self, operation: Literal["policy.check"], input: PolicyCheckInput
+    ) -> PolicyCheckOutput: ...
 
     @overload
     async def ask(
@@ -4136,6 +4390,11 @@ class AsksAsync:
     async def ask(
         self, operation: Literal["skill.verify"], input: SkillVerifyInput
     ) -> SkillVerifyOutput: ...
+
+    @overload
+    async def ask(
+        self, operation: Literal["task.approval.list"], input: TaskApprovalListInput = ...
+    ) -> TaskApprovalListOutput: ...
 
     @overload
     async def ask(

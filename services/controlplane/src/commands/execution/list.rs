@@ -63,6 +63,12 @@ pub struct Filter {
     /// Filter by words in the intent's text, ignoring case
     #[arg(long, value_name = "WORDS")]
     text: Option<String>,
+    /// Like `--text`, but also match execution IDs, and the inputs and amounts that you may read
+    #[arg(long, value_name = "WORDS")]
+    search: Option<String>,
+    /// Only executions that have a step with an unknown outcome
+    #[arg(long)]
+    outcome_unknown: bool,
     /// Only executions created at or after this time: a timestamp, or a relative time such as 90m, 24h or 7d
     #[arg(long, value_name = "WHEN", value_parser = parse_timestamp)]
     since: Option<Timestamp>,
@@ -147,6 +153,9 @@ impl Filter {
             waiting_for: Several::of(self.waiting_for),
             mode: Several::of(self.mode),
             text: self.text,
+            search: self.search,
+            segment: None,
+            may_have_been_done: self.outcome_unknown.then_some(true),
             created_from: self.since,
             created_to: self.until,
             updated_from: None,
@@ -176,6 +185,8 @@ pub fn table(screen: Screen, items: &[ExecutionSummary]) -> String {
             waits.join(", "),
             if is_outcome_unknown {
                 format!("outcome unknown; {error}")
+                    .trim_end_matches([';', ' '])
+                    .to_owned()
             } else {
                 error
             },

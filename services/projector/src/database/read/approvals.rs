@@ -1,8 +1,11 @@
 //! Pending approvals, voter eligibility, and recent identical steps.
 
+use std::collections::BTreeMap;
+
 use contracts::{
     facts::Actor,
     ids::{ExecutionId, StepId, WorkspaceId},
+    limit::LimitStanding,
     operations::{
         approval::{AlikeStep, ApprovalSummary},
         execution::OpenApproval,
@@ -77,6 +80,7 @@ pub struct PendingApproval {
     /// The requester, without grants.
     pub requester: Option<Actor>,
     pub task: Option<ListedTask>,
+    pub budgets: BTreeMap<String, LimitStanding>,
 }
 
 impl Reader {
@@ -259,8 +263,14 @@ async fn find_duplicates(
 }
 
 fn parse_pending_approval(row: &SqliteRow) -> Result<PendingApproval, ReadError> {
+    let subject: Option<String> = row.try_get("asked")?;
+    let parsed: Option<VoteSubject> = subject.as_deref().map(serde_json::from_str).transpose()?;
     Ok(PendingApproval {
-        summary: summary(row)?,
+        budgets: parsed
+            .as_ref()
+            .map(|it| it.budgets.clone())
+            .unwrap_or_default(),
+        summary: summary(row, parsed)?,
         task: None,
         requester: build_requester((
             row.try_get("actor")?,
@@ -271,9 +281,7 @@ fn parse_pending_approval(row: &SqliteRow) -> Result<PendingApproval, ReadError>
     })
 }
 
-fn summary(row: &SqliteRow) -> Result<ApprovalSummary, ReadError> {
-    let subject: Option<String> = row.try_get("asked")?;
-    let parsed: Option<VoteSubject> = subject.as_deref().map(serde_json::from_str).transpose()?;
+fn summary(row: &SqliteRow, parsed: Option<VoteSubject>) -> Result<ApprovalSummary, ReadError> {
     let subject = parsed.as_ref();
     let (votes, eligible): (String, String) = (row.try_get("votes")?, row.try_get("eligible")?);
     let deputies: Option<&str> = row.try_get("deputies")?;
@@ -316,6 +324,8 @@ fn summary(row: &SqliteRow) -> Result<ApprovalSummary, ReadError> {
         task: None,
         runs_in_caller: subject.filter(|it| it.runs_in_caller).map(|_| true),
         standing: subject.and_then(|it| it.standing.clone()),
+        impact: subject.map(|it| it.impact.clone()),
+        definition: None,
         inputs: parsed.and_then(|subject| subject.inputs),
         alike: None,
         requester_revoked: None,

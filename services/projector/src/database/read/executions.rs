@@ -16,11 +16,13 @@ use sqlx::{QueryBuilder, Row as _, Sqlite, SqliteConnection, sqlite::SqliteRow};
 use super::{
     Page, ReadError, Reader, RequesterColumns, build_requester, parse_json_string, parse_optional,
     push_in, push_owner,
+    search::{Search, push_search, push_text_match},
 };
 use crate::database::{
     rows::RecordRow,
-    write::{OUTCOME_UNKNOWN_BIT, digest, normalize_for_search, signed, unsigned, wait_bits},
+    write::{OUTCOME_UNKNOWN_BIT, digest, signed, unsigned, wait_bits},
 };
+use crate::measures::Measure;
 
 /// A filter for the executions of a workspace. An empty list of values matches everything.
 #[derive(Debug, Clone)]
@@ -43,6 +45,9 @@ pub struct ExecutionFilter {
     pub schedule: Option<ScheduleId>,
     pub task: Option<TaskId>,
     pub text: Option<String>,
+    pub search: Option<Search>,
+    pub segment: Option<Measure>,
+    pub outcome_unknown: Option<bool>,
     pub created: TimeRange,
     pub updated: TimeRange,
     pub sort: Sort,
@@ -76,6 +81,9 @@ impl ExecutionFilter {
             schedule: None,
             task: None,
             text: None,
+            search: None,
+            segment: None,
+            outcome_unknown: None,
             created: TimeRange::default(),
             updated: TimeRange::default(),
             sort: Sort::default(),
@@ -290,7 +298,26 @@ pub(super) fn filtered_query(select: &str, filter: &ExecutionFilter) -> QueryBui
         query.push(" AND schedule = ").push_bind(schedule.as_str());
     }
     if let Some(text) = &filter.text {
-        push_text_search(&mut query, &normalize_for_search(text));
+        push_text_match(&mut query, text);
+    }
+    if let Some(search) = &filter.search {
+        push_search(&mut query, &filter.workspace, search);
+    }
+    if let Some(segment) = &filter.segment {
+        let key = serde_json::Value::from(segment.to_string());
+        query
+            .push(" AND instr(measures, ")
+            .push_bind(format!("{key}:"))
+            .push(") > 0");
+    }
+    if let Some(is_unknown) = filter.outcome_unknown {
+        query
+            .push(if is_unknown {
+                " AND waits <> 0 AND waits & "
+            } else {
+                " AND NOT waits & "
+            })
+            .push(OUTCOME_UNKNOWN_BIT);
     }
     for (column, span) in [
         ("created_at", filter.created),
@@ -313,21 +340,6 @@ fn push_one_of<T: Into<String>>(
 ) {
     if values.len() > 0 {
         push_in(query, column, values);
-    }
-}
-
-/// Adds the condition that the intent's text contains `text`.
-fn push_text_search(query: &mut QueryBuilder<Sqlite>, text: &str) {
-    // The trigram index cannot match fewer than three characters, and its query syntax treats NUL as a terminator.
-    if text.chars().count() < 3 || text.contains('\0') {
-        query
-            .push(" AND instr(text_folded, ")
-            .push_bind(text.to_owned());
-        query.push(") > 0");
-    } else {
-        let quoted = format!("\"{}\"", text.replace('"', "\"\""));
-        query.push(" AND place IN (SELECT rowid FROM texts WHERE texts MATCH ");
-        query.push_bind(quoted).push(")");
     }
 }
 

@@ -8,10 +8,11 @@ use contracts::{
     operations::execution::Vote, record::Head, subject::AggregateId,
 };
 
-use super::{ChunkedStatement, Write, WriteError, chunks, signed};
+use super::{ChunkedStatement, Write, WriteError, chunks, normalize_for_search, signed};
 use crate::{
     database::rows::{ApprovalRow, ExecutionRow},
     effects::EffectState,
+    search_terms::SearchRow,
 };
 
 static INSERT_SKILLS: LazyLock<ChunkedStatement> = LazyLock::new(|| {
@@ -31,7 +32,35 @@ static UPSERT_EFFECTS: LazyLock<ChunkedStatement> = LazyLock::new(|| {
     )
 });
 
+static REPLACE_SEARCH_TERMS: LazyLock<ChunkedStatement> = LazyLock::new(|| {
+    ChunkedStatement::new(
+        "WITH new (workspace, id, inputs, amounts) AS (",
+        4,
+        ") REPLACE INTO search_terms (rowid, inputs, amounts) \
+         SELECT place, inputs, amounts FROM new CROSS JOIN executions USING (workspace, id) ORDER BY place",
+    )
+});
+
 impl Write<'_> {
+    /// Indexes executions whose rows are already written.
+    pub async fn search_terms(
+        &mut self,
+        rows: &[(&AggregateId, SearchRow)],
+    ) -> Result<(), WriteError> {
+        for chunk in chunks(rows) {
+            let mut query = sqlx::query(REPLACE_SEARCH_TERMS.for_rows(chunk.len()));
+            for (aggregate, row) in chunk {
+                query = query
+                    .bind(aggregate.workspace().as_str())
+                    .bind(aggregate.id())
+                    .bind(normalize_for_search(&row.inputs))
+                    .bind(&row.amounts);
+            }
+            query.execute(&mut *self.transaction).await?;
+        }
+        Ok(())
+    }
+
     /// Writes the effects of steps that are pending, in progress or completed.
     pub async fn effects(
         &mut self,

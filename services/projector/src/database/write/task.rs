@@ -1,6 +1,8 @@
 //! Task rows. Each event updates its task's row directly, so a task's history is never folded.
 
-use contracts::{event::Event, record::RecordedEvent};
+use contracts::{
+    event::Event, record::RecordedEvent, subject::AggregateId, task::StandingApproval,
+};
 use domain::task::{
     access::{CALLS_MAX, TaskAccess},
     view::excerpt,
@@ -16,7 +18,17 @@ impl Write<'_> {
         reason = "no other event changes what a list shows"
     )]
     pub async fn task(&mut self, recorded: &RecordedEvent) -> Result<(), WriteError> {
+        if let Event::TaskCallRecorded(event) = &recorded.event
+            && !event.summary.approvals.is_empty()
+        {
+            self.standing_approvals(&recorded.subject.aggregate, &event.summary.approvals)
+                .await?;
+        }
         let query = match &recorded.event {
+            Event::TaskApprovalRevoked(event) => sqlx::query(
+                "DELETE FROM standing_approvals WHERE id = ? AND workspace = ? AND task = ?",
+            )
+            .bind(event.approval_id.to_string()),
             Event::TaskOpened(event) => {
                 let agent = TaskAccess::default().evolve(recorded).agent();
                 sqlx::query(
@@ -48,6 +60,30 @@ impl Write<'_> {
         let task = &recorded.subject.aggregate;
         let query = query.bind(task.workspace().as_str()).bind(task.id());
         query.execute(&mut *self.transaction).await?;
+        Ok(())
+    }
+
+    async fn standing_approvals(
+        &mut self,
+        task: &AggregateId,
+        all: &[StandingApproval],
+    ) -> Result<(), WriteError> {
+        let statement = |sql: &'static str| {
+            sqlx::query(sql)
+                .bind(task.workspace().as_str())
+                .bind(task.id())
+        };
+        statement("DELETE FROM standing_approvals WHERE workspace = ? AND task = ?")
+            .execute(&mut *self.transaction)
+            .await?;
+        for approval in all.iter().filter(|it| it.uses_left > 0 && !it.revoked) {
+            statement("REPLACE INTO standing_approvals VALUES (?, ?, ?, ?, ?)")
+                .bind(approval.id.to_string())
+                .bind(approval.expires_at.as_millis())
+                .bind(serde_json::to_string(approval)?)
+                .execute(&mut *self.transaction)
+                .await?;
+        }
         Ok(())
     }
 }

@@ -12,8 +12,8 @@ use crate::{
     event::EventName,
     operations::{
         access, action, approval, call, erasure, event, evidence, execution, health, hold,
-        incident, intent, many, notice, plan, policy, principal, retention, schedule, skill, step,
-        task, trace, workspace,
+        incident, intent, many, notice, overview, plan, policy, policy_check, principal, retention,
+        schedule, skill, step, task, trace, workspace,
     },
     problem::Code,
     registry::{
@@ -635,6 +635,23 @@ operations! {
                 "bundle": { "policies": { "reads.cedar": READ_POLICY } }, "limit": 20,
             }),
         }
+    PolicyCheck = "controlPlane.policy.check", policy_check::CheckInput => policy_check::CheckOutput,
+    query(Grant::PolicyRead) {
+        section: Section::Extension,
+        example: || json!({ "bundle": { "policies": { "reads.cedar": READ_POLICY } } }),
+    }
+    OverviewGet = "controlPlane.overview.get", overview::GetInput => overview::GetOutput,
+    query(Grant::ExecutionRead) {
+        section: Section::Extension,
+        errors: &[Code::PositionNotReached],
+        example: || json!({ "per": "day", "periods": 7, "timeZone": "Europe/Berlin" }),
+    }
+    TaskApprovalList = "controlPlane.task.approval.list", task::ApprovalListInput => task::ApprovalListOutput,
+    query(Grant::ExecutionRead) {
+        section: Section::Extension,
+        errors: &[Code::PositionNotReached],
+        example: || json!({ "limit": 20 }),
+    }
     NoticeSet = "controlPlane.notice.set", notice::SetInput => notice::SetOutput,
         command(Grant::NoticeSet) {
             section: Section::Extension,

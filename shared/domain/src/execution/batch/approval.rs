@@ -85,7 +85,7 @@ impl ExecutionState {
     }
 
     /// Returns whether an item can be dropped: it is part of the list, and cannot have taken effect.
-    pub(in crate::execution) fn may_drop(&self, item: &ItemRef) -> bool {
+    pub(crate) fn may_drop(&self, item: &ItemRef) -> bool {
         let batch = self.step(&item.batch).and_then(|it| it.batch.as_ref());
         batch.zip(self.steps()).is_some_and(|(batch, steps)| {
             batch.includes(item.index)
