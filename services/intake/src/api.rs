@@ -158,7 +158,7 @@ async fn handle_request(
         })
 }
 
-async fn dispatch_command(
+pub(crate) async fn dispatch_command(
     call: &Call<'_>,
     operation: OperationName,
     mut input: Map<String, Value>,

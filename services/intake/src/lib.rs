@@ -20,6 +20,7 @@
 //!   [`skill`], [`policy`], [`incident`], [`notice`], [`hold`], [`schedule`], [`principal`], [`task`],
 //!   [`workspace`]: the commands
 //! * [`caller_step`]: authorizes the calls that run in their caller
+//! * [`slack`]: votes from the buttons of Slack messages
 //! * [`error_response`]: converts rejections and failures to responses
 
 mod api;
@@ -55,6 +56,7 @@ mod run;
 mod schedule;
 mod size;
 mod skill;
+mod slack;
 mod step;
 mod task;
 mod workspace;
@@ -102,7 +104,8 @@ pub async fn start(host: Arc<Host>, config: Config) -> anyhow::Result<Work> {
         OUTCOME_TIMEOUT,
         Quotas::load(config.queued_max, config::quotas_file())?,
     );
-    let routes = instrumented_routes(&intake);
+    let slack = slack::routes(&intake, config::slack_file())?;
+    let routes = instrument_routes(api::routes(Arc::clone(&intake)).merge(slack), &host);
     let options = config.api_options(Service::Intake);
     let requests = micro::run(
         options.clone(),
@@ -142,13 +145,9 @@ pub fn with_schedules(
     let quotas = Quotas::new(waiting_max);
     let intake = Intake::new(host, authenticator, outcome_timeout, quotas);
     (
-        instrumented_routes(&intake),
+        instrument_routes(api::routes(Arc::clone(&intake)), &intake.host),
         schedule::runs::submit_all(intake),
     )
-}
-
-fn instrumented_routes(intake: &Arc<Intake>) -> Router {
-    instrument_routes(api::routes(Arc::clone(intake)), &intake.host)
 }
 
 /// State shared by all commands.

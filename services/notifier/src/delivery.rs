@@ -14,12 +14,14 @@ use telemetry::metrics::notices::NoticeOutcome;
 use tokio::time::Instant;
 
 use crate::{
+    destinations::ValidatedDestination,
     health::backoff_delay,
-    notice::{self, Notice},
+    notice::{self, Notice, Sources},
     outbox::{Outbox, arm, destination_status, event_at_version, history},
     queued_message::QueuedMessage,
     report,
     send::{SendError, send},
+    slack_updates,
 };
 
 /// The time after which an undelivered message is dropped.
@@ -52,8 +54,24 @@ impl Outbox {
         let now = host.now();
         let console = self.console.as_ref();
         let secrets = crate::secrets::load(host, &history, &catalogue).await?;
-        let notice = notice::compose(message.trigger, event, &history, &secrets, console, now);
-        let Some(notice) = notice.filter(|_| is_subscribed(notices, message)) else {
+        let is_update = message.posted.is_some();
+        let sources = Sources {
+            trigger: message.trigger,
+            event,
+            history: &history,
+            secrets: &secrets,
+            catalogue: &catalogue,
+            destination: known,
+            is_update,
+            now,
+        };
+        // A posted message must lose its buttons even if its rule has been removed.
+        let is_wanted = if is_update {
+            matches!(**known, ValidatedDestination::SlackApp(_))
+        } else {
+            is_subscribed(notices, message)
+        };
+        let Some(notice) = notice::compose(&sources, console).filter(|_| is_wanted) else {
             self.count(host, name, NoticeOutcome::Outdated);
             return Ok(());
         };
@@ -62,7 +80,24 @@ impl Outbox {
             ..notice
         };
         let previous = notices.and_then(|notices| notices.destinations.get(name));
-        let Err(error) = send(known, &notice, message.pending, now).await else {
+        let sent = send(known, &notice, Some(message), now).await;
+        if let (Ok(posted @ Some(_)), Event::StepBlocked(blocked), Some(_)) =
+            (&sent, &event.event, &notice.card)
+        {
+            let update = QueuedMessage {
+                posted: posted.clone(),
+                attempts: 0,
+                ..message.clone()
+            };
+            slack_updates::follow(
+                host,
+                history.last().unwrap_or(event),
+                &update,
+                blocked.expires_at,
+            )
+            .await?;
+        }
+        let Err(error) = sent else {
             failpoint::reach("notifier.sent");
             slot.record_success();
             self.count(host, name, NoticeOutcome::Sent);
@@ -156,8 +191,12 @@ impl Outbox {
         let now = host.now();
         // Keep retrying while the approval is open, because a reminder or an escalation may be due days after its
         // event.
-        let is_approval_open =
-            matches!(&event.event, Event::StepBlocked(blocked) if now < blocked.expires_at);
+        let grace_ms = if message.posted.is_some() {
+            RETRY_PERIOD_MS
+        } else {
+            0
+        };
+        let is_approval_open = matches!(&event.event, Event::StepBlocked(blocked) if now < blocked.expires_at.plus_ms(grace_ms));
         if now.since_ms(event.time()) > RETRY_PERIOD_MS && !is_approval_open {
             tracing::error!(destination = %name, title, "dropping a notification: the retry period has elapsed");
             self.count(host, name, NoticeOutcome::Dropped);

@@ -4,6 +4,7 @@
 //! new secret takes effect immediately.
 
 pub mod mail;
+pub mod slack_app;
 
 use std::{
     collections::BTreeMap,
@@ -22,7 +23,7 @@ use reqwest::{Client, Url};
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use self::mail::Mail;
+use self::{mail::Mail, slack_app::SlackApp};
 use crate::send::webhook;
 
 /// The notification destinations file.
@@ -65,6 +66,7 @@ enum Written {
         #[serde(default)]
         private: bool,
     },
+    SlackApp(slack_app::Settings),
     Mail(mail::Settings),
 }
 
@@ -72,6 +74,7 @@ enum Written {
 pub enum ValidatedDestination {
     Webhook(Webhook),
     Slack(Endpoint),
+    SlackApp(SlackApp),
     Mail(Box<Mail>),
 }
 
@@ -143,7 +146,7 @@ impl ValidatedDestination {
     pub fn kind(&self) -> DestinationKind {
         match self {
             Self::Webhook(_) => DestinationKind::Webhook,
-            Self::Slack(_) => DestinationKind::Slack,
+            Self::Slack(_) | Self::SlackApp(_) => DestinationKind::Slack,
             Self::Mail(_) => DestinationKind::Mail,
         }
     }
@@ -255,6 +258,9 @@ fn validate_destination(
                 prefix: String::new(),
             });
             Endpoint::new(url, tls, private, directory).map(ValidatedDestination::Slack)
+        }
+        Written::SlackApp(settings) => {
+            SlackApp::new(settings, directory).map(ValidatedDestination::SlackApp)
         }
         Written::Mail(settings) => Ok(ValidatedDestination::Mail(Box::new(Mail::new(
             settings, directory,

@@ -7,20 +7,25 @@
 //! * [`outbox`]: converts events to timers and responds to requests
 //! * [`delivery`]: sends and retries due messages
 //! * [`queued_message`]: the timer key of a message
-//! * [`notice`]: message content
+//! * [`notice`]: message content; [`card`]: the approval details that only a Slack app receives
+//! * [`lists`]: one message for all steps of a `forEach` list
 //! * [`send`]: webhook, Slack and email transports
 //! * [`destinations`]: the operator's destinations file; [`health`]: destination health and backoff
+//! * [`slack_updates`]: keeps Slack messages current
 //! * [`report`]: records destination status as events
 
+mod card;
 mod delivery;
 pub mod destinations;
 mod health;
+mod lists;
 pub mod notice;
 mod outbox;
 mod queued_message;
 mod report;
 mod secrets;
 mod send;
+mod slack_updates;
 
 use std::sync::Arc;
 
@@ -53,6 +58,7 @@ pub async fn start(host: Arc<Host>, config: Config) -> anyhow::Result<Work> {
     let specs = vec![
         ConsumerSpec::of(Service::Notifier, Purpose::Drive),
         ConsumerSpec::of(Service::Notifier, Purpose::OnDemand),
+        ConsumerSpec::of(Service::Notifier, Purpose::Control),
         ConsumerSpec::timers(Service::Notifier),
     ];
     let task = tokio::spawn(async move {

@@ -3,9 +3,11 @@
 //! A notification omits the intent text, input values and comments. They may contain personal data, so they are
 //! available only through the link, where grants control access.
 
+mod approval;
+
 use contracts::{
-    event::{Event, EventName},
-    events::executor::{ExecutionFailed, StepBlocked},
+    event::Event,
+    events::executor::ExecutionFailed,
     events::host::IncidentRaised,
     events::planner::PlanRejected,
     facts::Amount,
@@ -19,19 +21,19 @@ use contracts::{
     problem::Code,
     record::RecordedEvent,
     time::Timestamp,
-    wording::{count, format_money, redact_quoted, sanitize_text},
+    wording::{redact_quoted, sanitize_text},
 };
 use domain::{
+    catalogue::Catalogue,
     execution::{Execution, ExecutionState},
-    record::{
-        open_approvals, record,
-        review::{Review, approval_ends_at},
-    },
+    record::record,
 };
 use masking::Secrets;
 use reqwest::Url;
 use serde::Serialize;
 use uuid::Uuid;
+
+use crate::{card::Card, destinations::ValidatedDestination};
 
 /// The maximum length of the reason in a notification. The console shows the full text.
 const REASON_CHARS_MAX: usize = 500;
@@ -68,6 +70,9 @@ pub struct Notice {
     pub trigger: Option<Trigger>,
     #[serde(skip)]
     pub at: Timestamp,
+    /// Present only for a Slack app.
+    #[serde(skip)]
+    pub card: Option<Card>,
     pub workspace: WorkspaceId,
     /// A one-line, human-readable summary.
     pub title: String,
@@ -111,10 +116,11 @@ pub struct Notice {
 }
 
 impl Notice {
-    fn new(workspace: &WorkspaceId, at: Timestamp, title: String, reason: &str) -> Self {
+    pub(crate) fn new(workspace: &WorkspaceId, at: Timestamp, title: String, reason: &str) -> Self {
         Self {
             id: Uuid::nil(),
             trigger: None,
+            card: None,
             at,
             workspace: workspace.clone(),
             title,
@@ -160,7 +166,8 @@ impl Notice {
 
     /// Returns the labeled details shown below the title.
     pub fn lines(&self) -> Vec<(&'static str, String)> {
-        let mut lines = vec![("Reason", self.why.clone())];
+        let reason = (!self.why.is_empty()).then(|| ("Reason", self.why.clone()));
+        let mut lines = Vec::from_iter(reason);
         lines.extend(
             self.risk_tier
                 .map(|tier| ("Risk", tier.as_str().to_owned())),
@@ -185,40 +192,52 @@ impl Notice {
     }
 }
 
+/// What a notification is built from.
+pub(crate) struct Sources<'a> {
+    pub trigger: Trigger,
+    pub event: &'a RecordedEvent,
+    /// All events of the aggregate.
+    pub history: &'a [RecordedEvent],
+    pub secrets: &'a Secrets,
+    pub catalogue: &'a Catalogue,
+    pub destination: &'a ValidatedDestination,
+    /// Whether the notification replaces a Slack message.
+    pub is_update: bool,
+    pub now: Timestamp,
+}
+
 /// Builds the notification for an event. Returns `None` if it is outdated, so that approvers are not asked for a
-/// vote that can no longer count. `history` contains all events of the aggregate.
+/// vote that can no longer count.
 #[expect(
     clippy::wildcard_enum_match_arm,
     reason = "only these events produce notifications"
 )]
-pub fn compose(
-    trigger: Trigger,
-    event: &RecordedEvent,
-    history: &[RecordedEvent],
-    secrets: &Secrets,
-    console: Option<&Console>,
-    now: Timestamp,
-) -> Option<Notice> {
+pub(crate) fn compose(sources: &Sources<'_>, console: Option<&Console>) -> Option<Notice> {
+    let Sources {
+        trigger,
+        event,
+        history,
+        secrets,
+        ..
+    } = *sources;
     let workspace = event.subject.aggregate.workspace();
     let state = || {
         let events = history.iter();
         events.fold(Execution::NeverReceived, Execution::evolve)
     };
     let mut result = match &event.event {
-        Event::StepBlocked(blocked) => {
-            pending_approval(trigger, workspace, blocked, state().valid_state()?, now)?
-        }
+        Event::StepBlocked(blocked) => approval::compose(sources, blocked, state().valid_state()?)?,
         Event::ExecutionFailed(failed) => failure(workspace, failed, state().valid_state()),
         Event::PlanRejected(rejected) => rejected_run(workspace, rejected, state().valid_state()?)?,
         Event::IncidentRaised(raised) => incident(workspace, raised),
         _ => return None,
     };
-    let page = match (&result.execution_id, event.event.name()) {
-        (Some(id), EventName::StepBlocked) if let Some(step) = &result.step_id => {
-            format!("/executions/{id}?step={step}")
-        }
-        (Some(id), name) if name != EventName::IncidentRaised => format!("/executions/{id}"),
-        (_, _) => "/incidents".to_owned(),
+    let is_approval = matches!(event.event, Event::StepBlocked(_));
+    let page = match (&result.execution_id, &result.step_id) {
+        (Some(id), Some(step)) if is_approval => format!("/executions/{id}?step={step}"),
+        (Some(id), None) if is_approval => format!("/approvals?all=1&execution={id}"),
+        (Some(id), _) => format!("/executions/{id}"),
+        (None, _) => "/incidents".to_owned(),
     };
     secrets.mask_text(&mut result.why);
     Some(Notice {
@@ -226,71 +245,6 @@ pub fn compose(
         why: truncate(&redact_quoted(&result.why)),
         url: console.map(|console| format!("{}{page}", console.0)),
         ..result
-    })
-}
-
-fn pending_approval(
-    trigger: Trigger,
-    workspace: &WorkspaceId,
-    blocked: &StepBlocked,
-    state: &ExecutionState,
-    now: Timestamp,
-) -> Option<Notice> {
-    let open = open_approvals(state);
-    let block = open.get(&blocked.step_id)?;
-    if block.opened.block_id != blocked.block_id || now >= blocked.expires_at {
-        return None;
-    }
-    let review = Review::of(state, block)?;
-    let (skill, action) = (&review.step.uses.key, &review.step.action);
-    let amount_text = review.amount.as_ref().map(format_money);
-    let of_amount = amount_text.as_ref().map(|it| format!(" of {it}"));
-    let batch = domain::record::approval(state, block).batch;
-    let rollback = review.step.undoes.as_ref();
-    let description = format!(
-        "`{}/{action}`{}{}{}",
-        sanitize_text(skill.as_str()),
-        of_amount.unwrap_or_default(),
-        batch.map_or_else(String::new, |it| format!(
-            " (batch of {})",
-            count(it.remaining.into(), "item")
-        )),
-        rollback.map_or_else(String::new, |id| format!(" (rollback of step `{id}`)"))
-    );
-    let quorum = u64::from(blocked.approval.quorum);
-    let missing = quorum.saturating_sub(block.votes.len() as u64);
-    let title = match trigger {
-        Trigger::ApprovalExpires => {
-            format!(
-                "Expiring soon: {description} still needs {}",
-                count(missing, "vote")
-            )
-        }
-        Trigger::ApprovalEscalated => {
-            format!(
-                "Escalated: {description} still needs {}",
-                count(missing, "vote")
-            )
-        }
-        Trigger::ApprovalWaits | Trigger::ExecutionFailed | Trigger::IncidentRaised => {
-            format!("{description} needs {}", count(missing, "vote"))
-        }
-    };
-    Some(Notice {
-        requested_by: Some(state.intent.actor.id.clone()),
-        expires_at: Some(approval_ends_at(state, blocked)),
-        execution_id: Some(blocked.execution_id),
-        step_id: Some(blocked.step_id.clone()),
-        block_id: Some(blocked.block_id),
-        skill: Some(skill.clone()),
-        action: Some(action.clone()),
-        amount: review.amount,
-        amount_text,
-        risk_tier: Some(block.tier),
-        changes: review.changes.into_iter().map(without_values).collect(),
-        earlier_effects: review.earlier_effects,
-        comment_count: Some(review.comment_count).filter(|it| *it > 0),
-        ..Notice::new(workspace, blocked.blocked_at, title, &blocked.reason)
     })
 }
 
@@ -354,14 +308,6 @@ fn incident(workspace: &WorkspaceId, raised: &IncidentRaised) -> Notice {
     }
 }
 
-fn without_values(mut change: InputChange) -> InputChange {
-    change.reason = None;
-    for field in change.fields.iter_mut().flatten() {
-        (field.before, field.after) = (None, None);
-    }
-    change
-}
-
 /// Returns the ID shared by all messages about an event to a destination.
 pub fn id(event: &RecordedEvent, trigger: Trigger, destination: &str) -> Uuid {
     /// A randomly chosen namespace for these IDs.
@@ -370,7 +316,7 @@ pub fn id(event: &RecordedEvent, trigger: Trigger, destination: &str) -> Uuid {
     uuid_v5(&NAMESPACE, name.as_bytes())
 }
 
-fn truncate(text: &str) -> String {
+pub(crate) fn truncate(text: &str) -> String {
     let mut result: String = text.chars().take(REASON_CHARS_MAX).collect();
     if result.len() < text.len() {
         result.push('…');

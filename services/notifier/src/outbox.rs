@@ -28,10 +28,12 @@ use tokio::time::Instant;
 use crate::{
     destinations::{Destinations, ValidatedDestination},
     health::Health,
+    lists,
     notice::{Console, Notice},
     queued_message::QueuedMessage,
     report,
     send::{SendError, send},
+    slack_updates,
 };
 
 /// The time after which the caller has stopped waiting for a response.
@@ -111,12 +113,27 @@ impl Outbox {
         let Some(notices) = catalogue.notices(workspace) else {
             return Ok(());
         };
+        let destinations = self.destinations.current();
+        if destinations
+            .values()
+            .any(|it| matches!(**it, ValidatedDestination::SlackApp(_)))
+        {
+            slack_updates::request(host, event).await?;
+        }
         match &event.event {
             Event::StepBlocked(blocked) => {
                 let now = host.now();
                 for destination in notices.subscribers(Trigger::ApprovalWaits, event.time()) {
-                    let trigger = Trigger::ApprovalWaits;
-                    arm_first(host, event, trigger, destination, Duration::ZERO).await?;
+                    let is_webhook = matches!(
+                        destinations.get(destination).map(AsRef::as_ref),
+                        Some(ValidatedDestination::Webhook(_))
+                    );
+                    let wait = if is_webhook {
+                        Duration::ZERO
+                    } else {
+                        lists::delay(blocked)
+                    };
+                    arm_first(host, event, Trigger::ApprovalWaits, destination, wait).await?;
                 }
                 for destination in notices.subscribers(Trigger::ApprovalExpires, event.time()) {
                     let at =
@@ -255,7 +272,7 @@ fn is_scheduled(history: &[RecordedEvent]) -> bool {
     matches!(first, Some(Event::IntentReceived(intent)) if intent.schedule.is_some())
 }
 
-fn delivery_outcome(sent: &Result<(), SendError>) -> NoticeOutcome {
+fn delivery_outcome<T>(sent: &Result<T, SendError>) -> NoticeOutcome {
     if sent.is_ok() {
         NoticeOutcome::Sent
     } else {
@@ -314,6 +331,7 @@ async fn arm_first(
         version: event.version(),
         attempts: 0,
         pending: None,
+        posted: None,
     };
     arm(host, &event.subject.aggregate, &message, wait).await
 }

@@ -2,7 +2,7 @@
 
 use contracts::{ids::DestinationName, notice::Trigger};
 
-use crate::send::mail::PendingRecipients;
+use crate::send::{mail::PendingRecipients, slack_app::PostedMessage};
 
 /// A queued message and its number of previous delivery attempts.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -14,6 +14,8 @@ pub struct QueuedMessage {
     pub attempts: u32,
     /// The recipients still to be retried after an email was delivered to the others.
     pub pending: Option<PendingRecipients>,
+    /// The Slack message to update.
+    pub posted: Option<PostedMessage>,
 }
 
 impl QueuedMessage {
@@ -24,16 +26,22 @@ impl QueuedMessage {
             version,
             attempts: tries,
             pending,
+            posted,
         } = self;
+        let posted = posted
+            .as_ref()
+            .map(|it| format!("@{}@{}", it.channel, it.ts))
+            .unwrap_or_default();
         let pending = pending.map(|it| format!(":{it}")).unwrap_or_default();
         format!(
-            "{}:{destination}:{version}:{tries}{pending}",
+            "{}:{destination}:{version}:{tries}{pending}{posted}",
             trigger.as_str()
         )
     }
 
     /// Parses a key produced by [`Self::key`]. Returns `None` for other kinds of timers.
     pub fn parse(key: &str) -> Option<Self> {
+        let (key, posted) = key.split_once('@').unwrap_or((key, ""));
         let mut parts = key.split(':');
         let message = Self {
             trigger: Trigger::parse(parts.next()?)?,
@@ -41,6 +49,10 @@ impl QueuedMessage {
             version: parts.next()?.parse().ok()?,
             attempts: parts.next()?.parse().ok()?,
             pending: parts.next().map(str::parse).transpose().ok()?,
+            posted: posted.split_once('@').map(|(channel, ts)| PostedMessage {
+                channel: channel.to_owned(),
+                ts: ts.to_owned(),
+            }),
         };
         parts.next().is_none().then_some(message)
     }

@@ -2,22 +2,27 @@
 //!
 //! * [`webhook`]: requests signed according to Standard Webhooks
 //! * [`slack`]: incoming webhooks of Slack and compatible services
-//! * [`mail`]: email over SMTP
+//! * [`slack_app`]: Slack's Web API; `slack_blocks`: the layout of its messages
+//! * [`mail`]: email over SMTP; `html`: its HTML part
 
+mod html;
 pub mod mail;
 pub mod slack;
+pub mod slack_app;
+mod slack_blocks;
 pub mod webhook;
 
 use std::{error::Error, time::Duration};
 
 use contracts::time::Timestamp;
 use outbound::{address::PrivateAddressError, oauth::TokenError};
-use reqwest::{StatusCode, header::HeaderMap};
+use reqwest::{RequestBuilder, Response, StatusCode, header::HeaderMap};
 
-use self::mail::PendingRecipients;
+use self::{mail::PendingRecipients, slack_app::PostedMessage};
 use crate::{
     destinations::{Endpoint, ValidatedDestination},
     notice::Notice,
+    queued_message::QueuedMessage,
 };
 
 type Source = Box<dyn Error + Send + Sync>;
@@ -42,6 +47,8 @@ pub enum SendError {
     },
     #[error("the destination returned {0}, and redirects are not followed: configure the new URL")]
     Redirected(StatusCode),
+    #[error("Slack returned the error `{0}`")]
+    Slack(String),
     #[error("the mail server rejected the message: see the notifier's log for the response")]
     Mail(#[source] Source),
     /// The mail server did not accept some recipients. The others have received the message.
@@ -98,22 +105,26 @@ impl SendError {
     }
 }
 
-/// Sends a message and returns once the destination has accepted it. `pending` limits an email to some of its
-/// recipients.
+/// Sends a message and returns once the destination has accepted it. Only a Slack app reports where it was posted.
 pub async fn send(
     destination: &ValidatedDestination,
     notice: &Notice,
-    pending: Option<PendingRecipients>,
+    queued: Option<&QueuedMessage>,
     now: Timestamp,
-) -> Result<(), SendError> {
+) -> Result<Option<PostedMessage>, SendError> {
     let sending = async {
         match destination {
-            ValidatedDestination::Webhook(target) => webhook::send(target, notice, now).await,
-            ValidatedDestination::Slack(endpoint) => slack::send(endpoint, notice).await,
+            ValidatedDestination::Webhook(target) => webhook::send(target, notice, now).await?,
+            ValidatedDestination::Slack(endpoint) => slack::send(endpoint, notice).await?,
+            ValidatedDestination::SlackApp(app) => {
+                return slack_app::send(app, notice, queued.and_then(|it| it.posted.as_ref()))
+                    .await;
+            }
             ValidatedDestination::Mail(target) => {
-                Box::pin(mail::send(target, notice, pending)).await
+                Box::pin(mail::send(target, notice, queued.and_then(|it| it.pending))).await?
             }
         }
+        Ok(None)
     };
     let sent = tokio::time::timeout(DELIVERY_TIMEOUT, sending).await;
     sent.unwrap_or(Err(SendError::TimedOut))
@@ -122,16 +133,17 @@ pub async fn send(
 /// Posts JSON. The response body is not read.
 async fn post(endpoint: &Endpoint, headers: HeaderMap, body: String) -> Result<(), SendError> {
     let (url, client) = &*endpoint.current();
-    let response = client
-        .post(url.clone())
-        .headers(headers)
-        .body(body)
-        .send()
-        .await;
+    request(client.post(url.clone()).headers(headers).body(body))
+        .await
+        .map(drop)
+}
+
+async fn request(request: RequestBuilder) -> Result<Response, SendError> {
+    let response = request.send().await;
     let response = response.map_err(|error| SendError::unreachable(error.without_url()))?;
     let status = response.status();
     if status.is_success() {
-        Ok(())
+        Ok(response)
     } else if status.is_redirection() {
         Err(SendError::Redirected(status))
     } else {

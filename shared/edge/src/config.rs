@@ -163,6 +163,7 @@ pub mod names {
     /// later.
     pub const WAITING_MAX: &str = "CONTROL_PLANE_WAITING_MAX";
     /// A file with the backlog and rate quotas of workspaces and principals.
+    pub const SLACK_FILE: &str = "CONTROL_PLANE_SLACK_FILE";
     pub const QUOTAS_FILE: &str = "CONTROL_PLANE_QUOTAS_FILE";
     /// A file that contains the password of the broker user `archiver`. Only the projector uses it.
     pub const ARCHIVER_PASSWORD_FILE: &str = "CONTROL_PLANE_ARCHIVER_PASSWORD_FILE";
@@ -312,6 +313,11 @@ impl Config {
 /// Returns the path of intake's quotas file, if one is configured.
 pub fn quotas_file() -> Option<PathBuf> {
     var(names::QUOTAS_FILE).map(PathBuf::from)
+}
+
+/// Returns the path of the file that enables votes from Slack, if one is configured.
+pub fn slack_file() -> Option<PathBuf> {
+    var(names::SLACK_FILE).map(PathBuf::from)
 }
 
 /// Reads the trace export settings from the standard OpenTelemetry variables.

@@ -153,6 +153,19 @@ pub const fn triggering_events(service: Service) -> &'static [(Purpose, &'static
                 Purpose::OnDemand,
                 &[EventName::NoticesSet, EventName::NoticeTestRequested],
             ),
+            // These events change an approval request that a Slack message may display.
+            (
+                Purpose::Control,
+                &[
+                    EventName::ExecutionApproved,
+                    EventName::ExecutionRejected,
+                    EventName::VoteLapsed,
+                    EventName::StepCorrected,
+                    EventName::StepResolved,
+                    EventName::ExecutionCommented,
+                    EventName::ExecutionStopping,
+                ],
+            ),
         ],
         // Intake consumes no other events. The rest of its input comes from external clients.
         Service::Intake => &[(Purpose::OnDemand, &[EventName::ScheduleCreated])],

@@ -310,6 +310,14 @@ impl Timers for JetStreamJournal {
             .await
     }
 
+    async fn armed_keys(
+        &self,
+        service: Service,
+        aggregate: &AggregateId,
+    ) -> Result<Vec<String>, Unavailable> {
+        self.timer_keys(service, aggregate).await
+    }
+
     async fn armed(
         &self,
         service: Service,

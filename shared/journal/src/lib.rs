@@ -290,6 +290,13 @@ pub trait Timers: Send + Sync {
         key: &str,
     ) -> Result<Vec<AggregateId>, Unavailable>;
 
+    /// Lists the keys of the timers that are scheduled for `service` and `aggregate`.
+    async fn armed_keys(
+        &self,
+        service: Service,
+        aggregate: &AggregateId,
+    ) -> Result<Vec<String>, Unavailable>;
+
     /// Like [`Self::armed`], but returns only the `count` executions whose timers were scheduled first, in that order.
     async fn first_armed(
         &self,

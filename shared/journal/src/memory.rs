@@ -453,6 +453,14 @@ impl Timers for MemoryJournal {
         Ok(armed)
     }
 
+    async fn armed_keys(
+        &self,
+        service: Service,
+        aggregate: &AggregateId,
+    ) -> Result<Vec<String>, Unavailable> {
+        Ok(self.shared.lock().armed_keys(service, aggregate))
+    }
+
     async fn armed(
         &self,
         service: Service,

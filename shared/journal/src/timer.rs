@@ -69,6 +69,11 @@ struct Document {
 const DELAY_MS_MAX: u64 = 365 * DAY_MS;
 const DAY_MS: u64 = 24 * 60 * 60 * 1000;
 
+fn slot_prefix(service: Service, aggregate: &AggregateId) -> String {
+    let prefix = aggregate.prefix();
+    format!("{service}{}", prefix.strip_prefix(ROOT).unwrap_or(prefix))
+}
+
 impl Timer {
     /// Computes the delay from `now`. A due time that is too far ahead is clamped.
     #[must_use]
@@ -119,6 +124,11 @@ impl Timer {
         format!("{ARMED}.{service}.{workspace}.{kind}.{shard}.*.{key}")
     }
 
+    /// Returns a subject filter for all timers scheduled for `service` and `aggregate`.
+    pub(crate) fn aggregate_filter(service: Service, aggregate: &AggregateId) -> String {
+        format!("{ARMED}.{}.*", slot_prefix(service, aggregate))
+    }
+
     /// Returns the aggregate of the timer scheduled at `subject`.
     pub(crate) fn armed_for(subject: &str) -> Option<AggregateId> {
         let slot = subject.strip_prefix(ARMED)?.strip_prefix('.')?;
@@ -141,9 +151,11 @@ impl Timer {
     /// Returns the subject suffix that identifies the timer: its service, aggregate and key. A new timer with the
     /// same suffix replaces the old one.
     pub(crate) fn slot(&self) -> String {
-        let prefix = self.aggregate.prefix();
-        let aggregate = prefix.strip_prefix(ROOT).unwrap_or(prefix);
-        format!("{}{aggregate}.{}", self.service, encode_token(&self.key))
+        format!(
+            "{}.{}",
+            slot_prefix(self.service, &self.aggregate),
+            encode_token(&self.key)
+        )
     }
 
     /// Serializes the timer for publishing.

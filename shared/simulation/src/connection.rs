@@ -276,6 +276,15 @@ impl Timers for FaultyJournal {
         self.read_from_leader("list timers", armed).await
     }
 
+    async fn armed_keys(
+        &self,
+        service: Service,
+        aggregate: &AggregateId,
+    ) -> Result<Vec<String>, Unavailable> {
+        self.read_from_leader("list timers", self.memory.armed_keys(service, aggregate))
+            .await
+    }
+
     async fn armed(
         &self,
         service: Service,

@@ -5,7 +5,10 @@ use std::{error::Error, fmt, str::FromStr};
 use contracts::canonical::Digest;
 use lettre::{
     Message,
-    message::header::{self, ContentType, HeaderName, HeaderValue},
+    message::{
+        MultiPart,
+        header::{HeaderName, HeaderValue},
+    },
     transport::smtp::{
         self,
         authentication::{Credentials, DEFAULT_MECHANISMS, Mechanism},
@@ -214,10 +217,10 @@ fn compose(target: &Mail, notice: &Notice) -> Result<Message, Box<dyn Error + Se
     for to in &target.to {
         mail = mail.to(to.clone());
     }
-    let mail = mail
-        .header(header::MIME_VERSION_1_0)
-        .header(ContentType::TEXT_PLAIN);
-    let mut mail = mail.body(lines.join("\r\n"))?;
+    let mut mail = mail.multipart(MultiPart::alternative_plain_html(
+        lines.join("\r\n"),
+        super::html::of(notice),
+    ))?;
     // These headers suppress out-of-office replies. Exchange honors only the second.
     for (name, value) in [
         ("Auto-Submitted", "auto-generated"),

@@ -28,7 +28,7 @@ fn text(notice: &Notice) -> String {
 
 /// Neutralizes mentions, links and formatting in a string. Slack's mrkdwn and Mattermost's Markdown have no common
 /// escape character, but both treat code spans literally, so every word that is not plain text is wrapped in one.
-fn neutralize_markup(text: &str) -> String {
+pub(super) fn neutralize_markup(text: &str) -> String {
     let words = text.split_whitespace().map(|word| {
         let rest = word.trim_start_matches(['(', '"']);
         let core = rest.trim_end_matches(['.', ',', ':', ';', '!', '?', ')', '"']);
@@ -55,7 +55,7 @@ fn is_plain(word: &str) -> bool {
 }
 
 /// Escapes Slack's control characters. Both servers interpret `<…>` even inside code spans.
-fn escape(text: &str) -> String {
+pub fn escape(text: &str) -> String {
     let text = text.replace('&', "&amp;");
     text.replace('<', "&lt;").replace('>', "&gt;")
 }

@@ -202,6 +202,14 @@ impl Timers for Counted {
             .await
     }
 
+    async fn armed_keys(
+        &self,
+        service: Service,
+        aggregate: &AggregateId,
+    ) -> Result<Vec<String>, Unavailable> {
+        self.journal.armed_keys(service, aggregate).await
+    }
+
     async fn armed(
         &self,
         service: Service,

@@ -135,6 +135,11 @@ pub const ALL: &[Setting] = &[
     ),
     for_services(
         INTAKE,
+        names::SLACK_FILE,
+        "File with the signing secret and the users for votes from Slack",
+    ),
+    for_services(
+        INTAKE,
         names::QUOTAS_FILE,
         "File with backlog and rate quotas for workspaces and principals",
     ),

@@ -76,6 +76,22 @@ impl JetStreamJournal {
         Ok(executions)
     }
 
+    pub(super) async fn timer_keys(
+        &self,
+        service: Service,
+        aggregate: &AggregateId,
+    ) -> Result<Vec<String>, Unavailable> {
+        let listed = self
+            .timers(&Timer::aggregate_filter(service, aggregate))
+            .await;
+        let subjects =
+            listed.map_err(|error| Unavailable::new("list the timers of an aggregate", error))?;
+        Ok(subjects
+            .iter()
+            .filter_map(|it| contracts::subject::decode_token(it.rsplit_once('.')?.1))
+            .collect())
+    }
+
     async fn timers(&self, filter: &str) -> Result<Vec<String>, CallError> {
         let operation = format!("STREAM.INFO.{TIMERS}");
         let mut timers = Vec::new();

@@ -397,6 +397,14 @@ impl State {
         executions.cloned().collect()
     }
 
+    pub fn armed_keys(&self, service: Service, aggregate: &AggregateId) -> Vec<String> {
+        let timers = self.armed.values().map(|armed| &armed.timer);
+        timers
+            .filter(|it| it.service == service && it.aggregate == *aggregate)
+            .map(|it| it.key.clone())
+            .collect()
+    }
+
     /// Fires all due timers. Returns `true` if there were any.
     fn fire(&mut self) -> bool {
         let now = self.now;

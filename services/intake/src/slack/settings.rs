@@ -1,0 +1,99 @@
+//! The operator's Slack file: which requests are genuine, and which principal each Slack user votes as.
+
+use std::{
+    collections::BTreeMap,
+    path::{Path, PathBuf},
+};
+
+use anyhow::{Context as _, ensure};
+use contracts::{
+    canonical::parsing::file,
+    ids::{PrincipalId, WorkspaceId},
+};
+use outbound::{Options, secret};
+use reqwest::{Client, Url};
+use serde::Deserialize;
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+struct Document {
+    signing_secret_file: PathBuf,
+    team_id: String,
+    users: Users,
+    response_origin: Option<String>,
+    #[serde(default)]
+    private: bool,
+}
+
+/// The principal of each Slack user ID, by workspace.
+type Users = BTreeMap<WorkspaceId, BTreeMap<String, User>>;
+
+#[derive(Deserialize)]
+#[serde(
+    untagged,
+    rename_all_fields = "camelCase",
+    deny_unknown_fields,
+    expecting = "expected a principal ID, or an object with `principal` and `nameSince`"
+)]
+pub enum User {
+    Name(PrincipalId),
+    /// A principal whose name once belonged to somebody else.
+    ReusedName {
+        principal: PrincipalId,
+        name_since: u64,
+    },
+}
+
+pub struct Settings {
+    pub signing_secret_file: PathBuf,
+    pub team_id: String,
+    pub users: Users,
+    /// The only server that receives replies.
+    pub response_origin: Url,
+    pub client: Client,
+}
+
+impl Settings {
+    pub fn read(path: &Path) -> anyhow::Result<Self> {
+        Self::parse(path).with_context(|| format!("invalid Slack file `{}`", path.display()))
+    }
+
+    fn parse(path: &Path) -> anyhow::Result<Self> {
+        let document: Document = serde_json::from_str(&file::read(path)?.json)?;
+        let signing_secret_file = path.with_file_name("").join(document.signing_secret_file);
+        ensure!(
+            !secret::read(&signing_secret_file)?.trim().is_empty(),
+            "the signing secret is empty"
+        );
+        for id in document.users.values().flat_map(BTreeMap::keys) {
+            let is_id = id.starts_with(['U', 'W'])
+                && id
+                    .chars()
+                    .all(|it| it.is_ascii_uppercase() || it.is_ascii_digit());
+            ensure!(
+                is_id,
+                "invalid Slack user ID `{id}`: use the member ID from the user's profile, such as `U012AB3CD`"
+            );
+        }
+        let origin = document
+            .response_origin
+            .as_deref()
+            .unwrap_or("https://hooks.slack.com");
+        let response_origin = Url::parse(origin).context("invalid `responseOrigin`")?;
+        ensure!(
+            response_origin.scheme() == "https" || document.private,
+            "use `https:` in `responseOrigin`; `http:` requires `\"private\": true`"
+        );
+        let options = Options {
+            allow_private: document.private,
+            ..Options::default()
+        };
+        Ok(Self {
+            signing_secret_file,
+            team_id: document.team_id,
+            users: document.users,
+            client: options.client(&response_origin)?,
+            response_origin,
+        })
+    }
+}

@@ -1,0 +1,291 @@
+//! The decision card of a Slack message. Unlike other notifications, it shows the step's inputs, with secrets masked.
+//! It offers approval only if it can show them completely.
+
+use contracts::{
+    batch::item_inputs,
+    canonical::decimal,
+    event::Event,
+    events::executor::StepBlocked,
+    operations::approval::{ApprovalImpact, RejectionEffect, RelatedStep},
+    record::RecordedEvent,
+    slack::VoteTarget,
+    task::Origin,
+    time::Timestamp,
+    wording::sanitize_text,
+};
+use domain::{
+    catalogue::Catalogue,
+    execution::{Block, ExecutionState},
+    record::{self, impact, review::Review},
+};
+use masking::Secrets;
+use serde_json::Value;
+
+use crate::notice::truncate;
+
+/// Slack's limit for one section is 3,000 characters.
+const INPUTS_BYTES_MAX: usize = 2800;
+
+#[derive(Debug, Clone, PartialEq)]
+pub struct Card {
+    pub target: VoteTarget,
+    /// Labeled paragraphs.
+    pub sections: Vec<(&'static str, String)>,
+    pub on_rejection: String,
+    /// Why the step cannot be approved in Slack.
+    pub obstacle: Option<&'static str>,
+}
+
+impl Card {
+    pub fn of(
+        state: &ExecutionState,
+        block: &Block,
+        secrets: &Secrets,
+        catalogue: &Catalogue,
+    ) -> Option<Self> {
+        let (review, opened, workspace) =
+            (Review::of(state, block)?, &block.opened, &state.workspace);
+        let impact = impact::of(state, review.step);
+        let masked = |text: &str| {
+            let mut text = text.to_owned();
+            secrets.mask_text(&mut text);
+            truncate(&text)
+        };
+        let mut inputs = review.inputs.clone()?;
+        let has_secrets = secrets.mask_data(&mut inputs);
+        let inputs = describe_inputs(state, block, &inputs, &impact);
+        let is_complete = crate::send::slack::escape(&inputs).len() <= INPUTS_BYTES_MAX;
+        let is_allowed = catalogue
+            .active_policy(workspace)
+            .is_some_and(|it| it.bundle.allows_slack_approval(block.tier));
+        let obstacles = [
+            (
+                !is_allowed,
+                "Policy requires the console to approve this step.",
+            ),
+            (
+                !is_complete,
+                "The inputs are too long for Slack. Review and approve them in the console.",
+            ),
+            (
+                has_secrets,
+                "Some inputs are masked. Review and approve them in the console.",
+            ),
+        ];
+        let action = catalogue.action(workspace, &review.step.uses, &review.step.action);
+        let origins = impact
+            .origins
+            .iter()
+            .flatten()
+            .map(|it| format!("{}: {}", truncate(&it.input), describe_origin(it.origin)));
+        let mut changes = review.changes.clone();
+        secrets.mask(&mut changes).ok()?;
+        let changes = changes
+            .iter()
+            .flat_map(|it| it.fields.iter().flatten())
+            .map(|it| {
+                let [before, after] = [&it.before, &it.after].map(|it| {
+                    it.as_ref()
+                        .map_or_else(|| "not set".to_owned(), describe_value)
+                });
+                truncate(&format!("{}: {before} → {after}", it.path))
+            });
+        let hold = catalogue.covering_hold(workspace, state.requester(), &review.step.uses);
+        let mut sections = vec![
+            (
+                "Action",
+                action
+                    .and_then(|it| it.1.description.as_deref())
+                    .map(truncate)
+                    .unwrap_or_default(),
+            ),
+            ("Inputs", if is_complete { inputs } else { String::new() }),
+            ("Changed values", join(changes, "\n")),
+            ("Source of sensitive values", join(origins, "\n")),
+            ("Request", masked(&state.intent.text)),
+            (
+                "Latest comments",
+                join(
+                    review
+                        .comments
+                        .iter()
+                        .map(|it| format!("{}: {}", it.by, masked(&it.text))),
+                    "\n",
+                ),
+            ),
+            ("Approved so far by", join(block.votes.keys(), ", ")),
+            ("Next steps", describe_steps(&impact.next_steps)),
+            (
+                "On hold",
+                join(
+                    hold.map(|_| "An approved step waits until an operator lifts the hold."),
+                    "",
+                ),
+            ),
+        ];
+        sections.retain(|it| !it.1.is_empty());
+        Some(Self {
+            target: VoteTarget {
+                workspace: workspace.clone(),
+                execution_id: state.id,
+                step_id: opened.step_id.clone(),
+                block_id: opened.block_id,
+                plan_hash: opened.plan_hash,
+                inputs_digest: opened.inputs_digest,
+            },
+            sections,
+            on_rejection: describe_rejection(&impact),
+            obstacle: obstacles.into_iter().find(|it| it.0).map(|it| it.1),
+        })
+    }
+}
+
+/// Returns one line for each input, or for each batch item that the vote covers.
+fn describe_inputs(
+    state: &ExecutionState,
+    block: &Block,
+    inputs: &Value,
+    impact: &ApprovalImpact,
+) -> String {
+    let Some(batch) = record::approval(state, block).batch else {
+        return describe_fields(inputs, "\n");
+    };
+    let items = (0_u32..)
+        .zip(item_inputs(inputs))
+        .filter_map(|(index, inputs)| {
+            let id = contracts::batch::item_id(&block.opened.step_id, index)?;
+            let is_covered = !inputs.is_null()
+                && batch.dropped.iter().all(|it| it.step_id != id)
+                && impact.uncovered_items.iter().all(|it| !it.contains(&index));
+            let amount = impact
+                .item_amounts
+                .as_ref()
+                .and_then(|it| Some(format!(" ({})", it.get(index as usize)?)));
+            is_covered.then(|| {
+                format!(
+                    "{id}{}: {}",
+                    amount.unwrap_or_default(),
+                    describe_fields(inputs, ", ")
+                )
+            })
+        });
+    join(items, "\n")
+}
+
+fn describe_fields(inputs: &Value, separator: &str) -> String {
+    let Some(fields) = inputs.as_object() else {
+        return describe_value(inputs);
+    };
+    let describe = |(name, value): (&String, _)| {
+        let is_plain = name
+            .chars()
+            .all(|it| it.is_ascii_alphanumeric() || "_-".contains(it));
+        let name = if is_plain {
+            name.clone()
+        } else {
+            describe_value(&name.as_str().into())
+        };
+        format!("{name}: {}", describe_value(value))
+    };
+    join(fields.iter().map(describe), separator)
+}
+
+/// Quotes strings, so that a value cannot pose as further fields.
+fn describe_value(value: &Value) -> String {
+    match value {
+        Value::Object(_) => format!("{{{}}}", describe_fields(value, ", ")),
+        Value::Array(items) => format!("[{}]", join(items.iter().map(describe_value), ", ")),
+        Value::String(text) if let Some(digits) = decimal::digits(text) => digits.to_owned(),
+        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {
+            sanitize_text(&value.to_string())
+        }
+    }
+}
+
+const fn describe_origin(origin: Origin) -> &'static str {
+    match origin {
+        Origin::Request => "the user's request",
+        Origin::Trusted => "a trusted result",
+        Origin::Untrusted => "untrusted content",
+        Origin::Unknown => "unknown",
+    }
+}
+
+fn describe_steps(steps: &[RelatedStep]) -> String {
+    join(
+        steps
+            .iter()
+            .map(|it| format!("{} ({})", it.step_id, sanitize_text(&it.uses))),
+        ", ",
+    )
+}
+
+fn describe_rejection(impact: &ApprovalImpact) -> String {
+    match impact.on_rejection {
+        RejectionEffect::DropsItem => {
+            "Rejecting drops this item. The rest of its batch continues.".to_owned()
+        }
+        RejectionEffect::SkipsCompensation => {
+            "Rejecting skips this rollback, so the earlier effect remains.".to_owned()
+        }
+        RejectionEffect::StopsExecution if impact.compensations.is_empty() => {
+            "Rejecting stops the whole execution.".to_owned()
+        }
+        RejectionEffect::StopsExecution => format!(
+            "Rejecting stops the whole execution and starts a rollback: {}.",
+            describe_steps(&impact.compensations)
+        ),
+    }
+}
+
+/// Describes how an approval request that no longer accepts votes has ended.
+#[expect(
+    clippy::wildcard_enum_match_arm,
+    reason = "no other event decides a request"
+)]
+pub fn outcome(blocked: &StepBlocked, later: &[RecordedEvent], now: Timestamp) -> String {
+    let mut approvers = Vec::new();
+    for recorded in later.iter().take_while(|it| it.time() < blocked.expires_at) {
+        match &recorded.event {
+            Event::ExecutionApproved(it) if it.block_id == blocked.block_id => {
+                approvers.push(&it.by);
+                if approvers.len() >= blocked.approval.quorum as usize {
+                    return format!(
+                        "Approved by {}",
+                        join(approvers.iter().map(|it| &it.id), ", ")
+                    );
+                }
+            }
+            Event::VoteLapsed(it) if it.block_id == blocked.block_id => {
+                approvers.retain(|by| *by.acting_principal() != it.voter)
+            }
+            Event::ExecutionRejected(it)
+                if (it.block_id, &it.step_id) == (blocked.block_id, &blocked.step_id) =>
+            {
+                return format!("Rejected by {}", it.by.id);
+            }
+            Event::StepCorrected(it) if it.step_id == blocked.step_id => {
+                return format!("Replaced after a correction by {}", it.by.id);
+            }
+            Event::CancelRequested(it) => return format!("Cancelled by {}", it.by.id),
+            Event::ExecutionStopping(_) | Event::ExecutionFailed(_) => {
+                return "The execution has stopped".to_owned();
+            }
+            _ => {}
+        }
+    }
+    if now >= blocked.expires_at {
+        "Expired"
+    } else {
+        "No longer waiting for approval"
+    }
+    .to_owned()
+}
+
+fn join(items: impl IntoIterator<Item = impl ToString>, separator: &str) -> String {
+    items
+        .into_iter()
+        .map(|it| it.to_string())
+        .collect::<Vec<_>>()
+        .join(separator)
+}
