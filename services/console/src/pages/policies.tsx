@@ -4,6 +4,7 @@ import type { Bundle, BundleSummary } from '../api/types';
 import { changesOf, type Line } from '../model/diff';
 import type { Tone } from '../model/labels';
 import { Cedar } from '../parts/cedar';
+import { Diff } from '../parts/diff';
 import { EmptyState, ErrorState, Skeleton, useLoad } from '../parts/load';
 import { StatusBadge } from '../parts/plan-timeline';
 import { Timestamp } from '../parts/time';
@@ -134,22 +135,11 @@ function Changes({ now, previous }: { now: Bundle; previous: string }) {
   return (
     <>
       {changed.map(([name, lines]) => (
-        <section key={name} class="diff" aria-label={name}>
-          <h3>{name}</h3>
-          <pre class="cedar" tabIndex={0}>
-            {lines.map(({ kind, text }, at) => (
-              <code key={at} class={`line-${kind}`}>
-                {`${SIGNS[kind]} ${text}\n`}
-              </code>
-            ))}
-          </pre>
-        </section>
+        <Diff key={name} title={name} lines={lines} />
       ))}
     </>
   );
 }
-
-const SIGNS = { same: ' ', added: '+', removed: '−', skipped: '⋯' };
 
 /** Returns the diff of each policy file, and of the bundle's other content. */
 function textsOf(now: Bundle, before: Bundle): Record<string, Line[]> {
