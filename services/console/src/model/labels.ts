@@ -44,8 +44,10 @@ const POLLING: StatusLabel = { tone: 'active', label: 'Polling' };
 const QUEUED: StatusLabel = { tone: 'held', label: 'Queued' };
 
 export function statusLabel(
-  execution: Pick<ExecutionSummary, 'status' | 'waitingFor' | 'errorCode' | 'mode'>,
+  execution: Pick<ExecutionSummary, 'status' | 'waitingFor' | 'errorCode' | 'mode' | 'mayHaveBeenDone'>,
 ): StatusLabel {
+  // Any other label would suggest that the effects are known.
+  if (execution.mayHaveBeenDone) return { tone: 'failed', label: 'Outcome unknown' };
   const waitsFor = execution.waitingFor ?? [];
   switch (execution.status) {
     case 'received':

@@ -7,6 +7,7 @@ import type { BulkAction } from '../model/bulk-actions';
 import { statusLabel } from '../model/labels';
 import { Bulk } from '../parts/bulk';
 import { filterOf, SearchFilters, useCounts, VIEWS } from '../parts/filters';
+import { LinkedFilters } from '../parts/linked-filters';
 import { EmptyState, ErrorState, Skeleton, useLoad, useThrottled } from '../parts/load';
 import { RowDetails } from '../parts/row-details';
 import { Risk, StatusIcon } from '../parts/status-icon';
@@ -148,6 +149,7 @@ export function Executions() {
           </a>
         )}
       </div>
+      <LinkedFilters url={url} />
       <nav class="views" aria-label="Filter by status">
         <a href={withQuery(url, { state: null })} aria-current={view ? undefined : 'true'}>
           <span>All</span>

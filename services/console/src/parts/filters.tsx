@@ -28,6 +28,7 @@ export const VIEWS: View[] = [
   { key: 'queued', name: 'Queued', tone: 'held', filter: { waitingFor: 'capacity' } },
   { key: 'paused', name: 'Paused', tone: 'held', filter: statuses('paused') },
   { key: 'failed', name: 'Failed', tone: 'failed', filter: statuses('failed', 'corrupt') },
+  { key: 'unknown', name: 'Outcome unknown', tone: 'failed', filter: { mayHaveBeenDone: 'true' } },
   { key: 'refused', name: 'Plan rejected', tone: 'refused', filter: statuses('rejected') },
   { key: 'completed', name: 'Completed', tone: 'done', filter: statuses('completed') },
 ];
@@ -45,12 +46,14 @@ export function filterOf(url: URL): Filter {
   const param = (name: string) => url.searchParams.get(name);
   const period = PERIODS[param('since') ?? '']?.[1];
   return {
-    text: param('text'),
+    search: param('text'),
+    segment: param('segment'),
+    createdTo: param('to'),
     actorId: param('by'),
     riskTier: param('risk'),
     skillKey: param('skill'),
     scheduleId: param('schedule'),
-    createdFrom: period === undefined ? null : new Date(Date.now() - period).toISOString(),
+    createdFrom: period === undefined ? param('from') : new Date(Date.now() - period).toISOString(),
   };
 }
 
@@ -78,15 +81,10 @@ export function SearchFilters({ url }: { url: URL }) {
     };
   return (
     <search class={isOpen ? 'search' : 'search closed'}>
-      {param('schedule') && (
-        <button type="button" title="Clear schedule filter" onClick={() => setQuery({ schedule: null })}>
-          Schedule: {param('schedule')} ×
-        </button>
-      )}
       <input
         type="search"
-        placeholder="Search requests"
-        aria-label="Search requests"
+        placeholder="Text, ID, input or amount"
+        aria-label="Search executions"
         maxLength={200}
         value={text}
         onInput={typed('text', setText)}
@@ -125,7 +123,7 @@ export function SearchFilters({ url }: { url: URL }) {
         class="filter"
         aria-label="Time range"
         value={param('since')}
-        onChange={(event) => setQuery({ since: event.currentTarget.value })}
+        onChange={(event) => setQuery({ since: event.currentTarget.value, from: null, to: null })}
       >
         <option value="">Any time</option>
         {Object.entries(PERIODS).map(([name, [label]]) => (
@@ -143,17 +141,19 @@ export function useCounts(common: Filter): { of: (key: string) => string; reload
   const { value, reload } = useLoad(`counts ${JSON.stringify(common)}`, async (signal) => {
     const count = (filter: object) =>
       get<'execution.list'>('/v1/executions', { ...common, ...filter, limit: 1 }, signal);
-    const [all, waiting, held, queued] = await Promise.all([
+    const [all, waiting, held, queued, unknown] = await Promise.all([
       count({ countByStatus: true }),
       count({ waitingFor: 'approval' }),
       count({ waitingFor: 'hold' }),
       count({ waitingFor: 'capacity' }),
+      count({ mayHaveBeenDone: true }),
     ]);
     return grouped(all.counts ?? {}, {
       all: all.total,
       waiting: waiting.total,
       held: held.total,
       queued: queued.total,
+      unknown: unknown.total,
     });
   });
   const soon = useThrottled(reload, COUNT_MS);

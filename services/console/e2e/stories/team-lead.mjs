@@ -1,0 +1,181 @@
+// A team lead reads the overview, follows it to the executions, and searches them. The bank's records are the reference.
+
+import assert from 'node:assert/strict';
+import { gzipSync } from 'node:zlib';
+import { installBank, PAY, pay } from '../bank.mjs';
+import { story } from '../story.mjs';
+
+const POLICY = `
+@id("monthly-limit") permit (principal, action == Action::"runAutonomous", resource == SkillAction::"${PAY}")
+when { context has limits.monthly.amount && context.limits.monthly.amount.minor <= 5000 };
+@id("payments") permit (principal, action == Action::"runAssisted", resource == SkillAction::"${PAY}");
+@id("too-large") forbid (principal, action, resource) when { context has amount && context.amount.minor > 900000 };
+@id("built-in") permit (principal, action, resource) unless { resource == SkillAction::"${PAY}" };`;
+const SECRET = 'correct-horse-battery';
+const FIRST_VIEW_BYTES_MAX = 100_000;
+
+await story({
+  setUp: (plane) =>
+    installBank(plane, ({ actions }) => {
+      actions.pay.input.properties = {
+        ...actions.pay.input.properties,
+        reference: { type: 'string', format: 'password' },
+      };
+    }),
+
+  async play({ base, tokens, call, open, checkPage, payments, loseNextResponse }) {
+    const page = await open(tokens.approver, '/overview', { timezoneId: 'Asia/Kathmandu' });
+    await page.getByText('No executions in this period.').waitFor();
+    await checkPage('overview-empty', page);
+
+    const { trust } = (await call(tokens.admin, 'policy.get')).bundle;
+    const limits = { monthly: { of: [PAY], by: ['actor'], per: 'month', autonomous: true } };
+    await call(tokens.admin, 'policy.activate', {
+      bundle: { trust, limits, policies: { 'own.cedar': POLICY } },
+    });
+
+    let atLeast;
+    /** Waits for a status, and makes later queries reflect it. */
+    const until = async (executionId, status) => {
+      for (let tries = 0; ; tries += 1) {
+        const { execution, position } = await call(tokens.admin, 'execution.get', { executionId });
+        atLeast = position;
+        if (execution.status === status) return execution;
+        assert(tries < 5000, `the execution is ${execution.status}, not ${status}`);
+      }
+    };
+    const submit = async (text, steps, status, more = {}) => {
+      const { executionId } = await call(tokens.submitter, 'intent.submit', {
+        workspaceId: 'demo',
+        text,
+        draft: { steps },
+        ...more,
+      });
+      return until(executionId, status);
+    };
+    const vote = (choice, { executionId, planHash }, stepId, more = {}) =>
+      call(tokens.approver, `execution.${choice}`, { executionId, planHash, stepId, ...more });
+
+    const small = await submit(
+      'Refund a lamp',
+      [pay('pay', 'müller@example.com', 2450, 'EUR', { reference: SECRET })],
+      'completed',
+    );
+    const reversed = {
+      ...pay('pay', 'Reversed Ltd', 100),
+      compensate: { uses: 'core.echo/echo', with: { message: 'undo' } },
+    };
+    await submit(
+      'Pay and roll back',
+      [reversed, { id: 'fail', uses: 'core.fail/fail', needs: ['pay'], with: { message: 'no' } }],
+      'failed',
+    );
+    loseNextResponse();
+    const lost = await submit('Refund a chair', [pay('pay', 'Lost Ltd', 2000)], 'failed');
+    await submit('Preview a refund', [pay('pay', 'Preview Ltd', 1)], 'completed', { mode: 'observe' });
+    await submit('Empty the account', [pay('pay', 'Thief Ltd', 900_001)], 'rejected');
+    const batch = await submit(
+      'Pay invoices',
+      [{ ...pay('pay', 'Supplier', { $item: '' }), forEach: [125_050, 7000, 8000], maxItems: 5 }],
+      'blocked',
+    );
+    await vote('reject', batch, 'pay-1', { reason: 'Already paid' });
+    await vote('approve', batch, 'pay');
+    await until(batch.executionId, 'completed');
+    const corrected = await submit('Refund a sofa', [pay('pay', 'Typo Ltd', 60_000)], 'blocked');
+    const inputs = pay('pay', 'Fixed Ltd', 6000).with;
+    await call(tokens.approver, 'execution.correct', {
+      executionId: corrected.executionId,
+      stepId: 'pay',
+      inputs,
+      reason: 'Typo',
+    });
+    await until(corrected.executionId, 'blocked');
+    await vote('reject', corrected, 'pay', { reason: 'Not returned' });
+    await until(corrected.executionId, 'failed');
+    assert.deepEqual(
+      payments.map((one) => one.amountMinor).sort((a, b) => a - b),
+      [100, 2000, 2450, 8000, 125_050],
+    );
+
+    const overview = () => call(tokens.approver, 'overview.get', { atLeast });
+    const { total, rules, decisionTimes, budgets, unknownOutcomes } = await overview();
+    assert.deepEqual(
+      total.executions.map((one) => `${one.count} ${one.verdict}`),
+      ['3 autonomous', '2 assist', '1 blocked'],
+    );
+    assert.deepEqual(
+      total.money.map((one) => one.amountText),
+      ['24.50 EUR', '1330.50 EUR', '9000.01 EUR'],
+    );
+    assert.deepEqual(
+      rules.map((one) => [one.policyId, one.count]),
+      [['payments', 3]],
+    );
+    assert.equal(
+      decisionTimes.reduce((sum, one) => sum + one.count, 0),
+      2,
+    );
+    assert.deepEqual(budgets[0].usage.threshold, {
+      policyId: 'monthly-limit',
+      label: '50.00 EUR',
+      usedPercent: 91,
+    });
+    assert.equal(unknownOutcomes, 1);
+
+    const { token: viewer } = await call(tokens.admin, 'principal.add', {
+      principalId: 'viewer',
+      type: 'user',
+      roles: ['viewer'],
+    });
+    const find = async (token, search) =>
+      (await call(token, 'execution.list', { search, atLeast })).items.map((one) => one.text);
+    const values = {
+      'MÜLLER@example': small,
+      24.5: small,
+      '24,50 €': small,
+      '1,250.50 EUR': batch,
+      'fixed ltd': corrected,
+      Typo: corrected,
+    };
+    for (const [search, { text }] of Object.entries(values)) {
+      for (const token of [tokens.approver, tokens.submitter])
+        assert.deepEqual(await find(token, search), [text], search);
+      assert.deepEqual(await find(viewer, search), [], `a viewer found ${search}`);
+    }
+    for (const search of [SECRET, 'correct-ho', '24.50 USD', '245', '" OR *', '\0'])
+      assert.deepEqual(await find(tokens.approver, search), [], search);
+    assert.deepEqual(await find(viewer, small.executionId.toUpperCase()), [small.text]);
+
+    await page.getByRole('link', { name: 'Executions evaluated 6' }).waitFor();
+    await checkPage('overview', page);
+    await page.getByRole('link', { name: '1330.50 EUR' }).click();
+    await page.getByText('1 of 1').waitFor();
+    await page.getByRole('row', { name: batch.text }).waitFor();
+    await page.goBack();
+    await page.getByRole('link', { name: 'Unknown outcomes to resolve 1' }).click();
+    await page.getByRole('row', { name: lost.text }).getByText('Outcome unknown').waitFor();
+
+    const resolution = {
+      stepId: 'pay',
+      resolution: 'done',
+      output: { status: 200, body: { paymentId: 'P' } },
+      reason: 'On the statement',
+    };
+    await call(tokens.admin, 'execution.resolve', { executionId: lost.executionId, ...resolution });
+    await until(lost.executionId, 'completed');
+    const resolved = await overview();
+    assert.deepEqual([resolved.unknownOutcomes, resolved.total.money[0].amountText], [0, '44.50 EUR']);
+
+    for (const path of ['/approvals', `/executions/${batch.executionId}`]) {
+      const first = await open(tokens.approver, '/assets/mark.svg');
+      const bodies = [];
+      first.on('response', (response) => response.url().includes('/assets/') && bodies.push(response.body()));
+      await first.goto(base + path);
+      await first.getByRole('heading', { level: 1 }).waitFor();
+      const bytes = (await Promise.all(bodies)).reduce((sum, body) => sum + gzipSync(body).length, 0);
+      console.log(`${path} loads ${bytes} bytes, compressed`);
+      assert(bytes > 0 && bytes < FIRST_VIEW_BYTES_MAX);
+    }
+  },
+});
