@@ -1,5 +1,5 @@
 import { Store } from '../store';
-import { type Json, parseJson } from './json';
+import { type Json, parseJson, stringifyJson } from './json';
 import type { Finding, Me, Operation, Output } from './types';
 import { workspaceHeader } from './workspace';
 
@@ -29,6 +29,10 @@ export const may = (grant: string) => me.value?.grants.includes(grant) ?? false;
 
 /** Whether the user has a grant, at least for their own executions and schedules. */
 export const mayOwn = (grant: string) => may(grant) || may(`${grant}.own`);
+
+/** Whether the user has a grant for the work of one requester. */
+export const mayFor = (grant: string, requester: { id: string; via?: string } | undefined) =>
+  may(grant) || (mayOwn(grant) && [requester?.id, requester?.via].includes(me.value?.id));
 
 /** The longest `Retry-After` delay that the client waits for. */
 const MAX_RETRY_AFTER_SECONDS = 30;
@@ -104,7 +108,7 @@ async function requestText(
   if (body) headers['Content-Type'] = 'application/json';
   if (key) headers['Idempotency-Key'] = key;
   const options: RequestInit = { method, headers, credentials: 'same-origin' };
-  if (body) options.body = typeof body === 'string' ? body : JSON.stringify(body);
+  if (body) options.body = typeof body === 'string' ? body : stringifyJson(body);
   if (signal) options.signal = signal;
   for (;;) {
     const response = await fetchResponse(path, options);

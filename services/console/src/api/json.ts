@@ -11,17 +11,25 @@ export type Json = null | boolean | number | string | ExactNumber | Json[] | { [
 export type JsonObject = { [name: string]: Json };
 
 /** Matches numbers that may lose digits: long numbers, exponents, and fractions that end in 0. */
-const MAY_LOSE_DIGITS = /[[:,]\s*-?(?:[\d.]{16}|[\d.]+[eE]|\d+\.\d*0\s*[,\]}])/;
+const MAY_LOSE_DIGITS = /(?:^|[[:,])\s*-?(?:[\d.]{16}|[\d.]+[eE]|\d+\.\d*0\s*(?:[,\]}]|$))/;
 
 /** Parses JSON without losing digits. Most responses contain no such number and take the fast path. */
 export function parseJson(text: string): Json {
   return MAY_LOSE_DIGITS.test(text) ? new Parser(text).parse() : JSON.parse(text);
 }
 
+/** Parses JSON that a user wrote. Errors report the line and column, and duplicate fields are rejected. */
+export function parseUserJson(text: string): Json {
+  return new Parser(text.replace(/^\uFEFF/, ''), true).parse();
+}
+
 class Parser {
   private at = 0;
 
-  constructor(private readonly text: string) {}
+  constructor(
+    private readonly text: string,
+    private readonly rejectsDuplicates = false,
+  ) {}
 
   parse(): Json {
     const value = this.value();
@@ -57,6 +65,8 @@ class Parser {
     do {
       this.skip();
       const name = this.string();
+      if (this.rejectsDuplicates && Object.hasOwn(fields, name))
+        this.fail(`duplicate field ${JSON.stringify(name)}`);
       if (!this.consume(':')) this.fail();
       const value = this.value();
       // An assignment to `__proto__` would set the prototype.
@@ -88,12 +98,17 @@ class Parser {
       slashes = 0;
       while (this.text[end - 1 - slashes] === '\\') slashes += 1;
     } while (slashes % 2 === 1);
-    this.at = end + 1;
-    return JSON.parse(this.text.slice(start, end + 1));
+    try {
+      const value = JSON.parse(this.text.slice(start, end + 1));
+      this.at = end + 1;
+      return value;
+    } catch {
+      return this.fail('invalid escape or line break in the string');
+    }
   }
 
   private number(): Json {
-    const pattern = /-?\d+(?:\.\d+)?(?:[eE][+-]?\d+)?/y;
+    const pattern = /-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?/y;
     pattern.lastIndex = this.at;
     const source = pattern.exec(this.text)?.[0];
     if (source === undefined) return this.fail();
@@ -119,8 +134,9 @@ class Parser {
     while (' \t\n\r'.includes(this.text[this.at] ?? 'x')) this.at += 1;
   }
 
-  private fail(): never {
-    throw new SyntaxError(`invalid JSON at character ${this.at}`);
+  private fail(problem = this.at < this.text.length ? 'unexpected character' : 'unexpected end'): never {
+    const lines = this.text.slice(0, this.at).split('\n');
+    throw new SyntaxError(`${problem} at line ${lines.length}, column ${(lines.at(-1)?.length ?? 0) + 1}`);
   }
 }
 
@@ -139,4 +155,13 @@ export function printJson(value: Json, indent = ''): string {
     return `{\n${lines.join(',\n')}\n${indent}}`;
   }
   return JSON.stringify(value);
+}
+
+/** Like `JSON.stringify`, but preserves every digit of an `ExactNumber`. */
+export function stringifyJson(value: unknown): string {
+  if (value instanceof ExactNumber) return value.source;
+  if (Array.isArray(value)) return `[${value.map((item) => stringifyJson(item ?? null)).join()}]`;
+  if (value === null || typeof value !== 'object' || value instanceof Date) return JSON.stringify(value);
+  const fields = Object.entries(value).filter(([, field]) => field !== undefined);
+  return `{${fields.map(([name, field]) => `${JSON.stringify(name)}:${stringifyJson(field)}`).join()}}`;
 }
