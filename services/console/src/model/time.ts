@@ -27,8 +27,24 @@ const two = (value: number) => String(value).padStart(2, '0');
 
 const MONTHS = ['Jan', 'Feb', 'Mar', 'Apr', 'May', 'Jun', 'Jul', 'Aug', 'Sep', 'Oct', 'Nov', 'Dec'];
 
+function offsetAt(at: number): string {
+  const minutes = -Math.round(new Date(at).getTimezoneOffset());
+  return `${minutes < 0 ? '-' : '+'}${two(Math.floor(Math.abs(minutes) / 60))}:${two(Math.abs(minutes) % 60)}`;
+}
+
+/** The user's time zone at a time, such as "UTC+2". Abbreviations such as CST are ambiguous. */
+export function zoneName(at: number): string {
+  const offset = offsetAt(at);
+  return offset === '+00:00'
+    ? 'UTC'
+    : `UTC${offset.replace(/^(.)0/, '$1').replace(':00', '').replace('-', '−')}`;
+}
+
+/** Formats a time with its zone. */
+export const clock = (at: number, now: number) => `${localTime(at, now)} ${zoneName(at)}`;
+
 /** Formats the time of day in the user's time zone, with the date if it is not today. */
-export function clock(at: number, now: number): string {
+export function localTime(at: number, now: number): string {
   const date = new Date(at);
   const time = `${two(date.getHours())}:${two(date.getMinutes())}:${two(date.getSeconds())}`;
   const today = new Date(now);
@@ -38,13 +54,12 @@ export function clock(at: number, now: number): string {
   return `${day}${year}, ${time.slice(0, 5)}`;
 }
 
+const localIso = (at: number) => new Date(at - new Date(at).getTimezoneOffset() * MINUTE).toISOString();
+
+/** Formats a time as RFC 3339, in the user's time zone. */
+export const isoTimestamp = (at: number) => localIso(at).slice(0, 19) + offsetAt(at);
+
 /** Formats a full timestamp, for tooltips. */
 export function formatTimestamp(at: number): string {
-  const date = new Date(at);
-  const offset = -date.getTimezoneOffset();
-  const sign = offset < 0 ? '−' : '+';
-  const zone = `${sign}${two(Math.floor(Math.abs(offset) / 60))}:${two(Math.abs(offset) % 60)}`;
-  const day = `${date.getFullYear()}-${two(date.getMonth() + 1)}-${two(date.getDate())}`;
-  const time = `${two(date.getHours())}:${two(date.getMinutes())}:${two(date.getSeconds())}`;
-  return `${day} ${time}.${String(date.getMilliseconds()).padStart(3, '0')} (UTC${zone})`;
+  return `${localIso(at).slice(0, -1).replace('T', ' ')} (UTC${offsetAt(at).replace('-', '−')})`;
 }

@@ -1,8 +1,7 @@
-import { useEffect, useState } from 'preact/hooks';
-import { get, may } from '../api/client';
+import { useEffect } from 'preact/hooks';
+import { get } from '../api/client';
 import type { ServiceHealth } from '../api/types';
 import { sentenceCase, type Tone } from '../model/labels';
-import { Holds } from '../parts/holds';
 import { EmptyState, ErrorState, Skeleton, useLoad } from '../parts/load';
 import { StatusBadge } from '../parts/plan-timeline';
 import { Message } from '../parts/untrusted-text';
@@ -25,13 +24,8 @@ export function Health() {
   const { value, error, isLoading, reload } = useLoad('health', (signal) =>
     get<'health.get'>('/v1/health', {}, signal),
   );
-  const [round, setRound] = useState(0);
   useEffect(() => {
-    const poll = () => {
-      if (document.visibilityState !== 'visible') return;
-      reload();
-      setRound((round) => round + 1);
-    };
+    const poll = () => document.visibilityState === 'visible' && reload();
     const timer = setInterval(poll, POLL_INTERVAL_MS);
     return () => clearInterval(timer);
   }, [reload]);
@@ -49,7 +43,6 @@ export function Health() {
           </p>
         )}
       </div>
-      {may('execution.read') && <Holds round={round} />}
       {error !== undefined && !isLoading && <ErrorState error={error} retry={reload} />}
       {!value && isLoading && <Skeleton rows={5} />}
       {value && services.length === 0 && <EmptyState title="No services found" />}

@@ -1,5 +1,6 @@
 import type { ComponentChildren } from 'preact';
-import { useEffect, useId, useRef } from 'preact/hooks';
+import { useEffect, useId, useRef, useState } from 'preact/hooks';
+import { Message } from './untrusted-text';
 
 interface Props {
   title: string;
@@ -11,6 +12,8 @@ interface Props {
 export function Dialog({ title, close, children }: Props) {
   const element = useRef<HTMLDialogElement>(null);
   const id = useId();
+  // A stray click on the backdrop must not discard what the user has entered.
+  const [isEdited, setEdited] = useState(false);
   useEffect(() => {
     const before = document.activeElement;
     element.current?.showModal();
@@ -26,7 +29,8 @@ export function Dialog({ title, close, children }: Props) {
         event.preventDefault();
         close();
       }}
-      {...{ closedby: 'any' }}
+      onChange={() => setEdited(true)}
+      {...{ closedby: isEdited ? 'closerequest' : 'any' }}
     >
       <div class="dialog">
         <h2 id={id}>{title}</h2>
@@ -51,7 +55,7 @@ export function FormFooter({ close, failure, isDisabled, children }: FooterProps
     <>
       {failure && (
         <p class="note note-failed" role="alert">
-          {failure}
+          <Message text={failure} />
         </p>
       )}
       <div class="actions">

@@ -1,93 +1,134 @@
-import { useState } from 'preact/hooks';
-import { ApiError, errorMessage, get, may, me, post } from '../api/client';
+import { useEffect, useRef, useState } from 'preact/hooks';
+import { get, may, me, post } from '../api/client';
+import { useFeed } from '../api/shared-feed';
 import type { Hold } from '../api/types';
 import { describeHoldScope } from '../model/labels';
 import { Dialog, FormFooter } from './dialog';
-import { ErrorState, useLoad } from './load';
+import { TextField } from './form/text-field';
+import { useLoad, useThrottled } from './load';
 import { StatusIcon } from './status-icon';
-import { Age, Timestamp } from './time';
+import { Timestamp } from './time';
 import { UntrustedText } from './untrusted-text';
+import { useSubmit } from './use-submit';
+import '../styles/holds.css';
 
-/** Lists the workspace's holds, which prevent new work from starting. Changing `round` reloads them. */
-export function Holds({ round }: { round: number }) {
-  const [chosen, choose] = useState<Hold>();
-  const { value, error, isLoading, reload } = useLoad(`holds ${round}`, async (signal) => {
-    try {
-      return await get<'hold.list'>('/v1/hold.list', {}, signal);
-    } catch (error) {
-      // Older servers have no holds.
-      if (!(error instanceof ApiError) || ![404, 405].includes(error.status)) throw error;
-      return { holds: [] };
-    }
+/** Holds in the `global` workspace produce no event in this workspace's feed. */
+const POLL_INTERVAL_MS = 15_000;
+const REFRESH_MS = 500;
+const SHOWN_MAX = 2;
+
+function useHolds(round: number) {
+  const { value, reload } = useLoad(`holds ${round}`, (signal) =>
+    get<'hold.list'>('/v1/hold.list', {}, signal),
+  );
+  const soon = useThrottled(reload, REFRESH_MS);
+  useFeed({
+    onEvents: (events) => events.some(({ type }) => /\.(hold\.|principal\.revoked)/.test(type)) && soon(),
+    restart: soon,
   });
-  if (error !== undefined && !isLoading && !value) return <ErrorState error={error} retry={reload} />;
-  if (!value || value.holds.length === 0) return null;
+  useEffect(() => {
+    const poll = () => document.visibilityState === 'visible' && soon();
+    const timer = setInterval(poll, POLL_INTERVAL_MS);
+    document.addEventListener('visibilitychange', poll);
+    return () => {
+      clearInterval(timer);
+      document.removeEventListener('visibilitychange', poll);
+    };
+  }, []);
+  const holds = [...(value?.holds ?? [])].sort(
+    (a, b) => Number(b.scope === 'all') - Number(a.scope === 'all') || b.placedAt.localeCompare(a.placedAt),
+  );
+  return { holds, reload };
+}
+
+/** The banner that lists the active holds. Changing `round` reloads them, even without the live feed. */
+export function Holds({ round }: { round: number }) {
+  const { holds, reload } = useHolds(round);
+  const [chosen, choose] = useState<Hold>();
+  const [isExpanded, setExpanded] = useState(false);
+  const element = useRef<HTMLDivElement>(null);
+  useEffect(() => {
+    // Other sticky elements stay below the banner.
+    const observer = new ResizeObserver(() =>
+      document.documentElement.style.setProperty('--holds', `${element.current?.offsetHeight ?? 0}px`),
+    );
+    if (element.current) observer.observe(element.current);
+    return () => observer.disconnect();
+  }, []);
   return (
-    <section aria-label="Holds">
-      <ul class="incidents holds">
-        {value.holds.map((hold) => (
-          <li key={`${hold.everywhere} ${hold.scope} ${hold.revocation}`}>
-            <StatusIcon tone="held" size={20} />
-            <div>
-              <h2>
-                On hold{hold.everywhere && ' in all workspaces'}:{' '}
-                <UntrustedText text={describeHoldScope(hold.scope, hold.revocation)} />
-              </h2>
-              {hold.reason && (
+    <>
+      <div class="hold-banner" aria-live="polite" ref={element}>
+        {holds.length > 0 && (
+          <ul aria-label="Active holds">
+            {holds.slice(0, isExpanded ? undefined : SHOWN_MAX).map((hold) => (
+              <li key={`${hold.everywhere} ${hold.scope} ${hold.revocation}`}>
+                <StatusIcon tone="held" size={20} />
                 <p>
-                  <UntrustedText text={hold.reason} length={300} />
+                  <Scope hold={hold} />
+                  {hold.reason && (
+                    <span>
+                      <UntrustedText text={hold.reason} length={160} />
+                    </span>
+                  )}
+                  <small>
+                    Placed by {hold.placedBy}, <Timestamp at={hold.placedAt} />
+                  </small>
                 </p>
-              )}
-              <p class="facts">
-                <span>
-                  placed by <b>{hold.placedBy}</b>
-                </span>
-                <span>
-                  <Timestamp at={hold.placedAt} />, <Age at={hold.placedAt} /> ago
-                </span>
-              </p>
-            </div>
-            {may('hold.set') && (!hold.everywhere || me.value?.workspace === 'global') && (
-              <button type="button" onClick={() => choose(hold)}>
-                Lift hold…
-              </button>
+                {may('hold.set') && (!hold.everywhere || me.value?.workspace === 'global') && (
+                  <button type="button" onClick={() => choose(hold)}>
+                    Lift hold…
+                  </button>
+                )}
+              </li>
+            ))}
+            {holds.length > SHOWN_MAX && (
+              <li>
+                <button type="button" class="minor" onClick={() => setExpanded(!isExpanded)}>
+                  {isExpanded ? 'Show fewer holds' : `Show all ${holds.length} holds`}
+                </button>
+              </li>
             )}
-          </li>
-        ))}
-      </ul>
+          </ul>
+        )}
+      </div>
       {chosen && <Lift hold={chosen} close={() => choose(undefined)} refresh={reload} />}
-    </section>
+    </>
   );
 }
+
+const Scope = ({ hold }: { hold: Hold }) => (
+  <b>
+    On hold{hold.everywhere && ' in all workspaces'}:{' '}
+    <UntrustedText text={describeHoldScope(hold.scope, hold.revocation)} />
+  </b>
+);
 
 /** The server's maximum resume rate, in executions per second. */
 const RATE_MAX = 1000;
 
 function Lift({ hold, close, refresh }: { hold: Hold; close: () => void; refresh: () => void }) {
   const [rate, setRate] = useState('');
-  const [failure, setFailure] = useState('');
-  const [isBusy, setBusy] = useState(false);
-  const send = async (event: Event) => {
-    event.preventDefault();
-    setBusy(true);
-    try {
-      const { scope, revocation } = hold;
-      const body = {
-        scope,
-        ...(revocation ? { revocation } : {}),
-        ...(rate ? { perSecond: Number(rate) } : {}),
-      };
-      await post('/v1/hold.lift', body);
-      refresh();
-      close();
-    } catch (error) {
-      setFailure(errorMessage(error));
-      setBusy(false);
-    }
-  };
+  const [reason, setReason] = useState('');
+  const held = useLoad('', (signal) =>
+    get<'execution.list'>('/v1/executions', { waitingFor: 'hold', limit: 1 }, signal),
+  ).value?.total;
+  const { submit, isBusy, failure } = useSubmit(async () => {
+    const { scope, revocation } = hold;
+    await post('/v1/hold.lift', {
+      scope,
+      revocation,
+      perSecond: rate ? Number(rate) : undefined,
+      reason: reason.trim() || undefined,
+    });
+    refresh();
+    close();
+  });
   return (
     <Dialog title="Lift this hold?" close={close}>
-      <form onSubmit={send}>
+      <form onSubmit={submit}>
+        <p>
+          <Scope hold={hold} />
+        </p>
         {hold.revocation !== undefined && (
           <p class="note">
             These executions were requested by a principal that has been revoked. Cancel any that must not run
@@ -97,6 +138,17 @@ function Lift({ hold, close, refresh }: { hold: Hold; close: () => void; refresh
         <p>
           Held executions resume unless another hold applies to them. New executions start without waiting.
         </p>
+        {!!held && (
+          <p class="notice">
+            {held === 1 ? '1 execution is' : `${held.toLocaleString('en')} executions are`} on hold in this
+            workspace.{' '}
+            <a href="/executions?state=held" onClick={close}>
+              Review held executions
+            </a>
+            , and cancel any that must not run.
+          </p>
+        )}
+        <TextField label="Reason (optional)" value={reason} change={setReason} maxLength={500} />
         <label class="field">
           Resume rate in executions per second (default: 1,000)
           <input

@@ -7,11 +7,14 @@ import { rememberWorkspace } from '../api/workspace';
 import { clock } from '../model/time';
 import { useLocation } from '../router';
 import { Store, useStore } from '../store';
+import { EmergencyStop } from './emergency-stop';
+import { Holds } from './holds';
 import { useThrottled } from './load';
-import { mayOpen, PAGES, pageAt } from './pages';
+import { Navigation, useMenuDismissal } from './navigation';
+import { pageAt } from './pages';
 import { Shortcuts } from './shortcuts';
 import { ThemeSwitch } from './theme';
-import { useNow } from './time';
+import { Timestamp, useNow } from './time';
 import { WorkspaceMenu } from './workspaces';
 
 /** The number of steps that are waiting for the user's vote. */
@@ -38,6 +41,7 @@ export function Shell({ children }: { children: ComponentChildren }) {
   const { pathname } = useLocation();
   const waiting = useStore(pendingApprovalCount);
   const about = useStore(topic);
+  const [holdsPlaced, setHoldsPlaced] = useState(0);
   const page = pageAt(pathname);
   const hasOthers = useStore(workspaces).length > 1;
   useEffect(() => {
@@ -69,8 +73,8 @@ export function Shell({ children }: { children: ComponentChildren }) {
     if (shown.current !== pathname) document.getElementById('content')?.focus({ preventScroll: true });
     shown.current = pathname;
   }, [pathname]);
+  useMenuDismissal(pathname);
   if (!who) return null;
-  const navItems = PAGES.filter(mayOpen);
   return (
     <>
       <a class="skip" href="#content">
@@ -82,28 +86,9 @@ export function Shell({ children }: { children: ComponentChildren }) {
           <b>Control Plane</b>
         </a>
         <WorkspaceMenu current={who.workspace} page={pathname === '/' ? '/' : (page?.path ?? '/')} />
-        <nav aria-label="Pages">
-          {navItems.map(({ path, name, icon, isSecondary }) => (
-            <a
-              key={path}
-              href={path}
-              class={isSecondary ? 'rare' : undefined}
-              aria-current={path === page?.path ? 'page' : undefined}
-            >
-              <svg width="20" height="20" viewBox="0 0 20 20" aria-hidden="true">
-                <path d={icon} />
-              </svg>
-              <span>{name}</span>
-              {path === '/approvals' && !!waiting && (
-                <b class="count">
-                  {waiting}
-                  <span class="visually-hidden"> awaiting your approval</span>
-                </b>
-              )}
-            </a>
-          ))}
-        </nav>
+        <Navigation current={page} waiting={waiting} />
         <div class="top-end">
+          <EmergencyStop refresh={() => setHoldsPlaced(holdsPlaced + 1)} />
           <Clock />
           <Shortcuts />
           <ThemeSwitch />
@@ -112,15 +97,6 @@ export function Shell({ children }: { children: ComponentChildren }) {
               <span>{who.id}</span>
             </summary>
             <div>
-              <ul class="rare-places">
-                {navItems
-                  .filter(({ isSecondary }) => isSecondary)
-                  .map(({ path, name }) => (
-                    <li key={path}>
-                      <a href={path}>{name}</a>
-                    </li>
-                  ))}
-              </ul>
               <p>
                 Signed in as <b>{who.id}</b> in workspace <b>{who.workspace}</b>
               </p>
@@ -135,6 +111,7 @@ export function Shell({ children }: { children: ComponentChildren }) {
           </details>
         </div>
       </header>
+      {may('execution.read') && <Holds round={holdsPlaced} />}
       <Banner />
       <main id="content" tabIndex={-1}>
         {children}
@@ -174,7 +151,7 @@ function Clock() {
   return (
     <span class={`clock clock-${state}`} title={`Control plane time. ${message}.`}>
       <i aria-hidden="true" />
-      {clock(now, now)}
+      <Timestamp at={now} />
     </span>
   );
 }

@@ -5,6 +5,7 @@ import { Dialog } from './dialog';
 const ROUTES: Record<string, string> = {
   e: '/executions',
   a: '/approvals',
+  o: '/overview',
   s: '/skills',
   p: '/policies',
   i: '/incidents',
@@ -23,6 +24,7 @@ const KEYS: [string, string][] = [
   ['/', 'Search'],
   ['g e', 'Go to executions'],
   ['g a', 'Go to approvals'],
+  ['g o', 'Go to the overview'],
   ['g s', 'Go to skills'],
   ['g p', 'Go to policies'],
   ['g i', 'Go to incidents'],

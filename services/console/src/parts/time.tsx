@@ -1,6 +1,6 @@
 import { useEffect, useState } from 'preact/hooks';
 import { clockSkew } from '../api/client';
-import { age, clock, formatTimestamp } from '../model/time';
+import { age, formatTimestamp, localTime, zoneName } from '../model/time';
 import { Store, useStore } from '../store';
 
 /** Ticks once per second. `serverNow` adjusts the time to the server clock. */
@@ -38,7 +38,7 @@ export function Timestamp({ at }: { at: number | string }) {
   const from = typeof at === 'string' ? Date.parse(at) : at;
   return (
     <time dateTime={new Date(from).toISOString()} title={formatTimestamp(from)}>
-      {clock(from, serverNow())}
+      {localTime(from, serverNow())} <span class="time-zone">{zoneName(from)}</span>
     </time>
   );
 }
