@@ -93,7 +93,9 @@ export function Execution({ id }: { id: string }) {
   const step = chosen === undefined ? undefined : findStep(state, chosen);
   const entry = events.find((one) => one.version === version);
   const explanation = response.value?.explanation;
-  const unknownOutcomes = (record.value?.steps ?? []).flatMap((one) => one.mayHaveBeenDone?.message ?? []);
+  const unknownOutcomes = (record.value?.steps ?? []).flatMap(({ id, mayHaveBeenDone }) =>
+    mayHaveBeenDone ? `Step \`${id}\` ${mayHaveBeenDone.message}.` : [],
+  );
   return (
     <>
       <div class="case">

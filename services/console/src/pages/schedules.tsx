@@ -1,9 +1,10 @@
 import { useState } from 'preact/hooks';
-import { ApiError, errorMessage, get, mayOwn, post } from '../api/client';
+import { ApiError, errorMessage, get, may, mayOwn, post } from '../api/client';
 import { feedPosition, useFeed } from '../api/shared-feed';
 import type { Schedule } from '../api/types';
 import { statusLabel } from '../model/labels';
 import { Dialog, FormFooter } from '../parts/dialog';
+import { lazy } from '../parts/lazy';
 import { EmptyState, ErrorState, Skeleton, useLoad, useThrottled } from '../parts/load';
 import { StatusIcon } from '../parts/status-icon';
 import { Timestamp } from '../parts/time';
@@ -14,7 +15,13 @@ const REFRESH_MS = 1000;
 /** The server's maximum page size. */
 const COUNT_MAX = 500;
 
+const NewSchedule = lazy(async () => (await import('./new-schedule')).NewSchedule);
+
 export function Schedules() {
+  return useLocation().pathname === '/schedules/new' && may('schedule.create') ? <NewSchedule /> : <List />;
+}
+
+function List() {
   const url = useLocation();
   const isAll = url.searchParams.has('all');
   const [chosen, choose] = useState<Schedule>();
@@ -48,12 +55,17 @@ export function Schedules() {
             All
           </a>
         </nav>
+        {may('schedule.create') && (
+          <a class="button main new-schedule" href="/schedules/new">
+            New schedule
+          </a>
+        )}
       </div>
       {error !== undefined && !isLoading && <ErrorState error={error} retry={reload} />}
       {!value && isLoading && <Skeleton rows={3} />}
       {value && items.length === 0 && (
         <EmptyState title="No schedules">
-          Use <code>controlplane schedule create</code> to submit an intent on a schedule.
+          A schedule submits an intent at recurring times, such as every Monday morning.
         </EmptyState>
       )}
       <ul class="incidents schedules">

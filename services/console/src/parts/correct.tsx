@@ -1,106 +1,71 @@
 import { useState } from 'preact/hooks';
-import { ApiError, errorMessage, request } from '../api/client';
-import { type Json, parseJson, printJson } from '../api/json';
-import type { ApprovalSummary, Finding } from '../api/types';
+import { actionOfStep } from '../api/catalog';
+import { post } from '../api/client';
+import { type Json, stringifyJson } from '../api/json';
+import type { ApprovalSummary } from '../api/types';
 import { Dialog, FormFooter } from './dialog';
+import { reportTo, SchemaForm, useSchemaForm } from './form/schema-form';
+import { TextField } from './form/text-field';
 import { fullInputs } from './inputs';
-import { Message } from './untrusted-text';
+import { useSubmit } from './use-submit';
 
 interface Props {
   item: ApprovalSummary;
   refresh: () => void;
 }
 
+/** The approval as it was when the editor opened. The server rejects the correction if it has been replaced since. */
+interface Snapshot {
+  item: ApprovalSummary;
+  inputs: Json;
+  schema: Json | undefined;
+}
+
 /** Replaces the inputs of a step that waits for approval. Policy then evaluates the step again. */
 export function Correct({ item, refresh }: Props) {
-  const [inputs, setInputs] = useState<Json>();
-  const [error, setError] = useState('');
-  const open = () => {
-    setError('');
-    fullInputs(item, true).then(setInputs, (failure) => setError(errorMessage(failure)));
-  };
+  const [snapshot, setSnapshot] = useState<Snapshot>();
+  const { submit: open, failure } = useSubmit(async () => {
+    const [inputs, action] = await Promise.all([fullInputs(item, true), actionOfStep(item)]);
+    setSnapshot({ item, inputs, schema: action?.input });
+  });
   return (
     <>
       <button type="button" onClick={open}>
         {item.inputsAreMasked ? 'Reveal and correct inputs…' : 'Correct inputs…'}
       </button>
-      {error && <p role="alert">{error}</p>}
-      {inputs !== undefined && <Editor {...{ item, inputs, refresh }} close={() => setInputs(undefined)} />}
+      {failure && <p role="alert">{failure}</p>}
+      {snapshot && <Editor {...snapshot} refresh={refresh} close={() => setSnapshot(undefined)} />}
     </>
   );
 }
 
-function Editor({ item, inputs, refresh, close }: Props & { inputs: Json; close: () => void }) {
-  const { executionId: id, stepId: step, approval } = item;
-  const [text, setText] = useState(() => printJson(inputs));
+function Editor({ item, inputs, schema, refresh, close }: Props & Snapshot & { close: () => void }) {
+  const {
+    executionId,
+    stepId,
+    approval: { blockId },
+  } = item;
+  const form = useSchemaForm(schema, inputs);
   const [reason, setReason] = useState('');
-  const [submitError, setSubmitError] = useState<{ message: string; findings: Finding[] }>();
-  const [isBusy, setBusy] = useState(false);
-  const send = async (event: Event) => {
-    event.preventDefault();
-    if (isBusy) return;
-    let value: Json;
-    try {
-      value = parseJson(text);
-    } catch {
-      setSubmitError({ message: 'The inputs are not valid JSON.', findings: [] });
-      return;
-    }
-    setBusy(true);
-    setSubmitError(undefined);
-    const body = { inputs: value, reason: reason.trim(), blockId: approval.blockId };
-    try {
-      await request(
-        'POST',
-        `/v1/executions/${id}/steps/${encodeURIComponent(step)}/correct`,
-        printJson(body),
-      );
-      refresh();
-      close();
-    } catch (error) {
-      setSubmitError({
-        message: errorMessage(error),
-        findings: error instanceof ApiError ? error.findings : [],
-      });
-      setBusy(false);
-    }
-  };
+  const { submit, isBusy, failure } = useSubmit(async () => {
+    const value = form.read();
+    if (value === undefined) return;
+    if (stringifyJson(value) === stringifyJson(inputs)) throw new Error('Change at least one input.');
+    const body = { executionId, stepId, blockId, inputs: value, reason: reason.trim() };
+    await post('/v1/execution.correct', body).catch(reportTo(form, `/inputs/${stepId}`));
+    refresh();
+    close();
+  });
   return (
-    <Dialog title={`Correct the inputs of ${step}`} close={close}>
-      <form onSubmit={send}>
+    <Dialog title={`Correct the inputs of ${stepId}`} close={close}>
+      <form onSubmit={submit}>
         <p>
           Policy evaluates the corrected inputs again, and existing votes are discarded. You cannot approve
           inputs that you changed: another approver must review them.
         </p>
-        <label class="field">
-          Inputs (JSON)
-          <textarea
-            rows={8}
-            spellcheck={false}
-            value={text}
-            onInput={(event) => setText(event.currentTarget.value)}
-          />
-        </label>
-        <label class="field">
-          Reason for the correction
-          <input
-            value={reason}
-            maxLength={1000}
-            required
-            onInput={(event) => setReason(event.currentTarget.value)}
-          />
-        </label>
-        {submitError && (
-          <div class="note note-failed" role="alert">
-            {submitError.message}
-            {submitError.findings.map(({ path, message }) => (
-              <p key={`${path} ${message}`}>
-                <code>{path}</code> <Message text={message} />
-              </p>
-            ))}
-          </div>
-        )}
-        <FormFooter close={close} isDisabled={isBusy || !reason.trim()}>
+        <SchemaForm form={form} label="Inputs" />
+        <TextField label="Reason for the correction" value={reason} change={setReason} required />
+        <FormFooter close={close} failure={failure} isDisabled={isBusy || !reason.trim()}>
           Submit changes
         </FormFooter>
       </form>

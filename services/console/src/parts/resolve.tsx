@@ -1,10 +1,13 @@
 import { useState } from 'preact/hooks';
-import { ApiError, errorMessage, me, request } from '../api/client';
-import { type Json, type JsonObject, parseJson, printJson } from '../api/json';
-import type { ExecutionRecord, Finding, Resolution, StepSummary } from '../api/types';
+import { actionOfStep } from '../api/catalog';
+import { me, post } from '../api/client';
+import type { ExecutionRecord, Resolution, StepSummary } from '../api/types';
 import { resolutionChoices } from '../model/record';
 import { Dialog, FormFooter } from './dialog';
-import { Message } from './untrusted-text';
+import { reportTo, SchemaForm, useSchemaForm } from './form/schema-form';
+import { TextField } from './form/text-field';
+import { Skeleton, useLoad } from './load';
+import { useSubmit } from './use-submit';
 
 interface Props {
   record: ExecutionRecord;
@@ -23,12 +26,12 @@ export function canResolve({ actor, mode }: ExecutionRecord, step: StepSummary):
 export function Resolve(props: Props) {
   const [isOpen, setOpen] = useState(false);
   return (
-    <p>
+    <div class="panel-action">
       <button type="button" onClick={() => setOpen(true)}>
         Resolve step…
       </button>
       {isOpen && <ResolveDialog {...props} close={() => setOpen(false)} />}
-    </p>
+    </div>
   );
 }
 
@@ -36,39 +39,25 @@ function ResolveDialog({ record, step, refresh, close }: Props & { close: () => 
   const choices = resolutionChoices(record, step);
   const [selected, setResolution] = useState<Resolution>();
   const resolution = selected && choices[selected] ? selected : undefined;
-  const [output, setOutput] = useState('{}');
+  // Specify the run that the user reviewed, so that a late submission cannot apply to a later run.
+  const [{ executionId, runId }] = useState(record);
+  const action = useLoad('', () => actionOfStep(step));
+  const form = useSchemaForm(action.value?.output);
   const [reason, setReason] = useState('');
-  const [failure, setFailure] = useState<{ message: string; findings: Finding[] }>();
-  const [isBusy, setBusy] = useState(false);
-  const send = async (event: Event) => {
-    event.preventDefault();
-    if (isBusy || !resolution) return;
-    const body: JsonObject = { resolution, reason: reason.trim() };
-    // Specify the displayed run, so that a late submission cannot apply to a later run.
-    if (record.runId) body.runId = record.runId;
-    if (resolution === 'done') {
-      const value = read(output);
-      if (value === undefined) {
-        setFailure({ message: 'The output is not valid JSON.', findings: [] });
-        return;
-      }
-      body.output = value;
-    }
-    setBusy(true);
-    setFailure(undefined);
-    const path = `/v1/executions/${record.executionId}/steps/${encodeURIComponent(step.id)}/resolve`;
-    try {
-      await request('POST', path, printJson(body));
-      refresh();
-      close();
-    } catch (error) {
-      setFailure({ message: errorMessage(error), findings: error instanceof ApiError ? error.findings : [] });
-      setBusy(false);
-    }
-  };
+  const [isRecordOnly, setRecordOnly] = useState(false);
+  const canStayStopped = record.status === 'failed' && resolution !== 'retry';
+  const resume = !(canStayStopped && isRecordOnly);
+  const { submit, isBusy, failure } = useSubmit(async () => {
+    const output = resolution === 'done' ? form.read() : undefined;
+    if (resolution === 'done' && output === undefined) return;
+    const body = { executionId, runId, stepId: step.id, resolution, output, resume, reason: reason.trim() };
+    await post('/v1/execution.resolve', body).catch(reportTo(form, '/output'));
+    refresh();
+    close();
+  });
   return (
     <Dialog title={`Resolve step ${step.id}`} close={close}>
-      <form onSubmit={send}>
+      <form onSubmit={submit}>
         <fieldset class="choices">
           <legend>Check the target system, then select the outcome</legend>
           {Object.entries(choices).map(([one, [label, consequence]]) => (
@@ -86,48 +75,23 @@ function ResolveDialog({ record, step, refresh, close }: Props & { close: () => 
             </label>
           ))}
         </fieldset>
-        {resolution === 'done' && (
-          <label class="field">
-            Output (JSON)
-            <textarea
-              rows={5}
-              spellcheck={false}
-              value={output}
-              onInput={(event) => setOutput(event.currentTarget.value)}
-            />
+        {resolution === 'done' &&
+          (action.isLoading ? <Skeleton rows={2} /> : <SchemaForm form={form} label="Output" />)}
+        <TextField label="How you verified the outcome" value={reason} change={setReason} required />
+        {canStayStopped && (
+          <label class="check">
+            <input type="checkbox" checked={isRecordOnly} onChange={() => setRecordOnly(!isRecordOnly)} />
+            Only record the outcome, and keep the execution stopped
           </label>
         )}
-        <label class="field">
-          How you verified the outcome
-          <input
-            value={reason}
-            maxLength={1000}
-            required
-            onInput={(event) => setReason(event.currentTarget.value)}
-          />
-        </label>
-        {failure && (
-          <div class="note note-failed" role="alert">
-            {failure.message}
-            {failure.findings.map(({ path, message }) => (
-              <p key={`${path} ${message}`}>
-                <code>{path}</code> <Message text={message} />
-              </p>
-            ))}
-          </div>
-        )}
-        <FormFooter close={close} isDisabled={isBusy || !resolution || !reason.trim()}>
-          Resolve and continue
+        <FormFooter
+          close={close}
+          failure={failure}
+          isDisabled={isBusy || action.isLoading || !resolution || !reason.trim()}
+        >
+          {resume ? 'Resolve and continue' : 'Record outcome'}
         </FormFooter>
       </form>
     </Dialog>
   );
-}
-
-function read(text: string): Json | undefined {
-  try {
-    return parseJson(text);
-  } catch {
-    return undefined;
-  }
 }

@@ -1,4 +1,4 @@
-import { get, may } from '../api/client';
+import { get, may, mayFor } from '../api/client';
 import type { ExecutionRecord } from '../api/types';
 import { stepLink } from '../model/approval';
 import type { CastVote, State, StepState } from '../model/history';
@@ -10,6 +10,8 @@ import { Deputies, useDeputyPeriodKey } from './deputies';
 import { useLoad } from './load';
 import { StatusBadge } from './plan-timeline';
 import { canResolve, Resolve } from './resolve';
+import { RetryFromStep } from './retry';
+import { SendSignal } from './signal';
 import { Risk, StatusIcon } from './status-icon';
 import { NotWaiting, StepApproval } from './step-approval';
 import { Age, Timestamp } from './time';
@@ -95,6 +97,9 @@ export function StepPanel({ id, state, step, compensation, isPast, policyVersion
           Waiting for the signal <code>{summary.awaitedSignal}</code>.
         </p>
       )}
+      {summary?.awaitedSignal && mayFor('execution.signal', record?.actor) && (
+        <SendSignal executionId={id} name={summary.awaitedSignal} refresh={refresh} />
+      )}
       {summary?.dueAt && isTimer(step) && (
         <p class="notice">
           Waiting until <Timestamp at={summary.dueAt} />.
@@ -137,6 +142,7 @@ export function StepPanel({ id, state, step, compensation, isPast, policyVersion
       {record && summary && may('execution.resolve') && canResolve(record, summary) && (
         <Resolve record={record} step={summary} refresh={refresh} />
       )}
+      {record && summary && <RetryFromStep record={record} step={summary} refresh={refresh} />}
       {step.skippedBecause ? (
         <p class="note">
           Skipped: <UntrustedText text={step.skippedBecause} />

@@ -1,0 +1,152 @@
+import { useState } from 'preact/hooks';
+import { actionOfStep } from '../api/catalog';
+import { ApiError, get, may, me, post } from '../api/client';
+import { type Json, stringifyJson } from '../api/json';
+import type { ExecutionRecord, StepSummary } from '../api/types';
+import { MASK } from '../model/form-values';
+import { actionName } from '../model/labels';
+import { retryResumesPlan } from '../model/record';
+import { isRepeatable, repeatedEffects } from '../model/retry';
+import { Dialog, FormFooter } from './dialog';
+import { reportTo, SchemaForm, useSchemaForm } from './form/schema-form';
+import { TextField } from './form/text-field';
+import { useSubmit } from './use-submit';
+
+interface Props {
+  record: ExecutionRecord;
+  /** The step to retry from. Without one, the execution resumes at its failed steps. */
+  step?: StepSummary;
+  refresh: () => void;
+}
+
+export function RetryFromStep(props: Required<Props>) {
+  const { record, step } = props;
+  const [isOpen, setOpen] = useState(false);
+  const applies = isRepeatable(step) || (step.status === 'failed' && !step.undoes && !step.mayHaveBeenDone);
+  if (!may('execution.retry') || record.status !== 'failed' || !retryResumesPlan(record) || !applies)
+    return null;
+  return (
+    <div class="panel-action">
+      <button type="button" onClick={() => setOpen(true)}>
+        Retry from this step…
+      </button>
+      {isOpen && <RetryDialog {...props} close={() => setOpen(false)} />}
+    </div>
+  );
+}
+
+/** Step IDs cannot contain spaces. */
+const COLLECTED = 'collected failure';
+
+export function RetryDialog({ refresh, close, ...props }: Props & { close: () => void }) {
+  // The confirmations apply to the run that was displayed when the dialog opened.
+  const [{ record, step }] = useState(props);
+  const [reason, setReason] = useState('');
+  const [confirmed, setConfirmed] = useState<string[]>([]);
+  // Only the server knows whether a step with an unknown outcome is safe to repeat.
+  const [unsafe, setUnsafe] = useState<string[]>([]);
+  const [original, setOriginal] = useState<{ inputs: Json; schema: Json | undefined }>();
+  const [isMasked, setMasked] = useState(false);
+  const form = useSchemaForm(original?.schema, original?.inputs);
+  const from = step && isRepeatable(step) ? step.id : undefined;
+
+  const warnings = new Map<string, string>();
+  if (record.collectedAt) {
+    warnings.set(
+      COLLECTED,
+      'Retry although the caller has received this failure, and may already have repeated the request.',
+    );
+  }
+  for (const { id, uses, action } of from ? repeatedEffects(record.steps ?? [], from) : []) {
+    warnings.set(
+      id,
+      `Repeat ${id} (${actionName(uses, action)}). It has completed, so its effect will happen again.`,
+    );
+  }
+  for (const id of unsafe)
+    warnings.set(id, `Repeat ${id}. Its outcome is unknown, so its effect may happen twice.`);
+
+  const edit = useSubmit(async () => {
+    if (!step) return;
+    const query = { includePayloads: true, revealSecrets: isMasked };
+    const [{ values }, action] = await Promise.all([
+      get<'execution.get'>(`/v1/executions/${record.executionId}`, query),
+      actionOfStep(step),
+    ]);
+    const inputs = values?.find(({ stepId }) => stepId === step.id)?.inputs;
+    if (inputs === undefined) throw new Error('The inputs of this step are not available.');
+    if (!isMasked && stringifyJson(inputs).includes(MASK)) setMasked(true);
+    else setOriginal({ inputs, schema: action?.input });
+  });
+
+  const { submit, isBusy, failure } = useSubmit(async () => {
+    const inputs = original && form.read();
+    if (original && inputs === undefined) return;
+    // Unchanged inputs are omitted, because a correction discards the step's approval and bindings.
+    const isChanged =
+      step && inputs !== undefined && stringifyJson(inputs) !== stringifyJson(original?.inputs);
+    const confirm = confirmed.filter((id) => id !== COLLECTED);
+    try {
+      await post('/v1/execution.retry', {
+        runId: record.runId ?? `${record.executionId}:1`,
+        retriedBy: me.value?.id,
+        from,
+        reason: reason.trim() || undefined,
+        confirm: confirm.length > 0 ? confirm : undefined,
+        inputs: isChanged ? { [step.id]: inputs } : undefined,
+      });
+    } catch (error) {
+      const needsConfirmation = error instanceof ApiError && error.code === 'MAY_HAVE_BEEN_DONE';
+      if (needsConfirmation && unsafe.length === 0 && record.mayHaveBeenDone?.length)
+        return setUnsafe(record.mayHaveBeenDone);
+      reportTo(form, `/inputs/${step?.id}`)(error);
+    }
+    refresh();
+    close();
+  });
+
+  const toggle = (id: string) =>
+    setConfirmed(confirmed.includes(id) ? confirmed.filter((one) => one !== id) : [...confirmed, id]);
+  return (
+    <Dialog title={step ? `Retry from step ${step.id}?` : 'Retry this execution?'} close={close}>
+      <form onSubmit={submit}>
+        <p>
+          {from
+            ? 'This step runs again, and so does every finished step that depends on it. The execution then continues.'
+            : 'The execution resumes at the failed step. Completed steps are not repeated.'}
+        </p>
+        {original && <SchemaForm form={form} label="Inputs" />}
+        {!original && step?.inputsDigest && !step.batch && may('trace.payloads') && (
+          <div class="panel-action">
+            <button type="button" onClick={edit.submit}>
+              {isMasked ? 'Reveal secrets and change inputs' : 'Change inputs'}
+            </button>
+            {isMasked && (
+              <p role="status">The inputs contain secrets. The access log records that you reveal them.</p>
+            )}
+          </div>
+        )}
+        {warnings.size > 0 && (
+          <div class="note" role="alert">
+            <b>Check the target system before you repeat an effect.</b> Earlier effects are not reversed, and
+            steps that required approval must be approved again.
+            {[...warnings].map(([id, warning]) => (
+              <label key={id} class="check">
+                <input type="checkbox" checked={confirmed.includes(id)} onChange={() => toggle(id)} />
+                {warning}
+              </label>
+            ))}
+          </div>
+        )}
+        <TextField label="Reason (optional)" value={reason} change={setReason} maxLength={500} />
+        <FormFooter
+          close={close}
+          failure={failure || edit.failure}
+          isDisabled={isBusy || confirmed.length < warnings.size}
+        >
+          Retry execution
+        </FormFooter>
+      </form>
+    </Dialog>
+  );
+}

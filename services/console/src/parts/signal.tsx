@@ -1,0 +1,47 @@
+import { useState } from 'preact/hooks';
+import { post } from '../api/client';
+import { Dialog, FormFooter } from './dialog';
+import { reportTo, SchemaForm, useSchemaForm } from './form/schema-form';
+import { useSubmit } from './use-submit';
+
+interface Props {
+  executionId: string;
+  name: string;
+  refresh: () => void;
+}
+
+/** Sends the signal that a step is waiting for. */
+export function SendSignal(props: Props) {
+  const [isOpen, setOpen] = useState(false);
+  return (
+    <div class="panel-action">
+      <button type="button" onClick={() => setOpen(true)}>
+        Send signal…
+      </button>
+      {isOpen && <SignalDialog {...props} close={() => setOpen(false)} />}
+    </div>
+  );
+}
+
+function SignalDialog({ executionId, name, refresh, close }: Props & { close: () => void }) {
+  // Plans declare no schema for a signal's data.
+  const form = useSchemaForm(undefined);
+  const { submit, isBusy, failure } = useSubmit(async () => {
+    const data = form.read();
+    if (data === undefined) return;
+    await post('/v1/execution.signal', { executionId, name, data }).catch(reportTo(form, '/data'));
+    refresh();
+    close();
+  });
+  return (
+    <Dialog title={`Send the signal ${name}`} close={close}>
+      <form onSubmit={submit}>
+        <p>The execution continues, and later steps can read this JSON data. A signal cannot be withdrawn.</p>
+        <SchemaForm form={form} label="Data" />
+        <FormFooter close={close} failure={failure} isDisabled={isBusy}>
+          Send signal
+        </FormFooter>
+      </form>
+    </Dialog>
+  );
+}
