@@ -1,0 +1,146 @@
+// An operator stops a misbehaving agent, resolves an unknown outcome and lifts the hold.
+
+import assert from 'node:assert/strict';
+import { installBank, pay } from '../bank.mjs';
+import { DESK } from '../browser.mjs';
+import { story } from '../story.mjs';
+
+const REASON = 'The agent refunds <b>every</b> order twice';
+const button = (scope, name) => scope.getByRole('button', { name, exact: true });
+const banner = (page) => page.getByRole('list', { name: 'Active holds' });
+const verdict = (page, text) => page.locator('.verdict p').filter({ hasText: text }).waitFor();
+
+async function checkHeader(page) {
+  const pages = page.getByRole('navigation', { name: 'Pages' });
+  for (const width of [390, 800, 1024, 1280, 1440]) {
+    await page.setViewportSize({ ...DESK, width });
+    await page.waitForFunction(() => {
+      const controls = [...document.querySelectorAll('.top :is(a, button, summary)')];
+      return controls
+        .filter((one) => one.checkVisibility())
+        .every((one) => {
+          const { left, right, top, height } = one.getBoundingClientRect();
+          return [left + 2, right - 2].every((x) =>
+            one.contains(document.elementFromPoint(x, top + height / 2)),
+          );
+        });
+    });
+    assert.equal(await pages.locator('a').count(), 11);
+    await pages.getByText('More').click();
+    await pages.getByRole('link', { name: 'Health' }).click();
+    assert.equal(await page.locator('.menu[open]').count(), 0, 'the menu stays open');
+  }
+}
+
+await story({
+  async setUp(plane) {
+    const { token } = JSON.parse(
+      plane.cli('--json', 'user', 'add', 'olga', '--role', 'operator', '--role', 'user-admin'),
+    );
+    return { olga: token, bank: await installBank(plane) };
+  },
+
+  async play({ base, tokens, call, open, checkPage, olga, bank }) {
+    const paid = () => bank.payments.map(({ to }) => to);
+    async function refund(requester, to) {
+      const intent = {
+        workspaceId: 'demo',
+        text: `Refund ${to}`,
+        draft: { steps: [pay('pay', to, 2450)] },
+        waitMs: 15_000,
+      };
+      return (await call(tokens[requester], 'intent.submit', intent)).executionId;
+    }
+    async function approve(executionId) {
+      const { execution } = await call(tokens.approver, 'execution.get', { executionId });
+      const { planHash, inputsDigest, blockId } = execution.steps[0].approval;
+      await call(tokens.approver, 'execution.approve', {
+        executionId,
+        stepId: 'pay',
+        planHash,
+        inputsDigest,
+        blockId,
+      });
+    }
+    const lost = await refund('desktop-agent', 'Ann');
+    const wanted = await refund('desktop-agent', 'Bela');
+    const unwanted = await refund('desktop-agent', 'Mallory');
+    const unrelated = await refund('submitter', 'Chen');
+    bank.loseNextResponse();
+    await approve(lost);
+    const approver = await open(tokens.approver, '/approvals');
+    await approver.getByText('Refund Bela').first().waitFor();
+    const page = await open(olga, `/executions/${lost}`);
+    const dialog = page.getByRole('dialog');
+    await button(page, 'Resolve step…').waitFor();
+
+    // The stop needs no further code, and a misspelled name is caught.
+    await page.route('**/assets/**', (route) => route.abort());
+    await button(page, 'Emergency stop').click();
+    await dialog.getByLabel('One skill').check();
+    await button(dialog, 'acme.bank').waitFor();
+    await dialog.getByLabel('One requester').check();
+    await dialog.getByLabel('Requester ID').fill('desktop-agnet');
+    await dialog.getByText('No known requester').waitFor();
+    assert(await button(dialog, 'Stop this requester').isDisabled());
+    await button(dialog, 'desktop-agent').click();
+    await dialog.getByLabel('Reason').fill(REASON);
+    await checkPage('emergency-stop', page);
+    await button(dialog, 'Stop this requester').click();
+    await banner(page).getByText(REASON).waitFor();
+    await page.unroute('**/assets/**');
+
+    await banner(approver).getByText(REASON).waitFor();
+    assert.equal(await approver.getByRole('button', { name: /Lift hold|Emergency stop/ }).count(), 0);
+    await checkPage('hold-banner', page);
+    await checkHeader(page);
+
+    // The agent's approved payments wait, while another requester's payment is made.
+    for (const [id, state] of [
+      [unrelated, /completed/i],
+      [wanted, /held by olga/i],
+      [unwanted, /held by olga/i],
+    ]) {
+      await approve(id);
+      await page.goto(`${base}/executions/${id}`);
+      await verdict(page, state);
+    }
+    assert.deepEqual(paid(), ['Ann', 'Chen']);
+    await button(page, 'Cancel').click();
+    await button(dialog, 'Cancel execution').click();
+    await verdict(page, /cancelled/i);
+
+    await page.goto(`${base}/executions/${lost}`);
+    await button(page, 'Retry').click();
+    await button(dialog, 'Retry execution').click();
+    await dialog.getByLabel('its effect may happen twice').waitFor();
+    assert(await button(dialog, 'Retry execution').isDisabled());
+    await button(dialog, 'Back').click();
+
+    await button(page, 'Resolve step…').click();
+    await dialog.getByLabel('Mark as done').check();
+    await dialog.getByLabel('status', { exact: true }).fill('200');
+    await dialog.getByLabel('How you verified the outcome').fill('The bank statement lists it');
+    await button(dialog, 'Resolve and continue').click();
+    await dialog.getByText('Enter a value.').waitFor();
+    await checkPage('resolve-output', page);
+    await dialog.getByLabel('paymentId').fill(bank.payments[0].paymentId);
+    await button(dialog, 'Resolve and continue').click();
+    await page.getByText('resolved the step as done').first().waitFor();
+
+    await button(page, 'Lift hold…').click();
+    await dialog.getByRole('link', { name: 'Review held executions' }).click();
+    await page.getByRole('link', { name: 'Refund Bela' }).waitFor();
+    assert.equal(await page.getByText('Refund Chen').count(), 0);
+    await button(page, 'Lift hold…').click();
+    await button(dialog, 'Lift hold').click();
+    await banner(approver).waitFor({ state: 'detached' });
+    for (const id of [lost, wanted]) {
+      await page.goto(`${base}/executions/${id}`);
+      await verdict(page, /completed/i);
+    }
+    assert.deepEqual(paid(), ['Ann', 'Chen', 'Bela']);
+    const { values } = await call(olga, 'execution.get', { executionId: lost, includePayloads: true });
+    assert.deepEqual(values[0].output, { status: 200, body: { paymentId: 'P-1001' } });
+  },
+});
