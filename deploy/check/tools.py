@@ -68,8 +68,9 @@ class Check:
 
     def start(self) -> None:
         log = self.root / "up.log"
-        up = self.processes.start(["controlplane", "up", "--listen", "127.0.0.1:0"], log, cwd=self.root, env=self.env)
-        self.processes.until(up, log, "Press Ctrl-C to stop.")
+        command = ["controlplane", "up", "--listen", "127.0.0.1:0"]
+        self.up = self.processes.start(command, log, cwd=self.root, env=self.env)
+        self.processes.until(self.up, log, "Press Ctrl-C to stop.")
         context = json.loads((self.root / ".control-plane" / "context.json").read_text())
         self.env["CONTROL_PLANE_URL"] = context["url"]
         self.env["CONTROL_PLANE_TOKEN"] = context["identities"]["submitter"]["token"]
