@@ -1,10 +1,10 @@
-import { useState } from 'preact/hooks';
-import { errorMessage, get, may, post } from '../api/client';
+import { get } from '../api/client';
 import { feedPosition, useFeed } from '../api/shared-feed';
-import type { StandingApproval, TaskExecution, TaskRecord } from '../api/types';
+import type { TaskExecution, TaskRecord } from '../api/types';
 import { statusLabel, stepLabel } from '../model/labels';
 import { describeOrigin, describeRead } from '../model/task';
 import { ErrorState, Skeleton, useLoad, useThrottled } from '../parts/load';
+import { StandingRow } from '../parts/standing-approvals';
 import { StatusIcon } from '../parts/status-icon';
 import { Timestamp } from '../parts/time';
 import { UntrustedText } from '../parts/untrusted-text';
@@ -27,9 +27,9 @@ export function Task({ id }: { id: string }) {
   return (
     <>
       <Summary task={task} />
-      <ul class="incidents task">
+      <ul class="task-standing">
         {task.standingApprovals.map((approval) => (
-          <Standing key={approval.id} taskId={id} approval={approval} refresh={reload} />
+          <StandingRow key={approval.id} taskId={id} approval={approval} />
         ))}
       </ul>
       {nextCursor && <a href={withQuery(url, { cursor: nextCursor })}>Show earlier calls</a>}
@@ -78,48 +78,6 @@ function Summary({ task }: { task: TaskRecord }) {
         ))}
       </p>
     </div>
-  );
-}
-
-interface StandingProps {
-  taskId: string;
-  approval: StandingApproval;
-  refresh: () => void;
-}
-
-function Standing({ taskId, approval, refresh }: StandingProps) {
-  const [failure, setFailure] = useState('');
-  const revoke = () =>
-    post('/v1/task.approval.revoke', { taskId, approvalId: approval.id }).then(refresh, (error) =>
-      setFailure(errorMessage(error)),
-    );
-  return (
-    <li>
-      <StatusIcon tone="done" size={20} />
-      <div>
-        <h2>Standing approval for {approval.action}</h2>
-        <p class="facts">
-          <a href={`/executions/${approval.executionId}`}>
-            given by {approval.approvers.map(({ id }) => id).join(' and ')}
-          </a>
-          <span>uses left: {approval.usesLeft}</span>
-          <span>
-            expires <Timestamp at={approval.expiresAt} />
-          </span>
-          {approval.vary && (
-            <span>
-              may differ: <UntrustedText text={approval.vary.join(', ')} />
-            </span>
-          )}
-        </p>
-        {failure && <p role="alert">{failure}</p>}
-      </div>
-      {(may('execution.approve') || may('task.close')) && (
-        <button type="button" onClick={revoke}>
-          Revoke
-        </button>
-      )}
-    </li>
   );
 }
 

@@ -1,8 +1,9 @@
-import { get } from '../api/client';
+import { get, may } from '../api/client';
 import { feedPosition, useFeed } from '../api/shared-feed';
 import type { TaskOverview } from '../api/types';
 import { taskLink } from '../model/task';
 import { EmptyState, ErrorState, Skeleton, useLoad, useThrottled } from '../parts/load';
+import { StandingApprovals } from '../parts/standing-approvals';
 import { StatusIcon } from '../parts/status-icon';
 import { Timestamp } from '../parts/time';
 import { UntrustedText } from '../parts/untrusted-text';
@@ -11,8 +12,23 @@ import { useLocation, withQuery } from '../router';
 const REFRESH_MS = 1000;
 const STATUSES = { All: null, Open: 'open', Closed: 'closed', Expired: 'expired' } as const;
 
-/** The tasks that hosts have opened, newest first. */
 export function Tasks() {
+  if (!useLocation().searchParams.has('standing')) return <TaskList />;
+  return (
+    <>
+      <div class="page-head">
+        <h1>Tasks</h1>
+        <a class="button" href="/tasks">
+          Back to tasks
+        </a>
+      </div>
+      <StandingApprovals />
+    </>
+  );
+}
+
+/** The tasks that hosts have opened, newest first. */
+function TaskList() {
   const url = useLocation();
   const status = Object.values(STATUSES).find((it) => it === url.searchParams.get('status')) ?? null;
   const cursor = url.searchParams.get('cursor');
@@ -39,13 +55,18 @@ export function Tasks() {
             </a>
           ))}
         </nav>
+        {may('execution.read') && (
+          <a class="button" href="/tasks?standing=1">
+            View standing approvals
+          </a>
+        )}
       </div>
       {error !== undefined && !isLoading && <ErrorState error={error} retry={reload} />}
       {!value && isLoading && <Skeleton rows={3} />}
       {value?.items.length === 0 && (
         <EmptyState title={status ? `No ${status} tasks` : 'No tasks'}>
-          A task groups the calls that an agent makes for one request. Open one with{' '}
-          <code>controlplane task open</code>.
+          A task groups the calls that an agent makes for one request. The application that hosts the agent
+          opens it.
         </EmptyState>
       )}
       <ul class="incidents task">
