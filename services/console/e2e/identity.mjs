@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
+import { button, confirm, fill, row } from './controls.mjs';
 
 /** `contextFile` belongs to a control plane under `up`. The steps add users, and restore the policy that they change. */
 export function identitySteps({ base, run, contextFile, newContext, watchErrors, checkPage }) {
@@ -168,8 +169,27 @@ export function identitySteps({ base, run, contextFile, newContext, watchErrors,
 
       await choose(page, 'Sign in to another workspace');
       await signIn(page, addUser(`hr-${run}`, '--role', 'user-admin'));
-      await page.getByText('The console has no pages for your role').waitFor();
+      await page.getByRole('heading', { name: `hr-${run} (you)` }).waitFor();
       assert.deepEqual(denied, []);
+      await page.context().close();
+    },
+
+    async 'identity: revoke and reinstate a user of the identity provider'() {
+      const { providers = [] } = await (await fetch(`${base}/session`)).json();
+      if (providers.length === 0) return 'no identity provider';
+      const principalId = `${providers[0]}:left-${run}`;
+      const isRevoked = async () =>
+        'revokedAt' in (await call(admin, 'principal.get', { principalId })).principal;
+      const { page } = await openAs(admin, '/admin');
+      await button(page, 'Revoke by ID…').click();
+      await fill(page, { 'User ID': principalId });
+      await button(page, 'Review revocation').click();
+      await confirm(page, 'Revoke user');
+      assert(await isRevoked());
+      await page.getByLabel('Show revoked').check();
+      await button(row(page, principalId), 'Reinstate…').click();
+      await confirm(page, 'Reinstate user');
+      assert(!(await isRevoked()));
       await page.context().close();
     },
 

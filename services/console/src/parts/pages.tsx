@@ -6,12 +6,25 @@ export interface NavItem {
   path: string;
   name: string;
   grant: string;
+  /** Other grants that also open the page. */
+  alternatives?: string[];
   /** Whether the page also works with the grant's `.own` variant. */
   acceptsOwn?: boolean;
   icon: string;
   /** On phones this page is in the user menu, because the navigation bar has room for only five. */
   isSecondary?: boolean;
 }
+
+const RETENTION_GRANTS = ['retention.read', 'retention.manage', 'erasure.request'];
+
+/** Any one of a section's grants opens it. */
+export const ADMIN_SECTIONS = [
+  { id: 'users', name: 'Users', grants: ['principal.read', 'principal.manage'] },
+  { id: 'notifications', name: 'Notifications', grants: ['notice.read', 'notice.set'] },
+  { id: 'standing-approvals', name: 'Standing approvals', grants: ['task.close'] },
+  { id: 'retention', name: 'Retention', grants: RETENTION_GRANTS },
+  { id: 'erasure', name: 'Erasure', grants: RETENTION_GRANTS },
+] as const;
 
 export const PAGES: NavItem[] = [
   {
@@ -48,10 +61,18 @@ export const PAGES: NavItem[] = [
   },
   { path: '/log', name: 'Log', grant: 'execution.read', acceptsOwn: true, icon: '', isSecondary: true },
   { path: '/health', name: 'Health', grant: 'health.read', icon: '', isSecondary: true },
-  { path: '/admin', name: 'Admin', grant: 'principal.manage', icon: '', isSecondary: true },
+  {
+    path: '/admin',
+    name: 'Admin',
+    grant: 'principal.read',
+    alternatives: ADMIN_SECTIONS.flatMap(({ grants }) => grants),
+    icon: '',
+    isSecondary: true,
+  },
 ];
 
-export const mayOpen = ({ grant, acceptsOwn }: NavItem) => (acceptsOwn ? mayOwn(grant) : may(grant));
+export const mayOpen = ({ grant, alternatives = [], acceptsOwn }: NavItem) =>
+  [grant, ...alternatives].some(acceptsOwn ? mayOwn : may);
 
 /** Returns the page that a path belongs to. `/` is the first page that the user may open. */
 export const pageAt = (pathname: string) =>
@@ -68,13 +89,7 @@ export function NoAccess({ page }: { page: NavItem | undefined }) {
   }
   return (
     <EmptyState title="The console has no pages for your role">
-      {may('principal.manage') ? (
-        <>
-          To manage users and their permissions, run <code>controlplane user</code>.
-        </>
-      ) : (
-        'To view executions, ask an administrator for a role such as viewer.'
-      )}
+      To view executions, ask an administrator for a role such as viewer.
     </EmptyState>
   );
 }

@@ -1,0 +1,114 @@
+import { useState } from 'preact/hooks';
+import { may } from '../../api/client';
+import { invoke } from '../../api/invoke';
+import { countOf } from '../../model/count';
+import { permanentText } from '../../model/retention';
+import { FormDialog } from '../../parts/form-dialog';
+import { EmptyState, useLoad } from '../../parts/load';
+import { LoadStatus, Row, Section } from '../../parts/settings';
+import { Timestamp } from '../../parts/time';
+import { Message, UntrustedText } from '../../parts/untrusted-text';
+import { ErasureMatches } from './erasure-matches';
+import { ErasureSearch, type Matches } from './erasure-search';
+import { PermanentReason, TargetLink } from './records';
+
+const TONES = { pending: 'active', completed: 'done', cancelled: 'idle' } as const;
+
+export function Erasure() {
+  const [isSearching, setSearching] = useState(false);
+  const [matches, setMatches] = useState<Matches>();
+  const [cancelling, setCancelling] = useState('');
+  const requests = useLoad('erasures', (signal) => invoke('erasure.list', {}, signal));
+  const mayRequest = may('erasure.request');
+  return (
+    <>
+      {matches && (
+        <ErasureMatches matches={matches} clear={() => setMatches(undefined)} refresh={requests.reload} />
+      )}
+      <Section
+        title="Erasure requests"
+        about="Data remains readable until the next erasure run removes it permanently."
+        controls={
+          mayRequest &&
+          !matches && (
+            <button type="button" class="main" onClick={() => setSearching(true)}>
+              Find data to erase…
+            </button>
+          )
+        }
+      >
+        <LoadStatus of={requests} />
+        {requests.value?.items.length === 0 && <EmptyState title="No erasure requests" />}
+        <ul>
+          {requests.value?.items.map((request) => (
+            <Row
+              key={request.name}
+              tone={TONES[request.status]}
+              title={request.name}
+              controls={
+                mayRequest &&
+                request.status === 'pending' && (
+                  <button type="button" onClick={() => setCancelling(request.name)}>
+                    Cancel request…
+                  </button>
+                )
+              }
+            >
+              <p class="facts">
+                <b>{request.status}</b>
+                <span>
+                  <UntrustedText text={request.reason} />
+                </span>
+                <span>
+                  requested by <b>{request.requestedBy}</b>, <Timestamp at={request.requestedAt} />
+                </span>
+                <span>{countOf(request.erased, 'item')} erased</span>
+              </p>
+              {request.status === 'pending' && <Pending name={request.name} targets={request.pending} />}
+            </Row>
+          ))}
+        </ul>
+      </Section>
+      {isSearching && <ErasureSearch onFound={setMatches} close={() => setSearching(false)} />}
+      {cancelling && (
+        <FormDialog
+          title={`Cancel ${cancelling}?`}
+          confirm="Cancel request"
+          close={() => setCancelling('')}
+          action={({ text }) =>
+            invoke('erasure.cancel', {
+              name: cancelling,
+              reason: permanentText('reason', text('reason')),
+            }).finally(requests.reload)
+          }
+        >
+          <p>
+            This request will not erase its pending items. Items that were already erased cannot be restored.
+          </p>
+          <PermanentReason />
+        </FormDialog>
+      )}
+    </>
+  );
+}
+
+function Pending({ name, targets }: { name: string; targets: string[] }) {
+  const [isOpen, setOpen] = useState(false);
+  const details = useLoad(`${isOpen} ${targets.length}`, async (signal) =>
+    isOpen ? invoke('erasure.list', { name }, signal) : undefined,
+  );
+  const obstacles = new Map(details.value?.obstacles?.map(({ id, obstacle }) => [id, obstacle]));
+  return (
+    <details onToggle={(event) => setOpen(event.currentTarget.open)}>
+      <summary>{countOf(targets.length, 'pending item')}</summary>
+      <LoadStatus of={details} />
+      {details.value &&
+        targets.map((id) => (
+          <p key={id}>
+            <TargetLink id={id} />{' '}
+            {obstacles.get(id) && <Message text={`cannot be erased yet: ${obstacles.get(id)}`} />}
+          </p>
+        ))}
+    </details>
+  );
+}
