@@ -1,46 +1,37 @@
-import { useMemo } from 'preact/hooks';
-import { get } from '../api/client';
-import { type Json, type JsonObject, printJson } from '../api/json';
-import type { ActionSummary, Output, SkillSummary, UntrustedSkill } from '../api/types';
+import { useMemo, useState } from 'preact/hooks';
+import { address, may } from '../api/client';
+import { allPages } from '../api/invoke';
+import type { ActionSummary, SkillSummary, UntrustedSkill } from '../api/types';
 import { sentenceCase } from '../model/labels';
+import { EFFECTS, type Manifest, parseManifest } from '../model/manifest';
 import { EmptyState, ErrorState, Skeleton, useLoad } from '../parts/load';
 import { Risk } from '../parts/status-icon';
 import { Timestamp } from '../parts/time';
 import { Message, UntrustedText } from '../parts/untrusted-text';
-import { Raw } from '../parts/value';
+import { UploadButton } from '../parts/upload-button';
 import { setQuery, useLocation, withQuery } from '../router';
+import { DisableSkill } from './skills/disable';
+import { InstallSkill } from './skills/install';
+import { Schema } from './skills/schema';
 
-const EFFECTS: Record<ActionSummary['effect'], string> = {
-  read: 'read-only',
-  write: 'writes data',
-  external: 'external effect',
-  money: 'moves money',
-  irreversible: 'irreversible',
-};
-
-/** Fetches every page. The catalog is small, and search needs all of it. */
-async function all<Name extends 'skill.list' | 'action.list'>(
-  path: string,
-  query: Record<string, boolean | null>,
-  signal: AbortSignal,
-): Promise<Output<Name>[]> {
-  const pages: Output<Name>[] = [];
-  let cursor: string | null | undefined = null;
-  do {
-    const page: Output<Name> = await get<Name>(path, { ...query, limit: 200, cursor }, signal);
-    pages.push(page);
-    cursor = page.nextCursor;
-  } while (cursor);
-  return pages;
-}
+/** Built-in skills have no installation time. */
+const canBeDisabled = ({ status, installedAt }: SkillSummary) =>
+  status === 'installed' && Boolean(installedAt);
 
 export function Skills() {
   const url = useLocation();
   const search = url.searchParams.get('text') ?? '';
-  const { value, error, isLoading, reload } = useLoad('skills', async (signal) => {
+  const [manifest, setManifest] = useState<Manifest>();
+  const [disabling, setDisabling] = useState('');
+  const [uploadFailure, setUploadFailure] = useState('');
+  const [change, setChange] = useState<{ message: string; position: string | undefined }>();
+  const onDone = (message: string, position: string | undefined) => setChange({ message, position });
+  const { value, error, isLoading, reload } = useLoad(`skills ${change?.position}`, async (signal) => {
+    // The catalog is small, and search needs all of it.
+    const query = { limit: 200, atLeast: change?.position };
     const [skills, actions] = await Promise.all([
-      all<'skill.list'>('/v1/skills', { includeDisabled: true }, signal),
-      all<'action.list'>('/v1/actions', {}, signal),
+      allPages('skill.list', { ...query, includeDisabled: true }, signal),
+      allPages('action.list', query, signal),
     ]);
     return {
       skills: skills.flatMap(({ items }) => items),
@@ -78,16 +69,35 @@ export function Skills() {
             onInput={(event) => setQuery({ text: event.currentTarget.value })}
           />
         </search>
+        {may('skill.install') && (
+          <UploadButton
+            label="Upload manifest…"
+            accept=".json"
+            onText={(text) => setManifest(parseManifest(text))}
+            setFailure={setUploadFailure}
+          />
+        )}
       </div>
+      {uploadFailure && (
+        <p class="note settings-banner" role="alert">
+          <Message text={uploadFailure} />
+        </p>
+      )}
+      <div role="status">{change && <p class="note settings-banner settings-info">{change.message}</p>}</div>
+      {manifest && <InstallSkill manifest={manifest} onDone={onDone} close={() => setManifest(undefined)} />}
+      {disabling && (
+        <DisableSkill
+          skillKey={disabling}
+          skills={value?.skills ?? []}
+          onDone={onDone}
+          close={() => setDisabling('')}
+        />
+      )}
       {error !== undefined && <ErrorState error={error} retry={reload} />}
       {!value && isLoading && <Skeleton />}
       {value && shown.length === 0 && (
         <EmptyState title={search ? 'No matching actions' : 'No skills installed'}>
-          {!search && (
-            <>
-              An administrator can install skills with <code>controlplane skill install</code>.
-            </>
-          )}
+          {!search && 'An administrator can install a skill by uploading its signed manifest.'}
         </EmptyState>
       )}
       {shown.map(({ key, versions, actions }) => (
@@ -107,6 +117,11 @@ export function Skills() {
               skill={versions.find(({ status }) => status === 'installed')}
               isTrusted={untrusted(key).length === 0}
             />
+            {may('skill.disable') && versions.some(canBeDisabled) && (
+              <button type="button" aria-label={`Disable ${key}`} onClick={() => setDisabling(key)}>
+                Disable…
+              </button>
+            )}
           </header>
           {untrusted(key).map((skill) => (
             <TrustWarning key={`${skill.version} ${skill.isShared}`} skill={skill} />
@@ -132,6 +147,13 @@ export function Skills() {
                   <div class="schemas">
                     <Schema title="Inputs" schema={action.input} />
                     <Schema title="Output" schema={action.output} />
+                    {may('intent.submit') && !action.runsInCaller && (
+                      <p>
+                        <a class="button" href={address('/executions/new', { action: action.uses })}>
+                          Try action
+                        </a>
+                      </p>
+                    )}
                   </div>
                 )}
               </li>
@@ -177,44 +199,4 @@ function Publisher({ skill, isTrusted }: { skill: SkillSummary | undefined; isTr
       )}
     </p>
   );
-}
-
-/** Displays a JSON Schema as a table of its fields, with the full schema below. */
-function Schema({ title, schema }: { title: string; schema: Json }) {
-  const { properties, required } = (schema ?? {}) as JsonObject;
-  const names = Object.entries((properties ?? {}) as JsonObject);
-  return (
-    <section>
-      <h3>{title}</h3>
-      {names.length > 0 ? (
-        <dl class="schema">
-          {names.map(([name, field]) => (
-            <div key={name}>
-              <dt>
-                {name}
-                {!(required as Json[] | undefined)?.includes(name) && <small> optional</small>}
-              </dt>
-              <dd>{kindOf(field as JsonObject)}</dd>
-            </div>
-          ))}
-        </dl>
-      ) : (
-        <p class="quiet">The schema defines no fields.</p>
-      )}
-      <details>
-        <summary>JSON Schema</summary>
-        <Raw value={schema} />
-      </details>
-    </section>
-  );
-}
-
-function kindOf(field: JsonObject): string {
-  const { type, description, $ref, items, ...rest } = field;
-  const kind = Array.isArray(type) ? type.join(' or ') : String(type ?? $ref ?? 'any');
-  const rules = Object.entries(rest)
-    .filter(([name]) => !['properties', 'required', 'additionalProperties', 'title'].includes(name))
-    .map(([name, value]) => `${name} ${printJson(value).replace(/\s+/g, ' ')}`);
-  const of = (items as JsonObject | undefined)?.type;
-  return [of ? `${kind} of ${String(of)}` : kind, ...rules, description].filter(Boolean).join(', ');
 }
