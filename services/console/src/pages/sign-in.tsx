@@ -17,9 +17,9 @@ function nextPage(url: URL): string {
 const SIGN_IN_ERRORS: Record<string, string> = {
   stale: 'This sign-in has expired or was started elsewhere. Sign in again.',
   declined: 'The identity provider did not sign you in.',
-  unavailable: 'Your identity provider is unavailable. Try again, or contact an operator.',
+  unavailable: 'Your identity provider is unavailable. Try again, or contact your administrator.',
   refused:
-    'Your identity was verified, but you do not have access to this control plane. Contact an operator for access.',
+    'Your identity was verified, but you do not have access to this control plane. Ask your administrator for access.',
 };
 
 export function SignIn() {
@@ -38,7 +38,11 @@ export function SignIn() {
       location.replace(nextPage(url));
     } catch (error) {
       const isUnknown = error instanceof ApiError && error.status === 401 && 'token' in credential;
-      setErrorText(isUnknown ? 'This token is invalid or has expired.' : errorMessage(error));
+      setErrorText(
+        isUnknown
+          ? 'This token is invalid or has expired. Check that you copied all of it, or ask your administrator for a new one.'
+          : errorMessage(error),
+      );
       setBusy(false);
     }
   };
@@ -73,6 +77,9 @@ export function SignIn() {
         }}
       >
         <label for="token">Access token</label>
+        <p id="token-hint" class="quiet">
+          Paste the long code that your administrator sent you. Keep it private, like a password.
+        </p>
         <input
           id="token"
           type="password"
@@ -80,15 +87,24 @@ export function SignIn() {
           spellcheck={false}
           value={token}
           onInput={(event) => setToken(event.currentTarget.value)}
-          aria-describedby={errorText ? 'sign-in-error' : undefined}
+          aria-describedby={errorText ? 'sign-in-error' : 'token-hint'}
         />
         <button type="submit" class="main" disabled={isBusy || !token.trim()}>
           {isBusy ? 'Signing in…' : 'Sign in'}
         </button>
       </form>
-      <p class="quiet">
-        <code>controlplane up</code> prints a sign-in link.
-      </p>
+      <details class="sign-in-help">
+        <summary>Need help signing in?</summary>
+        <p>
+          <b>First time here?</b> Ask your administrator to add you as a user. They will send you a token.
+        </p>
+        <p>
+          <b>Lost your token?</b> Your administrator can issue a new one.
+        </p>
+        <p>
+          <b>Started this server yourself?</b> Open the sign-in link that it displayed at startup.
+        </p>
+      </details>
     </>
   );
   return (
@@ -98,6 +114,9 @@ export function SignIn() {
           <Logo /> Control Plane
         </h1>
         <p class="lead">See what your agents plan to do, who approved it, and what happened.</p>
+        {/^\/(approvals|executions\/)/.test(nextPage(url)) && (
+          <p>After you sign in, you continue to the page that you opened.</p>
+        )}
         {missing && (
           <p>
             Sign in to open workspace <b>{missing}</b>.
