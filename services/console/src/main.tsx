@@ -22,7 +22,7 @@ const Overview = lazy(async () => (await import('./pages/overview')).Overview);
 const Admin = lazy(async () => (await import('./pages/admin')).Admin);
 const NewExecution = lazy(async () => (await import('./pages/new-execution')).NewExecution);
 const Policies = lazy(async () => (await import('./pages/policies')).Policies);
-const PolicySimulation = lazy(async () => (await import('./pages/policy-simulation')).PolicySimulation);
+const PolicyEditor = lazy(async () => (await import('./pages/policy-editor')).PolicyEditor);
 const Schedules = lazy(async () => (await import('./pages/schedules')).Schedules);
 const SignIn = lazy(async () => (await import('./pages/sign-in')).SignIn);
 const Skills = lazy(async () => (await import('./pages/skills')).Skills);
@@ -75,7 +75,7 @@ function page(url: URL) {
     case 'skills':
       return <Skills />;
     case 'policies':
-      return url.searchParams.has('try') ? <PolicySimulation /> : <Policies />;
+      return url.searchParams.has('edit') ? <PolicyEditor /> : <Policies />;
     case 'incidents':
       return <Incidents />;
     case 'schedules':

@@ -1,8 +1,8 @@
-import { get } from '../api/client';
-import { printJson } from '../api/json';
+import { address, get, may } from '../api/client';
+import { allPages } from '../api/invoke';
 import type { Bundle, BundleSummary } from '../api/types';
-import { changesOf, type Line } from '../model/diff';
 import type { Tone } from '../model/labels';
+import { diffsOf, textsOf } from '../model/policy-draft';
 import { Cedar } from '../parts/cedar';
 import { Diff } from '../parts/diff';
 import { EmptyState, ErrorState, Skeleton, useLoad } from '../parts/load';
@@ -43,16 +43,18 @@ export function Policies() {
     <>
       <div class="page-head">
         <h1>Policies</h1>
-        {hash && (
-          <a class="button" href={withQuery(url, { try: '1', bundle: hash })}>
-            Simulate changes…
-          </a>
-        )}
+        <a
+          class="button"
+          href={address('/policies', { edit: 1, bundle: hash === active?.hash ? null : hash })}
+        >
+          {may('policy.activate') ? 'Edit policy' : 'Simulate changes…'}
+        </a>
       </div>
+      {may('skill.read') && <UntrustedSkills />}
       {list.value.items.length === 0 ? (
         <EmptyState title="No active policy">
-          Executions require an active policy. An administrator can activate one with{' '}
-          <code>controlplane policy activate</code>.
+          Executions require an active policy. An administrator can write and activate one in the policy
+          editor.
         </EmptyState>
       ) : (
         <div class="policies">
@@ -130,27 +132,28 @@ function Changes({ now, previous }: { now: Bundle; previous: string }) {
   );
   if (error) return <ErrorState error={error} retry={reload} />;
   if (!value) return <Skeleton />;
-  const changed = Object.entries(textsOf(now, value.bundle)).filter(([, lines]) => lines.length > 0);
+  const changed = diffsOf(textsOf(value.bundle), textsOf(now));
   if (changed.length === 0) return <EmptyState title="No changes" />;
   return (
     <>
-      {changed.map(([name, lines]) => (
-        <Diff key={name} title={name} lines={lines} />
+      {changed.map((diff) => (
+        <Diff key={diff.title} {...diff} />
       ))}
     </>
   );
 }
 
-/** Returns the diff of each policy file, and of the bundle's other content. */
-function textsOf(now: Bundle, before: Bundle): Record<string, Line[]> {
-  const rest = ({ policies: _, schema = '', ...others }: Bundle) => ({
-    settings: printJson(others),
-    schema,
-  });
-  const texts = (bundle: Bundle): Record<string, string> => ({ ...bundle.policies, ...rest(bundle) });
-  const [old, all] = [texts(before), texts(now)];
-  const names = [...new Set([...Object.keys(all), ...Object.keys(old)])];
-  return Object.fromEntries(names.map((name) => [name, changesOf(old[name] ?? '', all[name] ?? '')]));
+/** Warns about installed skills that the active policy does not trust. */
+function UntrustedSkills() {
+  const { value = [] } = useLoad('skills', (signal) => allPages('skill.list', { limit: 200 }, signal));
+  const keys = new Set(value.flatMap((page) => page.untrusted ?? []).map(({ skillKey }) => skillKey));
+  if (keys.size === 0) return null;
+  return (
+    <p class="note untrusted-skills">
+      The active policy does not trust these installed skills: {[...keys].join(', ')}.{' '}
+      <a href="/skills">Review skills</a>
+    </p>
+  );
 }
 
 function Thresholds({ bundle }: { bundle: Bundle }) {

@@ -1,0 +1,107 @@
+import { errorMessage, may } from '../../api/client';
+import { invoke } from '../../api/invoke';
+import type { Bundle } from '../../api/types';
+import { diffsOf, textsOf } from '../../model/policy-draft';
+import { Dialog } from '../../parts/dialog';
+import { Diff } from '../../parts/diff';
+import { Acknowledge, FormDialog } from '../../parts/form-dialog';
+import { EmptyState, useLoad } from '../../parts/load';
+import { LoadStatus } from '../../parts/settings';
+import { Message } from '../../parts/untrusted-text';
+import { loadVersion } from './requests';
+import { summarize } from './tests';
+
+interface Props {
+  bundle: Bundle;
+  hash: string;
+  warnings: string[];
+  tests: string | undefined;
+  /** The bundle that was active when editing began. */
+  baseHash: string;
+  onActivated: () => void;
+  close: () => void;
+}
+
+/** Compares a draft with the bundle that is active now, and activates it. */
+export function Review({ bundle, hash, warnings, tests, baseHash, onActivated, close }: Props) {
+  const review = useLoad(hash, async () => ({
+    active: await loadVersion(),
+    tested: tests?.trim()
+      ? await invoke('policy.check', { bundle, tests }).then(summarize, (error) => ({
+          hasFailed: true,
+          text: `The tests could not run. ${errorMessage(error)}`,
+        }))
+      : undefined,
+  }));
+  const { active, tested } = review.value ?? {};
+  const activate = async () => {
+    const latest = await loadVersion();
+    // After a lost response, the draft is already active.
+    if (latest.hash === hash) return onActivated();
+    if (latest.hash !== active?.hash) {
+      review.reload();
+      throw new Error(
+        'The active policy has just changed, so nothing was activated. Review the updated differences.',
+      );
+    }
+    const { status, findings, position } = await invoke('policy.activate', { bundle });
+    if (status !== 'activated')
+      throw new Error(`The policy was rejected: ${findings.map(({ message }) => message).join('; ')}`);
+    // Wait until the policy history includes the activation, which has succeeded even if this fails.
+    await loadVersion({ atLeast: position }).catch(() => {});
+    onActivated();
+  };
+  const changes = (
+    <div class="settings-review">
+      <LoadStatus of={review} />
+      {active?.hash === hash ? (
+        <EmptyState title="No changes">Your draft is identical to the active policy.</EmptyState>
+      ) : (
+        active && diffsOf(active.texts, textsOf(bundle)).map((diff) => <Diff key={diff.title} {...diff} />)
+      )}
+      {warnings.map((warning) => (
+        <p key={warning} class="note settings-info">
+          <b>Warning:</b> <Message text={warning} />
+        </p>
+      ))}
+      {tested && (
+        <p class={tested.hasFailed ? 'note' : 'note settings-info'}>
+          <Message text={tested.text} />
+        </p>
+      )}
+    </div>
+  );
+  if (!may('policy.activate')) {
+    return (
+      <Dialog title="Changes to the active policy" close={close}>
+        {changes}
+        <div class="actions">
+          <button type="button" onClick={close}>
+            Back
+          </button>
+        </div>
+      </Dialog>
+    );
+  }
+  return (
+    <FormDialog
+      title="Activate this policy?"
+      confirm="Activate policy"
+      action={activate}
+      close={close}
+      isDisabled={review.isLoading || !active || active.hash === hash}
+    >
+      <p>
+        These changes apply immediately. The previous policy stays in the history, and you can activate it
+        again.
+      </p>
+      {changes}
+      {tested?.hasFailed && <Acknowledge>Activate although the tests did not pass</Acknowledge>}
+      {active && ![baseHash, hash].includes(active.hash) && (
+        <Acknowledge key={active.hash}>
+          Replace the policy that <b>{active.author}</b> activated after I began editing
+        </Acknowledge>
+      )}
+    </FormDialog>
+  );
+}
