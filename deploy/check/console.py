@@ -17,6 +17,7 @@ import subprocess
 import sys
 import tempfile
 from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
@@ -115,6 +116,9 @@ class Check:
         self.run(*skill, "sign", str(manifest), "--out", str(signed))
         self.run(*skill, "install", str(signed))
 
+    def story(self, name: str) -> None:
+        self.run("node", f"e2e/stories/{name}.mjs", "--out", str(self.pictures))
+
     def walk(self) -> None:
         env = {**self.env, "CONTROL_PLANE_IDENTITY_PROVIDERS_FILE": str(self.provider())}
         log = self.root / "up.log"
@@ -166,10 +170,12 @@ def main() -> int:
     pictures = options.pictures and options.pictures.resolve()
     with tempfile.TemporaryDirectory(prefix="console-") as root:
         check = Check(options.binaries.resolve(), pictures, Path(root).resolve())
+        stories = sorted(file.stem for file in (CONSOLE / "e2e" / "stories").glob("*.mjs"))
         parts: list[tuple[str, Callable[[], None]]] = [
             ("dependencies install", check.install),
             ("type checks, lint and unit tests pass", check.source),
             ("the committed build is up to date", check.built),
+            *((f"the story `{name}` passes", partial(check.story, name)) for name in stories),
             ("end-to-end browser tests pass", check.walk),
         ]
         return 0 if run_parts(parts, check.processes) else 1

@@ -60,6 +60,8 @@ notices:
   secret: ""
   # The public URL of the console, used for links in notifications.
   consoleUrl: ""
+  # A secret with `slack.json` and the signing secret, for votes from Slack. See shared/docs/guides/slack.md.
+  slackSecret: ""
 
 # The optional PostgreSQL projection for dashboards. See shared/docs/operations/postgresql.md.
 postgres:

@@ -276,14 +276,15 @@ const scenarios = {
     await operator.getByRole('button', { name: 'Resolve step…' }).click();
     const dialog = operator.getByRole('dialog');
     await dialog.getByLabel('Mark as done').check();
+    await dialog.getByRole('button', { name: 'Edit as JSON' }).click();
     await dialog.getByLabel('Output (JSON)').fill('{ "waitedMs": ');
     await dialog.getByLabel('How you verified the outcome').fill('I was there');
     const send = dialog.getByRole('button', { name: 'Resolve and continue' });
     await send.click();
-    await dialog.getByText('The output is not valid JSON').waitFor();
+    await dialog.getByText('This is not valid JSON').waitFor();
     await dialog.getByLabel('Output (JSON)').fill('{ "waitedMs": "long" }');
     await send.click();
-    await dialog.getByText('/output/waitedMs').waitFor();
+    await dialog.locator('.form-problems').getByText('/waitedMs').waitFor();
     await checkPage('resolve', operator);
     await dialog.getByLabel('Output (JSON)').fill('{ "waitedMs": 7 }');
     await send.click();

@@ -211,7 +211,7 @@ async fn find_voter(
     let found = intake
         .authenticator
         .principals()
-        .find_local(workspace, id, intake.host.now())
+        .find_local_confirmed(workspace, id, intake.host.now())
         .await?;
     let voter = found.ok_or_else(|| {
         denied(format!(

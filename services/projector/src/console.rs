@@ -3,6 +3,8 @@
 //!
 //! There are deliberately no console-only API endpoints.
 
+use std::{collections::BTreeMap, io::Read as _, sync::Mutex};
+
 use axum::{
     Router,
     body::Bytes,
@@ -10,8 +12,8 @@ use axum::{
     http::{
         HeaderMap, HeaderName, HeaderValue, Method, StatusCode, Uri,
         header::{
-            CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE, ETAG, REFERRER_POLICY,
-            X_CONTENT_TYPE_OPTIONS,
+            ACCEPT_ENCODING, CACHE_CONTROL, CONTENT_ENCODING, CONTENT_SECURITY_POLICY,
+            CONTENT_TYPE, ETAG, REFERRER_POLICY, VARY, X_CONTENT_TYPE_OPTIONS,
         },
     },
     response::{IntoResponse as _, Response},
@@ -23,9 +25,10 @@ use contracts::{
     registry::routing::{ASSETS, PAGES},
 };
 use edge::http::{HttpRejection, fallback};
+use flate2::{Compression, read::GzEncoder};
 use rust_embed::{Embed, EmbeddedFile};
 
-use crate::{api::method_not_allowed, query_response::matches_etag};
+use crate::{api::method_not_allowed, lock, query_response::matches_etag};
 
 const DOCUMENT: &str = "index.html";
 
@@ -76,7 +79,14 @@ pub fn routes<Files: Embed + 'static>() -> Router {
 
 /// Builds the response: the file, or a 304 if the browser's cached copy is current.
 fn serve_file(file: EmbeddedFile, request_headers: &HeaderMap) -> Response {
-    let tag = format!("\"{}\"", Digest::from_bytes(file.metadata.sha256_hash()));
+    let digest = Digest::from_bytes(file.metadata.sha256_hash());
+    let compressed = accepts_gzip(request_headers)
+        .then(|| compress(digest, &file.data))
+        .flatten();
+    let tag = format!(
+        "\"{digest}{}\"",
+        if compressed.is_some() { "-gzip" } else { "" }
+    );
     let mut response = if matches_etag(request_headers, &tag) {
         StatusCode::NOT_MODIFIED.into_response()
     } else {
@@ -84,13 +94,33 @@ fn serve_file(file: EmbeddedFile, request_headers: &HeaderMap) -> Response {
             text if text.starts_with("text/") => format!("{text}; charset=utf-8"),
             other => other.to_owned(),
         };
-        let body = Bytes::from_owner(file.data);
-        ([(CONTENT_TYPE, kind)], body).into_response()
+        let encoding = compressed.is_some().then_some([(CONTENT_ENCODING, "gzip")]);
+        let body = compressed.unwrap_or_else(|| Bytes::from_owner(file.data));
+        ([(CONTENT_TYPE, kind)], encoding, body).into_response()
     };
     let headers = response.headers_mut();
     headers.extend(SECURITY_HEADERS.iter().cloned());
+    headers.insert(VARY, ACCEPT_ENCODING.into());
     if let Ok(tag) = HeaderValue::try_from(tag) {
         headers.insert(ETAG, tag);
     }
     response
+}
+
+fn accepts_gzip(headers: &HeaderMap) -> bool {
+    let accepted = headers.get(ACCEPT_ENCODING).and_then(|it| it.to_str().ok());
+    accepted.is_some_and(|it| it.split(',').any(|coding| coding.trim() == "gzip"))
+}
+
+/// Compresses each embedded file once.
+fn compress(digest: Digest, data: &[u8]) -> Option<Bytes> {
+    static CACHE: Mutex<BTreeMap<Digest, Option<Bytes>>> = Mutex::new(BTreeMap::new());
+    let encode = || {
+        let mut compressed = Vec::new();
+        GzEncoder::new(data, Compression::default())
+            .read_to_end(&mut compressed)
+            .ok()?;
+        (compressed.len() < data.len()).then(|| compressed.into())
+    };
+    lock(&CACHE).entry(digest).or_insert_with(encode).clone()
 }

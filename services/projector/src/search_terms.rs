@@ -158,3 +158,38 @@ pub fn amount_term(text: &str) -> Option<String> {
         currency.to_ascii_lowercase()
     ))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn amounts_match_however_they_are_written() {
+        for text in ["1250.50 EUR", "EUR 1,250.5", "1.250,50 eur", "1'250.50EUR"] {
+            assert_eq!(amount_term(text).unwrap(), "1250p5 eur", "{text}");
+        }
+        assert_eq!(amount_term("$1,250"), amount_term("1250.00"));
+        for text in ["order 12", "12-3", "EUR", ""] {
+            assert_eq!(amount_term(text), None, "{text}");
+        }
+    }
+
+    #[test]
+    fn a_value_that_turns_out_to_be_a_secret_leaves_the_index() {
+        let (mut terms, mut secrets) = (SearchTerms::default(), Secrets::default());
+        let cut = format!("{} hunter2-hunter2", "x".repeat(VALUE_BYTES_MAX - 9));
+        terms.add_value(
+            "",
+            &json!({ "note": "use hunter2-hunter2", "long": cut }),
+            &secrets,
+        );
+        assert!(terms.take_change().unwrap().inputs.contains("hunter2"));
+        secrets.add_marked(&json!({ "format": "password" }), &json!("hunter2-hunter2"));
+        terms.mask(&secrets);
+        let inputs = terms.take_change().unwrap().inputs;
+        assert!(
+            inputs.contains("use") && !inputs.contains("hunter2"),
+            "{inputs}"
+        );
+    }
+}

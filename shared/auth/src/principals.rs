@@ -286,9 +286,19 @@ impl Principals {
     ) -> Result<Option<Principal>, Problem> {
         match self.roster().await?.principal(workspace, id, now) {
             // The principal may have been added since the last check.
-            None => Ok(self.latest_roster().await?.principal(workspace, id, now)),
+            None => self.find_local_confirmed(workspace, id, now).await,
             found => Ok(found),
         }
+    }
+
+    /// Like [`Self::find_local`], but reflects every change that was recorded before the call.
+    pub async fn find_local_confirmed(
+        &self,
+        workspace: &WorkspaceId,
+        id: &PrincipalId,
+        now: Timestamp,
+    ) -> Result<Option<Principal>, Problem> {
+        Ok(self.latest_roster().await?.principal(workspace, id, now))
     }
 
     /// Returns the principal for an identity that the broker has authenticated.

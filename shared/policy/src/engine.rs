@@ -121,6 +121,11 @@ impl Engine {
         self.policies.keys()
     }
 
+    /// Returns the IDs of the policies that can permit a step to run automatically.
+    pub fn automatic_permit_ids(&self) -> BTreeSet<String> {
+        self.autonomous.permit_ids()
+    }
+
     pub const fn overlay(&self) -> &Overlay {
         &self.overlay
     }

@@ -33,6 +33,19 @@ enum ResourceScope {
 }
 
 impl Slices {
+    /// Returns the IDs of the permits, whatever their resource.
+    pub fn permit_ids(&self) -> BTreeSet<String> {
+        let slices = self
+            .by_skill
+            .values()
+            .chain(self.by_action.values())
+            .chain([&self.general]);
+        slices
+            .flat_map(|it| it.permits.policies())
+            .map(|it| it.id().to_string())
+            .collect()
+    }
+
     /// Builds the slices for one Cedar action. `actions` is the schema's action hierarchy.
     pub fn new<'p>(
         policies: impl Iterator<Item = &'p Policy>,

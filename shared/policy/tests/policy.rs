@@ -45,6 +45,8 @@ mod shell;
 mod signals;
 #[path = "policy/sums.rs"]
 mod sums;
+#[path = "policy/thresholds.rs"]
+mod thresholds;
 #[path = "policy/unknown_inputs.rs"]
 mod unknown_inputs;
 // A private module of the library, tested here because the library has no test binary of its own.

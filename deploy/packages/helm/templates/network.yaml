@@ -32,7 +32,7 @@ spec:
     - ports:
         - { port: 4222 }
     {{- end }}
-    {{- if .Values.access.identityProviders }}
+    {{- if or .Values.access.identityProviders .Values.notices.slackSecret }}
     - ports:
         - { port: 443 }
     {{- end }}

@@ -100,6 +100,9 @@ spec:
             {{- if $hasPostgres }}
             - { name: CONTROL_PLANE_POSTGRES_URL_FILE, value: /run/postgres/url }
             {{- end }}
+            {{- if and (eq $service "intake") $.Values.notices.slackSecret }}
+            - { name: CONTROL_PLANE_SLACK_FILE, value: /run/slack/slack.json }
+            {{- end }}
             {{- if eq $service "notifier" }}
             - { name: CONTROL_PLANE_NOTICES_FILE, value: /run/notices/destinations.json }
             {{- with $.Values.notices.consoleUrl }}
@@ -141,6 +144,9 @@ spec:
             {{- if $hasPostgres }}
             - { name: postgres, mountPath: /run/postgres, readOnly: true }
             {{- end }}
+            {{- if and (eq $service "intake") $.Values.notices.slackSecret }}
+            - { name: slack, mountPath: /run/slack, readOnly: true }
+            {{- end }}
             {{- if eq $service "notifier" }}
             - { name: notices, mountPath: /run/notices, readOnly: true }
             {{- end }}
@@ -178,6 +184,10 @@ spec:
         {{- if $hasPostgres }}
         - name: postgres
           secret: { secretName: {{ $.Values.postgres.secret }}, defaultMode: 0440 }
+        {{- end }}
+        {{- if and (eq $service "intake") $.Values.notices.slackSecret }}
+        - name: slack
+          secret: { secretName: {{ $.Values.notices.slackSecret }}, defaultMode: 0440 }
         {{- end }}
         {{- if eq $service "notifier" }}
         - name: notices

@@ -2746,6 +2746,8 @@ export interface LastRun {
     /** The time the run was scheduled for. */
     at: string;
     executionId: string;
+    /** True if a step has an unknown outcome. */
+    mayHaveBeenDone?: boolean;
     status: Status;
 }
 export interface ScheduleSummary {
@@ -2945,11 +2947,21 @@ export interface SkillListInput {
     /** The number of items to skip. Cannot be combined with `cursor`. */
     offset?: number;
 }
+export interface PlaybookSummary {
+    description?: string;
+    name: string;
+    /** The JSON Schema of the playbook's parameters. */
+    params: unknown;
+}
 export interface SkillSummary {
     installedAt?: string;
     manifestDigest?: string;
+    /** The playbooks of the version that new plans use. */
+    playbooks?: PlaybookSummary[];
     provenance?: string;
     publisher?: string;
+    /** True if the skill is installed in the workspace `global`, and can be disabled only there. */
+    shared?: boolean;
     skillKey: string;
     status: SkillStatus;
     verified: boolean;
@@ -3211,6 +3223,8 @@ export interface TaskExecution {
     executionId: string;
     /** Why the execution failed. */
     failure?: string;
+    /** True if a step has an unknown outcome. */
+    mayHaveBeenDone?: boolean;
     mode: Mode;
     status: Status;
     /** The steps of the plan. Empty if there is no plan. */

@@ -142,7 +142,8 @@ await story({
     await page.getByRole('radio', { name: 'Playbook' }).check();
     await field(page, 'Playbook name').fill('refnud');
     await preview(page, 'no installed skill has the playbook');
-    await field(page, 'Playbook name').fill('refund');
+    await field(page, 'Playbook name').fill('acme.bank/refund');
+    await page.getByRole('textbox', { name: /^to\b/i }).fill('Emil');
     await preview(page, 'Requires approval');
     await page.getByRole('radio', { name: 'Text' }).check();
     await page.getByRole('textbox', { name: 'Request' }).fill('Send a goodwill refund');

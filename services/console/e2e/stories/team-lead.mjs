@@ -1,7 +1,7 @@
 // A team lead reads the overview, follows it to the executions, and searches them. The bank's records are the reference.
 
 import assert from 'node:assert/strict';
-import { gzipSync } from 'node:zlib';
+
 import { installBank, PAY, pay } from '../bank.mjs';
 import { story } from '../story.mjs';
 
@@ -167,13 +167,19 @@ await story({
     const resolved = await overview();
     assert.deepEqual([resolved.unknownOutcomes, resolved.total.money[0].amountText], [0, '44.50 EUR']);
 
+    // Only the server compresses the files.
+    if (process.argv.includes('--dist')) return;
     for (const path of ['/approvals', `/executions/${batch.executionId}`]) {
       const first = await open(tokens.approver, '/assets/mark.svg');
-      const bodies = [];
-      first.on('response', (response) => response.url().includes('/assets/') && bodies.push(response.body()));
+      const sizes = [];
+      first.on(
+        'response',
+        (response) =>
+          response.url().includes('/assets/') && sizes.push(Number(response.headers()['content-length'])),
+      );
       await first.goto(base + path);
       await first.getByRole('heading', { level: 1 }).waitFor();
-      const bytes = (await Promise.all(bodies)).reduce((sum, body) => sum + gzipSync(body).length, 0);
+      const bytes = sizes.reduce((sum, size) => sum + size, 0);
       console.log(`${path} loads ${bytes} bytes, compressed`);
       assert(bytes > 0 && bytes < FIRST_VIEW_BYTES_MAX);
     }

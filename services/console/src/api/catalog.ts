@@ -1,29 +1,26 @@
-/** Looks up the installed actions. */
-import { get, may } from './client';
+/** Looks up the installed skills, actions and playbooks. */
+import { may } from './client';
+import { allPages } from './invoke';
 import type { ActionSummary } from './types';
 
-/** Returns the items of every page of a list. */
-export async function allPages<Item>(
-  load: (page: {
-    limit: number;
-    cursor: string | undefined;
-  }) => Promise<{ items: Item[]; nextCursor?: string }>,
-): Promise<Item[]> {
-  const items: Item[] = [];
-  let cursor: string | undefined;
-  do {
-    const page = await load({ limit: 200, cursor });
-    items.push(...page.items);
-    cursor = page.nextCursor;
-  } while (cursor);
-  return items;
+const limit = 200;
+
+export async function listSkills() {
+  return may('skill.read') ? (await allPages('skill.list', { limit })).flatMap(({ items }) => items) : [];
+}
+
+/** Returns the playbooks, with names that include their skill. */
+export async function listPlaybooks() {
+  return (await listSkills()).flatMap(({ skillKey, playbooks = [] }) =>
+    playbooks.map((one) => ({ ...one, name: `${skillKey}/${one.name}` })),
+  );
 }
 
 export async function listActions(
   filter: { skillKey?: string | undefined; text?: string | undefined } = {},
 ): Promise<ActionSummary[]> {
   return may('skill.read')
-    ? allPages((page) => get<'action.list'>('/v1/action.list', { ...filter, ...page }))
+    ? (await allPages('action.list', { ...filter, limit })).flatMap(({ items }) => items)
     : [];
 }
 

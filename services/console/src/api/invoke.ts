@@ -1,7 +1,7 @@
 /** Calls operations by name. Inputs are sent in the body, with every digit, and never appear in a URL. */
 import type { Operations } from '../../../../deploy/sdk/typescript/src/operations';
 import { request } from './client';
-import { type JsonObject, printJson } from './json';
+
 import type { Output } from './types';
 
 export type Input<Name extends keyof Operations> = Operations[Name]['input'];
@@ -14,9 +14,7 @@ export function invoke<Name extends keyof Operations>(
   input: Fields<Name>,
   signal?: AbortSignal,
 ): Promise<Output<Name>> {
-  const fields = Object.entries(input).filter(([, value]) => value !== undefined);
-  const body = printJson(Object.fromEntries(fields) as JsonObject).replace(/\n */g, '');
-  return request<Name>('POST', `/v1/${name}`, body, signal);
+  return request<Name>('POST', `/v1/${name}`, input, signal);
 }
 
 /** Follows `nextCursor`, and returns every page. */

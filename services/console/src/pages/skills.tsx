@@ -15,8 +15,8 @@ import { InstallSkill } from './skills/install';
 import { Schema } from './skills/schema';
 
 /** Built-in skills have no installation time. */
-const canBeDisabled = ({ status, installedAt }: SkillSummary) =>
-  status === 'installed' && Boolean(installedAt);
+const canBeDisabled = ({ status, installedAt, shared }: SkillSummary) =>
+  !shared && status === 'installed' && Boolean(installedAt);
 
 export function Skills() {
   const url = useLocation();

@@ -2,6 +2,7 @@ import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
 import type { Verdict } from '../api/types';
 import { type Column, type Datum, sizeOf, VERDICTS } from '../model/overview';
+import { totals } from '../model/totals';
 
 interface Props {
   columns: Column[];
@@ -17,6 +18,8 @@ export function ColumnChart({ columns, total, names }: Props) {
   const [hidden, setHidden] = useState<Verdict[]>([]);
   const visible = (data: Datum[]) => data.filter(({ verdict }) => !hidden.includes(verdict));
   const largest = Math.max(...columns.map(({ data }) => sizeOf(visible(data))));
+  const peak = visible(columns.find(({ data }) => sizeOf(visible(data)) === largest)?.data ?? []);
+  const scale = totals(peak.map(({ text }) => text))[0] ?? largest.toLocaleString('en');
   const labelEvery = Math.ceil(columns.length / AXIS_LABELS_MAX);
   return (
     <>
@@ -43,6 +46,9 @@ export function ColumnChart({ columns, total, names }: Props) {
           </li>
         ))}
       </ul>
+      <small class="chart-scale" aria-hidden="true">
+        {scale}
+      </small>
       <div class="columns" aria-hidden="true">
         {columns.map(({ label, data }, index) => (
           <div key={index}>

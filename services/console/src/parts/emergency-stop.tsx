@@ -1,7 +1,8 @@
 /** The emergency stop. It is part of the entry bundle, so that it works when no further code can be downloaded. */
 import { useState } from 'preact/hooks';
-import { allPages } from '../api/catalog';
+import { listSkills } from '../api/catalog';
 import { get, may, me, post } from '../api/client';
+import { allPages } from '../api/invoke';
 import { Dialog, FormFooter } from './dialog';
 import { Segments } from './form/segments';
 import { TextField } from './form/text-field';
@@ -32,14 +33,16 @@ export function EmergencyStop({ refresh }: { refresh: () => void }) {
 async function requesters(): Promise<string[]> {
   const [recent, principals] = await Promise.all([
     may('execution.read') ? get<'execution.list'>('/v1/executions', { limit: 100 }) : { items: [] },
-    may('principal.read') ? allPages((page) => get<'principal.list'>('/v1/principal.list', page)) : [],
+    may('principal.read') ? allPages('principal.list', { limit: 200 }) : [],
   ]);
-  return [...recent.items.flatMap(({ actorId }) => actorId ?? []), ...principals.map(({ id }) => id)];
+  return [
+    ...recent.items.flatMap(({ actorId }) => actorId ?? []),
+    ...principals.flatMap(({ items }) => items).map(({ id }) => id),
+  ];
 }
 
 async function skills(): Promise<string[]> {
-  const items = may('skill.read') ? await allPages((page) => get<'skill.list'>('/v1/skills', page)) : [];
-  return items.map(({ skillKey }) => skillKey);
+  return (await listSkills()).map(({ skillKey }) => skillKey);
 }
 
 const SUGGESTIONS_MAX = 6;

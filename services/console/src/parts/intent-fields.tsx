@@ -1,6 +1,6 @@
 /** The fields that describe an intent, for a new execution or a schedule. */
 import { useState } from 'preact/hooks';
-import { listActions } from '../api/catalog';
+import { listActions, listPlaybooks } from '../api/catalog';
 import { may } from '../api/client';
 import { type Json, type JsonObject, stringifyJson } from '../api/json';
 import type { ActionSummary } from '../api/types';
@@ -21,7 +21,7 @@ const FORMS: Record<Source, { label: string; prefix: string; hint: string }> = {
   playbook: {
     label: 'Parameters',
     prefix: '/metadata/params',
-    hint: 'Run a reusable plan of an installed skill, with parameters in JSON.',
+    hint: 'Run a reusable plan of an installed skill.',
   },
   draft: { label: 'Draft', prefix: '', hint: 'Write the steps of the plan in JSON.' },
   text: {
@@ -45,16 +45,19 @@ export function useIntent() {
   const { source, text, playbook, isAssisted } = settings;
   const actions = useLoad('actions', async () => (await listActions()).filter((one) => !one.runsInCaller));
   const action = source === 'action' ? actions.value?.find((one) => one.uses === uses) : undefined;
+  const playbooks = useLoad('playbooks', listPlaybooks).value ?? [];
+  const chosen = source === 'playbook' ? playbooks.find(({ name }) => name === playbook.trim()) : undefined;
   const form = useSchemaForm(
-    action?.input,
+    action?.input ?? chosen?.params,
     source === 'draft' ? EXAMPLE_DRAFT : undefined,
-    action?.uses ?? source,
+    action?.uses ?? `${source} ${chosen?.name}`,
   );
   const subject = source === 'playbook' ? playbook.trim() : action?.uses;
   const defaultText = subject ? `Run ${subject}` : '';
   return {
     ...settings,
     uses,
+    playbooks,
     actions,
     action,
     form,
@@ -88,6 +91,7 @@ export function IntentFields({ intent }: { intent: Intent }) {
         <TextField
           label="Playbook name"
           value={intent.playbook}
+          suggestions={intent.playbooks.map(({ name, description }) => ({ value: name, label: description }))}
           change={(playbook) => update({ playbook })}
           required
         />

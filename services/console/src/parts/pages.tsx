@@ -11,7 +11,7 @@ export interface NavItem {
   /** Whether the page also works with the grant's `.own` variant. */
   acceptsOwn?: boolean;
   icon: string;
-  /** On phones this page is in the user menu, because the navigation bar has room for only five. */
+  /** On phones this page is in the More menu, because the navigation bar has room for only five. */
   isSecondary?: boolean;
 }
 

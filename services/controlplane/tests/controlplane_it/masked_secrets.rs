@@ -127,7 +127,7 @@ async fn an_error_that_repeats_a_secret_is_masked_for_everyone_but_the_requester
             .to_string(),
     );
     assert_eq!(
-        world.ask(&["execution", "list", "--text", "walrus"])["total"],
+        world.ask(&["execution", "list", "--search", "walrus"])["total"],
         0
     );
 
@@ -246,7 +246,9 @@ async fn secrets_from_a_looked_up_list_stay_masked_after_the_read_model_is_rebui
     office.world.wait_until(&id, "execution.step.blocked").await;
     assert_masked(&office.approval(&id).to_string());
     assert_eq!(
-        office.world.ask(&["execution", "list", "--text", "walrus"])["total"],
+        office
+            .world
+            .ask(&["execution", "list", "--search", "walrus"])["total"],
         0
     );
     assert_masked(
@@ -397,6 +399,17 @@ async fn the_request_and_the_calls_of_a_task_share_their_secrets() {
     world.wait_until(&id, "execution.step.blocked").await;
     let listed = office.approval(&id);
     assert_masked(&listed.to_string());
+    assert_eq!(
+        world.ask(&[
+            "--as",
+            "approver",
+            "execution",
+            "list",
+            "--search",
+            "walrus"
+        ])["total"],
+        0
+    );
     assert_eq!(listed["inputsAreMasked"], true);
     assert_masked(&world.ask(&["--as", "admin", "task", "list"]).to_string());
     assert_masked(

@@ -59,6 +59,9 @@ const WORKSPACE_WIDE: [Op; 5] = [
     Op::IncidentList,
     Op::PolicyExplain,
     Op::PolicySimulate,
+    Op::PolicyCheck,
+    Op::OverviewGet,
+    Op::TaskApprovalList,
     Op::EventList,
 ];
 

@@ -244,6 +244,18 @@ pub fn refused(shown: &Shown, operation: OperationName) -> (Request, Code) {
             Request::of("agent-host", json!({ "taskId": NOBODY })),
             Code::TaskNotFound,
         ),
+        OperationName::TaskApprovalList => (
+            Request::of("admin", json!({ "cursor": "invalid" })),
+            Code::InvalidInput,
+        ),
+        OperationName::OverviewGet => (
+            Request::of("admin", json!({ "timeZone": "Europe/Nowhere" })),
+            Code::InvalidInput,
+        ),
+        OperationName::PolicyCheck => (
+            Request::of("admin", json!({ "bundle": {}, "tests": "cases: []" })),
+            Code::InvalidInput,
+        ),
         OperationName::TaskList => {
             let request = Request::of("admin", json!({ "limit": 100_000 }));
             (

@@ -367,6 +367,9 @@ pub async fn valid(
             "show",
             &shown.task,
         ]),
+        OperationName::TaskApprovalList => Request::of("admin", json!({ "limit": 20 })),
+        OperationName::OverviewGet => Request::of("admin", json!({ "per": "month" })),
+        OperationName::PolicyCheck => Request::of("admin", json!({ "bundle": bundle() })),
         OperationName::TaskList => {
             Request::of("admin", json!({ "limit": 20 })).typed(&["task", "list"])
         }

@@ -60,8 +60,10 @@ pub async fn list(
     let (workspace, principals) = (&principal.workspace, api.authenticator.principals());
     let approvers = Approvers::of(workspace, catalogue.principals(), principals);
     // Thresholds are part of the policy.
-    let thresholds = if Grant::PolicyRead.is_held_by(&principal.actor) {
-        api.engines.thresholds.of(workspace, &catalogue).await
+    let bundle = if Grant::PolicyRead.is_held_by(&principal.actor)
+        && page.items.iter().any(|it| !it.budgets.is_empty())
+    {
+        api.engines.outlines.of(workspace, &catalogue).await
     } else {
         Arc::default()
     };
@@ -80,7 +82,7 @@ pub async fn list(
             impact.budgets = item
                 .budgets
                 .iter()
-                .map(|(name, it)| thresholds.usage(name, &it.window, &it.tally))
+                .map(|(name, it)| bundle.thresholds.usage(name, &it.window, &it.tally))
                 .collect();
         }
         summary.quorum_unreachable = (!is_reachable).then_some(true);

@@ -17,8 +17,8 @@ use contracts::{
     time::Timestamp,
     wording::format_money,
 };
-use domain::schedule::timing;
-use policy::limits::window;
+use domain::{catalogue::Catalogue, schedule::timing};
+use policy::limits::{thresholds::Thresholds, window};
 
 use crate::{
     api::Api,
@@ -44,8 +44,26 @@ pub async fn get(api: &Api, principal: &Principal, input: GetInput) -> Result<Ge
     }
     let decision_times = decision_times(&total);
     let decisions = decision_times.iter().map(|it| it.count).sum();
+    let catalogue = log::catalogue(&api.host).await?;
+    let bundle = api
+        .engines
+        .outlines
+        .of(&principal.workspace, &catalogue)
+        .await;
+    total.retain(
+        |measure, _| !matches!(measure, Measure::Rule(id) if bundle.automatic_permits.contains(id)),
+    );
     let budgets = if Grant::PolicyRead.is_held_by(&principal.actor) {
-        Some(budgets(api, &principal.workspace, now).await?)
+        Some(
+            budgets(
+                api,
+                &principal.workspace,
+                &catalogue,
+                &bundle.thresholds,
+                now,
+            )
+            .await?,
+        )
     } else {
         None
     };
@@ -153,13 +171,14 @@ fn top_rules(sums: &Sums) -> Vec<RuleCount> {
 async fn budgets(
     api: &Api,
     workspace: &WorkspaceId,
+    catalogue: &Catalogue,
+    thresholds: &Thresholds,
     now: Timestamp,
 ) -> Result<Vec<BudgetTotal>, Problem> {
-    let catalogue = log::catalogue(&api.host).await?;
     let Some(active) = catalogue.active_policy(workspace) else {
         return Ok(Vec::new());
     };
-    let thresholds = api.engines.thresholds.of(workspace, &catalogue).await;
+
     let (zone, mut totals) = (window::bundle_zone(&active.bundle), Vec::new());
     for (name, limit) in &active.bundle.limits {
         let current = window::name_at(&zone, limit.per, now);

@@ -3,7 +3,7 @@
 //! * [`reevaluate`]: re-evaluation, to check that the result is unchanged
 //! * [`bundles`]: bundle activation requests
 //! * [`check`]: validation and test cases for a bundle
-//! * `thresholds`: the budget thresholds of active bundles
+//! * `outlines`: the budget thresholds and permits of active bundles
 //! * `budget_usage`: the budget usage of past steps under a different bundle
 //! * `candidate_facts`: the facts of past steps under a different bundle
 //! * [`engines`]: the cache of loaded bundles, and the threads that evaluate them
@@ -16,11 +16,11 @@ pub mod bundles;
 mod candidate_facts;
 pub mod check;
 pub mod engines;
+mod outlines;
 mod past_steps;
 mod reevaluate;
 pub mod simulation;
 mod task_facts;
-mod thresholds;
 
 use std::collections::{BTreeMap, BTreeSet};
 

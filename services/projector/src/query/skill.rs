@@ -8,11 +8,16 @@ use auth::principals::Principal;
 use compiler::schema::findings::INVALID_VALUE;
 use contracts::{
     events::RULES_VERSION,
-    operations::skill::{ListInput, ListOutput, SkillStatus, VerifyInput, VerifyOutput},
+    ids::WorkspaceId,
+    operations::skill::{
+        ListInput, ListOutput, PlaybookSummary, SkillStatus, SkillSummary, VerifyInput,
+        VerifyOutput,
+    },
     problem::Problem,
     registry::OperationName,
     subject::AggregateId,
 };
+use domain::catalogue::Catalogue;
 use domain::skill::Skill;
 use host::aggregate::load_confirmed;
 use policy::verifier::check_skill;
@@ -63,17 +68,46 @@ pub async fn list(
     let items: Vec<_> = following.by_ref().take(limit).collect();
     let last = items.last().filter(|_| following.next().is_some());
     // The list comes from the read model, so it remains available when the log is not.
-    let untrusted = log::catalogue(&api.host).await.ok().map(|catalogue| {
-        let check = |listed| trust::check(&catalogue, &principal.workspace, listed, api.host.now());
+    let catalogue = log::catalogue(&api.host).await.ok();
+    let untrusted = catalogue.as_ref().map(|catalogue| {
+        let check = |listed| trust::check(catalogue, &principal.workspace, listed, api.host.now());
         items.iter().filter_map(check).collect()
     });
     Ok(ListOutput {
         untrusted,
         next_cursor: last.map(|last| list_id.cursor_after(&key(last))),
-        items: items.into_iter().map(|listed| listed.skill).collect(),
+        items: items
+            .into_iter()
+            .map(|listed| with_details(listed, &principal.workspace, catalogue.as_deref()))
+            .collect(),
         total,
         position: Some(position),
     })
+}
+
+fn with_details(
+    listed: ListedSkill,
+    workspace: &WorkspaceId,
+    catalogue: Option<&Catalogue>,
+) -> SkillSummary {
+    let ListedSkill { skill, is_shared } = listed;
+    let current = catalogue
+        .and_then(|it| it.resolve(workspace, &skill.skill_key, None))
+        .filter(|it| it.pin.version == skill.version);
+    let playbooks = current.into_iter().flat_map(|it| &it.metadata.playbooks);
+    let playbooks: Vec<_> = playbooks
+        .map(|(name, it)| PlaybookSummary {
+            name: name.clone(),
+            params: it.params.clone(),
+            description: it.description.clone(),
+        })
+        .collect();
+    SkillSummary {
+        shared: (is_shared && skill.installed_at.is_some() && !workspace.is_global())
+            .then_some(true),
+        playbooks: (!playbooks.is_empty()).then_some(playbooks),
+        ..skill
+    }
 }
 
 /// The sort key of a skill: its key, its version, and whether it is shared. These parts identify a row and never

@@ -206,6 +206,7 @@ fn without_steps(summary: &ExecutionSummary) -> TaskExecution {
         created_at: summary.created_at.unwrap_or(summary.updated_at),
         status: summary.status,
         mode: summary.mode.unwrap_or_default(),
+        may_have_been_done: summary.may_have_been_done,
         steps: Vec::new(),
         failure: None,
         subtask: None,

@@ -133,5 +133,8 @@ message! {
         /// The time the run was scheduled for.
         at: Timestamp,
         status: Status,
+    }, optional {
+        /// True if a step has an unknown outcome.
+        may_have_been_done: bool,
     }
 }

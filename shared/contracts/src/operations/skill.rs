@@ -118,10 +118,22 @@ message! {
         status: SkillStatus,
         verified: bool,
     }, optional {
+        /// True if the skill is installed in the workspace `global`, and can be disabled only there.
+        shared: bool,
+        /// The playbooks of the version that new plans use.
+        playbooks: Vec<PlaybookSummary>,
         publisher: String,
         provenance: String,
         installed_at: Timestamp,
         manifest_digest: Digest,
+    }
+
+    output PlaybookSummary {
+        name: String,
+        /// The JSON Schema of the playbook's parameters.
+        params: serde_json::Value,
+    }, optional {
+        description: String,
     }
 
     /// `controlPlane.skill.verify`: Runs the checks of `controlPlane.skill.install` without installing or recording

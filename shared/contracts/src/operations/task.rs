@@ -246,6 +246,8 @@ message! {
         /// The steps of the plan. Empty if there is no plan.
         steps: Vec<TaskStep>,
     }, optional {
+        /// True if a step has an unknown outcome.
+        may_have_been_done: bool,
         /// Why the execution failed.
         failure: String,
         subtask: u32,

@@ -12,7 +12,7 @@ pub const PREFIX: &str = "/v1/";
 
 /// The pages of the web console. The projector serves the same document for each, and its script renders the page
 /// for the path.
-pub const PAGES: [&str; 14] = [
+pub const PAGES: [&str; 15] = [
     "/",
     "/overview",
     "/admin",
@@ -23,6 +23,7 @@ pub const PAGES: [&str; 14] = [
     "/policies",
     "/incidents",
     "/schedules",
+    "/schedules/new",
     "/tasks",
     "/log",
     "/health",

@@ -102,6 +102,7 @@ pub fn execution(
         status: record.status,
         mode: record.mode.unwrap_or_default(),
         steps: steps.collect(),
+        may_have_been_done: record.may_have_been_done.map(|_| true),
         failure: record.failure.map(|it| it.message.unwrap_or(it.code)),
         subtask: known.requester().task.and_then(|it| it.subtask),
     }

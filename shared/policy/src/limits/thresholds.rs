@@ -28,10 +28,8 @@ struct Threshold {
 }
 
 impl Thresholds {
-    /// Loads the bundle, which is slow. An invalid bundle has no thresholds.
-    pub fn of(bundle: &Bundle) -> Self {
-        let engine = Engine::load(bundle).ok();
-        let trees = engine.iter().flat_map(Engine::syntax_trees);
+    pub fn of(bundle: &Bundle, engine: &Engine) -> Self {
+        let trees = engine.syntax_trees();
         Self(
             trees
                 .flat_map(|(id, tree)| find(bundle, id, &tree))

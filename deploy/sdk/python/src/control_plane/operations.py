@@ -2918,6 +2918,8 @@ class LastRun(TypedDict):
     # The time the run was scheduled for.
     at: str
     executionId: str
+    # True if a step has an unknown outcome.
+    mayHaveBeenDone: NotRequired[bool]
     status: Status
 
 
@@ -3136,11 +3138,22 @@ class SkillListInput(TypedDict):
     offset: NotRequired[int]
 
 
+class PlaybookSummary(TypedDict):
+    description: NotRequired[str]
+    name: str
+    # The JSON Schema of the playbook's parameters.
+    params: Any
+
+
 class SkillSummary(TypedDict):
     installedAt: NotRequired[str]
     manifestDigest: NotRequired[str]
+    # The playbooks of the version that new plans use.
+    playbooks: NotRequired[list[PlaybookSummary]]
     provenance: NotRequired[str]
     publisher: NotRequired[str]
+    # True if the skill is installed in the workspace `global`, and can be disabled only there.
+    shared: NotRequired[bool]
     skillKey: str
     status: SkillStatus
     verified: bool
@@ -3416,6 +3429,8 @@ class TaskExecution(TypedDict):
     executionId: str
     # Why the execution failed.
     failure: NotRequired[str]
+    # True if a step has an unknown outcome.
+    mayHaveBeenDone: NotRequired[bool]
     mode: Mode
     status: Status
     # The steps of the plan. Empty if there is no plan.

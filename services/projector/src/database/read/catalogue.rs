@@ -154,6 +154,8 @@ fn skill(row: &SqliteRow) -> Result<SkillSummary, ReadError> {
     let status: SkillStatus = parse_json_string(row.try_get("status")?)?;
     let installed_at: Option<i64> = row.try_get("installed_at")?;
     Ok(SkillSummary {
+        shared: None,
+        playbooks: None,
         skill_key: parse_json_string(row.try_get("key")?)?,
         version: parse_json_string(row.try_get("skill_version")?)?,
         status,

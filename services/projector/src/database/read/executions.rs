@@ -24,6 +24,9 @@ use crate::database::{
 };
 use crate::measures::Measure;
 
+/// With more matches than this, scanning for one page is faster than sorting all of them.
+const SORTED_MATCHES_MAX: i64 = 5000;
+
 /// A filter for the executions of a workspace. An empty list of values matches everything.
 #[derive(Debug, Clone)]
 pub struct ExecutionFilter {
@@ -135,7 +138,11 @@ impl Reader {
             let total = query.build_query_scalar();
             (total.fetch_one(&mut *snapshot).await?, None)
         };
-        let mut query = filtered_query("SELECT * FROM executions", filter);
+        let mut query = build_query(
+            "SELECT * FROM executions",
+            filter,
+            total <= SORTED_MATCHES_MAX,
+        );
         push_order_and_limit(&mut query, filter, from, i64::from(limit) + 1);
         let rows = query.build().fetch_all(&mut *snapshot).await?;
         let items = rows.iter().map(summary).collect::<Result<_, _>>()?;
@@ -250,9 +257,22 @@ impl Reader {
 }
 
 pub(super) fn filtered_query(select: &str, filter: &ExecutionFilter) -> QueryBuilder<Sqlite> {
+    build_query(select, filter, true)
+}
+
+/// With `from_matches`, a search looks up each match. Otherwise it scans the workspace in the order of the list.
+fn build_query(select: &str, filter: &ExecutionFilter, from_matches: bool) -> QueryBuilder<Sqlite> {
     let mut query = QueryBuilder::new(select);
+    // The unary plus keeps SQLite from using the indexes that start with the workspace.
+    let sign = if from_matches && filter.search.is_some() {
+        "+"
+    } else {
+        ""
+    };
     query
-        .push(" WHERE workspace = ")
+        .push(" WHERE ")
+        .push(sign)
+        .push("workspace = ")
         .push_bind(filter.workspace.as_str());
     let ids = filter.ids.iter().map(ToString::to_string);
     push_one_of(&mut query, "id", ids);

@@ -10,6 +10,7 @@ use contracts::{
 use sqlx::{QueryBuilder, Row as _, Sqlite, sqlite::SqliteRow};
 
 use super::{Page, ReadError, Reader, parse_json_string, parse_optional};
+use crate::database::write::OUTCOME_UNKNOWN_BIT;
 
 /// A filter for the schedules of a workspace.
 #[derive(Debug)]
@@ -33,7 +34,7 @@ pub struct StoredSchedule {
 
 /// Selects schedules with their last runs. `CROSS JOIN` cannot be used here, because most new schedules have no
 /// runs.
-const WITH_LAST_RUN: &str = "SELECT created, disabled, run.id AS run, run.scheduled_at, run.status \
+const WITH_LAST_RUN: &str = "SELECT created, disabled, run.id AS run, run.scheduled_at, run.status, run.waits \
     FROM schedules LEFT JOIN executions AS run ON run.place = (SELECT place FROM executions \
     INDEXED BY runs_of_schedules WHERE executions.workspace = schedules.workspace \
     AND executions.schedule = schedules.id AND scheduled_at IS NOT NULL ORDER BY scheduled_at DESC LIMIT 1)";
@@ -90,6 +91,8 @@ fn parse_schedule(row: &SqliteRow) -> Result<StoredSchedule, ReadError> {
             execution_id,
             at: Timestamp::from_millis(at),
             status: parse_json_string(row.try_get("status")?)?,
+            may_have_been_done: (row.try_get::<i64, _>("waits")? & OUTCOME_UNKNOWN_BIT != 0)
+                .then_some(true),
         }),
         (Some(_) | None, _) => None,
     };

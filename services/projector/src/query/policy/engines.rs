@@ -17,7 +17,7 @@ use contracts::{
 };
 use policy::{bounds, engine::Engine};
 
-use super::{budget_usage, thresholds::ThresholdCache};
+use super::{budget_usage, outlines::Outlines};
 use crate::{
     limiter::{Limits, QueryLimiter, QueryPermit},
     lock,
@@ -63,7 +63,7 @@ pub struct Engines {
     cache: Arc<Mutex<EngineCache>>,
     explanations: QueryLimiter,
     simulations: QueryLimiter,
-    pub thresholds: ThresholdCache,
+    pub outlines: Outlines,
     /// The budget usage of past steps under the most recently simulated bundle.
     pub(super) budget_cache: Arc<budget_usage::UsageCache>,
 }
@@ -89,7 +89,7 @@ impl Default for Engines {
             explanations: QueryLimiter::new(LIMITS),
             simulations: QueryLimiter::new(SIMULATION_LIMITS),
             budget_cache: Arc::default(),
-            thresholds: ThresholdCache::default(),
+            outlines: Outlines::default(),
         }
     }
 }
