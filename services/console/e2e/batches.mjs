@@ -20,19 +20,16 @@ export function batchSteps({ page, base, run, submit, checkPage }) {
       const button = (name) => page.getByRole('button', { name, exact: true });
       await page.goto(`${base}/approvals?execution=${id}`);
       await page.getByText('One vote covers 101 items').waitFor();
-      assert.equal(await page.getByText('Guest 0').count(), 0, 'a truncated list is displayed');
       assert.equal(await button('Correct inputs…').count(), 0, 'a correction of the list is offered');
-      await button('Review 101 items').click();
       await checkPage('approvals-batch');
 
       await page.goto(`${base}/executions/${id}`);
-      await button('Review 101 items').click();
-      await page.getByLabel('Page', { exact: true }).selectOption('Page 6 of 6');
+      await page.getByLabel('Find an item').fill('greet-100');
       await page.getByText('Guest 100').waitFor();
-      await button('Drop greet-100').click();
+      await button('Reject greet-100').click();
       await page.getByLabel('Reason').fill('Not invited');
-      await button('Drop item').click();
-      await page.getByText('Not invited').waitFor();
+      await button('Reject item').click();
+      await page.getByText('One vote covers 100 items').waitFor();
       await page.getByText('dropped the item').first().waitFor();
       await button('Approve').click();
       await button('Approve 100 items').click();

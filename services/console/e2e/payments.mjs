@@ -19,12 +19,12 @@ export function paymentSteps({ page, base, run, action, submit, checkPage, signI
         {},
       );
       await page.goto(`${base}/approvals?execution=${id}`);
-      await card('first').getByText('12500.00 HUF').waitFor();
+      await card('first').getByText('12500.00 HUF', { exact: true }).waitFor();
       await card('first').getByRole('textbox', { name: 'Comment' }).fill('Was there a chargeback?');
       await card('first').getByRole('button', { name: 'Add comment' }).click();
       await card('second').getByText('Was there a chargeback?').waitFor();
       await page.getByLabel('Select all').check();
-      await page.getByRole('button', { name: 'Approve selected…' }).click();
+      await page.getByRole('button', { name: 'Approve…' }).click();
       const dialog = page.getByRole('dialog');
       await dialog.getByText(/^Total:.*12500\.00 HUF/).waitFor();
       await dialog.getByText('Was there a chargeback?').first().waitFor();
@@ -35,8 +35,11 @@ export function paymentSteps({ page, base, run, action, submit, checkPage, signI
     async 'correct inputs, and be excluded from approving them'() {
       await page.goto(`${base}/executions/${id}?step=second`);
       await page.getByRole('button', { name: 'Correct inputs…' }).click();
-      const inputs = { to: 'Zachary', amountMinor: 245_000, currency: 'EUR' };
-      await page.getByLabel('Inputs (JSON)').fill(JSON.stringify(inputs));
+      await page.getByRole('dialog').getByLabel(/^to\b/i).fill('Zachary');
+      await page
+        .getByRole('dialog')
+        .getByLabel(/^amount ?minor/i)
+        .fill('245000');
       await page.getByLabel('Reason for the correction').fill('Wrong customer');
       await page.getByRole('button', { name: 'Submit changes' }).click();
       const panel = page.getByRole('region', { name: 'Step second' });

@@ -1,5 +1,6 @@
 /** Permissions and display text for a pending approval. */
 import type { ApprovalSummary, EarlierEffect, InputChange, Me } from '../api/types';
+import { actionName, splitReasons } from './labels';
 
 type Viewer = Pick<Me, 'id' | 'grants'> | null | undefined;
 
@@ -48,3 +49,87 @@ export function effectText({ status, amountText }: EarlierEffect): string {
 
 export const stepLink = (executionId: string, stepId: string) =>
   `/executions/${executionId}?step=${encodeURIComponent(stepId)}`;
+
+const TITLE_MAX = 100;
+
+/** What the action does: the first sentence of its signed description, or its name. */
+export function actionTitle({ definition, uses, action, stepId }: ApprovalSummary): string {
+  const [sentence] = definition?.description?.trim().split(/\.(?:\s+(?=[A-Z])|$)|\n/) ?? [];
+  if (!sentence || sentence.length > TITLE_MAX)
+    return `Run ${actionName(uses ?? '', action ?? '') || stepId}`;
+  return sentence.charAt(0).toUpperCase() + sentence.slice(1);
+}
+
+const BATCH_REASONS = {
+  'Unverified source': 'items with a sensitive value of untrusted origin',
+  'Repeated call': 'items that repeat another call',
+};
+
+/** A task's warnings about batch items. The API reports them only in the reason, which names up to five items. */
+export function batchWarnings({ approval }: ApprovalSummary): { label: string; stepIds: string[] }[] {
+  if (!approval.batch) return [];
+  return Object.entries(BATCH_REASONS).flatMap(([label, prefix]) => {
+    const reason = splitReasons(approval.reason).find((one) => one.startsWith(prefix));
+    return reason ? { label, stepIds: reason.split('`').filter((_, index) => index % 2 === 1) } : [];
+  });
+}
+
+/** Short labels for the warnings that the card explains. */
+export function warningsOf(item: ApprovalSummary): string[] {
+  const warnings = {
+    'Inputs changed': item.changes?.length,
+    'May repeat an effect': item.earlierEffects?.length,
+    'Possible duplicate': item.alike?.length,
+    'Untrusted source': item.impact?.origins?.some(({ origin }) => origin === 'untrusted'),
+    'Unverified source': item.impact?.origins?.some(({ origin }) => origin === 'unknown'),
+    'Requester revoked': item.requesterRevoked,
+    'On hold': item.held,
+  };
+  return Object.entries(warnings)
+    .flatMap(([label, applies]) => (applies ? label : []))
+    .concat(batchWarnings(item).map(({ label }) => label));
+}
+
+/** Changes when an approver must review the request again before confirming a vote. */
+export const reviewKey = (item: ApprovalSummary) =>
+  [
+    item.approval.blockId,
+    item.amountText,
+    item.approval.batch?.remaining,
+    item.commentCount,
+    warningsOf(item),
+  ].join(' ');
+
+const REJECTIONS = {
+  stops_execution: 'The entire execution stops. No remaining step starts, even if it was approved.',
+  drops_item: 'This item is dropped. The other items of the batch continue.',
+  skips_compensation: 'This rollback step is skipped, so the original effect remains.',
+};
+
+export const rejectionEffect = ({ impact }: ApprovalSummary) => impact?.onRejection ?? 'stops_execution';
+
+const stepNames = (steps: { stepId: string }[] = []) => steps.map(({ stepId }) => stepId).join(', ');
+
+export function rejectionText(item: ApprovalSummary): string {
+  const rollback = stepNames(item.impact?.compensations);
+  return REJECTIONS[rejectionEffect(item)] + (rollback && ` Completed work is rolled back by ${rollback}.`);
+}
+
+export function approvalText(
+  { approval, impact, held, definition }: ApprovalSummary,
+  subject = approval.batch ? 'The batch' : 'The step',
+): string {
+  const conditions = [
+    approval.quorum - approval.votes.length > 1 && `it has ${approval.quorum} approvals`,
+    held && 'the hold is lifted',
+  ].filter(Boolean);
+  const next = stepNames(impact?.nextSteps);
+  return [
+    conditions.length > 0 ? `${subject} runs once ${conditions.join(' and ')}.` : `${subject} runs.`,
+    impact?.compensates && `It reverses ${impact.compensates}.`,
+    definition?.effect === 'irreversible' && 'It cannot be undone.',
+    next && `Next in the plan: ${next}.`,
+  ]
+    .filter(Boolean)
+    .join(' ');
+}

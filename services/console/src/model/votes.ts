@@ -15,6 +15,12 @@ export type Outcome =
 /** The outcome of an approval while it was displayed, including a decision by another user. */
 export type ApprovalOutcome = Outcome | { kind: 'elsewhere'; message: string };
 
+/** The status of a table row. Its card displays the full message. */
+export function outcomeLabel(outcome: ApprovalOutcome | undefined): string | undefined {
+  if (outcome?.kind !== 'counted') return outcome && 'Closed';
+  return outcome.choice === 'approve' ? 'Approved' : 'Rejected';
+}
+
 const DECIDED: Record<string, string> = {
   NO_OPEN_BLOCK: 'This approval has already been decided.',
   EXECUTION_ENDED: 'The execution has already finished.',

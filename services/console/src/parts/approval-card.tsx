@@ -1,56 +1,52 @@
+import { useLayoutEffect, useRef } from 'preact/hooks';
 import { me } from '../api/client';
 import type { ApprovalSummary } from '../api/types';
-import { canComment, permissions, stepLink } from '../model/approval';
-import { actionName, describeApprovers } from '../model/labels';
+import { actionTitle, canComment, permissions } from '../model/approval';
+import { describeApprovers } from '../model/labels';
 import { age } from '../model/time';
 import type { ApprovalOutcome } from '../model/votes';
 import { ApprovalDetails } from './approval-details';
 import { CommentForm } from './comments';
 import { Decision } from './decision';
 import { Deputies } from './deputies';
-import { Risk, StatusIcon } from './status-icon';
+import { StatusIcon } from './status-icon';
 import { useNow } from './time';
 
 interface Props {
   item: ApprovalSummary;
   outcome: ApprovalOutcome | undefined;
   onOutcome: (id: string, outcome: ApprovalOutcome) => void;
-  isSelected: boolean;
-  toggle: (id: string) => void;
+  isSelected?: boolean;
+  select?: (items: ApprovalSummary[], isSelected: boolean) => void;
   refresh: () => void;
 }
 
 /** One pending approval in the approvals list. */
-export function ApprovalCard({ item, outcome, onOutcome, isSelected, toggle, refresh }: Props) {
+export function ApprovalCard({ item, outcome, onOutcome, isSelected, select, refresh }: Props) {
   const { approval, executionId, stepId } = item;
-  const id = approval.blockId;
   const { canApprove } = permissions(item, me.value);
-  const title = `title-${id}`;
+  const element = useStableHeight(outcome !== undefined);
+  const selector = select && (canApprove || outcome) && (
+    <input
+      type="checkbox"
+      data-key="x"
+      class={outcome && 'concealed'}
+      aria-label={`Select ${stepId}`}
+      checked={isSelected}
+      onChange={() => select([item], !isSelected)}
+    />
+  );
   return (
-    <article class={outcome ? 'request over' : 'request'} aria-labelledby={title} data-row>
-      <header>
-        {canApprove && !outcome && (
-          <input
-            type="checkbox"
-            data-key="x"
-            aria-label={`Select ${stepId}`}
-            checked={isSelected}
-            onChange={() => toggle(id)}
-          />
-        )}
-        <StatusIcon tone={outcome ? 'idle' : 'person'} size={20} />
-        <h2 id={title} tabIndex={-1}>
-          <a href={stepLink(executionId, stepId)}>
-            <bdi>{stepId}</bdi>
-          </a>
-          <code title={item.uses ?? ''}>{actionName(item.uses ?? '', item.action ?? '')}</code>
-        </h2>
-        <Risk tier={item.riskTier} />
-      </header>
-      <ApprovalDetails item={item} refresh={outcome ? undefined : refresh}>
-        {!outcome && canComment(me.value) && <CommentForm id={executionId} refresh={refresh} />}
+    <article
+      ref={element}
+      class={outcome ? 'request over' : 'request'}
+      aria-label={`${actionTitle(item)}: ${stepId}`}
+      data-row
+    >
+      <ApprovalDetails item={item} refresh={outcome ? undefined : refresh} selector={selector}>
+        <CardComment item={item} isOver={outcome !== undefined} refresh={refresh} />
       </ApprovalDetails>
-      <footer>
+      <footer class={approval.batch ? 'decision-bar pinned' : 'decision-bar'}>
         {outcome ? (
           <OutcomeNotice outcome={outcome} executionId={executionId} />
         ) : (
@@ -63,13 +59,37 @@ export function ApprovalCard({ item, outcome, onOutcome, isSelected, toggle, ref
             )}
           </>
         )}
-        {!outcome && <TimeLeft until={Date.parse(approval.expiresAt)} from={Date.parse(item.openedAt)} />}
+        {!outcome && <TimeLeft item={item} />}
       </footer>
     </article>
   );
 }
 
-function TimeLeft({ until, from }: { until: number; from: number }) {
+/** Keeps a card's height once it is decided, so that the cards below it do not move. */
+export function useStableHeight(isOver: boolean) {
+  const element = useRef<HTMLElement>(null);
+  const height = isOver && element.current?.getBoundingClientRect().height;
+  useLayoutEffect(() => {
+    element.current?.style.setProperty('min-height', height ? `${height}px` : null);
+  }, [isOver]);
+  return element;
+}
+
+export function CardComment({
+  item,
+  isOver,
+  refresh,
+}: Pick<Props, 'item' | 'refresh'> & { isOver: boolean }) {
+  if (!canComment(me.value)) return null;
+  return (
+    <div class={isOver ? 'concealed' : undefined}>
+      <CommentForm id={item.executionId} refresh={refresh} />
+    </div>
+  );
+}
+
+export function TimeLeft({ item }: { item: ApprovalSummary }) {
+  const [from, until] = [Date.parse(item.openedAt), Date.parse(item.approval.expiresAt)];
   const now = useNow();
   const left = until - now;
   return (

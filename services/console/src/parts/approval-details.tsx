@@ -1,9 +1,11 @@
 import type { ComponentChildren } from 'preact';
 import type { ApprovalSummary } from '../api/types';
 import { stepLink } from '../model/approval';
+import { BatchReview } from './approval-batch';
+import { Budgets, Consequences, Origins } from './approval-impact';
+import { Headline } from './approval-summary';
 import { ApprovalTask } from './approval-task';
 import { Changes, EarlierEffects, SimilarRequests } from './approval-warnings';
-import { BatchReview } from './batch';
 import { CommentList } from './comments';
 import { Disconnected } from './disconnected';
 import { Inputs } from './inputs';
@@ -16,88 +18,102 @@ interface Props {
   refresh?: (() => void) | undefined;
   /** Displayed below the comments, such as a form that adds one. */
   children?: ComponentChildren;
+  /** A control that selects the card. */
+  selector?: ComponentChildren;
 }
 
-/** Everything that an approver needs for a decision. Render it above every control that casts a vote. */
-export function ApprovalDetails({ item, refresh, children }: Props) {
-  const { approval, actorId } = item;
-  const excluded = approval.excluded ?? [];
+/** The decision card: everything that an approver needs. Render it above every control that casts a vote. */
+export function ApprovalDetails({ item, refresh, children, selector }: Props) {
   return (
     <div class="approval-details">
+      <Headline item={item}>{selector}</Headline>
       <div class="request-body">
         <section>
-          {item.amountText && (
-            <>
-              <h3>{approval.batch ? 'Total' : 'Amount'}</h3>
-              <b class="amount">{item.amountText}</b>
-            </>
-          )}
-          {approval.batch ? (
-            <BatchReview item={item} batch={approval.batch} refresh={refresh} />
+          <Changes item={item} />
+          <EarlierEffects effects={item.earlierEffects ?? []} />
+          <Origins item={item} />
+          {item.approval.batch ? (
+            <BatchReview item={item} refresh={refresh} />
           ) : (
             <>
-              <h3>Current inputs</h3>
+              <h3>Inputs</h3>
               <Inputs item={item} />
             </>
           )}
-          <Changes item={item} />
-          <EarlierEffects effects={item.earlierEffects ?? []} />
-          <SimilarRequests steps={item.alike ?? []} />
         </section>
         <section class="request-why">
-          <h3>Why approval is required</h3>
-          <Reasons text={approval.reason} />
-          <ApprovalTask item={item} />
-          {item.text && (
-            <>
-              <h3>{item.task ? 'Agent’s request' : 'Request'}</h3>
-              <blockquote>
-                <UntrustedText text={item.text} length={400} />
-              </blockquote>
-            </>
-          )}
-          <p class="facts">
-            {actorId && (
-              <span>
-                by <b>{actorId}</b>
-                {item.actorVia && ` (via ${item.actorVia})`}
-              </span>
-            )}
-            <span>
-              <Timestamp at={item.openedAt} />, <Age at={item.openedAt} /> ago
-            </span>
-            {approval.quorum > 1 && (
-              <span>
-                {approval.votes.length} of {approval.quorum} votes
-                {approval.votes.length > 0 &&
-                  ` (${approval.votes.map((one) => one.onBehalfOf ?? one.by).join(', ')})`}
-              </span>
-            )}
-          </p>
-          {excluded.length > 0 && (
-            <p class="facts">
-              <span>
-                <b>{excluded.join(', ')}</b> wrote or changed the inputs and cannot approve them.
-              </span>
-            </p>
-          )}
-          <Disconnected at={item.callerDisconnectedAt} />
-          {item.requesterRevoked && (
-            <p class="notice">The requester{item.actorVia && ` or ${item.actorVia}`} has been revoked.</p>
-          )}
-          {item.held && (
-            <p class="notice">This step is on hold, and will not start until an operator lifts the hold.</p>
-          )}
-          {item.quorumUnreachable && (
-            <p class="notice">Too few users can approve this step. Add an eligible approver, or reject it.</p>
-          )}
-          <div class="comments">
-            <RecentComments item={item} />
-            {children}
-          </div>
+          <RequestContext item={item}>{children}</RequestContext>
+          <SimilarRequests steps={item.alike ?? []} />
+          <Budgets item={item} />
         </section>
       </div>
+      <Consequences item={item} />
     </div>
+  );
+}
+
+interface ContextProps extends Pick<Props, 'item' | 'children'> {
+  /** The step that the reason applies to, if the card has several. */
+  subject?: string | undefined;
+}
+
+/** Who requested the step, why it requires approval, and the comments on it. */
+export function RequestContext({ item, subject, children }: ContextProps) {
+  const { approval, actorId } = item;
+  const excluded = approval.excluded ?? [];
+  return (
+    <>
+      <ApprovalTask item={item} />
+      {item.text && (
+        <>
+          <h3>{item.task ? 'Agent’s request' : 'Requester’s description'}</h3>
+          <blockquote>
+            <UntrustedText text={item.text} length={400} />
+          </blockquote>
+        </>
+      )}
+      <p class="facts">
+        {actorId && (
+          <span>
+            by <b>{actorId}</b>
+            {item.actorVia && ` (via ${item.actorVia})`}
+          </span>
+        )}
+        <span>
+          <Timestamp at={item.openedAt} />, <Age at={item.openedAt} /> ago
+        </span>
+        {approval.quorum > 1 && (
+          <span>
+            {approval.votes.length} of {approval.quorum} votes
+            {approval.votes.length > 0 &&
+              ` (${approval.votes.map((one) => one.onBehalfOf ?? one.by).join(', ')})`}
+          </span>
+        )}
+      </p>
+      {excluded.length > 0 && (
+        <p class="facts">
+          <span>
+            <b>{excluded.join(', ')}</b> wrote or changed the inputs and cannot approve them.
+          </span>
+        </p>
+      )}
+      <h3>Why approval is required{subject && ` for ${subject} (open other rows for their reasons)`}</h3>
+      <Reasons text={approval.reason} />
+      <Disconnected at={item.callerDisconnectedAt} />
+      {item.requesterRevoked && (
+        <p class="notice">The requester{item.actorVia && ` or ${item.actorVia}`} has been revoked.</p>
+      )}
+      {item.held && (
+        <p class="notice">This step is on hold, and will not start until an operator lifts the hold.</p>
+      )}
+      {item.quorumUnreachable && (
+        <p class="notice">Too few users can approve this step. Add an eligible approver, or reject it.</p>
+      )}
+      <div class="comments">
+        <RecentComments item={item} />
+        {children}
+      </div>
+    </>
   );
 }
 

@@ -1,16 +1,12 @@
-/** The items of a batch, in a pending approval and in the step panel. */
+/** The items of a batch in the step panel. */
 import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
-import { me } from '../api/client';
 import type { Json } from '../api/json';
-import type { ApprovalSummary, BatchProgress } from '../api/types';
-import { permissions, stepLink } from '../model/approval';
-import { describeProgress, findStep, itemCount, itemInputs, itemsNeedingAttention } from '../model/batch';
+import type { BatchProgress } from '../api/types';
+import { stepLink } from '../model/approval';
+import { describeProgress, findStep, itemInputs, itemsNeedingAttention } from '../model/batch';
 import type { State, StepState } from '../model/history';
 import { stepLabel } from '../model/labels';
-import { dropItem } from '../model/votes';
-import { Dialog, FormFooter } from './dialog';
-import { RevealSecrets, useFullInputs } from './inputs';
 import { StatusBadge } from './plan-timeline';
 import { UntrustedText } from './untrusted-text';
 import { Value } from './value';
@@ -75,103 +71,6 @@ function ItemList({ stepId, batch, inputs, children }: ListProps) {
         </p>
       )}
     </>
-  );
-}
-
-interface ReviewProps {
-  item: ApprovalSummary;
-  batch: BatchProgress;
-  /** Called after an item was dropped. Without it, the list is read-only. */
-  refresh: (() => void) | undefined;
-}
-
-/** The items that a vote covers. A truncated list is never displayed, because it could appear complete. */
-export function BatchReview({ item, batch, refresh }: ReviewProps) {
-  const loader = useFullInputs(item);
-  const { full, error, load } = loader;
-  const [dropping, setDropping] = useState<number>();
-  const inputs = itemInputs(item.inputsAreCut ? full : (full ?? item.inputs));
-  const canDrop = refresh && permissions(item, me.value).canReject;
-  return (
-    <>
-      <h3>Batch of {describeProgress(batch)}</h3>
-      <p>
-        <b>One vote covers {itemCount(batch.remaining)}.</b>
-      </p>
-      {inputs && item.inputsAreMasked && <RevealSecrets {...loader} />}
-      {inputs ? (
-        <ItemList stepId={item.stepId} batch={batch} inputs={inputs}>
-          {(id, index) =>
-            canDrop && (
-              <button type="button" aria-label={`Drop ${id}`} onClick={() => setDropping(index)}>
-                Drop…
-              </button>
-            )
-          }
-        </ItemList>
-      ) : item.inputs === undefined ? (
-        <p class="quiet">You do not have permission to view the items.</p>
-      ) : (
-        <p class="cut">
-          <button type="button" onClick={load}>
-            Review {itemCount(batch.items)}
-          </button>
-          {error && <span role="alert"> {error}</span>}
-        </p>
-      )}
-      {refresh && dropping !== undefined && (
-        <DropDialog
-          {...{ item, refresh }}
-          id={`${item.stepId}-${dropping}`}
-          inputs={inputs?.[dropping]}
-          close={() => setDropping(undefined)}
-        />
-      )}
-    </>
-  );
-}
-
-interface DropProps {
-  item: ApprovalSummary;
-  id: string;
-  inputs: Json | undefined;
-  refresh: () => void;
-  close: () => void;
-}
-
-function DropDialog({ item, id, inputs, refresh, close }: DropProps) {
-  const [reason, setReason] = useState('');
-  const [failure, setFailure] = useState('');
-  const [isBusy, setBusy] = useState(false);
-  const submit = async (event: Event) => {
-    event.preventDefault();
-    if (isBusy) return;
-    setBusy(true);
-    const outcome = await dropItem(item, id, reason);
-    setBusy(false);
-    if (outcome.kind !== 'counted') return setFailure(outcome.message);
-    refresh();
-    close();
-  };
-  return (
-    <Dialog title={`Drop ${id}?`} close={close}>
-      <form onSubmit={submit}>
-        <Value value={inputs} />
-        <p>This item will not run, and cannot be restored. The other items still require approval.</p>
-        <label class="field">
-          Reason
-          <input
-            value={reason}
-            maxLength={1000}
-            required
-            onInput={(event) => setReason(event.currentTarget.value)}
-          />
-        </label>
-        <FormFooter close={close} failure={failure} isDisabled={isBusy || !reason.trim()}>
-          Drop item
-        </FormFooter>
-      </form>
-    </Dialog>
   );
 }
 

@@ -1,113 +1,132 @@
 import { useState } from 'preact/hooks';
 import type { ApprovalSummary } from '../api/types';
-import { actionName } from '../model/labels';
-import { totals } from '../model/totals';
+import { rejectionEffect, rejectionText, reviewKey } from '../model/approval';
+import { groupsOf, idOf } from '../model/inbox';
+import { totalText } from '../model/totals';
 import { type ApprovalOutcome, type Choice, type Outcome, vote } from '../model/votes';
 import { ApprovalDetails } from './approval-details';
+import { ListDetails } from './approval-list';
 import { Dialog } from './dialog';
-import { Risk } from './status-icon';
-import { Line } from './untrusted-text';
+import { isTruncated, useLoadedInputs } from './inputs';
+import { useSubmit } from './use-submit';
+import { ignoreRepeats } from './use-vote-focus';
 
 interface Props {
   choice: Choice;
+  /** The current state of the chosen approvals that are still pending. */
   items: ApprovalSummary[];
   onOutcome: (id: string, outcome: ApprovalOutcome) => void;
-  close: () => void;
+  close: (hasVoted: boolean) => void;
 }
 
-/** Casts the same vote on several approvals, after displaying the details of each. */
+/** Casts the same vote on several approvals. What it displays changes only on request. */
 export function BulkVote({ choice, items, onOutcome, close }: Props) {
-  // The list is fixed when the dialog opens.
-  const [snapshot] = useState(items);
-  // The details stay current, so that a new comment appears before the vote.
-  const latest = new Map(items.map((item) => [item.approval.blockId, item]));
+  const [snapshot, setSnapshot] = useState(items);
+  const shown = snapshot.map(useLoadedInputs());
   const [note, setNote] = useState('');
   const [outcomes, setOutcomes] = useState<Outcome[]>();
   const isApproval = choice === 'approve';
-  const verb = isApproval ? 'Approve' : 'Reject';
-  const stepCount = snapshot.length === 1 ? '1 step' : `${snapshot.length} steps`;
-  const run = async (event: Event) => {
-    event.preventDefault();
-    if (outcomes) return;
+  const label = `${isApproval ? 'Approve' : 'Reject'} ${shown.length === 1 ? '1 step' : `${shown.length} steps`}`;
+  const versionOf = (all: ApprovalSummary[]) =>
+    all.map((item) => reviewKey(item) + (isApproval ? '' : rejectionText(item))).join();
+  const isStale = versionOf(items) !== versionOf(snapshot);
+  const needsInputs = isApproval && shown.some(isTruncated);
+  const { submit, isBusy } = useSubmit(async () => {
     const results: Outcome[] = [];
     setOutcomes([]);
-    for (const item of snapshot) {
+    for (const item of shown) {
       const outcome = await vote(item, choice, note);
       results.push(outcome);
-      if (outcome.kind !== 'refused') onOutcome(item.approval.blockId, outcome);
+      if (outcome.kind !== 'refused') onOutcome(idOf(item), outcome);
       setOutcomes([...results]);
     }
-  };
-  const amounts = snapshot.flatMap((item) => (latest.get(item.approval.blockId) ?? item).amountText ?? []);
-  const sums = totals(amounts);
-  const counted = outcomes?.filter(({ kind }) => kind === 'counted').length ?? 0;
-  const isFinished = outcomes?.length === snapshot.length;
-  return (
-    <Dialog
-      title={isFinished ? `${counted} of ${snapshot.length} votes recorded` : `${verb} ${stepCount}?`}
-      close={close}
-    >
-      <form onSubmit={run}>
-        {snapshot.length > 1 && sums.length > 0 && (
+  });
+  const leave = () => !isBusy && close(outcomes !== undefined);
+  if (outcomes) {
+    const counted = shown.filter((_, index) => outcomes[index]?.kind === 'counted');
+    return (
+      <Dialog title={`${counted.length} of ${shown.length} votes recorded`} close={leave}>
+        <progress max={shown.length} value={outcomes.length} aria-label="Progress" />
+        {totalText(counted) && (
           <p>
-            Total: <b>{sums.join(' + ')}</b>
-            {amounts.length < snapshot.length &&
-              ` (no amount is known for ${snapshot.length - amounts.length} of the requests)`}
+            You {isApproval ? 'approved' : 'rejected'} <b>{totalText(counted)}</b>.
           </p>
         )}
-        {!isApproval && !outcomes && (
-          <p>
-            Rejecting a step stops its entire execution, including other steps that are waiting for approval.
-            A single batch item that has not run is dropped instead.
-          </p>
-        )}
-        <ul class="several" tabIndex={0} aria-label="Requests">
-          {snapshot.map((item, index) => {
-            const outcome = outcomes?.[index];
-            return (
-              <li key={item.approval.blockId}>
-                <header>
-                  <b>
-                    <bdi>{item.stepId}</bdi>
-                  </b>
-                  <code>{actionName(item.uses ?? '', item.action ?? '')}</code>
-                  <Risk tier={item.riskTier} />
-                  {outcome && <em>{outcome.kind === 'counted' ? 'Recorded' : outcome.message}</em>}
-                </header>
-                {outcomes ? (
-                  <p>
-                    <Line text={item.text ?? ''} /> <b class="amount">{item.amountText}</b>
-                  </p>
-                ) : (
-                  <ApprovalDetails item={latest.get(item.approval.blockId) ?? item} />
-                )}
-              </li>
-            );
-          })}
-        </ul>
-        {outcomes ? (
-          <progress max={snapshot.length} value={outcomes.length} aria-label="Progress" />
-        ) : (
-          <label class="field">
-            {isApproval ? 'Note for all selected steps (optional)' : 'Reason for rejection'}
-            <input
-              value={note}
-              maxLength={1000}
-              required={!isApproval}
-              onInput={(event) => setNote(event.currentTarget.value)}
-            />
-          </label>
-        )}
-        <div class="actions">
-          <button type="button" onClick={close}>
-            {isFinished ? 'Done' : 'Back'}
-          </button>
-          {!outcomes && (
-            <button type="submit" class={choice}>
-              {verb} {stepCount}
-            </button>
+        <ul class="rejections" aria-live="polite">
+          {outcomes.map(
+            (outcome, index) =>
+              outcome.kind !== 'counted' && (
+                <li key={index}>
+                  <b>{shown[index]?.stepId}</b>
+                  <span>{outcome.message}</span>
+                </li>
+              ),
           )}
+        </ul>
+        <div class="actions">
+          <button type="button" ref={(button) => button?.focus()} disabled={isBusy} onClick={leave}>
+            Done
+          </button>
         </div>
+      </Dialog>
+    );
+  }
+  const stops = !isApproval && shown.some((item) => rejectionEffect(item) === 'stops_execution');
+  return (
+    <Dialog title={`${label}?`} close={leave}>
+      {!isApproval &&
+        [...new Set(shown.map(rejectionText))].map((text) => (
+          <p key={text} class="note note-failed">
+            {text}
+          </p>
+        ))}
+      <ul class="several" tabIndex={0} aria-label="Requests">
+        {groupsOf(shown).map((group) => (
+          <li key={idOf(group[0])}>
+            {group.length > 1 ? (
+              <ListDetails
+                items={group}
+                outcomes={new Map()}
+                card={(item) => <ApprovalDetails item={item} />}
+              />
+            ) : (
+              <ApprovalDetails item={group[0]} />
+            )}
+          </li>
+        ))}
+      </ul>
+      <form class="vote-form bulk-bar" onSubmit={submit} {...ignoreRepeats}>
+        {isStale && (
+          <p role="alert">
+            These requests have changed or were decided.
+            {items.length > 0 && (
+              <button type="button" class="more" onClick={() => setSnapshot(items)}>
+                Show current requests
+              </button>
+            )}
+          </p>
+        )}
+        {needsInputs && <p role="alert">Select “Show full inputs” above before you approve.</p>}
+        {totalText(shown) && <b class="vote-subject">Total: {totalText(shown)}</b>}
+        <input
+          value={note}
+          maxLength={1000}
+          required={!isApproval}
+          aria-label={isApproval ? 'Note' : 'Reason'}
+          placeholder={isApproval ? 'Note (optional)' : 'Reason for rejection'}
+          onInput={(event) => setNote(event.currentTarget.value)}
+        />
+        <button type="button" onClick={leave}>
+          Back
+        </button>
+        <button
+          type="submit"
+          class={choice}
+          disabled={isStale || needsInputs || (!isApproval && !note.trim())}
+        >
+          {label}
+          {stops && ' and stop run'}
+        </button>
       </form>
     </Dialog>
   );

@@ -1,8 +1,11 @@
-import { useState } from 'preact/hooks';
-import { errorMessage, get } from '../api/client';
+import { useEffect, useState } from 'preact/hooks';
+import { get } from '../api/client';
 import type { Json } from '../api/json';
 import type { ApprovalSummary } from '../api/types';
-import { Value } from './value';
+import { Store, useStore } from '../store';
+import { InputView } from './input-view';
+import { Skeleton } from './load';
+import { useSubmit } from './use-submit';
 
 /** Returns the untruncated inputs of an approval. Fails if the approval has been replaced or closed. */
 export async function fullInputs(item: ApprovalSummary, revealSecrets: boolean): Promise<Json> {
@@ -20,61 +23,76 @@ export async function fullInputs(item: ApprovalSummary, revealSecrets: boolean):
   return inputs;
 }
 
-/** Loads the untruncated inputs of an approval on request, with or without their secrets. */
-export function useFullInputs(item: ApprovalSummary) {
-  const [loaded, setLoaded] = useState<{ blockId: string; inputs: Json; isRevealed: boolean }>();
-  const [error, setError] = useState('');
-  const { blockId } = item.approval;
-  const setRevealed = (isRevealed: boolean) => {
-    setError('');
-    fullInputs(item, isRevealed).then(
-      (inputs) => setLoaded({ blockId, inputs, isRevealed }),
-      (failure) => setError(errorMessage(failure)),
-    );
-  };
-  const current = loaded?.blockId === blockId ? loaded : undefined;
-  return {
-    full: current?.inputs,
-    isRevealed: current?.isRevealed ?? false,
-    error,
-    load: () => setRevealed(false),
-    setRevealed,
+/** Untruncated inputs by block ID, shared by a card and its voting controls. Secrets remain masked. */
+const loadedInputs = new Store<ReadonlyMap<string, Json>>(new Map());
+
+export const forgetInputs = () => loadedInputs.set(new Map());
+
+/** Returns a function that replaces an approval's truncated inputs, once they have been loaded. */
+export function useLoadedInputs(): (item: ApprovalSummary) => ApprovalSummary {
+  const loaded = useStore(loadedInputs);
+  return (item) => {
+    const inputs = isTruncated(item) ? loaded.get(item.approval.blockId) : undefined;
+    return inputs === undefined ? item : { ...item, inputs, inputsAreCut: false };
   };
 }
 
-/** Warns that inputs are masked, and reveals them on request. */
-export function RevealSecrets({ isRevealed, setRevealed, error }: ReturnType<typeof useFullInputs>) {
+export const isTruncated = (item: ApprovalSummary) => item.inputsAreCut === true && item.inputs !== undefined;
+
+/** Loads truncated inputs in full, on request or automatically. */
+export function LoadInputs({ items, isAutomatic }: { items: ApprovalSummary[]; isAutomatic?: boolean }) {
+  const truncated = items.filter(isTruncated);
+  const { submit, isBusy, failure } = useSubmit(async () => {
+    for (const item of truncated) {
+      const inputs = await fullInputs(item, false);
+      loadedInputs.set(new Map(loadedInputs.value).set(item.approval.blockId, inputs));
+    }
+  });
+  useEffect(() => {
+    if (isAutomatic) submit();
+  }, []);
+  if (truncated.length === 0) return null;
+  if (isAutomatic && !failure) return <Skeleton rows={10} />;
   return (
-    <p class="cut">
-      {isRevealed
-        ? 'The access log records that you revealed these secrets.'
-        : 'A vote also covers the masked values.'}{' '}
-      <button type="button" class="more" onClick={() => setRevealed(!isRevealed)}>
-        {isRevealed ? 'Hide secrets' : 'Reveal secrets'}
+    <p class="notice">
+      Some inputs are truncated. Review them in full before you approve.
+      <button type="button" class="more" disabled={isBusy} onClick={submit}>
+        Show full inputs
       </button>
-      {error && <span role="alert"> {error}</span>}
+      {failure && <span role="alert">{failure}</span>}
     </p>
   );
 }
 
+/** Returns the inputs to display, and a control that reveals their secrets if any are masked. */
+export function useSecrets(item: ApprovalSummary) {
+  const [revealed, setRevealed] = useState<Json>();
+  const { submit, failure } = useSubmit(async () =>
+    setRevealed(revealed ? undefined : await fullInputs(item, true)),
+  );
+  const control = item.inputsAreMasked && (
+    <p class="cut">
+      {revealed
+        ? 'The access log records that you revealed these secrets.'
+        : 'A vote also covers the masked values.'}{' '}
+      <button type="button" class="more" onClick={submit}>
+        {revealed ? 'Hide secrets' : 'Reveal secrets'}
+      </button>
+      {failure && <span role="alert"> {failure}</span>}
+    </p>
+  );
+  return { inputs: revealed ?? item.inputs, control };
+}
+
 /** The inputs that a vote applies to. */
 export function Inputs({ item }: { item: ApprovalSummary }) {
-  const loader = useFullInputs(item);
-  const { full, error, load } = loader;
-  if (item.inputs === undefined) return <p class="quiet">You do not have permission to view the inputs.</p>;
+  const { inputs, control } = useSecrets(item);
+  if (inputs === undefined) return <p class="quiet">You do not have permission to view the inputs.</p>;
   return (
     <>
-      <Value value={full ?? item.inputs} />
-      {item.inputsAreMasked && <RevealSecrets {...loader} />}
-      {item.inputsAreCut && full === undefined && (
-        <p class="cut">
-          Long values and lists are truncated.{' '}
-          <button type="button" class="more" onClick={load}>
-            {error ? 'Retry' : 'Show full inputs'}
-          </button>
-          {error && <span role="alert"> {error}</span>}
-        </p>
-      )}
+      <InputView inputs={inputs} definition={item.definition} amountText={item.amountText} />
+      {control}
+      <LoadInputs items={[item]} />
     </>
   );
 }

@@ -1,10 +1,14 @@
-import { useState } from 'preact/hooks';
-import { get } from '../api/client';
+import { useEffect, useRef, useState } from 'preact/hooks';
+import { get, may } from '../api/client';
 import { feedPosition } from '../api/shared-feed';
+import { listName } from '../model/inbox';
 import type { Outcome } from '../model/votes';
+import { setQuery } from '../router';
 import { ApprovalDetails } from './approval-details';
 import { Decision } from './decision';
+import { forgetInputs, useLoadedInputs } from './inputs';
 import { ErrorState, Skeleton, useLoad } from './load';
+import { usePointerAnchor } from './use-vote-focus';
 
 interface Props {
   id: string;
@@ -29,27 +33,82 @@ async function findApproval(executionId: string, blockId: string, signal: AbortS
   return null;
 }
 
+/** The last approval that was displayed. It outlives the component, which is replaced with each approval. */
+let previous: { id: string; stepId: string; blockId: string; hasVoted?: boolean } | undefined;
+
+const linkedStep = () => new URLSearchParams(location.search).get('step');
+
 /** The pending approval of one step on the execution page. Use `blockId` as its key. */
 export function StepApproval({ id, stepId, blockId, revision, refresh }: Props) {
   const [outcome, setOutcome] = useState<Outcome>();
   const { value: item, error, reload } = useLoad(revision, (signal) => findApproval(id, blockId, signal));
+  const [before] = useState(previous?.id === id ? previous : undefined);
+  const [isReplacement, setReplacement] = useState(before?.stepId === stepId && before.blockId !== blockId);
+  const element = useRef<HTMLDivElement>(null);
+  const isPinned = useRef(false);
+  const withInputs = useLoadedInputs();
+  usePointerAnchor(item);
+  useEffect(() => forgetInputs, []);
+  const show = () => {
+    const heading = element.current?.querySelector('h2');
+    heading?.focus({ preventScroll: true });
+    const top = heading?.getBoundingClientRect().top ?? 0;
+    if (top < 0 || top > innerHeight / 2) element.current?.scrollIntoView();
+  };
+  useEffect(() => {
+    if (!item) return;
+    previous = { id, stepId, blockId };
+    if (!isReplacement && !isPinned.current && (linkedStep() === stepId || before?.hasVoted)) show();
+  }, [Boolean(item)]);
+  // Without a step in the URL, a decision elsewhere would put the next step under the pointer.
+  const pin = () => {
+    if (linkedStep() !== null || outcome) return;
+    isPinned.current = true;
+    setQuery({ step: stepId });
+  };
+  const onOutcome = (_: string, next: Outcome) => {
+    setOutcome(next);
+    if (next.kind !== 'counted') return;
+    previous = { id, stepId, blockId, hasVoted: true };
+    if (isPinned.current && linkedStep() === stepId) setQuery({ step: null });
+  };
   const result = outcome && (
     <p role="status">{outcome.kind === 'counted' ? 'Your vote was recorded.' : outcome.message}</p>
   );
   if (item === undefined) return error ? <ErrorState error={error} retry={reload} /> : <Skeleton rows={3} />;
   if (item === null) return result ?? <NotWaiting stepId={stepId} />;
   return (
-    <>
-      <ApprovalDetails item={item} refresh={outcome ? undefined : refresh} />
-      {result ?? <Decision item={item} onOutcome={(_, next) => setOutcome(next)} refresh={refresh} />}
-    </>
+    <div class="step-approval" ref={element} onPointerMove={pin} onFocusIn={pin}>
+      <ApprovalDetails item={withInputs(item)} refresh={outcome ? undefined : refresh} />
+      <footer class={item.approval.batch ? 'decision-bar pinned' : 'decision-bar'}>
+        {result ??
+          (isReplacement && item.mayVote ? (
+            <>
+              <p role="alert">A new request has replaced the one that you were reviewing.</p>
+              <button
+                type="button"
+                onClick={() => {
+                  setReplacement(false);
+                  show();
+                }}
+              >
+                Review new request
+              </button>
+            </>
+          ) : (
+            <Decision item={withInputs(item)} onOutcome={onOutcome} refresh={refresh} />
+          ))}
+        {listName(item) !== stepId && <a href={`/approvals?all=1&execution=${id}`}>Review the whole list</a>}
+      </footer>
+    </div>
   );
 }
 
 export function NotWaiting({ stepId }: { stepId: string }) {
   return (
     <p class="notice" role="status">
-      Step <bdi>{stepId}</bdi> is no longer waiting for approval.
+      Step <bdi>{stepId}</bdi> is no longer waiting for approval.{' '}
+      {may('execution.approve') && <a href="/approvals">Show pending approvals</a>}
     </p>
   );
 }

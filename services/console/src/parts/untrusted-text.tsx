@@ -6,7 +6,11 @@ import { sentenceCase, splitReasons } from '../model/labels';
  * Invisible characters. They can reverse or hide text, so they are displayed as code points. Joiners are kept
  * where they are part of a script or an emoji.
  */
-const INVISIBLE = /((?![\n\t\r\u200c\u200d])[\p{Cc}\p{Cf}]|(?<=[\u0020-\u007e])[\u200c\u200d])/u;
+const INVISIBLE =
+  /((?![\n\t\u200c\u200d]|\r\n)[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]|(?<=^|[\u0020-\u007e])\p{DI}|(?=\p{L})\p{DI})/u;
+
+/** In code, carriage returns and unusual spaces also change the meaning. */
+const INVISIBLE_IN_CODE = /((?![\n\t ])[\p{Cc}\p{Cf}\p{Z}\p{DI}])/u;
 
 /**
  * The number of characters displayed initially. More would slow the page and push other content out of view.
@@ -68,9 +72,14 @@ export function Line({ text }: { text: string }) {
   return <bdi>{revealInvisible(text.slice(0, 300))}</bdi>;
 }
 
-function revealInvisible(text: string): ComponentChildren {
-  if (!INVISIBLE.test(text)) return text;
-  return text.split(INVISIBLE).map((part, index) => {
+/** Untrusted source code, which is never truncated. */
+export function CodeText({ text }: { text: string }) {
+  return <>{revealInvisible(text, INVISIBLE_IN_CODE)}</>;
+}
+
+function revealInvisible(text: string, pattern = INVISIBLE): ComponentChildren {
+  if (!pattern.test(text)) return text;
+  return text.split(pattern).map((part, index) => {
     if (index % 2 === 0) return part;
     const code = `U+${(part.codePointAt(0) ?? 0).toString(16).toUpperCase().padStart(4, '0')}`;
     return (

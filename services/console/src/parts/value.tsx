@@ -81,7 +81,7 @@ function Items({ entries, form, isList }: { entries: [string, Json][]; form: For
         {entries.slice(0, count).map(([name, item]) => (
           <div key={name}>
             <dt>
-              <bdi>{name}</bdi>
+              <UntrustedText text={name} />
             </dt>
             <dd>
               <Value value={item} form={form} />

@@ -2,9 +2,15 @@ import type { ComponentChildren } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { me } from '../api/client';
 import type { ApprovalSummary, StandingRequest } from '../api/types';
+import { rejectionEffect, rejectionText, reviewKey } from '../model/approval';
 import { itemCount } from '../model/batch';
+import { targetsOf } from '../model/input-fields';
 import { type Choice, type Outcome, vote } from '../model/votes';
+import { isTruncated } from './inputs';
 import { StandingTerms } from './standing-terms';
+import { Line } from './untrusted-text';
+import { useSubmit } from './use-submit';
+import { ignoreRepeats, useFocusAfterRender } from './use-vote-focus';
 
 /** Keeps a draft note across a sign-in or a page reload. */
 function useNote(id: string): [string, (text: string) => void] {
@@ -33,56 +39,79 @@ interface Props {
 export function VoteForm({ item, canApprove, onOutcome, refresh, children }: Props) {
   const id = item.approval.blockId;
   const [note, setNote] = useNote(id);
-  const [choice, setChoice] = useState<Choice>();
+  // The confirmation applies to the request as it was when the viewer chose a vote.
+  const [chosen, setChosen] = useState<{ choice: Choice; item: ApprovalSummary }>();
   const [terms, setTerms] = useState<StandingRequest>();
-  const [failure, setFailure] = useState('');
-  const [isBusy, setBusy] = useState(false);
   const field = useRef<HTMLInputElement>(null);
-  useEffect(() => field.current?.focus(), [choice]);
+  const buttons = useRef<HTMLDivElement>(null);
+  const focus = useFocusAfterRender();
+  useEffect(() => {
+    // On a touch screen, the keyboard for an optional note would cover the request.
+    const skipsNote = chosen?.choice === 'approve' && matchMedia('(pointer: coarse)').matches;
+    (skipsNote ? field.current?.form : field.current)?.focus({
+      preventScroll: item.approval.batch !== undefined,
+    });
+  }, [chosen]);
+  const { submit, isBusy, failure } = useSubmit(async () => {
+    if (!chosen) return;
+    const outcome = await vote(chosen.item, chosen.choice, note, item.standing ? terms : undefined);
+    if (outcome.kind === 'refused') throw new Error(outcome.message);
+    setNote('');
+    onOutcome(id, outcome);
+    refresh();
+  });
   const back = () => {
-    setChoice(undefined);
+    setChosen(undefined);
     setTerms(undefined);
+    focus(() => buttons.current?.querySelector('button:enabled'));
   };
-  if (!choice) {
+  const { batch } = (chosen?.item ?? item).approval;
+  if (!chosen) {
     return (
-      <div class="vote-form">
+      <div class="vote-form" ref={buttons} {...ignoreRepeats}>
+        {batch && <Subject item={item} />}
         {canApprove && (
-          <button type="button" class="approve" data-key="a" onClick={() => setChoice('approve')}>
+          <button
+            type="button"
+            class="approve"
+            data-key="a"
+            disabled={isTruncated(item)}
+            onClick={() => setChosen({ choice: 'approve', item })}
+          >
             Approve
           </button>
         )}
-        <button type="button" class="reject" data-key="r" onClick={() => setChoice('reject')}>
-          Reject
+        <button
+          type="button"
+          class="reject"
+          data-key="r"
+          onClick={() => setChosen({ choice: 'reject', item })}
+        >
+          {batch ? 'Reject all' : 'Reject'}
         </button>
         {children}
       </div>
     );
   }
-  const send = async (event: Event) => {
-    event.preventDefault();
-    if (isBusy) return;
-    setBusy(true);
-    setFailure('');
-    const outcome = await vote(item, choice, note, item.standing ? terms : undefined);
-    setBusy(false);
-    if (outcome.kind === 'refused') {
-      setFailure(outcome.message);
-      return;
-    }
-    setNote('');
-    onOutcome(id, outcome);
-    refresh();
-  };
-  const isApproval = choice === 'approve';
-  const { batch } = item.approval;
+  const isApproval = chosen.choice === 'approve';
+  const isStale = isApproval && !isBusy && reviewKey(chosen.item) !== reviewKey(item);
   const approveLabel = batch ? `Approve ${itemCount(batch.remaining)}` : 'Confirm approval';
-  // Rejecting a batch item usually only drops it, and an approval does not report whether its step is an item.
-  const rejectLabel = !batch && /-\d+$/.test(item.stepId) ? 'Confirm rejection' : 'Reject and stop run';
+  const rejectLabel =
+    rejectionEffect(item) === 'stops_execution' ? 'Reject and stop run' : 'Confirm rejection';
   return (
-    <form class="vote-form" onSubmit={send} onKeyDown={(event) => event.key === 'Escape' && back()}>
+    <form
+      class="vote-form"
+      tabIndex={-1}
+      aria-label="Confirm your vote"
+      onSubmit={submit}
+      onKeyDown={(event) => event.key === 'Escape' && back()}
+      {...ignoreRepeats}
+    >
+      {isStale && <p role="alert">This request has changed. Select Back, and review it again.</p>}
       {isApproval && item.standing && (
         <StandingTerms inputs={item.standing.vary} terms={terms} onChange={setTerms} />
       )}
+      {isApproval ? <Subject item={chosen.item} /> : <p>{rejectionText(item)}</p>}
       <input
         ref={field}
         value={note}
@@ -92,13 +121,40 @@ export function VoteForm({ item, canApprove, onOutcome, refresh, children }: Pro
         required={!isApproval}
         onInput={(event) => setNote(event.currentTarget.value)}
       />
-      <button type="submit" class={choice} disabled={isBusy || (!isApproval && !note.trim())}>
-        {isBusy ? 'Submitting…' : isApproval ? approveLabel : rejectLabel}
-      </button>
       <button type="button" class="plain" onClick={back}>
         Back
       </button>
+      <button
+        type="submit"
+        class={chosen.choice}
+        disabled={isBusy || isStale || (!isApproval && !note.trim())}
+      >
+        {isBusy ? 'Submitting…' : isApproval ? approveLabel : rejectLabel}
+      </button>
       {failure && <p role="alert">{failure}</p>}
     </form>
+  );
+}
+
+/** Repeats the amount and the recipient next to the button, because the top of the card may be out of view. */
+function Subject({ item }: { item: ApprovalSummary }) {
+  const { batch } = item.approval;
+  const recipients = batch
+    ? []
+    : targetsOf(item.inputs, item.definition).filter(({ isRecipient }) => isRecipient);
+  return (
+    <span class="vote-subject">
+      <b>{item.amountText ?? item.stepId}</b>
+      {batch && ` · ${itemCount(batch.remaining)}`}
+      {recipients.length > 0 && (
+        <>
+          {' '}
+          to{' '}
+          <q>
+            <Line text={recipients.map(({ text }) => text).join(', ')} />
+          </q>
+        </>
+      )}
+    </span>
   );
 }

@@ -1,0 +1,187 @@
+// An approver handles a batch with one bad row on a phone, then a list, then an inbox that changes during the review.
+
+import assert from 'node:assert/strict';
+import { installBank, PAY, pay } from '../bank.mjs';
+import { PHONE } from '../browser.mjs';
+import { story } from '../story.mjs';
+
+const NAMES = ['Ann', 'Bela', 'Chidi', 'Dana', 'Emil', 'Farah'];
+const SURNAMES = ['Novak', 'Okafor', 'Peters', 'Quinn', 'Rossi'];
+const BAD = 'Unknown Trading Ltd';
+const ON_PHONE = { viewport: PHONE, hasTouch: true };
+
+const refunds = (length, smallest, badIndex) =>
+  Array.from({ length }, (_, index) => ({
+    to: index === badIndex ? BAD : `${NAMES[index % 6]} ${SURNAMES[index % 5]}`,
+    amountMinor: index === badIndex ? 39_000 + smallest : smallest + index * 10,
+    currency: 'EUR',
+    reference: `Order ${4100 + index}`,
+  }));
+const refundStep = (forEach, more) => ({
+  id: 'refund',
+  uses: PAY,
+  forEach,
+  with: Object.fromEntries(Object.keys(forEach[0]).map((name) => [name, { $item: `/${name}` }])),
+  ...more,
+});
+const button = (scope, name) => scope.getByRole('button', { name, exact: true });
+const describe = (payments) => payments.map(({ to, amountMinor }) => `${to} ${amountMinor}`).sort();
+
+async function assertReachable(locator) {
+  await locator.page().waitForFunction(
+    (element) => {
+      const { x, y, width, height } = element.getBoundingClientRect();
+      return element.contains(document.elementFromPoint(x + width / 2, y + height / 2));
+    },
+    await locator.elementHandle(),
+  );
+}
+
+async function until(condition) {
+  const deadline = Date.now() + 60_000;
+  while (!(await condition())) {
+    assert(Date.now() < deadline, `timed out: ${condition}`);
+    await new Promise((resolve) => setTimeout(resolve, 100));
+  }
+}
+
+async function batchOnPhone({ submit, open, tokens, bank, checkPage }) {
+  const items = refunds(30, 1000, 17);
+  const id = await submit('Refund the orders from the damaged shipment', [
+    refundStep(items, { maxItems: 50 }),
+  ]);
+  const page = await open(tokens.approver, `/executions/${id}?step=refund`, ON_PHONE);
+  const rows = page.getByRole('table', { name: 'Items' }).locator('tbody tr');
+  await assertReachable(rows.first().getByText(BAD));
+  await assertReachable(rows.first().getByText('35× the median'));
+  await assertReachable(page.locator('.decision-amount').getByText('731.80 EUR'));
+  await assertReachable(button(page, 'Approve'));
+  await checkPage('approver-batch', page);
+  await button(page, 'Approve').tap();
+  await button(page, 'Reject refund-17').tap();
+  await page.getByLabel('Reason').fill('Not a customer');
+  await button(page, 'Reject item').tap();
+  await rows.first().getByText('Rejected').waitFor();
+  await rows.nth(1).locator(':focus').waitFor();
+  assert(await button(page, 'Approve 30 items').isDisabled(), 'an obsolete total can be confirmed');
+  await button(page, 'Back').tap();
+  await page.getByText('331.80 EUR · 29 items').waitFor();
+  await button(page, 'Approve').click();
+  await button(page, 'Approve 29 items').click();
+  await page.locator('.verdict-done').waitFor();
+  assert.deepEqual(describe(bank.payments.splice(0)), describe(items.filter(({ to }) => to !== BAD)));
+  await page.close();
+}
+
+async function listOnPhone({ submit, pending, open, tokens, bank, checkPage }) {
+  const items = refunds(12, 2000, 5);
+  const id = await submit('Refund the late deliveries', [refundStep(items)], 12);
+  const page = await open(tokens.approver, `/approvals?all=1&execution=${id}`, ON_PHONE);
+  await assertReachable(page.getByText('Rejecting one row stops the entire execution'));
+  await assertReachable(button(page, 'Approve 12 items…'));
+  await checkPage('approver-list', page);
+  await button(page, 'Show 2 more').tap();
+  const order = [5, 0, 1, 2, 3, 4, 6, 7, 8, 9, 10, 11].map((index) => `refund-${index}`);
+  assert.deepEqual(await page.getByRole('rowheader').allTextContents(), order);
+  await button(page, 'Select 11 without warnings').tap();
+  await button(page, 'Approve…').click();
+  await assertReachable(page.getByText('Total: 226.10 EUR'));
+  await checkPage('approver-bulk', page);
+  const [{ stepId }] = (await pending(id)).filter(({ inputs }) => inputs.to !== BAD);
+  await button(page.getByRole('dialog'), `Details of ${stepId}`).click();
+  await button(page, 'Close').click();
+  await button(page, 'Approve 11 steps').click();
+  await button(page, 'Done').click();
+  await until(() => bank.payments.length >= 11);
+  await button(page, 'Reject refund-5').click();
+  await assertReachable(page.getByRole('dialog').getByText('The entire execution stops').first());
+  await page.getByLabel('Reason').fill('Not a customer');
+  await button(page, 'Reject 1 step and stop run').click();
+  await until(async () => (await pending(id)).length === 0);
+  assert.deepEqual(describe(bank.payments.splice(0)), describe(items.filter(({ to }) => to !== BAD)));
+  await page.close();
+}
+
+async function changingInbox({ submit, asColleague, open, tokens, bank }) {
+  const first = await submit('Refund a lamp', [pay('lamp', 'Gita', 3100)]);
+  await submit('Refund a chair', [pay('chair', 'Hugo', 3200)]);
+  await submit('Refund a desk', [
+    pay('desk', 'Ines', 3300, 'EUR', { reference: `${'long '.repeat(4000)}tail` }),
+  ]);
+  const page = await open(tokens.approver, '/approvals');
+  const card = (name) => page.getByRole('article', { name });
+  await button(card('chair'), 'Approve').dblclick();
+  const confirm = button(card('chair'), 'Confirm approval');
+  await confirm.hover();
+  const before = await confirm.boundingBox();
+  await asColleague('comment', { executionId: first, text: 'The payee is wrong' });
+  await card('lamp').getByText('The payee is wrong').waitFor();
+  await asColleague('correct', {
+    executionId: first,
+    stepId: 'lamp',
+    reason: 'Typo',
+    inputs: pay('', 'Greta', 3100).with,
+  });
+  await card('lamp').last().getByText('Inputs changed').waitFor();
+  assert(Math.abs((await confirm.boundingBox()).y - before.y) <= 1, 'the button moved under the pointer');
+  assert.deepEqual(bank.payments, []);
+  await confirm.dblclick();
+  await card('desk').locator('h2:focus').waitFor();
+  assert(await button(card('desk'), 'Approve').isDisabled(), 'truncated inputs can be approved');
+  await button(card('desk'), 'Show full inputs').click();
+  await button(card('desk'), 'Approve').click();
+  await until(() => bank.payments.length > 0);
+  assert.deepEqual(describe(bank.payments.splice(0)), ['Hugo 3200']);
+  await page.close();
+}
+
+async function changingExecution({ submit, pending, asColleague, open, tokens }) {
+  const steps = [pay('a', 'Jon', 4100), pay('b', 'Kim', 4200), pay('c', 'Lea', 4300)];
+  const executionId = await submit('Refund three customers', steps, 3);
+  const page = await open(tokens.approver, `/executions/${executionId}`);
+  await button(page, 'Approve').click();
+  await button(page, 'Confirm approval').click();
+  await page.getByRole('region', { name: 'Step b' }).locator('h2:focus').waitFor();
+  await button(page, 'Approve').click();
+  await asColleague('correct', {
+    executionId,
+    stepId: 'b',
+    reason: 'Typo',
+    inputs: pay('', 'Kai', 4200).with,
+  });
+  await button(page, 'Review new request').click();
+  await button(page, 'Approve').hover();
+  const { blockId, planHash, inputsDigest } = (await pending(executionId)).find(
+    ({ stepId }) => stepId === 'b',
+  ).approval;
+  await asColleague('approve', { executionId, stepId: 'b', blockId, planHash, inputsDigest }, 'omar');
+  await page.getByText('Step b is no longer waiting').waitFor();
+  assert.equal(await button(page, 'Approve').count(), 0, 'the next step replaced the decided one');
+}
+
+await story({
+  async setUp(plane) {
+    const add = (name) => JSON.parse(plane.cli('--json', 'user', 'add', name, '--role', 'approver')).token;
+    return { colleagues: { maria: add('maria'), omar: add('omar') }, bank: await installBank(plane) };
+  },
+  async play(plane) {
+    const { base, call, tokens, colleagues } = plane;
+    const headers = { Authorization: `Bearer ${tokens.submitter}` };
+    const { workspace: workspaceId } = await (await fetch(`${base}/v1/me`, { headers })).json();
+    const pending = async (executionId) =>
+      (await call(tokens.approver, 'approval.list', { executionId })).items;
+    const submit = async (text, steps, approvals = 1) => {
+      const { executionId } = await call(tokens.submitter, 'intent.submit', {
+        workspaceId,
+        text,
+        draft: { steps },
+      });
+      await until(async () => (await pending(executionId)).length === approvals);
+      return executionId;
+    };
+    const asColleague = (verb, input, name = 'maria') => call(colleagues[name], `execution.${verb}`, input);
+    for (const part of [batchOnPhone, listOnPhone, changingInbox, changingExecution]) {
+      await part({ ...plane, submit, pending, asColleague });
+    }
+  },
+});

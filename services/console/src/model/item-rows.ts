@@ -1,0 +1,131 @@
+/** The rows of the table that displays a batch, or the separately approved steps of a list. */
+import { type Json, stringifyJson } from '../api/json';
+import type { ApprovalSummary } from '../api/types';
+import { batchWarnings, warningsOf } from './approval';
+import { type Target, targetsOf } from './input-fields';
+import { parseAmount } from './totals';
+
+export interface Row {
+  key: string;
+  stepId: string;
+  inputs: Json | undefined;
+  isMasked: boolean;
+  amountText: string | undefined;
+  targets: Target[];
+  warnings: string[];
+  isOutlier?: boolean;
+  /** Present if the row is no longer part of the decision. */
+  status: string | undefined;
+}
+
+const OUTLIER_FACTOR = 3n;
+const OUTLIER_SAMPLE_MIN = 3;
+const natural = new Intl.Collator('en', { numeric: true });
+
+export function batchRows(item: ApprovalSummary, items: Json[]): Row[] {
+  const dropped = new Set(item.approval.batch?.dropped.map(({ stepId }) => stepId));
+  const uncovered = new Set(item.impact?.uncoveredItems);
+  const reported = batchWarnings(item);
+  const rows = items.map((inputs, index): Row => {
+    const stepId = `${item.stepId}-${index}`;
+    const isRepeated = item.alike?.some((other) => other.item === stepId && !isSibling(other));
+    return {
+      key: stepId,
+      stepId,
+      inputs: inputs ?? undefined,
+      isMasked: item.inputsAreMasked === true,
+      amountText: inputs === null ? undefined : item.impact?.itemAmounts?.[index],
+      targets: targetsOf(inputs, item.definition),
+      warnings: [
+        ...(isRepeated ? ['Possible duplicate'] : []),
+        ...reported.filter(({ stepIds }) => stepIds.includes(stepId)).map(({ label }) => label),
+      ],
+      status:
+        inputs === null
+          ? 'Skipped'
+          : dropped.has(stepId)
+            ? 'Rejected'
+            : uncovered.has(index)
+              ? 'Not in this vote'
+              : undefined,
+    };
+  });
+  function isSibling({ executionId, stepId }: { executionId: string; stepId: string }) {
+    return (
+      !item.inputsAreMasked && executionId === item.executionId && stepId.replace(/-\d+$/, '') === item.stepId
+    );
+  }
+  return ranked(rows);
+}
+
+export function listRows(items: ApprovalSummary[], statusOf: (blockId: string) => string | undefined): Row[] {
+  const isHighRiskRare = items.filter(({ riskTier }) => riskTier === 'high').length <= items.length / 2;
+  return ranked(
+    items.map((item) => ({
+      key: item.approval.blockId,
+      stepId: item.stepId,
+      inputs: item.inputs,
+      isMasked: item.inputsAreMasked === true,
+      amountText: item.amountText,
+      targets: targetsOf(item.inputs, item.definition),
+      warnings: [...(isHighRiskRare && item.riskTier === 'high' ? ['High risk'] : []), ...warningsOf(item)],
+      status: statusOf(item.approval.blockId),
+    })),
+  );
+}
+
+export function groupBy<T>(values: T[], keyOf: (value: T) => string | undefined): [T, ...T[]][] {
+  const groups = new Map<string, [T, ...T[]]>();
+  for (const value of values) {
+    const key = keyOf(value);
+    if (key === undefined) continue;
+    const group = groups.get(key);
+    if (group) group.push(value);
+    else groups.set(key, [value]);
+  }
+  return [...groups.values()];
+}
+
+/** Adds warnings, and sorts their rows first. Decided rows still count, so that a decision moves no row. */
+function ranked(rows: Row[]): Row[] {
+  markOutliers(rows);
+  markDuplicates(rows);
+  const rank = (row: Row) => (row.isOutlier ? 0 : row.warnings.length > 0 ? 1 : 2);
+  return rows.sort((a, b) => rank(a) - rank(b) || natural.compare(a.stepId, b.stepId));
+}
+
+function markOutliers(rows: Row[]) {
+  const amounts = rows.flatMap((row) => {
+    const amount = parseAmount(row.amountText ?? '');
+    return amount ? { row, ...amount } : [];
+  });
+  for (const group of groupBy(amounts, ({ currency }) => currency)) {
+    const median = group.sort((a, b) => Number(a.minor - b.minor))[(group.length - 1) >> 1];
+    if (group.length * 5 <= amounts.length)
+      for (const { row } of group) row.warnings.push('Unusual currency');
+    if (!median || median.minor <= 0n || group.length < OUTLIER_SAMPLE_MIN) continue;
+    for (const { row, minor } of group.filter(({ minor }) => minor >= median.minor * OUTLIER_FACTOR)) {
+      row.isOutlier = true;
+      row.warnings.unshift(`${minor / median.minor}× the median of ${median.row.amountText}`);
+    }
+  }
+}
+
+function markDuplicates(rows: Row[]) {
+  const payment = (row: Row) =>
+    row.amountText && payeeOf(row) ? `${row.amountText} ${payeeOf(row)}` : undefined;
+  const inputs = (row: Row) =>
+    row.inputs === undefined || row.isMasked ? undefined : stringifyJson(row.inputs);
+  for (const group of groupBy(rows, (row) => payment(row) ?? inputs(row))) {
+    for (const row of group) {
+      const other = group.find(({ stepId }) => stepId !== row.stepId);
+      if (other) row.warnings.push(`Same ${payment(row) ? 'payee and amount' : 'inputs'} as ${other.stepId}`);
+    }
+  }
+}
+
+export const payeeOf = ({ targets }: Row) =>
+  targets
+    .filter(({ isRecipient }) => isRecipient)
+    .map(({ text }) => text)
+    .join(', ') || undefined;

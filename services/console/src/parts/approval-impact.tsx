@@ -1,0 +1,66 @@
+import type { ApprovalSummary } from '../api/types';
+import { approvalText, rejectionText } from '../model/approval';
+import { describeOrigin } from '../model/task';
+import { UntrustedText } from './untrusted-text';
+
+export function Origins({ item }: { item: ApprovalSummary }) {
+  const origins = item.impact?.origins ?? [];
+  if (origins.length === 0) return null;
+  const isTrusted = origins.every(({ origin }) => origin === 'request' || origin === 'trusted');
+  return (
+    <div class={isTrusted ? undefined : 'caution'}>
+      <h3>Source of sensitive values</h3>
+      <ul>
+        {origins.map((origin, index) => (
+          <li key={index}>
+            <UntrustedText text={describeOrigin(origin)} />
+          </li>
+        ))}
+      </ul>
+    </div>
+  );
+}
+
+export function Budgets({ item }: { item: ApprovalSummary }) {
+  const budgets = item.impact?.budgets ?? [];
+  if (budgets.length === 0) return null;
+  return (
+    <>
+      <h3>Budget impact, as of the request</h3>
+      <ul class="budget-impact">
+        {budgets.map(({ name, window, amountText, count, threshold }) => (
+          <li key={`${name} ${window}`}>
+            {name} ({window}) would reach <b>{amountText ?? count}</b>
+            {threshold && (
+              <>
+                : {threshold.usedPercent}% of {threshold.label}
+                <progress max={100} value={threshold.usedPercent} aria-label={`Usage of ${name}`} />
+              </>
+            )}
+          </li>
+        ))}
+      </ul>
+    </>
+  );
+}
+
+export function Consequences({ item, isList }: { item: ApprovalSummary; isList?: boolean }) {
+  return (
+    <dl class="consequences">
+      <div>
+        <dt>If approved</dt>
+        <dd>{approvalText(item, isList ? 'Each approved item' : undefined)}</dd>
+      </div>
+      <div>
+        <dt>
+          {item.approval.batch
+            ? 'If the whole batch is rejected'
+            : isList
+              ? 'If any item is rejected'
+              : 'If rejected'}
+        </dt>
+        <dd>{rejectionText(item)}</dd>
+      </div>
+    </dl>
+  );
+}

@@ -1,0 +1,167 @@
+/** The steps of a `forEach` list in one table. Unlike the items of a batch, each has its own approval. */
+import type { ComponentChildren } from 'preact';
+import { useState } from 'preact/hooks';
+import { me } from '../api/client';
+import type { ApprovalSummary } from '../api/types';
+import { actionTitle, permissions, rejectionEffect } from '../model/approval';
+import { itemCount } from '../model/batch';
+import { type Group, idOf, listName } from '../model/inbox';
+import { listRows } from '../model/item-rows';
+import { totalText } from '../model/totals';
+import { type ApprovalOutcome, type Choice, outcomeLabel } from '../model/votes';
+import { ApprovalCard, CardComment, TimeLeft, useStableHeight } from './approval-card';
+import { RequestContext } from './approval-details';
+import { Consequences } from './approval-impact';
+import { Headline } from './approval-summary';
+import { Dialog } from './dialog';
+import { LoadInputs } from './inputs';
+import { ItemTable } from './item-table';
+
+interface DetailsProps {
+  items: Group;
+  outcomes: ReadonlyMap<string, ApprovalOutcome>;
+  /** Renders the full card of a row. */
+  card: (item: ApprovalSummary) => ComponentChildren;
+  controls?: (item: ApprovalSummary) => ComponentChildren;
+  children?: ComponentChildren;
+}
+
+export function ListDetails({ items, outcomes, card, controls, children }: DetailsProps) {
+  const [openedId, setOpenedId] = useState('');
+  const byId = new Map(items.map((item) => [idOf(item), item]));
+  const opened = byId.get(openedId);
+  const pending = items.filter((item) => !outcomes.has(idOf(item)));
+  const first = pending[0] ?? items[0];
+  const hasOneReason = items.every(({ approval }) => approval.reason === first.approval.reason);
+  return (
+    <div class="approval-details">
+      <Headline item={first} list={pending.length > 0 ? pending : items} />
+      <div class="request-body">
+        <section>
+          {controls && rejectionEffect(first) === 'stops_execution' && (
+            <p class="table-rule">
+              <b>Rejecting one row stops the entire execution.</b> To run only some rows, select and approve
+              them first.
+            </p>
+          )}
+          <LoadInputs items={pending} />
+          {items.some(({ inputsAreMasked }) => inputsAreMasked) && (
+            <p class="cut">A vote also covers the masked values. Open a row to reveal them.</p>
+          )}
+          {first.inputs === undefined && <p class="cut">You do not have permission to view the inputs.</p>}
+          <ItemTable
+            rows={listRows(items, (id) => outcomeLabel(outcomes.get(id)))}
+            definition={first.definition}
+            open={({ key }) => setOpenedId(key)}
+            controls={({ key }) => {
+              const item = byId.get(key);
+              return item && controls?.(item);
+            }}
+          />
+        </section>
+        <section class="request-why">
+          <RequestContext item={first} subject={hasOneReason ? undefined : first.stepId}>
+            {children}
+          </RequestContext>
+        </section>
+      </div>
+      <Consequences item={first} isList />
+      {opened && (
+        <Dialog title={`Item ${opened.stepId}`} close={() => setOpenedId('')}>
+          {card(opened)}
+          <div class="actions">
+            <button type="button" onClick={() => setOpenedId('')}>
+              Close
+            </button>
+          </div>
+        </Dialog>
+      )}
+    </div>
+  );
+}
+
+interface CardProps extends Pick<DetailsProps, 'items' | 'outcomes'> {
+  selected: ReadonlySet<string>;
+  select: (items: ApprovalSummary[], isSelected: boolean) => void;
+  /** Opens the confirmation of a vote on `items`. */
+  confirm: (choice: Choice, items: ApprovalSummary[]) => void;
+  onOutcome: (id: string, outcome: ApprovalOutcome) => void;
+  refresh: () => void;
+}
+
+export function ListCard({ items, outcomes, selected, select, confirm, onOutcome, refresh }: CardProps) {
+  const pending = items.filter((item) => !outcomes.has(idOf(item)));
+  const votable = pending.filter((item) => permissions(item, me.value).canApprove);
+  const flagged = new Set(
+    listRows(items, () => undefined).flatMap(({ key, warnings }) => (warnings.length > 0 ? key : [])),
+  );
+  const unflagged = votable.filter((item) => !flagged.has(idOf(item)));
+  const chosen = votable.filter((item) => selected.has(idOf(item)));
+  const covered = chosen.length > 0 ? chosen : votable;
+  const [next] = pending;
+  const element = useStableHeight(!next);
+  const controls = (item: ApprovalSummary) => (
+    <>
+      {permissions(item, me.value).canReject && (
+        <button
+          type="button"
+          class="reject"
+          aria-label={`Reject ${item.stepId}`}
+          onClick={() => confirm('reject', [item])}
+        >
+          Reject
+        </button>
+      )}
+      {votable.includes(item) && (
+        <input
+          type="checkbox"
+          aria-label={`Select ${item.stepId}`}
+          checked={selected.has(idOf(item))}
+          onChange={(event) => select([item], event.currentTarget.checked)}
+        />
+      )}
+    </>
+  );
+  return (
+    <article
+      ref={element}
+      class={next ? 'request' : 'request over'}
+      aria-label={`${actionTitle(items[0])}: ${listName(items[0])}`}
+      data-row
+    >
+      <ListDetails
+        {...{ items, outcomes, controls }}
+        card={(item) => <ApprovalCard {...{ item, onOutcome, refresh }} outcome={outcomes.get(idOf(item))} />}
+      >
+        <CardComment item={items[0]} isOver={!next} refresh={refresh} />
+      </ListDetails>
+      <footer class={votable.length > 0 ? 'decision-bar pinned' : 'decision-bar'}>
+        {votable.length > 0 ? (
+          <div class="vote-form">
+            <b class="vote-subject">{totalText(covered)}</b>
+            <button type="button" class="approve" data-key="a" onClick={() => confirm('approve', covered)}>
+              Approve {itemCount(covered.length)}…
+            </button>
+            {unflagged.length > 0 && unflagged.length < votable.length && (
+              <button
+                type="button"
+                onClick={() => {
+                  select(items, false);
+                  select(unflagged, true);
+                }}
+              >
+                Select {unflagged.length} without warnings
+              </button>
+            )}
+          </div>
+        ) : (
+          <p role="status">
+            {next ? 'Waiting for other approvers.' : 'No items are waiting for your vote.'}{' '}
+            <a href={`/executions/${items[0].executionId}`}>View execution</a>
+          </p>
+        )}
+        {next && <TimeLeft item={next} />}
+      </footer>
+    </article>
+  );
+}

@@ -1,0 +1,116 @@
+import { useCallback, useEffect, useRef, useState } from 'preact/hooks';
+import { get, me } from '../api/client';
+import { feedPosition, useFeed } from '../api/shared-feed';
+import type { FeedEvent } from '../api/types';
+import { type Group, groupsOf, idOf, updateGroups } from '../model/inbox';
+import type { ApprovalOutcome } from '../model/votes';
+import { useStore } from '../store';
+import { useDeputyPeriodKey } from './deputies';
+import { useLoad, useThrottled } from './load';
+import { pendingApprovalCount, refreshPendingCount } from './shell';
+
+/** The events that open or close an approval, or change its details. */
+const DECIDING =
+  /\.execution\.(?:step\.(?:blocked|corrected)|approved|rejected|vote\.lapsed|commented|caller\.reported|cancel\.requested|stopping|failed)$|\.task\.(?:continued|closed)$/;
+
+/** Loads pending approvals and follows their changes. Only `limit` may change between renders. */
+export function useInbox(query: { all: true | null; executionId: string | null; limit: number }) {
+  const { value, error, isLoading, reload } = useLoad(JSON.stringify(query), (signal) =>
+    get<'approval.list'>('/v1/approvals', { ...query, atLeast: feedPosition() }, signal),
+  );
+  const [groups, setGroups] = useState<Group[]>();
+  const [withheld, setWithheld] = useState(0);
+  const [outcomes, setOutcomes] = useState<ReadonlyMap<string, ApprovalOutcome>>(new Map());
+  const decisions = useRef(new Map<string, string>());
+
+  const recordOutcome = useCallback((id: string, outcome: ApprovalOutcome) => {
+    setOutcomes((before) => new Map(before).set(id, outcome));
+    refreshPendingCount();
+  }, []);
+
+  // An approval that is decided elsewhere stays in place and shows its outcome, so rows never shift.
+  useEffect(() => {
+    if (!value) return;
+    const latest = new Set(value.items.map(idOf));
+    const updated = updateGroups(groups ?? [], value.items);
+    setGroups(updated);
+    setWithheld(latest.size - updated.flat().filter((item) => latest.has(idOf(item))).length);
+    setOutcomes((before) => {
+      const after = new Map(before);
+      for (const { approval, executionId, stepId } of updated.flat()) {
+        if (latest.has(approval.blockId) || after.has(approval.blockId)) continue;
+        const message =
+          decisions.current.get(`${executionId} ${stepId}`) ?? decisions.current.get(executionId);
+        // An approval may only have moved to the next page.
+        if (value.nextCursor && !message) continue;
+        after.set(approval.blockId, {
+          kind: 'elsewhere',
+          message: message ?? 'This approval is no longer pending.',
+        });
+      }
+      return after;
+    });
+  }, [value]);
+
+  const refresh = useThrottled(() => {
+    reload();
+    refreshPendingCount();
+  }, 700);
+  // A deputy period starts and ends without an event.
+  const periodKey = useDeputyPeriodKey(
+    (value?.items ?? []).flatMap(({ approval }) => approval.deputies ?? []),
+  );
+  const waiting = useStore(pendingApprovalCount);
+  useEffect(() => {
+    if (value) refresh();
+  }, [periodKey, waiting]);
+  const onLapse = ({ correlationid, data }: FeedEvent) => {
+    decisions.current.delete(`${correlationid} ${String(data.stepId)}`);
+    if (data.voter !== me.value?.id) return;
+    const message = 'Your vote no longer counts, because your permissions have changed.';
+    recordOutcome(String(data.blockId), { kind: 'elsewhere', message });
+  };
+  useFeed({
+    onEvents: (events) => {
+      const deciding = events.filter(({ type }) => DECIDING.test(type));
+      for (const event of deciding) {
+        if (event.type.endsWith('.vote.lapsed')) onLapse(event);
+        const decided = decision(event);
+        if (decided) decisions.current.set(decided.about, decided.message);
+      }
+      if (deciding.length > 0) refresh();
+    },
+    restart: (position) => {
+      if (value && value.position !== position) refresh();
+    },
+  });
+
+  const showLatest = () => {
+    setGroups(groupsOf(value?.items ?? []));
+    setWithheld(0);
+  };
+  return { value, error, isLoading, reload, groups, outcomes, withheld, showLatest, recordOutcome, refresh };
+}
+
+function decision({ type, data, correlationid }: FeedEvent): { about: string; message: string } | undefined {
+  const by = (data.by as { id?: string } | undefined)?.id ?? 'Another user';
+  const step = `${correlationid} ${String(data.stepId)}`;
+  switch (type.replace('controlPlane.', '')) {
+    case 'execution.approved':
+      return { about: step, message: `${by} approved this step.` };
+    case 'execution.rejected':
+      return { about: step, message: `${by} rejected this step.` };
+    case 'execution.step.corrected':
+      return { about: step, message: `${by} corrected the inputs, so this request is obsolete.` };
+    case 'execution.cancel.requested':
+      return { about: correlationid, message: `${by} cancelled the execution.` };
+    case 'execution.stopping':
+    case 'execution.failed':
+      return {
+        about: correlationid,
+        message: `The execution ended: ${String(data.code ?? data.errorCode)}.`,
+      };
+    default:
+      return undefined;
+  }
+}
