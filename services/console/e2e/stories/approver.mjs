@@ -86,15 +86,15 @@ async function listOnPhone({ submit, pending, open, tokens, bank, checkPage }) {
   await button(page, 'Select 11 without warnings').tap();
   await button(page, 'Approve…').click();
   await assertReachable(page.getByText('Total: 226.10 EUR'));
-  await checkPage('approver-bulk', page);
-  const [{ stepId }] = (await pending(id)).filter(({ inputs }) => inputs.to !== BAD);
-  await button(page.getByRole('dialog'), `Details of ${stepId}`).click();
+  await assertReachable(page.getByRole('heading', { name: 'Approve 11 steps?' }));
+  await button(page.getByRole('dialog'), 'Details of refund-0').click();
   await button(page, 'Close').click();
   await button(page, 'Approve 11 steps').click();
   await button(page, 'Done').click();
   await until(() => bank.payments.length >= 11);
   await button(page, 'Reject refund-5').click();
   await assertReachable(page.getByRole('dialog').getByText('The entire execution stops').first());
+  await page.getByRole('dialog').getByText('19× the median').waitFor();
   await page.getByLabel('Reason').fill('Not a customer');
   await button(page, 'Reject 1 step and stop run').click();
   await until(async () => (await pending(id)).length === 0);

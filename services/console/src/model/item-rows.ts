@@ -74,6 +74,12 @@ export function listRows(items: ApprovalSummary[], statusOf: (blockId: string) =
   );
 }
 
+/** The warnings of every row of the given lists, by block ID. */
+export const listWarnings = (lists: ApprovalSummary[][]) =>
+  new Map(
+    lists.flatMap((items) => listRows(items, () => undefined)).map(({ key, warnings }) => [key, warnings]),
+  );
+
 export function groupBy<T>(values: T[], keyOf: (value: T) => string | undefined): [T, ...T[]][] {
   const groups = new Map<string, [T, ...T[]]>();
   for (const value of values) {

@@ -3,6 +3,7 @@ import { me } from '../api/client';
 import type { ApprovalSummary } from '../api/types';
 import { permissions } from '../model/approval';
 import { type Group, idOf } from '../model/inbox';
+import { listWarnings } from '../model/item-rows';
 import { totalText } from '../model/totals';
 import type { ApprovalOutcome, Choice } from '../model/votes';
 import { ApprovalCard } from '../parts/approval-card';
@@ -152,6 +153,7 @@ function Inbox({ url }: { url: URL }) {
       {bulk && (
         <BulkVote
           choice={bulk.choice}
+          warnings={listWarnings(groups)}
           items={open.filter((item) => bulk.ids.includes(idOf(item)))}
           onOutcome={recordOutcome}
           close={(hasVoted) => {

@@ -6,13 +6,13 @@ import type { ApprovalSummary } from '../api/types';
 import { actionTitle, permissions, rejectionEffect } from '../model/approval';
 import { itemCount } from '../model/batch';
 import { type Group, idOf, listName } from '../model/inbox';
-import { listRows } from '../model/item-rows';
+import { listRows, listWarnings } from '../model/item-rows';
 import { totalText } from '../model/totals';
 import { type ApprovalOutcome, type Choice, outcomeLabel } from '../model/votes';
 import { ApprovalCard, CardComment, TimeLeft, useStableHeight } from './approval-card';
 import { RequestContext } from './approval-details';
 import { Consequences } from './approval-impact';
-import { Headline } from './approval-summary';
+import { Headline, Warnings } from './approval-summary';
 import { Dialog } from './dialog';
 import { LoadInputs } from './inputs';
 import { ItemTable } from './item-table';
@@ -20,18 +20,24 @@ import { ItemTable } from './item-table';
 interface DetailsProps {
   items: Group;
   outcomes: ReadonlyMap<string, ApprovalOutcome>;
+  /** Replaces the rows' warnings, if `items` is only part of a list. */
+  warnings?: ReadonlyMap<string, string[]>;
   /** Renders the full card of a row. */
   card: (item: ApprovalSummary) => ComponentChildren;
   controls?: (item: ApprovalSummary) => ComponentChildren;
   children?: ComponentChildren;
 }
 
-export function ListDetails({ items, outcomes, card, controls, children }: DetailsProps) {
+export function ListDetails({ items, outcomes, warnings, card, controls, children }: DetailsProps) {
   const [openedId, setOpenedId] = useState('');
   const byId = new Map(items.map((item) => [idOf(item), item]));
   const opened = byId.get(openedId);
   const pending = items.filter((item) => !outcomes.has(idOf(item)));
   const first = pending[0] ?? items[0];
+  const rows = listRows(items, (id) => outcomeLabel(outcomes.get(id))).map((row) => ({
+    ...row,
+    warnings: warnings?.get(row.key) ?? row.warnings,
+  }));
   const hasOneReason = items.every(({ approval }) => approval.reason === first.approval.reason);
   return (
     <div class="approval-details">
@@ -50,7 +56,7 @@ export function ListDetails({ items, outcomes, card, controls, children }: Detai
           )}
           {first.inputs === undefined && <p class="cut">You do not have permission to view the inputs.</p>}
           <ItemTable
-            rows={listRows(items, (id) => outcomeLabel(outcomes.get(id)))}
+            rows={rows}
             definition={first.definition}
             open={({ key }) => setOpenedId(key)}
             controls={({ key }) => {
@@ -68,6 +74,7 @@ export function ListDetails({ items, outcomes, card, controls, children }: Detai
       <Consequences item={first} isList />
       {opened && (
         <Dialog title={`Item ${opened.stepId}`} close={() => setOpenedId('')}>
+          <Warnings labels={rows.find(({ key }) => key === openedId)?.warnings ?? []} />
           {card(opened)}
           <div class="actions">
             <button type="button" onClick={() => setOpenedId('')}>
@@ -92,10 +99,8 @@ interface CardProps extends Pick<DetailsProps, 'items' | 'outcomes'> {
 export function ListCard({ items, outcomes, selected, select, confirm, onOutcome, refresh }: CardProps) {
   const pending = items.filter((item) => !outcomes.has(idOf(item)));
   const votable = pending.filter((item) => permissions(item, me.value).canApprove);
-  const flagged = new Set(
-    listRows(items, () => undefined).flatMap(({ key, warnings }) => (warnings.length > 0 ? key : [])),
-  );
-  const unflagged = votable.filter((item) => !flagged.has(idOf(item)));
+  const warnings = listWarnings([items]);
+  const unflagged = votable.filter((item) => !warnings.get(idOf(item))?.length);
   const chosen = votable.filter((item) => selected.has(idOf(item)));
   const covered = chosen.length > 0 ? chosen : votable;
   const [next] = pending;

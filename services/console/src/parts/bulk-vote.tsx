@@ -1,11 +1,12 @@
 import { useState } from 'preact/hooks';
 import type { ApprovalSummary } from '../api/types';
-import { rejectionEffect, rejectionText, reviewKey } from '../model/approval';
+import { rejectionEffect, rejectionText, reviewKey, warningsOf } from '../model/approval';
 import { groupsOf, idOf } from '../model/inbox';
 import { totalText } from '../model/totals';
 import { type ApprovalOutcome, type Choice, type Outcome, vote } from '../model/votes';
 import { ApprovalDetails } from './approval-details';
 import { ListDetails } from './approval-list';
+import { Warnings } from './approval-summary';
 import { Dialog } from './dialog';
 import { isTruncated, useLoadedInputs } from './inputs';
 import { useSubmit } from './use-submit';
@@ -15,12 +16,14 @@ interface Props {
   choice: Choice;
   /** The current state of the chosen approvals that are still pending. */
   items: ApprovalSummary[];
+  /** The warnings of list rows by block ID, which depend on the rows that were not chosen too. */
+  warnings: ReadonlyMap<string, string[]>;
   onOutcome: (id: string, outcome: ApprovalOutcome) => void;
   close: (hasVoted: boolean) => void;
 }
 
 /** Casts the same vote on several approvals. What it displays changes only on request. */
-export function BulkVote({ choice, items, onOutcome, close }: Props) {
+export function BulkVote({ choice, items, warnings, onOutcome, close }: Props) {
   const [snapshot, setSnapshot] = useState(items);
   const shown = snapshot.map(useLoadedInputs());
   const [note, setNote] = useState('');
@@ -74,23 +77,34 @@ export function BulkVote({ choice, items, onOutcome, close }: Props) {
   const stops = !isApproval && shown.some((item) => rejectionEffect(item) === 'stops_execution');
   return (
     <Dialog title={`${label}?`} close={leave}>
-      {!isApproval &&
-        [...new Set(shown.map(rejectionText))].map((text) => (
-          <p key={text} class="note note-failed">
-            {text}
-          </p>
-        ))}
+      {/* Takes the initial focus, which would otherwise scroll the warning out of view. */}
+      <div class="bulk-intro" tabIndex={-1} autofocus>
+        {!isApproval &&
+          [...new Set(shown.map(rejectionText))].map((text) => (
+            <p key={text} class="note note-failed">
+              {text}
+            </p>
+          ))}
+      </div>
       <ul class="several" tabIndex={0} aria-label="Requests">
         {groupsOf(shown).map((group) => (
           <li key={idOf(group[0])}>
             {group.length > 1 ? (
               <ListDetails
                 items={group}
+                warnings={warnings}
                 outcomes={new Map()}
                 card={(item) => <ApprovalDetails item={item} />}
               />
             ) : (
-              <ApprovalDetails item={group[0]} />
+              <>
+                <Warnings
+                  labels={(warnings.get(idOf(group[0])) ?? []).filter(
+                    (label) => !warningsOf(group[0]).includes(label),
+                  )}
+                />
+                <ApprovalDetails item={group[0]} />
+              </>
             )}
           </li>
         ))}
