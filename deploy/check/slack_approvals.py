@@ -26,9 +26,11 @@ from tools import Check  # noqa: E402
 USERS = {"U1": "first", "U2": "second", "U3": "first", "U4": "viewer", "U5": "submitter"}
 POLICY = """
 @id("two-votes") @quorum("2") @reason("<b>two</b> votes")
-forbid (principal, action == Action::"runAutonomous", resource) when { context has amount && context.amount.minor == 2 };
+forbid (principal, action == Action::"runAutonomous", resource)
+when { context has amount && context.amount.minor == 2 };
 @id("brief") @expires("15s")
-forbid (principal, action == Action::"runAutonomous", resource) when { context has amount && context.amount.minor == 3 };
+forbid (principal, action == Action::"runAutonomous", resource)
+when { context has amount && context.amount.minor == 3 };
 """
 
 
@@ -162,6 +164,18 @@ class SlackCheck(Check):
         self.ask("submitter", "execution.cancel", executionId=execution)
         self.expect_closed(execution, "Cancelled by submitter")
 
+    def erasure(self) -> None:
+        execution = self.submit(payment(700))
+        ts = self.slack.message(execution)["ts"]
+        self.slack.errors_to_return += ["internal_error"] * 100
+        self.ask("submitter", "execution.cancel", executionId=execution)
+        self.slack.until(lambda: [True] * (len(self.slack.errors_to_return) < 100), "a failed update")
+        self.command("erasure", "request", "case", f"execution:{execution}", "--reason", "Requested", "--yes")
+        self.up.send_signal(signal.SIGUSR1)
+        self.processes.until(self.up, self.root / ".control-plane" / "logs" / "notifier.log", "cannot remove erased")
+        self.slack.errors_to_return.clear()
+        expect("ACME" not in str(self.slack.message(ts, "has been erased")), "the inputs remain in Slack")
+
     def mail(self) -> None:
         mails = [{it.get_content_type(): it.get_content() for it in mail.iter_parts()} for mail in self.slack.mails]
         expect(sum(self.listed in it["text/plain"] for it in mails) == 1, "a list did not send one mail")
@@ -184,6 +198,7 @@ def main() -> int:
             ("high risk and hidden inputs require the console", check.console_only),
             ("a batch or a list has one message", check.lists),
             ("a revoked user cannot vote, and updates survive a crash", check.revocation),
+            ("an update that an outage delays survives the erasure of its execution", check.erasure),
             ("mail has a text and an HTML part, and the log replays", check.mail),
         ]
         return 0 if run_parts(parts, check.processes) else 1

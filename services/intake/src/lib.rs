@@ -79,6 +79,8 @@ use tokio::sync::Semaphore;
 
 use crate::{queue::Queue, quota::Quotas};
 
+pub use self::slack::check_file as check_slack_file;
+
 /// How long a command waits for a result from another service before reporting it as pending.
 pub const OUTCOME_TIMEOUT: Duration = Duration::from_secs(10);
 

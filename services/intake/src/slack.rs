@@ -6,7 +6,12 @@
 mod settings;
 mod signature;
 
-use std::{io, path::PathBuf, sync::Arc, time::Duration};
+use std::{
+    io,
+    path::{Path, PathBuf},
+    sync::Arc,
+    time::Duration,
+};
 
 use auth::{principals::Principal, watched::Watched};
 use axum::{
@@ -65,6 +70,11 @@ impl Click {
             .and_then(Value::as_str)
             .unwrap_or_default()
     }
+}
+
+/// Validates a Slack file without starting intake.
+pub fn check_file(path: &Path) -> anyhow::Result<()> {
+    Settings::read(path).map(drop)
 }
 
 /// Returns the endpoint, or no route if there is no Slack file.

@@ -232,6 +232,7 @@ async fn start_services(
             passwords: passwords.as_ref(),
             has_principal_users: is_managed,
             notices: settings.notices.as_deref(),
+            slack: settings.slack.as_deref(),
             extra_instances: args.extra_instances,
             console_url: args.console_url.as_deref().unwrap_or(&url),
         },

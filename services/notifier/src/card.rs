@@ -257,7 +257,7 @@ pub fn outcome(blocked: &StepBlocked, later: &[RecordedEvent], now: Timestamp) -
                 }
             }
             Event::VoteLapsed(it) if it.block_id == blocked.block_id => {
-                approvers.retain(|by| *by.acting_principal() != it.voter)
+                approvers.retain(|by| *by.acting_principal() != it.voter);
             }
             Event::ExecutionRejected(it)
                 if (it.block_id, &it.step_id) == (blocked.block_id, &blocked.step_id) =>

@@ -47,14 +47,19 @@ impl Outbox {
             Ok(slot) => slot,
             Err(wait) => return arm(host, aggregate, message, wait).await,
         };
-        let history = history(host, aggregate).await?;
+        let history = match history(host, aggregate).await {
+            Err(ProcessingError::Erased(_)) if message.posted.is_some() => {
+                return slack_updates::clear(host, known, aggregate, message).await;
+            }
+            loaded => loaded?,
+        };
         let event = event_at_version(&history, message.version)?;
         let catalogue = host.catalogue.catalogue_since(received).await?;
         let notices = catalogue.notices(aggregate.workspace());
         let now = host.now();
         let console = self.console.as_ref();
         let secrets = crate::secrets::load(host, &history, &catalogue).await?;
-        let is_update = message.posted.is_some();
+
         let sources = Sources {
             trigger: message.trigger,
             event,
@@ -62,16 +67,12 @@ impl Outbox {
             secrets: &secrets,
             catalogue: &catalogue,
             destination: known,
-            is_update,
+            is_update: message.posted.is_some(),
             now,
         };
-        // A posted message must lose its buttons even if its rule has been removed.
-        let is_wanted = if is_update {
-            matches!(**known, ValidatedDestination::SlackApp(_))
-        } else {
-            is_subscribed(notices, message)
-        };
-        let Some(notice) = notice::compose(&sources, console).filter(|_| is_wanted) else {
+        let Some(notice) =
+            notice::compose(&sources, console).filter(|_| is_wanted(notices, message, known))
+        else {
             self.count(host, name, NoticeOutcome::Outdated);
             return Ok(());
         };
@@ -81,21 +82,8 @@ impl Outbox {
         };
         let previous = notices.and_then(|notices| notices.destinations.get(name));
         let sent = send(known, &notice, Some(message), now).await;
-        if let (Ok(posted @ Some(_)), Event::StepBlocked(blocked), Some(_)) =
-            (&sent, &event.event, &notice.card)
-        {
-            let update = QueuedMessage {
-                posted: posted.clone(),
-                attempts: 0,
-                ..message.clone()
-            };
-            slack_updates::follow(
-                host,
-                history.last().unwrap_or(event),
-                &update,
-                blocked.expires_at,
-            )
-            .await?;
+        if let (Ok(Some(posted)), Some(_)) = (&sent, &notice.card) {
+            slack_updates::follow(host, &sources, message, posted).await?;
         }
         let Err(error) = sent else {
             failpoint::reach("notifier.sent");
@@ -213,6 +201,18 @@ impl Outbox {
             backoff_delay(retry.attempts).max(delay_min),
         )
         .await
+    }
+}
+
+/// A posted message must lose its buttons even if its rule has been removed.
+fn is_wanted(
+    notices: Option<&Notices>,
+    message: &QueuedMessage,
+    destination: &ValidatedDestination,
+) -> bool {
+    match message.posted {
+        Some(_) => matches!(destination, ValidatedDestination::SlackApp(_)),
+        None => is_subscribed(notices, message),
     }
 }
 

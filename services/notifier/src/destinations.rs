@@ -135,6 +135,12 @@ impl Destinations {
         })
     }
 
+    pub fn has_slack_app(&self) -> bool {
+        self.current()
+            .values()
+            .any(|it| matches!(**it, ValidatedDestination::SlackApp(_)))
+    }
+
     pub fn current(&self) -> Arc<DestinationMap> {
         let file = self.file.as_deref();
         self.all

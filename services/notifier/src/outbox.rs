@@ -114,10 +114,7 @@ impl Outbox {
             return Ok(());
         };
         let destinations = self.destinations.current();
-        if destinations
-            .values()
-            .any(|it| matches!(**it, ValidatedDestination::SlackApp(_)))
-        {
+        if self.destinations.has_slack_app() {
             slack_updates::request(host, event).await?;
         }
         match &event.event {

@@ -1,6 +1,7 @@
 //! The timer key that represents one message to one destination.
 
 use contracts::{ids::DestinationName, notice::Trigger};
+use journal::timer::CLEANUP_PREFIX;
 
 use crate::send::{mail::PendingRecipients, slack_app::PostedMessage};
 
@@ -28,19 +29,21 @@ impl QueuedMessage {
             pending,
             posted,
         } = self;
+        let prefix = if posted.is_some() { CLEANUP_PREFIX } else { "" };
         let posted = posted
             .as_ref()
             .map(|it| format!("@{}@{}", it.channel, it.ts))
             .unwrap_or_default();
         let pending = pending.map(|it| format!(":{it}")).unwrap_or_default();
         format!(
-            "{}:{destination}:{version}:{tries}{pending}{posted}",
+            "{prefix}{}:{destination}:{version}:{tries}{pending}{posted}",
             trigger.as_str()
         )
     }
 
     /// Parses a key produced by [`Self::key`]. Returns `None` for other kinds of timers.
     pub fn parse(key: &str) -> Option<Self> {
+        let key = key.strip_prefix(CLEANUP_PREFIX).unwrap_or(key);
         let (key, posted) = key.split_once('@').unwrap_or((key, ""));
         let mut parts = key.split(':');
         let message = Self {

@@ -121,7 +121,7 @@ pub async fn send(
                     .await;
             }
             ValidatedDestination::Mail(target) => {
-                Box::pin(mail::send(target, notice, queued.and_then(|it| it.pending))).await?
+                Box::pin(mail::send(target, notice, queued.and_then(|it| it.pending))).await?;
             }
         }
         Ok(None)

@@ -12,6 +12,9 @@ use uuid::Uuid;
 /// The subject prefix for scheduled timers, followed by the service, aggregate and key.
 const ARMED: &str = "cp.timer.arm";
 
+/// The key prefix of timers that remove a copy of data from another system. An erasure keeps them.
+pub const CLEANUP_PREFIX: &str = "cleanup:";
+
 /// A timer for one aggregate. It fires at least once, at or after its due time, and survives any restart.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Timer {
@@ -127,6 +130,11 @@ impl Timer {
     /// Returns a subject filter for all timers scheduled for `service` and `aggregate`.
     pub(crate) fn aggregate_filter(service: Service, aggregate: &AggregateId) -> String {
         format!("{ARMED}.{}.*", slot_prefix(service, aggregate))
+    }
+
+    /// Returns whether the timer at `subject`, scheduled or due, has a key with [`CLEANUP_PREFIX`].
+    pub(crate) fn outlives_erasure(subject: &str) -> bool {
+        subject.contains(&format!(".{}", encode_token(CLEANUP_PREFIX)))
     }
 
     /// Returns the aggregate of the timer scheduled at `subject`.

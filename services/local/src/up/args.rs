@@ -86,6 +86,10 @@ pub struct Args {
     /// starts [default: off]
     #[arg(long, value_name = "FILE", env = names::NOTICES_FILE, hide_env_values = true)]
     pub notices: Option<FileOrOff>,
+    /// Accept votes from Slack: a file with the signing secret and the linked users, or `off`; saved for later starts
+    /// [default: off]
+    #[arg(long, value_name = "FILE", env = names::SLACK_FILE, hide_env_values = true)]
+    pub slack: Option<FileOrOff>,
     /// Public URL of the console, used for links in notifications [default: the `--listen` address]
     #[arg(long, value_name = "URL", env = names::CONSOLE_URL, hide_env_values = true)]
     pub console_url: Option<String>,

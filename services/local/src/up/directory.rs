@@ -77,6 +77,9 @@ pub struct Settings {
     /// The notification destinations file. If absent, no notifier runs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub notices: Option<PathBuf>,
+    /// The file that enables votes from Slack.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub slack: Option<PathBuf>,
     /// The schedule of erasure runs, unless it is the default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub erase_at: Option<String>,
@@ -267,6 +270,7 @@ impl Settings {
             serves: Vec::new(),
             republish: false,
             notices: None,
+            slack: None,
             erase_at: None,
             format: first_format(),
         });
@@ -287,6 +291,9 @@ impl Settings {
         }
         if let Some(republish) = args.republish {
             settings.republish = republish.is_on();
+        }
+        if let Some(slack) = &args.slack {
+            settings.slack = slack.file()?;
         }
         if let Some(notices) = &args.notices {
             settings.notices = notices.file()?;

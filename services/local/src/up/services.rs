@@ -36,6 +36,7 @@ pub struct ServiceSettings<'a> {
     pub has_principal_users: bool,
     /// The notification destinations file. If absent, no notifier is started.
     pub notices: Option<&'a Path>,
+    pub slack: Option<&'a Path>,
     pub console_url: &'a str,
     pub extra_instances: u8,
 }
@@ -164,6 +165,7 @@ fn child_spec(
                 .env_remove(names::TLS_CERT_FILE)
                 .env_remove(names::TLS_KEY_FILE)
                 .env_remove(names::TLS_CLIENT_CA_FILE)
+                .env_remove(names::SLACK_FILE)
                 .env(names::LISTEN, listen)
                 .env(names::ADDRESS_FILE, &address_file)
                 .envs(env.iter().map(|(name, value)| (*name, value)));
@@ -206,7 +208,10 @@ fn environment(settings: &ServiceSettings<'_>, instance: Instance) -> Vec<(&'sta
         (names::SESSION_KEY_FILE, Some(directory.session_key())),
     ];
     match service {
-        Service::Intake => files.extend(authentication),
+        Service::Intake => {
+            files.extend(authentication);
+            files.push((names::SLACK_FILE, settings.slack.map(Path::to_owned)));
+        }
         Service::Projector => {
             files.extend(authentication);
             files.push((names::CHECKPOINT_KEY_FILE, Some(directory.checkpoint_key())));

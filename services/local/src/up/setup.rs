@@ -53,8 +53,19 @@ impl<'a> LocalSetup<'a> {
             // Validate first, so that an invalid file is not saved in the settings.
             check_destinations(notices.file()?.as_deref())?;
         }
+        if let Some(slack) = &args.slack {
+            check_slack_file(slack.file()?.as_deref())?;
+        }
         let settings = Settings::load_or_create(directory, args)?;
-        check_destinations(settings.notices.as_deref())?;
+        check_slack_file(settings.slack.as_deref())?;
+        if check_destinations(settings.notices.as_deref())?.has_slack_app()
+            && settings.slack.is_none()
+        {
+            screen.note(
+                "warning",
+                "the buttons of Slack messages will not work: pass `--slack FILE`",
+            );
+        }
         screen.note("data", &directory.root().display().to_string());
         // The services inherit the tracing settings from this process's environment, so report the settings here.
         let traces = edge::config::traces();
@@ -82,9 +93,17 @@ impl<'a> LocalSetup<'a> {
     }
 }
 
-fn check_destinations(file: Option<&Path>) -> Result<(), Failure> {
-    let checked = Destinations::open(file).map(drop);
-    checked.map_err(|error| {
+fn check_slack_file(file: Option<&Path>) -> Result<(), Failure> {
+    file.map_or(Ok(()), intake::check_slack_file)
+        .map_err(|error| {
+            Failure::Usage(format!(
+                "{error:#}\nfix the file, or disable votes from Slack with `--slack off`"
+            ))
+        })
+}
+
+fn check_destinations(file: Option<&Path>) -> Result<Destinations, Failure> {
+    Destinations::open(file).map_err(|error| {
         let reason = format_error_chain(&error);
         Failure::Usage(format!(
             "{reason}\nfix the file, or disable notifications with `--notices off`"

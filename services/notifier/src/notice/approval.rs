@@ -57,11 +57,21 @@ pub(super) fn compose(
                 .iter()
                 .chain(later.iter().take(drops))
                 .fold(Execution::NeverReceived, Execution::evolve);
-            Some(decided(
-                original.valid_state()?,
-                blocked,
-                &card::outcome(blocked, later, now),
-            ))
+            let mut outcome = card::outcome(blocked, later, now);
+            let approved = state.effective(&blocked.step_id).filter(|it| {
+                it.state.is_some_and(|step| {
+                    step.is_waiting_to_start() && step.block.as_ref().is_some_and(Block::has_quorum)
+                })
+            });
+            if approved.is_some_and(|it| {
+                sources
+                    .catalogue
+                    .covering_hold(&state.workspace, state.requester(), &it.planned.uses)
+                    .is_some()
+            }) {
+                outcome.push_str(", to run after a hold is lifted");
+            }
+            Some(decided(original.valid_state()?, blocked, &outcome))
         }
         [] => None,
         [block] => {
@@ -121,7 +131,7 @@ fn pending_list(trigger: Trigger, state: &ExecutionState, requests: &[&Block]) -
             &state.workspace,
             blocked.blocked_at,
             title(trigger, &description, "approval"),
-            &blocked.reason,
+            &format!("for step `{}` alone: {}", step.id, blocked.reason),
         )
     })
 }

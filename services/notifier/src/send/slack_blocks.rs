@@ -32,6 +32,7 @@ pub fn of(notice: &Notice) -> Vec<Value> {
         blocks.extend(card.obstacle.map(section));
         blocks.push(json!({
             "type": "input", "block_id": NOTE_FIELD, "optional": true, "label": plain("Note or reason"),
+            "hint": plain("Stored in the audit trail. The reason for a rejection can appear in notifications."),
             "element": { "type": "plain_text_input", "action_id": NOTE_FIELD, "max_length": NOTE_CHARS_MAX },
         }));
         if card.obstacle.is_none() {

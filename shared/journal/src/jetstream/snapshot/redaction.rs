@@ -16,6 +16,7 @@ use crate::{
     archive::{PARTS_ROOT, part},
     erased::Redaction,
     layout::{ARCHIVE, OBJECTS, REJECTED, TIMERS},
+    timer::Timer,
 };
 
 impl Redaction {
@@ -48,7 +49,7 @@ impl Redaction {
         let subject = &message.subject;
         let is_kept = match stream {
             // `cp.timer.<state>.<service>.<aggregate>…`
-            TIMERS => self.tombstone(subject, 4).is_none(),
+            TIMERS => self.tombstone(subject, 4).is_none() || Timer::outlives_erasure(subject),
             REJECTED => !self.rejected_messages.contains(&message.sequence),
             // `cp.object.<digest>.<piece>`
             OBJECTS => subject
