@@ -255,7 +255,7 @@ const scenarios = {
     const ten = Array.from({ length: 10 }, (_, at) => submit(`${text}, ${at}`, steps, { deadlineAt }));
     await Promise.all(ten);
     const operator = await openInNewContext(`/executions?text=${encodeURIComponent(text)}`, options.operator);
-    await operator.getByRole('link', { name: /^Failed 10$/ }).click();
+    await operator.getByRole('link', { name: /^Failed or cancelled 10$/ }).click();
     await operator.getByText('10 of 10').waitFor();
     await operator.getByLabel('Select all loaded executions').check();
     await operator.getByRole('button', { name: 'Retry…' }).click();

@@ -2,8 +2,9 @@ import { expect, test } from 'vitest';
 import type { JsonObject } from '../src/api/json';
 import type { ApprovalSummary } from '../src/api/types';
 import { fileEdit, shellTokens } from '../src/model/code-inputs';
+import { correctedAmount } from '../src/model/corrected-amount';
 import { groupsOf, idOf, updateGroups } from '../src/model/inbox';
-import { inputFields, targetsOf } from '../src/model/input-fields';
+import { inputFields, rowFields, targetsOf } from '../src/model/input-fields';
 import { batchRows, listRows } from '../src/model/item-rows';
 import { Schema } from '../src/model/schema';
 import { totalText } from '../src/model/totals';
@@ -37,12 +38,11 @@ test('sorts outliers, then duplicates, then the rest in natural order', () => {
   ]);
 });
 
-test('marks the batch items that a vote does not cover, and those in its reason', () => {
+test('marks the batch items that a vote does not cover, and those that its task warns about', () => {
   const approval = {
-    reason: 'items with a sensitive value of untrusted origin: `r-3`',
     batch: { dropped: [{ stepId: 'r-1' }] },
   };
-  const batch = step('r', '', '', { approval, impact: { uncoveredItems: [2] } });
+  const batch = step('r', '', '', { approval, impact: { uncoveredItems: [2], untrustedItems: [3] } });
   const rows = batchRows(batch, [null, { to: 'a' }, { to: 'b' }, { to: 'c' }]);
   expect(rows.map(({ stepId, status }) => status ?? stepId)).toEqual([
     'r-3',
@@ -107,4 +107,19 @@ test('highlighting finds each program and keeps every character', () => {
     'pwd',
     'echo',
   ]);
+});
+
+test('previews a corrected amount only if its unit is certain', () => {
+  const item = step('r', '300.00 EUR', '', { definition: { amountInputs: ['/body/sum', '/unit'] } });
+  const inputs = (sum: number, unit = 'EUR') => ({ body: { sum }, unit });
+  expect(correctedAmount(item, inputs(30_000), inputs(250))).toBe('2.50 EUR');
+  expect(correctedAmount(item, inputs(30_000), inputs(250, 'JPY'))).toBeUndefined();
+  expect(correctedAmount(item, inputs(300), inputs(250))).toBeUndefined();
+});
+
+test('lists the fields of a declared request body in a row', () => {
+  const pointers = (schema: JsonObject) =>
+    rowFields({ body: { a: 1 } }, new Schema(schema)).map(({ pointer }) => pointer);
+  expect(pointers({ type: 'object', properties: { body: { type: 'object' } } })).toEqual(['/body/a']);
+  expect(pointers({})).toEqual(['/body']);
 });

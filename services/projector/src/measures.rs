@@ -84,6 +84,8 @@ pub struct Measures {
     /// The payments that have started, and the latest completed payment of each step.
     started: BTreeMap<StepId, (Measure, i64)>,
     completed: BTreeMap<StepId, (Measure, i64)>,
+    /// The amount that the compensation of a step returns, if it declares one.
+    reversals: BTreeMap<StepId, Amount>,
 }
 
 impl Measures {
@@ -122,33 +124,22 @@ impl Measures {
                 }
             }
             Event::ExecutionApproved(it) if is_approved => {
-                self.record_decision(&it.step_id, it.approved_at)
+                self.record_decision(&it.step_id, it.approved_at);
             }
             Event::ExecutionRejected(it) => self.record_decision(&it.step_id, it.rejected_at),
             Event::StepStarted(it) => {
                 self.actual.get_or_insert(Verdict::Autonomous);
-                let verdict = if is_approved || it.batch_approval.is_some() {
-                    Verdict::Assist
-                } else {
-                    Verdict::Autonomous
-                };
-                let payment = execution.effective(&it.step_id).filter(|step| {
-                    step.planned.undoes.is_none()
-                        && step.planned_facts().is_some_and(StepFacts::moves_money)
-                });
-                if let Some(step) = payment
-                    && let Some(Amount { minor, currency }) = step.amount()
-                {
-                    self.started.insert(
-                        it.step_id.clone(),
-                        (Measure::Money(currency, verdict), minor),
-                    );
-                }
+                self.record_start(execution, &it.step_id);
             }
             Event::StepCompensated(it) => {
                 self.started.remove(&it.step_id);
                 if let Some((measure, minor)) = self.completed.remove(&it.step_id) {
-                    add(&mut self.sums, measure, -minor);
+                    let reversal = self.reversals.remove(&it.step_id).filter(|it| matches!(&measure, Measure::Money(currency, _) if *currency == it.currency));
+                    add(
+                        &mut self.sums,
+                        measure,
+                        -reversal.map_or(minor, |it| it.minor.min(minor)),
+                    );
                 }
             }
             _ => {}
@@ -165,11 +156,38 @@ impl Measures {
         }
     }
 
+    fn record_start(&mut self, execution: &ExecutionState, id: &StepId) {
+        let payment = execution
+            .effective(id)
+            .filter(|it| it.planned_facts().is_some_and(StepFacts::moves_money));
+        let Some((step, amount)) = payment.and_then(|it| Some((it.planned, it.amount()?))) else {
+            return;
+        };
+        if let Some(compensated) = &step.undoes {
+            self.reversals.insert(compensated.clone(), amount);
+            return;
+        }
+        let is_approved = execution
+            .run()
+            .is_some_and(|run| run.approval_requests(step).any(Block::has_quorum));
+        let verdict = if is_approved {
+            Verdict::Assist
+        } else {
+            Verdict::Autonomous
+        };
+        self.started.insert(
+            id.clone(),
+            (Measure::Money(amount.currency, verdict), amount.minor),
+        );
+    }
+
     fn record_verdict(&mut self, id: &StepId, verdict: &StepVerdict, facts: Option<&StepFacts>) {
         if verdict.verdict == Verdict::Blocked {
             // The total of a batch whose list is unknown is only an upper bound.
             let payment = facts.filter(|it| {
-                it.moves_money() && !it.undoes && (it.batch.is_none() || it.inputs_known)
+                it.moves_money()
+                    && !it.undoes
+                    && (it.inputs_known || it.batch.as_ref().is_none_or(|batch| batch.is_listed))
             });
             self.denied
                 .insert(id.clone(), payment.and_then(|it| it.total().amount));

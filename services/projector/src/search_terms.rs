@@ -85,7 +85,7 @@ impl SearchTerms {
         }
         match value {
             Value::String(text) => {
-                self.add_text(name, decimal::digits(text).unwrap_or(text), secrets)
+                self.add_text(name, decimal::digits(text).unwrap_or(text), secrets);
             }
             Value::Number(number) => self.add_text(name, &number.to_string(), secrets),
             Value::Array(items) => items

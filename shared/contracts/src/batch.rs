@@ -112,25 +112,40 @@ pub fn describe_items(batch: &StepId, items: &[u32]) -> String {
 impl BatchFacts {
     /// Names the items that approvers should check because of their opened task.
     pub fn task_warnings(&self, batch: &StepId) -> impl Iterator<Item = String> {
-        let warning = |text: &str, applies: fn(&TaskFacts) -> bool| {
-            let groups = self
-                .tasks
-                .iter()
-                .filter(|it| !it.facts.id.is_implicit() && applies(&it.facts));
-            let mut items: Vec<_> = groups.flat_map(|it| &it.items).copied().collect();
-            items.sort_unstable();
+        let warning = |text: &str, items: Vec<u32>| {
             (!items.is_empty()).then(|| format!("{text}: {}", describe_items(batch, &items)))
         };
         let repeated = warning(
             "items that repeat another call, and need their own vote unless they are dropped",
-            |it| it.repeats.is_some_and(|it| !it.outcome.was_only_stopped()),
+            self.repeated_items(),
         );
-        let untrusted = warning("items with a sensitive value of untrusted origin", |it| {
+        let untrusted = warning(
+            "items with a sensitive value of untrusted origin",
+            self.untrusted_items(),
+        );
+        repeated.into_iter().chain(untrusted)
+    }
+
+    pub fn repeated_items(&self) -> Vec<u32> {
+        self.items_where(|it| it.repeats.is_some_and(|it| !it.outcome.was_only_stopped()))
+    }
+
+    pub fn untrusted_items(&self) -> Vec<u32> {
+        self.items_where(|it| {
             it.origins
                 .iter()
                 .flatten()
                 .any(|it| !it.origin.is_trusted())
-        });
-        repeated.into_iter().chain(untrusted)
+        })
+    }
+
+    fn items_where(&self, applies: fn(&TaskFacts) -> bool) -> Vec<u32> {
+        let groups = self
+            .tasks
+            .iter()
+            .filter(|it| !it.facts.id.is_implicit() && applies(&it.facts));
+        let mut items: Vec<_> = groups.flat_map(|it| &it.items).copied().collect();
+        items.sort_unstable();
+        items
     }
 }

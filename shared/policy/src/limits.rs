@@ -22,7 +22,7 @@ pub mod window;
 use contracts::{
     canonical::Digest,
     facts::{Actor, StepFacts},
-    limit::{InputValue, Limit, LocalTime},
+    limit::{InputValue, Limit, LocalTime, Tally},
     time::Timestamp,
 };
 use unicode_normalization::UnicodeNormalization as _;
@@ -75,6 +75,27 @@ impl Engine {
         limits.filter_map(move |(name, limit)| {
             Some((self.counter(name, limit, actor, step, now).ok()?, limit))
         })
+    }
+
+    /// Returns the totals that a batch would reach if `added` ran, for display. `at` is the time of its verdict. Omits the
+    /// budgets whose totals the verdict did not record, or whose keys differ between items.
+    pub fn batch_totals(
+        &self,
+        actor: &Actor,
+        batch: &StepFacts,
+        added: &Tally,
+        at: Timestamp,
+    ) -> Vec<(BudgetCounter, Tally)> {
+        let totals = self.counters(actor, batch, at).filter_map(|(counter, _)| {
+            let total = batch
+                .batch
+                .as_ref()?
+                .budgets
+                .get(&counter.digest)?
+                .plus(added);
+            Some((counter, total))
+        });
+        totals.collect()
     }
 
     /// Returns the local time, if any of the step's policies reads it.

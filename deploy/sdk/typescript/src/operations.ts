@@ -358,6 +358,8 @@ export interface BudgetThreshold {
 
 export interface BudgetUsage {
   amountText?: string;
+  /** True if the budget does not count steps for which policy requires approval. */
+  automaticOnly?: boolean;
   count: number;
   name: string;
   /** Present if the active policy compares the total with a number or a named threshold. */
@@ -421,8 +423,12 @@ export interface ApprovalImpact {
   onRejection: RejectionEffect;
   /** Where the task found each sensitive value. Requires the same grants as `inputs`. */
   origins?: InputOrigin[];
+  /** The indexes of the batch items that repeat another call of the task. */
+  repeatedItems?: number[];
   /** The indexes of the batch items that the vote does not cover, because they have started or were corrected. */
   uncoveredItems?: number[];
+  /** The indexes of the batch items with a sensitive value for which the task has no trusted source. */
+  untrustedItems?: number[];
 }
 
 export type RiskTier = "low" | "medium" | "blocked" | "high";
@@ -2192,7 +2198,7 @@ export interface VerdictAmount {
   amountText: string;
   segment: string;
   /**
-   * `autonomous` and `assist` sum the steps that completed without and with a vote, and were not compensated. `blocked`
+   * `autonomous` and `assist` sum the steps that completed without and with a vote, less their compensations. `blocked`
    * sums the steps that policy denied.
    */
   verdict: Verdict;

@@ -18,14 +18,14 @@ await story({
 
     const page = await open(tokens.admin, '/admin');
     await button(page, 'Add user…').click();
-    await fill(page, { 'User ID': 'Ann Lee', 'Additional grants': 'team.finance' });
+    await fill(page, { 'User ID': 'First Last', 'Additional grants': 'team.finance' });
     await page.getByRole('checkbox', { name: /^approver/ }).check();
     await confirm(page, 'Add user', 'without spaces');
     await checkPage('add-user', page);
-    await fill(page, { 'User ID': 'ann.lee' });
+    await fill(page, { 'User ID': 'first.last' });
     await confirm(page, 'Add user');
     const token = await page.locator('.issued-token code').textContent();
-    await row(page, 'ann.lee').getByText('team.finance').waitFor();
+    await row(page, 'first.last').getByText('team.finance').waitFor();
     await checkPage('users', page);
     await button(page, 'Hide token').click();
     const kept = await page.evaluate(() =>

@@ -5,14 +5,14 @@ import { installBank, PAY, pay } from '../bank.mjs';
 import { PHONE } from '../browser.mjs';
 import { story } from '../story.mjs';
 
-const NAMES = ['Ann', 'Bela', 'Chidi', 'Dana', 'Emil', 'Farah'];
-const SURNAMES = ['Novak', 'Okafor', 'Peters', 'Quinn', 'Rossi'];
+const NAMES = ['Alder', 'Birch', 'Cedar', 'Elm', 'Larch', 'Maple'];
+const TRADES = ['Bakery', 'Books', 'Cycles', 'Florist', 'Studio'];
 const BAD = 'Unknown Trading Ltd';
 const ON_PHONE = { viewport: PHONE, hasTouch: true };
 
 const refunds = (length, smallest, badIndex) =>
   Array.from({ length }, (_, index) => ({
-    to: index === badIndex ? BAD : `${NAMES[index % 6]} ${SURNAMES[index % 5]}`,
+    to: index === badIndex ? BAD : `${NAMES[index % 6]} ${TRADES[index % 5]}`,
     amountMinor: index === badIndex ? 39_000 + smallest : smallest + index * 10,
     currency: 'EUR',
     reference: `Order ${4100 + index}`,

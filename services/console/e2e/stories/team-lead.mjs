@@ -63,7 +63,7 @@ await story({
     );
     const reversed = {
       ...pay('pay', 'Reversed Ltd', 100),
-      compensate: { uses: 'core.echo/echo', with: { message: 'undo' } },
+      compensate: { uses: PAY, with: pay('', 'Own account', 60).with },
     };
     await submit(
       'Pay and roll back',
@@ -73,13 +73,19 @@ await story({
     loseNextResponse();
     const lost = await submit('Refund a chair', [pay('pay', 'Lost Ltd', 2000)], 'failed');
     await submit('Preview a refund', [pay('pay', 'Preview Ltd', 1)], 'completed', { mode: 'observe' });
-    await submit('Empty the account', [pay('pay', 'Thief Ltd', 900_001)], 'rejected');
+    await submit(
+      'Empty the account',
+      [{ ...pay('pay', 'Thief Ltd', { $item: '' }), forEach: [900_001], maxItems: 9 }],
+      'rejected',
+    );
     const batch = await submit(
       'Pay invoices',
       [{ ...pay('pay', 'Supplier', { $item: '' }), forEach: [125_050, 7000, 8000], maxItems: 5 }],
       'blocked',
     );
-    await vote('reject', batch, 'pay-1', { reason: 'Already paid' });
+    ({ position: atLeast } = await vote('reject', batch, 'pay-1', { reason: 'Already paid' }));
+    const [budget] = (await call(tokens.approver, 'approval.list', { atLeast })).items[0].impact.budgets;
+    assert.deepEqual([budget.amountText, budget.automaticOnly], ['1376.60 EUR', true]);
     await vote('approve', batch, 'pay');
     await until(batch.executionId, 'completed');
     const corrected = await submit('Refund a sofa', [pay('pay', 'Typo Ltd', 60_000)], 'blocked');
@@ -95,7 +101,7 @@ await story({
     await until(corrected.executionId, 'failed');
     assert.deepEqual(
       payments.map((one) => one.amountMinor).sort((a, b) => a - b),
-      [100, 2000, 2450, 8000, 125_050],
+      [60, 100, 2000, 2450, 8000, 125_050],
     );
 
     const overview = () => call(tokens.approver, 'overview.get', { atLeast });
@@ -106,7 +112,7 @@ await story({
     );
     assert.deepEqual(
       total.money.map((one) => one.amountText),
-      ['24.50 EUR', '1330.50 EUR', '9000.01 EUR'],
+      ['24.90 EUR', '1330.50 EUR', '9000.01 EUR'],
     );
     assert.deepEqual(
       rules.map((one) => [one.policyId, one.count]),
@@ -119,7 +125,7 @@ await story({
     assert.deepEqual(budgets[0].usage.threshold, {
       policyId: 'monthly-limit',
       label: '50.00 EUR',
-      usedPercent: 91,
+      usedPercent: 92,
     });
     assert.equal(unknownOutcomes, 1);
 
@@ -165,7 +171,7 @@ await story({
     await call(tokens.admin, 'execution.resolve', { executionId: lost.executionId, ...resolution });
     await until(lost.executionId, 'completed');
     const resolved = await overview();
-    assert.deepEqual([resolved.unknownOutcomes, resolved.total.money[0].amountText], [0, '44.50 EUR']);
+    assert.deepEqual([resolved.unknownOutcomes, resolved.total.money[0].amountText], [0, '44.90 EUR']);
 
     // Only the server compresses the files.
     if (process.argv.includes('--dist')) return;

@@ -1,6 +1,6 @@
 /** Permissions and display text for a pending approval. */
 import type { ApprovalSummary, EarlierEffect, InputChange, Me } from '../api/types';
-import { actionName, splitReasons } from './labels';
+import { actionName } from './labels';
 
 type Viewer = Pick<Me, 'id' | 'grants'> | null | undefined;
 
@@ -60,18 +60,12 @@ export function actionTitle({ definition, uses, action, stepId }: ApprovalSummar
   return sentence.charAt(0).toUpperCase() + sentence.slice(1);
 }
 
-const BATCH_REASONS = {
-  'Unverified source': 'items with a sensitive value of untrusted origin',
-  'Repeated call': 'items that repeat another call',
-};
-
-/** A task's warnings about batch items. The API reports them only in the reason, which names up to five items. */
-export function batchWarnings({ approval }: ApprovalSummary): { label: string; stepIds: string[] }[] {
-  if (!approval.batch) return [];
-  return Object.entries(BATCH_REASONS).flatMap(([label, prefix]) => {
-    const reason = splitReasons(approval.reason).find((one) => one.startsWith(prefix));
-    return reason ? { label, stepIds: reason.split('`').filter((_, index) => index % 2 === 1) } : [];
-  });
+/** A task's warnings about batch items. */
+export function batchWarnings({ impact }: ApprovalSummary): { label: string; indexes: Set<number> }[] {
+  const warnings = { 'Unverified source': impact?.untrustedItems, 'Repeated call': impact?.repeatedItems };
+  return Object.entries(warnings).flatMap(([label, items]) =>
+    items?.length ? { label, indexes: new Set(items) } : [],
+  );
 }
 
 /** Short labels for the warnings that the card explains. */

@@ -45,6 +45,21 @@ export function inputFields(inputs: JsonObject, parent: Schema): InputField[] {
   });
 }
 
+/** Returns the given fields with their pointers. The `body` of an imported HTTP operation is replaced by its fields. */
+export function rowFields(
+  inputs: JsonObject,
+  schema: Schema,
+  parent = '',
+): (InputField & { pointer: string })[] {
+  return inputFields(inputs, schema).flatMap((field) => {
+    const pointer = pointerTo(parent, field.name);
+    if (field.isDefault) return [];
+    return pointer === '/body' && field.label && isObject(field.value)
+      ? rowFields(field.value, field.schema, pointer)
+      : { ...field, pointer };
+  });
+}
+
 export interface Target {
   pointer: string;
   label: string;
@@ -64,10 +79,7 @@ export function targetsOf(inputs: Json | undefined, definition: Definition): Tar
     .map(({ name }) => [pointerTo('', name), 'path']);
   const kinds: Record<string, string> = { ...Object.fromEntries(paths), ...definition?.sensitiveInputs };
   return Object.entries(kinds).flatMap(([pointer, kind]) => {
-    const names = pointer
-      .split('/')
-      .slice(1)
-      .map((name) => name.replaceAll('~1', '/').replaceAll('~0', '~'));
+    const names = namesOf(pointer);
     const field = names.length === 1 ? fields.find(({ name }) => name === names[0]) : undefined;
     const label = labelOf(names.filter((name) => name !== '*').join(' '), field?.schema);
     const values = valuesAt(inputs, names);
@@ -81,7 +93,13 @@ export function targetsOf(inputs: Json | undefined, definition: Definition): Tar
   });
 }
 
-function valuesAt(value: Json | undefined, [name, ...rest]: string[]): Json[] {
+export const namesOf = (pointer: string) =>
+  pointer
+    .split('/')
+    .slice(1)
+    .map((name) => name.replaceAll('~1', '/').replaceAll('~0', '~'));
+
+export function valuesAt(value: Json | undefined, [name, ...rest]: string[]): Json[] {
   if (value === undefined || value === null) return [];
   if (name === undefined) return Array.isArray(value) ? value : [value];
   if (!Array.isArray(value) && !isObject(value)) return [];

@@ -38,7 +38,7 @@ export function batchRows(item: ApprovalSummary, items: Json[]): Row[] {
       targets: targetsOf(inputs, item.definition),
       warnings: [
         ...(isRepeated ? ['Possible duplicate'] : []),
-        ...reported.filter(({ stepIds }) => stepIds.includes(stepId)).map(({ label }) => label),
+        ...reported.filter(({ indexes }) => indexes.has(index)).map(({ label }) => label),
       ],
       status:
         inputs === null

@@ -181,6 +181,10 @@ function because(reasons: string[]): string {
   return reason ? `, because ${lower(reason.replaceAll('`', ''))}` : '';
 }
 
+/** A denial also lists rules that only required approval, so the first of several reasons may not be its cause. */
+const deniedBecause = (reasons: string[] = []) =>
+  reasons.flatMap(splitReasons).length === 1 ? because(reasons) : '';
+
 /** Summarizes the verdict, the risk, and the current wait or final outcome in one sentence. */
 export function sentence(state: State, now: number): string {
   const risk = state.tier && state.tier !== 'blocked' ? `${RISK[state.tier]}: ` : '';
@@ -231,7 +235,7 @@ function describeState(state: State, now: number): string {
     case 'rejected':
       return state.findings.length > 0
         ? `The plan was rejected with ${state.findings.length === 1 ? '1 error' : `${state.findings.length} errors`}, and no steps ran`
-        : `The plan was rejected and no steps ran${because(state.reasons)}`;
+        : `The plan was rejected and no steps ran${deniedBecause(state.reasons)}`;
     case 'failed':
       return failure(state, reasonSuffix);
     case 'corrupt':
@@ -310,7 +314,7 @@ function failure(state: State, reasonSuffix: string): string {
     case 'APPROVAL_EXPIRED':
       return `The approval${at && ` for${at}`} expired`;
     case 'POLICY_BLOCKED':
-      return `Policy blocked${at || ' the execution'}${because(state.reasons)}`;
+      return `Policy blocked${at || ' the execution'}${deniedBecause(stepId ? state.steps.get(stepId)?.reasons : state.reasons)}`;
     case 'DEADLINE_EXCEEDED':
       return 'Deadline exceeded';
     default: {

@@ -63,7 +63,7 @@ export function rangeLabel(fromMs: number | undefined, underMs: number | undefin
 }
 
 export const EXECUTION_NAMES: Record<Verdict, string> = {
-  autonomous: 'Ran automatically',
+  autonomous: 'Allowed automatically',
   assist: 'Needed approval',
   blocked: 'Denied by policy',
 };

@@ -12,11 +12,21 @@ export function totals(amountTexts: string[]): string[] {
     if (sum.decimals !== decimals) return [];
     sums.set(currency, { decimals, minor: sum.minor + minor });
   }
-  return [...sums].map(([currency, { minor, decimals }]) => {
-    const digits = String(minor < 0n ? -minor : minor).padStart(decimals + 1, '0');
-    const number = decimals === 0 ? digits : `${digits.slice(0, -decimals)}.${digits.slice(-decimals)}`;
-    return `${minor < 0n ? '-' : ''}${number} ${currency}`;
-  });
+  return [...sums].map(([currency, sum]) => formatAmount({ ...sum, currency }));
+}
+
+export function formatAmount({
+  minor,
+  decimals,
+  currency,
+}: {
+  minor: bigint;
+  decimals: number;
+  currency: string;
+}) {
+  const digits = String(minor < 0n ? -minor : minor).padStart(decimals + 1, '0');
+  const number = decimals === 0 ? digits : `${digits.slice(0, -decimals)}.${digits.slice(-decimals)}`;
+  return `${minor < 0n ? '-' : ''}${number} ${currency}`;
 }
 
 export function parseAmount(text: string) {

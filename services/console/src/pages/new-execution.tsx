@@ -16,7 +16,8 @@ export function NewExecution() {
         <Composer />
       ) : (
         <EmptyState title="You cannot submit intents">
-          This requires the grant <code>intent.submit</code>. Ask an administrator for the role submitter.
+          This requires the grant <code>intent.submit</code>. Sign in as a user with the role submitter. The
+          role admin does not include it.
         </EmptyState>
       )}
     </>

@@ -99,6 +99,9 @@ export function RequestContext({ item, subject, children }: ContextProps) {
       )}
       <h3>Why approval is required{subject && ` for ${subject} (open other rows for their reasons)`}</h3>
       <Reasons text={approval.reason} />
+      {!!approval.batch?.dropped.length && (
+        <p class="quiet">These reasons were recorded before items were rejected.</p>
+      )}
       <Disconnected at={item.callerDisconnectedAt} />
       {item.requesterRevoked && (
         <p class="notice">The requester{item.actorVia && ` or ${item.actorVia}`} has been revoked.</p>

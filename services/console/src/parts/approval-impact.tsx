@@ -28,7 +28,7 @@ export function Budgets({ item }: { item: ApprovalSummary }) {
     <>
       <h3>Budget impact, as of the request</h3>
       <ul class="budget-impact">
-        {budgets.map(({ name, window, amountText, count, threshold }) => (
+        {budgets.map(({ name, window, amountText, count, threshold, automaticOnly }) => (
           <li key={`${name} ${window}`}>
             {name} ({window}) would reach <b>{amountText ?? count}</b>
             {threshold && (
@@ -37,6 +37,7 @@ export function Budgets({ item }: { item: ApprovalSummary }) {
                 <progress max={100} value={threshold.usedPercent} aria-label={`Usage of ${name}`} />
               </>
             )}
+            {automaticOnly && <small>This budget counts only steps that policy allows automatically.</small>}
           </li>
         ))}
       </ul>

@@ -3,6 +3,7 @@ import { actionOfStep } from '../api/catalog';
 import { post } from '../api/client';
 import { type Json, stringifyJson } from '../api/json';
 import type { ApprovalSummary } from '../api/types';
+import { correctedAmount } from '../model/corrected-amount';
 import { Dialog, FormFooter } from './dialog';
 import { reportTo, SchemaForm, useSchemaForm } from './form/schema-form';
 import { TextField } from './form/text-field';
@@ -26,7 +27,7 @@ export function Correct({ item, refresh }: Props) {
   const [snapshot, setSnapshot] = useState<Snapshot>();
   const { submit: open, failure } = useSubmit(async () => {
     const [inputs, action] = await Promise.all([fullInputs(item, true), actionOfStep(item)]);
-    setSnapshot({ item, inputs, schema: action?.input });
+    setSnapshot({ item, inputs, schema: item.definition?.inputSchema ?? action?.input });
   });
   return (
     <>
@@ -46,6 +47,7 @@ function Editor({ item, inputs, schema, refresh, close }: Props & Snapshot & { c
     approval: { blockId },
   } = item;
   const form = useSchemaForm(schema, inputs);
+  const amount = correctedAmount(item, inputs, form.value as Json);
   const [reason, setReason] = useState('');
   const { submit, isBusy, failure } = useSubmit(async () => {
     const value = form.read();
@@ -64,6 +66,11 @@ function Editor({ item, inputs, schema, refresh, close }: Props & Snapshot & { c
           inputs that you changed: another approver must review them.
         </p>
         <SchemaForm form={form} label="Inputs" />
+        {amount && (
+          <p class="notice" role="status">
+            New amount: <b>{amount}</b> (was {item.amountText})
+          </p>
+        )}
         <TextField label="Reason for the correction" value={reason} change={setReason} required />
         <FormFooter close={close} failure={failure} isDisabled={isBusy || !reason.trim()}>
           Submit changes

@@ -15,6 +15,9 @@ export interface View {
 
 const statuses = (...names: Status[]) => ({ statuses: names });
 
+/** A preview completes too, but runs nothing. */
+const COMPLETED = { ...statuses('completed'), mode: ['autonomous', 'assist'] };
+
 /** The status groups that users can filter by. */
 export const VIEWS: View[] = [
   { key: 'waiting', name: 'Awaiting approval', tone: 'person', filter: { waitingFor: 'approval' } },
@@ -27,10 +30,10 @@ export const VIEWS: View[] = [
   { key: 'held', name: 'On hold', tone: 'held', filter: { waitingFor: 'hold' } },
   { key: 'queued', name: 'Queued', tone: 'held', filter: { waitingFor: 'capacity' } },
   { key: 'paused', name: 'Paused', tone: 'held', filter: statuses('paused') },
-  { key: 'failed', name: 'Failed', tone: 'failed', filter: statuses('failed', 'corrupt') },
+  { key: 'failed', name: 'Failed or cancelled', tone: 'failed', filter: statuses('failed', 'corrupt') },
   { key: 'unknown', name: 'Outcome unknown', tone: 'failed', filter: { mayHaveBeenDone: 'true' } },
   { key: 'refused', name: 'Plan rejected', tone: 'refused', filter: statuses('rejected') },
-  { key: 'completed', name: 'Completed', tone: 'done', filter: statuses('completed') },
+  { key: 'completed', name: 'Completed', tone: 'done', filter: COMPLETED },
 ];
 
 const PERIODS: Record<string, [string, number]> = {
@@ -141,12 +144,13 @@ export function useCounts(common: Filter): { of: (key: string) => string; reload
   const { value, reload } = useLoad(`counts ${JSON.stringify(common)}`, async (signal) => {
     const count = (filter: object) =>
       get<'execution.list'>('/v1/executions', { ...common, ...filter, limit: 1 }, signal);
-    const [all, waiting, held, queued, unknown] = await Promise.all([
+    const [all, waiting, held, queued, unknown, completed] = await Promise.all([
       count({ countByStatus: true }),
       count({ waitingFor: 'approval' }),
       count({ waitingFor: 'hold' }),
       count({ waitingFor: 'capacity' }),
       count({ mayHaveBeenDone: true }),
+      count(COMPLETED),
     ]);
     return grouped(all.counts ?? {}, {
       all: all.total,
@@ -154,6 +158,7 @@ export function useCounts(common: Filter): { of: (key: string) => string; reload
       held: held.total,
       queued: queued.total,
       unknown: unknown.total,
+      completed: completed.total,
     });
   });
   const soon = useThrottled(reload, COUNT_MS);

@@ -1,9 +1,9 @@
 import type { ComponentChildren } from 'preact';
 import { useMemo, useState } from 'preact/hooks';
 import { itemCount } from '../model/batch';
-import { type Definition, inputFields, textOf } from '../model/input-fields';
+import { type Definition, rowFields, textOf } from '../model/input-fields';
 import { groupBy, payeeOf, type Row } from '../model/item-rows';
-import { isObject, pointerTo, Schema } from '../model/schema';
+import { isObject, Schema } from '../model/schema';
 import { totals } from '../model/totals';
 import { Warnings } from './approval-summary';
 import { FieldLabel } from './input-view';
@@ -132,8 +132,8 @@ function RowInputs({
   if (!isObject(row.inputs)) return <UntrustedText text={textOf(row.inputs)} length={CELL_LENGTH} />;
   const target = hasTargetColumn ? row.targets[0] : undefined;
   const displayed = [target?.pointer, ...(row.amountText ? (definition?.amountInputs ?? []) : [])];
-  const fields = inputFields(row.inputs, new Schema(definition?.inputSchema)).filter(
-    ({ name, isDefault }) => !isDefault && !displayed.includes(pointerTo('', name)),
+  const fields = rowFields(row.inputs, new Schema(definition?.inputSchema)).filter(
+    ({ pointer }) => !displayed.includes(pointer),
   );
   return (
     <p>
@@ -143,7 +143,7 @@ function RowInputs({
         </b>
       )}
       {fields.map((field) => (
-        <span key={field.name}>
+        <span key={field.pointer}>
           <small>
             <FieldLabel field={field} />
           </small>{' '}

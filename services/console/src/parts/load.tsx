@@ -65,6 +65,13 @@ const isUnreachable = (error: unknown) => error instanceof ApiError && [0, 502, 
 
 export function ErrorState({ error, retry }: { error: unknown; retry?: () => void }) {
   const isForbidden = error instanceof ApiError && error.status === 403;
+  if (error instanceof ApiError && error.code === 'ERASED') {
+    return (
+      <EmptyState title="This data has been erased">
+        Its content was removed permanently, on request or after the retention period.
+      </EmptyState>
+    );
+  }
   if (isUnreachable(error)) {
     return (
       <EmptyState title="The control plane is unreachable">

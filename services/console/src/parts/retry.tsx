@@ -115,8 +115,14 @@ export function RetryDialog({ refresh, close, ...props }: Props & { close: () =>
             ? 'This step runs again, and so does every finished step that depends on it. The execution then continues.'
             : 'The execution resumes at the failed step. Completed steps are not repeated.'}
         </p>
+        {unsafe.length === 0 && record.mayHaveBeenDone && (
+          <p class="note">
+            The outcome of {record.mayHaveBeenDone.join(', ')} is unknown. Check the target system before you
+            retry.
+          </p>
+        )}
         {original && <SchemaForm form={form} label="Inputs" />}
-        {!original && step?.inputsDigest && !step.batch && may('trace.payloads') && (
+        {!original && step && !step.batch && (may('trace.payloads') || record.actor?.id === me.value?.id) && (
           <div class="panel-action">
             <button type="button" onClick={edit.submit}>
               {isMasked ? 'Reveal secrets and change inputs' : 'Change inputs'}

@@ -142,6 +142,12 @@ export function StepPanel({ id, state, step, compensation, isPast, policyVersion
       {record && summary && may('execution.resolve') && canResolve(record, summary) && (
         <Resolve record={record} step={summary} refresh={refresh} />
       )}
+      {record && summary?.mayHaveBeenDone && !(may('execution.resolve') && canResolve(record, summary)) && (
+        <p class="quiet">
+          You cannot resolve this step now. Resolving requires the grant <code>execution.resolve</code>, and
+          may require an approver other than the requester.
+        </p>
+      )}
       {record && summary && <RetryFromStep record={record} step={summary} refresh={refresh} />}
       {step.skippedBecause ? (
         <p class="note">

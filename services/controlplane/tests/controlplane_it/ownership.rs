@@ -54,7 +54,7 @@ async fn read_feed(plane: &Plane, path: &str, end: &str) -> String {
 }
 
 /// Queries that cannot be limited to the caller's own work.
-const WORKSPACE_WIDE: [Op; 5] = [
+const WORKSPACE_WIDE: [Op; 8] = [
     Op::ApprovalList,
     Op::IncidentList,
     Op::PolicyExplain,

@@ -338,7 +338,7 @@ fn role(operation: Op) -> &'static str {
 
 /// Operations that create an object or do not refer to an existing one. They cannot be tried on objects of the
 /// other workspace.
-pub const NAMES_NOTHING: [Op; 40] = [
+pub const NAMES_NOTHING: [Op; 43] = [
     Op::ErasureCancel,
     Op::ErasureList,
     Op::RetentionSet,

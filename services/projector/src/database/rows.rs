@@ -12,9 +12,8 @@ use contracts::{
     canonical::Digest,
     event::Event,
     events::intake::{PolicyActivationRequested, ScheduleCreated, ScheduleDisabled},
-    facts::{Actor, Amount},
+    facts::{Actor, Amount, StepFacts},
     ids::{ActionName, Pin, PrincipalId, SkillKey, SkillVersion, StepId, WorkspaceId},
-    limit::LimitStanding,
     operations::{
         approval::{ApprovalImpact, EarlierEffect, InputChange, StandingOptions},
         execution::{Comment, ExecutionRecord, OpenApproval},
@@ -187,7 +186,9 @@ pub struct VoteSubject {
     pub runs_in_caller: bool,
     pub standing: Option<StandingOptions>,
     pub impact: ApprovalImpact,
-    pub budgets: BTreeMap<String, LimitStanding>,
+
+    /// Present if a budget covers the step.
+    pub budget_facts: Option<StepFacts>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub batch: Option<contracts::operations::execution::BatchProgress>,
 }
@@ -215,11 +216,11 @@ impl VoteSubject {
             runs_in_caller: review.step.runs_in_caller,
             standing: standing_options(state, block),
             impact: record::impact::of(state, review.step),
-            budgets: state
+            budget_facts: state
                 .effective_for(review.step)
                 .facts()
-                .map(|it| it.limits.clone())
-                .unwrap_or_default(),
+                .filter(|it| it.reads_budgets())
+                .map(without_inputs),
             changes: review.changes,
             earlier_effects: review.earlier_effects,
             comments: review.comments,
@@ -231,6 +232,17 @@ impl VoteSubject {
             inputs: excerpt.map(|(inputs, _)| inputs),
             caller_disconnected_at: state.caller_disconnected_at(),
         })
+    }
+}
+
+/// Removes the facts that can contain secrets.
+fn without_inputs(facts: &StepFacts) -> StepFacts {
+    StepFacts {
+        inputs: BTreeMap::new(),
+        bundle_inputs: BTreeMap::new(),
+        sightings: Vec::new(),
+        task: None,
+        ..facts.clone()
     }
 }
 

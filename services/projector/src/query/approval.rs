@@ -6,14 +6,16 @@ use auth::principals::Principal;
 use contracts::{
     facts::Actor,
     ids::WorkspaceId,
+    limit::Tally,
     operations::approval::{ActionOutline, ApprovalSummary, ListInput, ListOutput},
+    operations::overview::BudgetUsage,
     problem::Problem,
     registry::{Grant, OperationName},
     time::Timestamp,
 };
 use domain::catalogue::Catalogue;
 
-use super::{Findings, cursor::ListId, quorum::Approvers};
+use super::{Findings, cursor::ListId, policy::outlines::BundleOutline, quorum::Approvers};
 use crate::{
     api::Api,
     database::read::approvals::{ApprovalCursor, ApprovalFilter, PendingApproval},
@@ -61,13 +63,14 @@ pub async fn list(
     let approvers = Approvers::of(workspace, catalogue.principals(), principals);
     // Thresholds are part of the policy.
     let bundle = if Grant::PolicyRead.is_held_by(&principal.actor)
-        && page.items.iter().any(|it| !it.budgets.is_empty())
+        && page.items.iter().any(|it| it.budget_facts.is_some())
     {
         api.engines.outlines.of(workspace, &catalogue).await
     } else {
         Arc::default()
     };
     let with_details = |mut item: PendingApproval| {
+        let budgets = budget_impact(&bundle, &item);
         let (summary, requester) = (&mut item.summary, item.requester.as_ref());
         let is_revoked =
             requester.is_some_and(|it| catalogue.principals().is_revoked(workspace, it));
@@ -79,11 +82,7 @@ pub async fn list(
         summary.held = hold.map(|_| true);
         summary.definition = outline(&catalogue, workspace, summary);
         if let Some(impact) = &mut summary.impact {
-            impact.budgets = item
-                .budgets
-                .iter()
-                .map(|(name, it)| bundle.thresholds.usage(name, &it.window, &it.tally))
-                .collect();
+            impact.budgets = budgets;
         }
         summary.quorum_unreachable = (!is_reachable).then_some(true);
         item
@@ -98,6 +97,32 @@ pub async fn list(
         total: page.total,
         position: Some(page.position),
     })
+}
+
+fn budget_impact(bundle: &BundleOutline, item: &PendingApproval) -> Vec<BudgetUsage> {
+    let (Some(facts), summary) = (&item.budget_facts, &item.summary) else {
+        return Vec::new();
+    };
+    let thresholds = &bundle.thresholds;
+    let (Some(batch), Some(engine), Some(requester)) =
+        (&summary.approval.batch, &bundle.engine, &item.requester)
+    else {
+        return facts
+            .limits
+            .iter()
+            .map(|(name, it)| thresholds.usage(name, &it.window, &it.tally))
+            .collect();
+    };
+    let added = Tally {
+        count: batch.remaining,
+        amount: summary.amount.clone(),
+        ..facts.total()
+    };
+    let totals = engine.batch_totals(requester, facts, &added, summary.opened_at);
+    totals
+        .iter()
+        .map(|(counter, total)| thresholds.usage(&counter.name, &counter.window, total))
+        .collect()
 }
 
 fn outline(

@@ -16,7 +16,7 @@ pub mod bundles;
 mod candidate_facts;
 pub mod check;
 pub mod engines;
-mod outlines;
+pub mod outlines;
 mod past_steps;
 mod reevaluate;
 pub mod simulation;

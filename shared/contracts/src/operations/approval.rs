@@ -142,6 +142,10 @@ message! {
         item_amounts: Vec<String>,
         /// The indexes of the batch items that the vote does not cover, because they have started or were corrected.
         uncovered_items: Vec<u32>,
+        /// The indexes of the batch items with a sensitive value for which the task has no trusted source.
+        untrusted_items: Vec<u32>,
+        /// The indexes of the batch items that repeat another call of the task.
+        repeated_items: Vec<u32>,
     }
 
     output RelatedStep {

@@ -62,7 +62,7 @@ message! {
     }
 
     output VerdictAmount {
-        /// `autonomous` and `assist` sum the steps that completed without and with a vote, and were not compensated.
+        /// `autonomous` and `assist` sum the steps that completed without and with a vote, less their compensations.
         /// `blocked` sums the steps that policy denied.
         verdict: Verdict,
         amount: Amount,
@@ -105,6 +105,8 @@ message! {
         count: u32,
     }, optional {
         amount_text: String,
+        /// True if the budget does not count steps for which policy requires approval.
+        automatic_only: bool,
         /// Present if the active policy compares the total with a number or a named threshold.
         threshold: BudgetThreshold,
     }

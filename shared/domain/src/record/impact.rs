@@ -79,6 +79,8 @@ pub fn of(execution: &ExecutionState, step: &PlanStep) -> ApprovalImpact {
         item_amounts: facts
             .and_then(item_amounts)
             .map(|it| it.map(|amount| format_money(&amount)).collect()),
+        untrusted_items: facts.and_then(|it| Some(it.batch.as_ref()?.untrusted_items())),
+        repeated_items: facts.and_then(|it| Some(it.batch.as_ref()?.repeated_items())),
         uncovered_items: batch.map(|(batch, steps)| batch.uncovered_items(steps).collect()),
     }
 }

@@ -15,7 +15,11 @@ use crate::{
 };
 
 #[derive(Debug, Default)]
-pub struct Thresholds(Vec<Threshold>);
+pub struct Thresholds {
+    all: Vec<Threshold>,
+    /// The budgets that count only automatic steps.
+    automatic_only: Vec<String>,
+}
 
 #[derive(Debug)]
 struct Threshold {
@@ -30,11 +34,17 @@ struct Threshold {
 impl Thresholds {
     pub fn of(bundle: &Bundle, engine: &Engine) -> Self {
         let trees = engine.syntax_trees();
-        Self(
-            trees
+        Self {
+            all: trees
                 .flat_map(|(id, tree)| find(bundle, id, &tree))
                 .collect(),
-        )
+            automatic_only: bundle
+                .limits
+                .iter()
+                .filter(|it| it.1.autonomous)
+                .map(|it| it.0.clone())
+                .collect(),
+        }
     }
 
     /// Describes a total. If both its count and its amount have thresholds, reports the one that is more used up.
@@ -48,6 +58,11 @@ impl Thresholds {
             name: name.to_owned(),
             window: window.to_owned(),
             count: total.count,
+            automatic_only: self
+                .automatic_only
+                .iter()
+                .any(|it| it == name)
+                .then_some(true),
             amount_text: total.amount.as_ref().map(format_money),
             threshold: of_count
                 .into_iter()
@@ -57,7 +72,7 @@ impl Thresholds {
     }
 
     fn next(&self, name: &str, used: i64, currency: Option<&String>) -> Option<BudgetThreshold> {
-        let candidates = self.0.iter().filter(|it| {
+        let candidates = self.all.iter().filter(|it| {
             it.budget == name
                 && it.is_amount == currency.is_some()
                 && currency

@@ -394,6 +394,8 @@ class BudgetThreshold(TypedDict):
 
 class BudgetUsage(TypedDict):
     amountText: NotRequired[str]
+    # True if the budget does not count steps for which policy requires approval.
+    automaticOnly: NotRequired[bool]
     count: int
     name: str
     # Present if the active policy compares the total with a number or a named threshold.
@@ -458,8 +460,12 @@ class ApprovalImpact(TypedDict):
     onRejection: RejectionEffect
     # Where the task found each sensitive value. Requires the same grants as `inputs`.
     origins: NotRequired[list[InputOrigin]]
+    # The indexes of the batch items that repeat another call of the task.
+    repeatedItems: NotRequired[list[int]]
     # The indexes of the batch items that the vote does not cover, because they have started or were corrected.
     uncoveredItems: NotRequired[list[int]]
+    # The indexes of the batch items with a sensitive value for which the task has no trusted source.
+    untrustedItems: NotRequired[list[int]]
 
 RiskTier = Literal["low", "medium", "blocked", "high"]
 
@@ -2124,7 +2130,7 @@ class VerdictAmount(TypedDict):
     amount: Amount
     amountText: str
     segment: str
-    # `autonomous` and `assist` sum the steps that completed without and with a vote, and were not compensated.
+    # `autonomous` and `assist` sum the steps that completed without and with a vote, less their compensations.
     # `blocked` sums the steps that policy denied.
     verdict: Verdict
 

@@ -1,6 +1,7 @@
 import { useState } from 'preact/hooks';
 import { may } from '../../api/client';
 import { invoke } from '../../api/invoke';
+import { useFeed } from '../../api/shared-feed';
 import { countOf } from '../../model/count';
 import { permanentText } from '../../model/retention';
 import { FormDialog } from '../../parts/form-dialog';
@@ -19,6 +20,11 @@ export function Erasure() {
   const [matches, setMatches] = useState<Matches>();
   const [cancelling, setCancelling] = useState('');
   const requests = useLoad('erasures', (signal) => invoke('erasure.list', {}, signal));
+  // An erasure run restarts the services.
+  useFeed({
+    onEvents: (events) => events.some(({ type }) => type.includes('.erasure.')) && requests.reload(),
+    restart: requests.reload,
+  });
   const mayRequest = may('erasure.request');
   return (
     <>

@@ -95,7 +95,7 @@ export function AddUser({ revoked, onIssued, close }: IssuingProps & { revoked?:
         name="principalId"
         label="User ID"
         initial={revoked?.id ?? ''}
-        hint="A login name, such as ann.lee. It stays in the audit trail permanently."
+        hint="A login name, such as first.last. It stays in the audit trail permanently."
         isRequired
       />
       <div class="settings-pair">

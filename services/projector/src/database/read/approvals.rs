@@ -1,11 +1,8 @@
 //! Pending approvals, voter eligibility, and recent identical steps.
 
-use std::collections::BTreeMap;
-
 use contracts::{
-    facts::Actor,
+    facts::{Actor, StepFacts},
     ids::{ExecutionId, StepId, WorkspaceId},
-    limit::LimitStanding,
     operations::{
         approval::{AlikeStep, ApprovalSummary},
         execution::OpenApproval,
@@ -80,7 +77,7 @@ pub struct PendingApproval {
     /// The requester, without grants.
     pub requester: Option<Actor>,
     pub task: Option<ListedTask>,
-    pub budgets: BTreeMap<String, LimitStanding>,
+    pub budget_facts: Option<StepFacts>,
 }
 
 impl Reader {
@@ -266,10 +263,7 @@ fn parse_pending_approval(row: &SqliteRow) -> Result<PendingApproval, ReadError>
     let subject: Option<String> = row.try_get("asked")?;
     let parsed: Option<VoteSubject> = subject.as_deref().map(serde_json::from_str).transpose()?;
     Ok(PendingApproval {
-        budgets: parsed
-            .as_ref()
-            .map(|it| it.budgets.clone())
-            .unwrap_or_default(),
+        budget_facts: parsed.as_ref().and_then(|it| it.budget_facts.clone()),
         summary: summary(row, parsed)?,
         task: None,
         requester: build_requester((

@@ -13,6 +13,8 @@ use tokio::{sync::Mutex, task::spawn_blocking};
 #[derive(Default)]
 pub struct BundleOutline {
     pub thresholds: Thresholds,
+    /// Kept only if the bundle has budgets.
+    pub engine: Option<Engine>,
     /// A verdict lists these rules even if another rule overrode them. They never cause an approval.
     pub automatic_permits: BTreeSet<String>,
 }
@@ -48,5 +50,6 @@ fn load(bundle: &Bundle) -> Option<BundleOutline> {
     Some(BundleOutline {
         thresholds: Thresholds::of(bundle, &engine),
         automatic_permits: engine.automatic_permit_ids(),
+        engine: (!bundle.limits.is_empty()).then_some(engine),
     })
 }
