@@ -99,8 +99,9 @@ class SlackCheck(Check):
         other_inputs = json.dumps(json.loads(approve["value"]) | {"inputsDigest": "0" * 64})
         self.click("U1", approve | {"value": other_inputs}, "inputs")
         self.expect_votes(execution)
-        for user in ("U1", "U1", "U3"):
-            self.click(user, approve)
+        self.click("U1", approve)
+        for user in ("U1", "U3"):
+            self.click(user, approve, "already approved")
         self.slack.message(execution, "needs 1 vote", "Approved so far")
         self.slack.errors_to_return.append("internal_error")
         self.click("U2", approve)
@@ -141,10 +142,10 @@ class SlackCheck(Check):
 
     def lists(self) -> None:
         batch = self.submit(payment({"$item": ""}), forEach=[100, 200, 400], maxItems=3)
-        self.slack.message(batch, "7.00 EUR", "pay-1 (2.00 EUR)")
+        expect("approve" not in buttons(self.slack.message(batch, "7.00 EUR")), "a batch can be approved unseen")
         self.ask("approver", "execution.reject", executionId=batch, stepId="pay-1", reason="Twice")
-        self.click("U1", buttons(self.slack.message(batch, "5.00 EUR"))["approve"])
-        self.expect_closed(batch, "Approved by first", "5.00 EUR")
+        self.click("U1", buttons(self.slack.message(batch, "5.00 EUR"))["reject"])
+        self.expect_closed(batch, "Rejected by first", "5.00 EUR")
         execution = self.submit(payment({"$item": ""}), forEach=list(range(101, 131)))
         title = "30 steps, 34.65 EUR in total"
         self.expect_closed(execution, title)
@@ -176,6 +177,13 @@ class SlackCheck(Check):
         self.slack.errors_to_return.clear()
         expect("ACME" not in str(self.slack.message(ts, "has been erased")), "the inputs remain in Slack")
 
+    def revoked_requester(self) -> None:
+        execution = self.submit(payment(800))
+        approve = buttons(self.slack.message(execution))["approve"]
+        self.ask("admin", "principal.revoke", principalId="submitter")
+        self.click("U1", approve, "the requester has been revoked")
+        self.expect_votes(execution)
+
     def mail(self) -> None:
         mails = [{it.get_content_type(): it.get_content() for it in mail.iter_parts()} for mail in self.slack.mails]
         expect(sum(self.listed in it["text/plain"] for it in mails) == 1, "a list did not send one mail")
@@ -199,6 +207,7 @@ def main() -> int:
             ("a batch or a list has one message", check.lists),
             ("a revoked user cannot vote, and updates survive a crash", check.revocation),
             ("an update that an outage delays survives the erasure of its execution", check.erasure),
+            ("the work of a revoked requester requires the console", check.revoked_requester),
             ("mail has a text and an HTML part, and the log replays", check.mail),
         ]
         return 0 if run_parts(parts, check.processes) else 1

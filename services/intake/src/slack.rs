@@ -26,7 +26,10 @@ use contracts::{
     registry::OperationName,
     slack::{APPROVE_ACTION, NOTE_FIELD, REJECT_ACTION, VoteTarget},
 };
-use domain::record::open_approvals;
+use domain::{
+    execution::{Block, ExecutionState},
+    record::open_approvals,
+};
 use edge::{
     access,
     http::{
@@ -261,36 +264,58 @@ async fn vote(call: &Call<'_>, click: &Click, target: &VoteTarget) -> Result<(),
     let open = history
         .state()
         .valid_state()
-        .map(open_approvals)
-        .unwrap_or_default();
-    let block = open
-        .get(&target.step_id)
-        .filter(|it| it.opened.block_id == target.block_id);
-    let tier = block
+        .and_then(|it| Some((it, open_approvals(it).remove(&target.step_id)?)));
+    let (execution, block) = open
+        .filter(|it| it.1.opened.block_id == target.block_id)
         .ok_or_else(|| {
             Problem::new(
                 Code::NoOpenBlock,
                 "this request has already been decided or replaced",
             )
-        })?
-        .tier;
-    let catalogue = call.catalogue().await?;
-    if is_approval
-        && !catalogue
-            .active_policy(&target.workspace)
-            .is_some_and(|it| it.bundle.allows_slack_approval(tier))
+        })?;
+    if is_approval {
+        check_approval(call, execution, block).await?;
+    }
+    dispatch_command(call, call.operation, input)
+        .await
+        .map(drop)
+}
+
+/// Checks what may have changed since the message was last updated.
+async fn check_approval(
+    call: &Call<'_>,
+    execution: &ExecutionState,
+    block: &Block,
+) -> Result<(), Problem> {
+    let (catalogue, workspace) = (call.catalogue().await?, &execution.workspace);
+    if !catalogue
+        .active_policy(workspace)
+        .is_some_and(|it| it.bundle.allows_slack_approval(block.tier))
     {
         return Err(Problem::new(
             Code::Forbidden,
             format!(
                 "policy requires the console to approve a step with {} risk",
-                tier.as_str()
+                block.tier.as_str()
             ),
         ));
     }
-    dispatch_command(call, call.operation, input)
-        .await
-        .map(drop)
+    if catalogue
+        .principals()
+        .is_revoked(workspace, execution.requester())
+    {
+        return Err(Problem::new(
+            Code::Forbidden,
+            "the requester has been revoked: review the request in the console",
+        ));
+    }
+    if block.votes.values().any(|it| it.by == *call.actor()) {
+        return Err(Problem::new(
+            Code::NoOpenBlock,
+            "you have already approved this step",
+        ));
+    }
+    Ok(())
 }
 
 /// Shows the problem to the user who clicked. Returns `None` if Slack did not accept the message.

@@ -2,7 +2,6 @@
 //! It offers approval only if it can show them completely.
 
 use contracts::{
-    batch::item_inputs,
     canonical::decimal,
     event::Event,
     events::executor::StepBlocked,
@@ -16,7 +15,7 @@ use contracts::{
 use domain::{
     catalogue::Catalogue,
     execution::{Block, ExecutionState},
-    record::{self, impact, review::Review},
+    record::{impact, review::Review},
 };
 use masking::Secrets;
 use serde_json::Value;
@@ -53,8 +52,10 @@ impl Card {
         };
         let mut inputs = review.inputs.clone()?;
         let has_secrets = secrets.mask_data(&mut inputs);
-        let inputs = describe_inputs(state, block, &inputs, &impact);
-        let is_complete = crate::send::slack::escape(&inputs).len() <= INPUTS_BYTES_MAX;
+        let inputs = describe_fields(&inputs, "\n");
+        let is_batch = review.step.batch.is_some();
+        let is_complete =
+            !is_batch && crate::send::slack::escape(&inputs).len() <= INPUTS_BYTES_MAX;
         let is_allowed = catalogue
             .active_policy(workspace)
             .is_some_and(|it| it.bundle.allows_slack_approval(block.tier));
@@ -62,6 +63,16 @@ impl Card {
             (
                 !is_allowed,
                 "Policy requires the console to approve this step.",
+            ),
+            (
+                is_batch,
+                "Review and approve a batch in the console, which marks unusual and repeated items.",
+            ),
+            (
+                catalogue
+                    .principals()
+                    .is_revoked(workspace, state.requester()),
+                "The requester has been revoked. Review the request in the console.",
             ),
             (
                 !is_complete,
@@ -114,6 +125,10 @@ impl Card {
                 ),
             ),
             ("Approved so far by", join(block.votes.keys(), ", ")),
+            (
+                "Possible duplicates",
+                "Not checked here. The console lists similar requests.".to_owned(),
+            ),
             ("Next steps", describe_steps(&impact.next_steps)),
             (
                 "On hold",
@@ -138,38 +153,6 @@ impl Card {
             obstacle: obstacles.into_iter().find(|it| it.0).map(|it| it.1),
         })
     }
-}
-
-/// Returns one line for each input, or for each batch item that the vote covers.
-fn describe_inputs(
-    state: &ExecutionState,
-    block: &Block,
-    inputs: &Value,
-    impact: &ApprovalImpact,
-) -> String {
-    let Some(batch) = record::approval(state, block).batch else {
-        return describe_fields(inputs, "\n");
-    };
-    let items = (0_u32..)
-        .zip(item_inputs(inputs))
-        .filter_map(|(index, inputs)| {
-            let id = contracts::batch::item_id(&block.opened.step_id, index)?;
-            let is_covered = !inputs.is_null()
-                && batch.dropped.iter().all(|it| it.step_id != id)
-                && impact.uncovered_items.iter().all(|it| !it.contains(&index));
-            let amount = impact
-                .item_amounts
-                .as_ref()
-                .and_then(|it| Some(format!(" ({})", it.get(index as usize)?)));
-            is_covered.then(|| {
-                format!(
-                    "{id}{}: {}",
-                    amount.unwrap_or_default(),
-                    describe_fields(inputs, ", ")
-                )
-            })
-        });
-    join(items, "\n")
 }
 
 fn describe_fields(inputs: &Value, separator: &str) -> String {

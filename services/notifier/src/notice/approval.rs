@@ -69,7 +69,7 @@ pub(super) fn compose(
                     .covering_hold(&state.workspace, state.requester(), &it.planned.uses)
                     .is_some()
             }) {
-                outcome.push_str(", to run after a hold is lifted");
+                outcome.push_str(" during a hold");
             }
             Some(decided(original.valid_state()?, blocked, &outcome))
         }
