@@ -169,6 +169,7 @@ export function identitySteps({ base, run, contextFile, newContext, watchErrors,
 
       await choose(page, 'Sign in to another workspace');
       await signIn(page, addUser(`hr-${run}`, '--role', 'user-admin'));
+      await links.filter({ hasText: 'Admin' }).click();
       await page.getByRole('heading', { name: `hr-${run} (you)` }).waitFor();
       assert.deepEqual(denied, []);
       await page.context().close();

@@ -54,7 +54,7 @@ test('marks the batch items that a vote does not cover, and those that its task 
 
 test('totals keep every digit and report missing amounts', () => {
   expect(totalText([step('a', '90071992547409.93 EUR'), step('b'), {}])).toBe(
-    '90071992547419.93 EUR (1 without an amount)',
+    '90071992547419.93 EUR (incomplete: 1 without an amount)',
   );
 });
 

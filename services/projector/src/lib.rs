@@ -34,6 +34,7 @@ pub mod history;
 pub mod limiter;
 pub mod log;
 mod measures;
+mod mixed_batch;
 mod ownership;
 pub mod payload_access;
 pub mod projection;

@@ -73,6 +73,43 @@ async function batchOnPhone({ submit, open, tokens, bank, checkPage }) {
   await page.close();
 }
 
+async function mixedBatch({ submit, asColleague, call, open, tokens, base, bank }) {
+  const items = refunds(2, 500).with(1, { ...refunds(1, 700)[0], currency: 'JPY' });
+  const executionId = await submit('Refund in two currencies', [
+    refundStep(items, { maxItems: 5, maxParallel: 1 }),
+  ]);
+  const page = await open(tokens.approver, `/approvals?execution=${executionId}`);
+  await page.getByRole('checkbox').first().check();
+  await button(page, 'Approve…').click();
+  await page.getByText('Total: 5.00 EUR + 700 JPY').waitFor();
+  bank.loseNextResponse();
+  await button(page, 'Approve 1 step').click();
+  const record = async () => (await call(tokens.admin, 'execution.get', { executionId })).execution;
+  await until(async () => (await record()).status === 'failed');
+  const { runId, planHash } = await record();
+  await call(tokens.admin, 'execution.resolve', {
+    executionId,
+    stepId: 'refund-0',
+    resolution: 'not_done',
+    resume: false,
+    reason: 'Bounced',
+  });
+  await call(tokens.admin, 'execution.retry', {
+    runId,
+    inputs: { 'refund-0': { ...items[0], to: 'Corrected Ltd' } },
+  });
+  await until(async () => {
+    const { steps, status } = await record();
+    for (const { id } of steps.filter((step) => step.approval))
+      await asColleague('approve', { executionId, stepId: id, planHash });
+    return status === 'completed';
+  });
+  assert.equal(bank.payments.splice(0)[1].to, 'Corrected Ltd');
+  await page.goto(`${base}/executions/${executionId}?step=refund`);
+  await page.getByRole('list', { name: 'Items' }).getByText('Corrected Ltd').waitFor();
+  await page.close();
+}
+
 async function listOnPhone({ submit, pending, open, tokens, bank, checkPage }) {
   const items = refunds(12, 2000, 5);
   const id = await submit('Refund the late deliveries', [refundStep(items)], 12);
@@ -180,7 +217,7 @@ await story({
       return executionId;
     };
     const asColleague = (verb, input, name = 'maria') => call(colleagues[name], `execution.${verb}`, input);
-    for (const part of [batchOnPhone, listOnPhone, changingInbox, changingExecution]) {
+    for (const part of [batchOnPhone, mixedBatch, listOnPhone, changingInbox, changingExecution]) {
       await part({ ...plane, submit, pending, asColleague });
     }
   },

@@ -4,7 +4,7 @@
  */
 export function totals(amountTexts: string[]): string[] {
   const sums = new Map<string, { minor: bigint; decimals: number }>();
-  for (const text of amountTexts) {
+  for (const text of amountTexts.flatMap((one) => one.split(' + '))) {
     const amount = parseAmount(text);
     if (!amount) return [];
     const { minor, decimals, currency } = amount;
@@ -41,5 +41,5 @@ export function totalText(items: { amountText?: string }[]): string {
   const amounts = items.flatMap(({ amountText }) => amountText ?? []);
   const total = totals(amounts).join(' + ');
   const missing = items.length - amounts.length;
-  return total && missing > 0 ? `${total} (${missing} without an amount)` : total;
+  return total && missing > 0 ? `${total} (incomplete: ${missing} without an amount)` : total;
 }

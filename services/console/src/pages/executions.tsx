@@ -180,7 +180,12 @@ export function Executions() {
       {rows?.length === 0 && !first.isLoading && (
         <EmptyState title={isFiltered ? 'No executions match these filters' : 'No executions yet'}>
           {isFiltered ? (
-            <a href="/executions">Show all executions</a>
+            <>
+              {filter.search &&
+                !may('trace.payloads') &&
+                'You can search the inputs and amounts of your own executions only. '}
+              <a href="/executions">Show all executions</a>
+            </>
           ) : (
             'Executions appear here when an intent is submitted.'
           )}

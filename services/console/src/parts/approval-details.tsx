@@ -80,7 +80,7 @@ export function RequestContext({ item, subject, children }: ContextProps) {
           </span>
         )}
         <span>
-          <Timestamp at={item.openedAt} />, <Age at={item.openedAt} /> ago
+          waiting since <Timestamp at={item.openedAt} />, <Age at={item.openedAt} /> ago
         </span>
         {approval.quorum > 1 && (
           <span>

@@ -16,7 +16,7 @@ const PAGE = 20;
 interface ListProps {
   stepId: string;
   batch: BatchProgress;
-  inputs: Json[] | undefined;
+  inputs: (Json | undefined)[] | undefined;
   /** Renders the status or action of an item that was neither skipped nor dropped. */
   children: (itemId: string, index: number) => ComponentChildren;
 }
@@ -83,13 +83,17 @@ interface StatusProps {
 /** The counts of a batch, and the status of each item with a link to its details. */
 export function BatchStatus({ id, state, step }: StatusProps) {
   if (!step.batch) return null;
+  const currentInputs = (listed: Json, index: number) => {
+    const item = findStep(state, `${step.id}-${index}`);
+    return item?.corrected ? item.inputs : listed;
+  };
   return (
     <>
       <h3>Batch of {describeProgress(step.batch)}</h3>
       <ItemList
         stepId={step.id}
         batch={step.batch}
-        inputs={step.areInputsKnown ? itemInputs(step.inputs) : undefined}
+        inputs={step.areInputsKnown ? itemInputs(step.inputs)?.map(currentInputs) : undefined}
       >
         {(itemId) => {
           const item = findStep(state, itemId);
@@ -97,6 +101,7 @@ export function BatchStatus({ id, state, step }: StatusProps) {
             item && (
               <a href={stepLink(id, itemId)}>
                 <StatusBadge {...stepLabel(item)} />
+                {item.corrected && ` Corrected by ${item.corrected.by}`}
               </a>
             )
           );

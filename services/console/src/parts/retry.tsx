@@ -46,6 +46,7 @@ export function RetryDialog({ refresh, close, ...props }: Props & { close: () =>
   // Only the server knows whether a step with an unknown outcome is safe to repeat.
   const [unsafe, setUnsafe] = useState<string[]>([]);
   const [original, setOriginal] = useState<{ inputs: Json; schema: Json | undefined }>();
+  const [isDropped, setDropped] = useState(false);
   const [isMasked, setMasked] = useState(false);
   const form = useSchemaForm(original?.schema, original?.inputs);
   const from = step && isRepeatable(step) ? step.id : undefined;
@@ -91,6 +92,7 @@ export function RetryDialog({ refresh, close, ...props }: Props & { close: () =>
         runId: record.runId ?? `${record.executionId}:1`,
         retriedBy: me.value?.id,
         from,
+        drop: isDropped ? [step?.id] : undefined,
         reason: reason.trim() || undefined,
         confirm: confirm.length > 0 ? confirm : undefined,
         inputs: isChanged ? { [step.id]: inputs } : undefined,
@@ -122,16 +124,27 @@ export function RetryDialog({ refresh, close, ...props }: Props & { close: () =>
           </p>
         )}
         {original && <SchemaForm form={form} label="Inputs" />}
-        {!original && step && !step.batch && (may('trace.payloads') || record.actor?.id === me.value?.id) && (
-          <div class="panel-action">
-            <button type="button" onClick={edit.submit}>
-              {isMasked ? 'Reveal secrets and change inputs' : 'Change inputs'}
-            </button>
-            {isMasked && (
-              <p role="status">The inputs contain secrets. The access log records that you reveal them.</p>
-            )}
-          </div>
+        {original && <p>If you change the inputs, you cannot approve them yourself.</p>}
+        {!original && step?.itemOf && step.status === 'failed' && (
+          <label class="check">
+            <input type="checkbox" checked={isDropped} onChange={() => setDropped(!isDropped)} />
+            Drop this item permanently, and continue without it
+          </label>
         )}
+        {!original &&
+          !isDropped &&
+          step &&
+          !step.batch &&
+          (may('trace.payloads') || record.actor?.id === me.value?.id) && (
+            <div class="panel-action">
+              <button type="button" onClick={edit.submit}>
+                {isMasked ? 'Reveal secrets and change inputs' : 'Change inputs'}
+              </button>
+              {isMasked && (
+                <p role="status">The inputs contain secrets. The access log records that you reveal them.</p>
+              )}
+            </div>
+          )}
         {warnings.size > 0 && (
           <div class="note" role="alert">
             <b>Check the target system before you repeat an effect.</b> Earlier effects are not reversed, and

@@ -25,8 +25,10 @@ use contracts::{
     record::{Head, RecordedEvent},
     subject::Subject,
     time::Timestamp,
+    wording::format_money,
 };
 use domain::{
+    catalogue::Catalogue,
     execution::{Block, ExecutionState, intake::standing_options},
     record::{self, review::Review},
     schedule::Schedule,
@@ -38,7 +40,7 @@ use masking::Secrets;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::excerpt;
+use crate::{excerpt, mixed_batch};
 
 /// An event as it was written, whether or not it can be decoded.
 #[derive(Debug)]
@@ -172,6 +174,7 @@ pub struct VoteSubject {
     pub uses: Pin,
     pub action: ActionName,
     pub amount: Option<Amount>,
+    pub amount_text: Option<String>,
     pub inputs: Option<Value>,
     /// Whether the inputs were truncated.
     pub is_cut: bool,
@@ -194,7 +197,12 @@ pub struct VoteSubject {
 }
 
 impl VoteSubject {
-    fn of(state: &ExecutionState, block: &Block, secrets: &Secrets) -> Option<Self> {
+    fn of(
+        state: &ExecutionState,
+        block: &Block,
+        secrets: &Secrets,
+        catalogue: &Catalogue,
+    ) -> Option<Self> {
         let mut review = Review::of(state, block)?;
         let is_masked = review
             .inputs
@@ -208,6 +216,17 @@ impl VoteSubject {
             ..
         } = record::approval(state, block);
         secrets.mask(&mut batch).ok()?;
+        let mut impact = record::impact::of(state, review.step);
+        let amount_text = review.amount.as_ref().map(format_money).or_else(|| {
+            let (_, action) =
+                catalogue.action(&state.workspace, &review.step.uses, &review.step.action)?;
+            mixed_batch::add_amounts(
+                &mut impact,
+                action.amount.as_ref()?,
+                review.inputs.as_ref()?,
+                batch.as_ref()?,
+            )
+        });
         let excerpt = review.inputs.as_ref().map(excerpt::of);
         Some(Self {
             uses: review.step.uses.clone(),
@@ -215,7 +234,8 @@ impl VoteSubject {
             amount: review.amount,
             runs_in_caller: review.step.runs_in_caller,
             standing: standing_options(state, block),
-            impact: record::impact::of(state, review.step),
+            impact,
+            amount_text,
             budget_facts: state
                 .effective_for(review.step)
                 .facts()
@@ -254,14 +274,14 @@ impl ExecutionRow {
     }
 
     /// Builds the row. What lists show is stored masked, so that a search cannot find a secret either.
-    pub fn of(state: &ExecutionState, secrets: &Secrets) -> Self {
+    pub fn of(state: &ExecutionState, secrets: &Secrets, catalogue: &Catalogue) -> Self {
         let approvals = record::open_approvals(state)
             .into_iter()
             .map(|(step, block)| {
                 let mut open_approval = record::approval(state, block);
                 secrets.mask_text(&mut open_approval.reason);
                 ApprovalRow {
-                    subject: VoteSubject::of(state, block, secrets),
+                    subject: VoteSubject::of(state, block, secrets, catalogue),
                     step: step.to_string(),
                     tier: block.tier,
                     opened_at: block.opened.blocked_at,

@@ -275,7 +275,7 @@ impl<'e> Batch<'_, 'e> {
         }
         // Discard the changes from replaying stored events, because their rows are already written.
         let _ = (fold.effects.take_changes(), fold.search_terms.take_change());
-        if let Some(row) = row(&fold.state, &fold.collector.secrets) {
+        if let Some(row) = row(&fold, self.catalogue) {
             fold.waiting = !row.approvals.is_empty();
             fold.skills = row.skills();
         }
@@ -290,6 +290,7 @@ impl<'e> Batch<'_, 'e> {
         let Self {
             mut write,
             log,
+            catalogue,
             folds,
             events,
             mut executions,
@@ -301,7 +302,7 @@ impl<'e> Batch<'_, 'e> {
         write.trees(before, reached).await?;
         // Sort the rows, so that adjacent database rows are written consecutively.
         executions.sort_unstable_by(|(one, _), (other, _)| one.cmp(other));
-        execution_rows(&mut write, log, &mut executions).await?;
+        execution_rows(&mut write, log, catalogue, &mut executions).await?;
         for aggregate in &others {
             other_rows(&mut write, log, aggregate).await?;
         }
@@ -349,10 +350,10 @@ fn apply_event(state: Execution, recorded: &RecordedEvent) -> (FoldState, Option
 }
 
 /// Builds the row of an execution whose history is intact.
-fn row(fold_state: &FoldState, secrets: &Secrets) -> Option<ExecutionRow> {
-    fold_state
+fn row(fold: &Fold, catalogue: &Catalogue) -> Option<ExecutionRow> {
+    fold.state
         .valid_state()
-        .map(|it| ExecutionRow::of(it, secrets))
+        .map(|it| ExecutionRow::of(it, &fold.collector.secrets, catalogue))
 }
 
 fn state_after_event(fold: &mut Fold) -> Result<Option<StateAfterEvent>, WriteError> {
@@ -392,6 +393,7 @@ fn first_events<'e>(entries: &'e [Entry], folds: &Folds) -> BTreeSet<&'e Aggrega
 async fn execution_rows(
     write: &mut Write<'_>,
     log: &dyn Journal,
+    catalogue: &Catalogue,
     touched: &mut [(AggregateId, Fold)],
 ) -> Result<(), WriteError> {
     let mut rows = Vec::with_capacity(touched.len());
@@ -401,12 +403,13 @@ async fn execution_rows(
     let mut search_rows = Vec::new();
     for (aggregate, fold) in touched {
         let (row, is_intact) = match &fold.state {
-            FoldState::Intact(_) => (row(&fold.state, &fold.collector.secrets), true),
+            FoldState::Intact(_) => (row(fold, catalogue), true),
             FoldState::Corrupt => (
                 corrupt_execution_row(
                     log,
                     write.events_of(aggregate).await?,
                     &fold.collector.secrets,
+                    catalogue,
                 )
                 .await?,
                 false,
@@ -468,6 +471,7 @@ async fn corrupt_execution_row(
     log: &dyn Journal,
     events: Vec<MessageRef>,
     secrets: &Secrets,
+    catalogue: &Catalogue,
 ) -> Result<Option<ExecutionRow>, WriteError> {
     let (count, broken) = count_intact_events(log, events.clone()).await?;
     let mut intact = Execution::NeverReceived;
@@ -478,7 +482,7 @@ async fn corrupt_execution_row(
         }
     }
     Ok(intact.valid_state().map(|valid| {
-        let row = ExecutionRow::of(valid, secrets);
+        let row = ExecutionRow::of(valid, secrets, catalogue);
         match broken {
             None => row,
             Some(HistoryBreak {

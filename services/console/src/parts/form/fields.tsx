@@ -218,7 +218,15 @@ function ListItems(props: Props) {
         type="button"
         class="minor"
         aria-label={`Add item to ${label}`}
-        onClick={() => change([...items, schema.item.initial()])}
+        onClick={() => {
+          change([...items, schema.item.initial()]);
+          // The new item is rendered first, in an earlier microtask.
+          queueMicrotask(() =>
+            add.current?.previousElementSibling
+              ?.querySelector<HTMLElement>('input, select, textarea')
+              ?.focus(),
+          );
+        }}
       >
         Add item
       </button>

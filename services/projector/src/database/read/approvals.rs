@@ -8,7 +8,6 @@ use contracts::{
         execution::OpenApproval,
     },
     time::Timestamp,
-    wording::format_money,
 };
 use futures::TryStreamExt as _;
 use sqlx::{QueryBuilder, Row as _, Sqlite, SqliteConnection, sqlite::SqliteRow};
@@ -306,7 +305,7 @@ fn summary(row: &SqliteRow, parsed: Option<VoteSubject>) -> Result<ApprovalSumma
         uses: subject.map(|subject| subject.uses.clone()),
         action: subject.map(|subject| subject.action.clone()),
         amount: subject.and_then(|subject| subject.amount.clone()),
-        amount_text: subject.and_then(|it| it.amount.as_ref()).map(format_money),
+        amount_text: subject.and_then(|it| it.amount_text.clone()),
         changes: subject.and_then(|it| unless_empty(&it.changes)),
         earlier_effects: subject.and_then(|it| unless_empty(&it.earlier_effects)),
         comments: subject.and_then(|it| unless_empty(&it.comments)),
