@@ -192,7 +192,7 @@ pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
                     from, drop,
                     inputs,
                 };
-                run::retry(global, execution, reason, changes).await
+                run::retry(global, execution, reason, selection.yes, changes).await
             }
             None if confirm.is_empty() && drop.is_empty() && from.is_none() && inputs.is_none() => {
                 bulk::run(BulkOperation::Retry, *selection, reason, global).await

@@ -53,3 +53,32 @@ async fn an_approver_sees_which_items_duplicate_an_earlier_step_or_each_other() 
         .type_in(&["execution", "approve", &second, "--yes"])
         .stdout_has(&format!("send-2 matches {first} send-0"));
 }
+
+#[tokio::test]
+async fn a_batch_whose_failure_the_agent_received_is_retried_only_with_confirmation() {
+    let office = Office::open().await;
+    let step = json!({
+        "id": "get", "uses": "office__get", "forEach": [true, false], "maxItems": 9, "maxParallel": 1,
+        "retry": { "maxAttempts": 1 }, "with": { "reply": { "content": [], "isError": { "$item": "" } } },
+    });
+    let result = office
+        .patient_agent()
+        .await
+        .submit_plan("Read", &json!({ "steps": [step] }))
+        .await;
+    let id = crate::agent::id(&result);
+    office
+        .world
+        .wait_until(id, "execution.caller.reported")
+        .await;
+    office
+        .world
+        .type_in(&["execution", "retry", id, "--drop", "get-0"])
+        .exits(2);
+    assert_eq!(office.calls().len(), 1);
+    office
+        .world
+        .ask(&["execution", "retry", id, "--drop", "get-0", "--yes"]);
+    office.world.wait_until(id, "execution.completed").await;
+    assert_eq!(office.calls().len(), 2);
+}

@@ -34,7 +34,7 @@ pub struct SelectionArgs {
     dry_run: bool,
     /// Skip the confirmation prompt when using filters; required with `--json` or without a terminal
     #[arg(long, short)]
-    yes: bool,
+    pub(super) yes: bool,
     /// Idempotency key that makes it safe to repeat the command; generated if omitted
     #[arg(long, value_name = "KEY")]
     key: Option<String>,

@@ -88,6 +88,7 @@ pub async fn retry(
     global: &GlobalArgs,
     execution: ExecutionId,
     reason: Option<String>,
+    yes: bool,
     Changes {
         confirm,
         drop,
@@ -114,7 +115,14 @@ pub async fn retry(
     if failed.collected_at.is_some() && failed.may_retry == Some(true) {
         let warning =
             "the caller has received this failure, and may already have repeated the request";
-        if !can_prompt(screen) {
+        // The remaining items of a batch run under its earlier approval. Other retries proceed, as in earlier releases.
+        let has_batch = failed.steps.iter().flatten().any(|it| it.batch.is_some());
+        if has_batch && !yes && !can_prompt(screen) {
+            return Err(Failure::Usage(format!(
+                "{warning}\ncheck that the remaining items have not run in another execution, then pass `--yes`"
+            )));
+        }
+        if yes || !can_prompt(screen) {
             screen.with_notes_to_stderr().note("warning", warning);
         } else if !is_confirmed(screen, &[warning.to_owned()]) {
             return Err(Failure::Unsuccessful("retry cancelled".to_owned()));
