@@ -120,6 +120,7 @@ export function approvalText(
   const next = stepNames(impact?.nextSteps);
   return [
     conditions.length > 0 ? `${subject} runs once ${conditions.join(' and ')}.` : `${subject} runs.`,
+    subject !== 'The step' && 'A failed item can stop the remaining ones.',
     impact?.compensates && `It reverses ${impact.compensates}.`,
     definition?.effect === 'irreversible' && 'It cannot be undone.',
     next && `Next in the plan: ${next}.`,

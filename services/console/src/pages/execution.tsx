@@ -92,6 +92,7 @@ export function Execution({ id }: { id: string }) {
   const chosen = url.searchParams.get('step') ?? defaultStep(state);
   const step = chosen === undefined ? undefined : findStep(state, chosen);
   const entry = events.find((one) => one.version === version);
+  const approvals = record.value?.steps?.filter((one) => one.approval).length ?? 0;
   const explanation = response.value?.explanation;
   const unknownOutcomes = (record.value?.steps ?? []).flatMap(({ id, mayHaveBeenDone }) =>
     mayHaveBeenDone ? `Step \`${id}\` ${mayHaveBeenDone.message}.` : [],
@@ -141,6 +142,11 @@ export function Execution({ id }: { id: string }) {
           </b>
           <UntrustedText text={sentence(state, at)} />
         </p>
+        {!isPast && approvals > 1 && may('execution.read') && (
+          <a class="button" href={`/approvals?all=1&execution=${id}`}>
+            Review {approvals} requests
+          </a>
+        )}
         {isPast ? (
           <button type="button" onClick={() => choose(last)}>
             Show {isLive ? 'current' : 'final'} state

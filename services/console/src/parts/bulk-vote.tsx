@@ -1,4 +1,4 @@
-import { useState } from 'preact/hooks';
+import { useEffect, useState } from 'preact/hooks';
 import type { ApprovalSummary } from '../api/types';
 import { rejectionEffect, rejectionText, reviewKey, warningsOf } from '../model/approval';
 import { groupsOf, idOf } from '../model/inbox';
@@ -44,12 +44,19 @@ export function BulkVote({ choice, items, warnings, onOutcome, close }: Props) {
       setOutcomes([...results]);
     }
   });
+  useEffect(() => {
+    if (!isBusy) return;
+    const confirmLeaving = (event: Event) => event.preventDefault();
+    window.addEventListener('beforeunload', confirmLeaving);
+    return () => window.removeEventListener('beforeunload', confirmLeaving);
+  }, [isBusy]);
   const leave = () => !isBusy && close(outcomes !== undefined);
   if (outcomes) {
     const counted = shown.filter((_, index) => outcomes[index]?.kind === 'counted');
     return (
       <Dialog title={`${counted.length} of ${shown.length} votes recorded`} close={leave}>
         <progress max={shown.length} value={outcomes.length} aria-label="Progress" />
+        {isBusy && <p>Keep this page open. If you leave, the remaining steps stay pending.</p>}
         {totalText(counted) && (
           <p>
             You {isApproval ? 'approved' : 'rejected'} <b>{totalText(counted)}</b>.

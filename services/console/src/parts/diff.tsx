@@ -14,6 +14,9 @@ export function Diff({ title, lines }: { title: string; lines: Line[] }) {
         {lines.map(({ kind, text }, at) => (
           <code key={at} class={`line-${kind}`}>
             {SIGNS[kind]} <UntrustedText text={text} />
+            {kind !== 'same' && /[ \t]$/.test(text) && (
+              <small title="This line ends with whitespace">↵</small>
+            )}
           </code>
         ))}
       </pre>
