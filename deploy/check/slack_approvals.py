@@ -12,6 +12,7 @@ import sys
 import tempfile
 from pathlib import Path
 from typing import Any
+from urllib.request import Request, urlopen
 
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
@@ -165,6 +166,14 @@ class SlackCheck(Check):
         self.ask("submitter", "execution.cancel", executionId=execution)
         self.expect_closed(execution, "Cancelled by submitter")
 
+    def task(self) -> None:
+        task = self.command("task", "open", "Pay my invoice", "--agent", "desktop-agent", "--end-user", "customer-17")
+        draft = {"steps": [{"id": "pay", "uses": "walk.bank/pay", "with": payment(650)}]}
+        body = json.dumps({"workspaceId": "demo", "text": "Pay", "draft": draft}).encode()
+        headers = {"Authorization": f"Bearer {task['token']}", "Content-Type": "application/json"}
+        with urlopen(Request(f"{self.env['CONTROL_PLANE_URL']}/v1/intents", body, headers), timeout=60) as response:
+            self.slack.message(json.load(response)["executionId"], "Pay my invoice", "customer-17", "/to: unknown")
+
     def erasure(self) -> None:
         execution = self.submit(payment(700))
         ts = self.slack.message(execution)["ts"]
@@ -204,6 +213,7 @@ def main() -> int:
             ("only genuine clicks count, once for each approver", check.quorum),
             ("a correction invalidates the earlier buttons", check.correction),
             ("high risk and hidden inputs require the console", check.console_only),
+            ("a call in a task shows the user's request", check.task),
             ("a batch or a list has one message", check.lists),
             ("a revoked user cannot vote, and updates survive a crash", check.revocation),
             ("an update that an outage delays survives the erasure of its execution", check.erasure),

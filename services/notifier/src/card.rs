@@ -13,14 +13,13 @@ use contracts::{
     wording::sanitize_text,
 };
 use domain::{
-    catalogue::Catalogue,
     execution::{Block, ExecutionState},
     record::{impact, review::Review},
 };
 use masking::Secrets;
 use serde_json::Value;
 
-use crate::notice::truncate;
+use crate::notice::{Sources, truncate};
 
 /// Slack's limit for one section is 3,000 characters.
 const INPUTS_BYTES_MAX: usize = 2800;
@@ -36,20 +35,12 @@ pub struct Card {
 }
 
 impl Card {
-    pub fn of(
-        state: &ExecutionState,
-        block: &Block,
-        secrets: &Secrets,
-        catalogue: &Catalogue,
-    ) -> Option<Self> {
+    pub(crate) fn of(state: &ExecutionState, block: &Block, sources: &Sources<'_>) -> Option<Self> {
+        let (secrets, catalogue) = (sources.secrets, sources.catalogue);
         let (review, opened, workspace) =
             (Review::of(state, block)?, &block.opened, &state.workspace);
         let impact = impact::of(state, review.step);
-        let masked = |text: &str| {
-            let mut text = text.to_owned();
-            secrets.mask_text(&mut text);
-            truncate(&text)
-        };
+        let masked = |text: &str| masked(secrets, text);
         let mut inputs = review.inputs.clone()?;
         let has_secrets = secrets.mask_data(&mut inputs);
         let inputs = describe_fields(&inputs, "\n");
@@ -89,18 +80,6 @@ impl Card {
             .iter()
             .flatten()
             .map(|it| format!("{}: {}", truncate(&it.input), describe_origin(it.origin)));
-        let mut changes = review.changes.clone();
-        secrets.mask(&mut changes).ok()?;
-        let changes = changes
-            .iter()
-            .flat_map(|it| it.fields.iter().flatten())
-            .map(|it| {
-                let [before, after] = [&it.before, &it.after].map(|it| {
-                    it.as_ref()
-                        .map_or_else(|| "not set".to_owned(), describe_value)
-                });
-                truncate(&format!("{}: {before} → {after}", it.path))
-            });
         let hold = catalogue.covering_hold(workspace, state.requester(), &review.step.uses);
         let mut sections = vec![
             (
@@ -111,8 +90,9 @@ impl Card {
                     .unwrap_or_default(),
             ),
             ("Inputs", if is_complete { inputs } else { String::new() }),
-            ("Changed values", join(changes, "\n")),
+            ("Changed values", describe_changes(&review, secrets)?),
             ("Source of sensitive values", join(origins, "\n")),
+            ("Task", describe_task(sources.task, secrets)),
             ("Request", masked(&state.intent.text)),
             (
                 "Latest comments",
@@ -153,6 +133,52 @@ impl Card {
             obstacle: obstacles.into_iter().find(|it| it.0).map(|it| it.1),
         })
     }
+}
+
+fn masked(secrets: &Secrets, text: &str) -> String {
+    let mut text = text.to_owned();
+    secrets.mask_text(&mut text);
+    truncate(&text)
+}
+
+fn describe_changes(review: &Review<'_>, secrets: &Secrets) -> Option<String> {
+    let mut changes = review.changes.clone();
+    secrets.mask(&mut changes).ok()?;
+    let changes = changes
+        .iter()
+        .flat_map(|it| it.fields.iter().flatten())
+        .map(|it| {
+            let [before, after] = [&it.before, &it.after].map(|it| {
+                it.as_ref()
+                    .map_or_else(|| "not set".to_owned(), describe_value)
+            });
+            truncate(&format!("{}: {before} → {after}", it.path))
+        });
+    Some(join(changes, "\n"))
+}
+
+/// Shows what the user requested, so that an approver can compare it with the agent's call.
+fn describe_task(events: &[RecordedEvent], secrets: &Secrets) -> String {
+    let Some(Event::TaskOpened(opened)) = events.first().map(|it| &it.event) else {
+        return String::new();
+    };
+    let latest = events.iter().rev().find_map(|it| {
+        let Event::TaskContinued(continued) = &it.event else {
+            return None;
+        };
+        Some(&continued.request)
+    });
+    let lines = [
+        ("End user", opened.end_user.as_ref()),
+        ("User's request", Some(&opened.request)),
+        ("Latest message", latest),
+    ];
+    join(
+        lines
+            .into_iter()
+            .filter_map(|(label, text)| Some(format!("{label}: {}", masked(secrets, text?)))),
+        "\n",
+    )
 }
 
 fn describe_fields(inputs: &Value, separator: &str) -> String {

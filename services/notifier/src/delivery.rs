@@ -57,22 +57,22 @@ impl Outbox {
         let catalogue = host.catalogue.catalogue_since(received).await?;
         let notices = catalogue.notices(aggregate.workspace());
         let now = host.now();
-        let console = self.console.as_ref();
-        let secrets = crate::secrets::load(host, &history, &catalogue).await?;
+
+        let (secrets, task) = crate::secrets::load(host, &history, &catalogue).await?;
 
         let sources = Sources {
             trigger: message.trigger,
             event,
             history: &history,
             secrets: &secrets,
+            task: &task,
             catalogue: &catalogue,
             destination: known,
             is_update: message.posted.is_some(),
             now,
         };
-        let Some(notice) =
-            notice::compose(&sources, console).filter(|_| is_wanted(notices, message, known))
-        else {
+        let notice = notice::compose(&sources, self.console.as_ref());
+        let Some(notice) = notice.filter(|_| is_wanted(notices, message, known)) else {
             self.count(host, name, NoticeOutcome::Outdated);
             return Ok(());
         };

@@ -198,6 +198,8 @@ pub(crate) struct Sources<'a> {
     pub event: &'a RecordedEvent,
     /// All events of the aggregate.
     pub history: &'a [RecordedEvent],
+    /// The events of the execution's opened task, if it has one.
+    pub task: &'a [RecordedEvent],
     pub secrets: &'a Secrets,
     pub catalogue: &'a Catalogue,
     pub destination: &'a ValidatedDestination,

@@ -1,4 +1,4 @@
-//! Loads the secrets that a notification must not contain.
+//! Loads the secrets that a notification must not contain, and the task that they can come from.
 
 use contracts::{event::Event, record::RecordedEvent, subject::AggregateId};
 use domain::{catalogue::Catalogue, trace};
@@ -6,12 +6,12 @@ use host::process::Host;
 use journal::history::{LoadError, ReadConsistency};
 use masking::{SecretCollector, Secrets, TASK_EXECUTIONS_MAX};
 
-/// Returns the secrets of a history, and those of the latest calls of its opened task.
+/// Returns the secrets of a history, and those of the latest calls of its opened task. Also returns that task's events.
 pub async fn load(
     host: &Host,
     history: &[RecordedEvent],
     catalogue: &Catalogue,
-) -> Result<Secrets, LoadError> {
+) -> Result<(Secrets, Vec<RecordedEvent>), LoadError> {
     let mut secrets = SecretCollector::of(history, catalogue).secrets;
     let task = history.first().and_then(|it| {
         Some((
@@ -20,7 +20,7 @@ pub async fn load(
         ))
     });
     let Some((workspace, task)) = task else {
-        return Ok(secrets);
+        return Ok((secrets, Vec::new()));
     };
     let events = intact_history(host, &AggregateId::task(workspace.clone(), task)).await?;
     let calls = events.iter().rev().filter_map(|it| {
@@ -38,7 +38,7 @@ pub async fn load(
         }
         secrets = collector.secrets;
     }
-    Ok(secrets)
+    Ok((secrets, events))
 }
 
 /// Treats a corrupt history as empty, so that it does not block the notifications of other executions.

@@ -78,9 +78,7 @@ pub(super) fn compose(
             // Only the message of the request itself is updated later.
             let has_card = block.opened.block_id == blocked.block_id
                 && matches!(destination, ValidatedDestination::SlackApp(app) if app.workspaces.contains(&state.workspace));
-            let card = has_card
-                .then(|| Card::of(state, block, sources.secrets, sources.catalogue))
-                .flatten();
+            let card = has_card.then(|| Card::of(state, block, sources)).flatten();
             Some(Notice {
                 card,
                 ..pending(trigger, state, block)?
