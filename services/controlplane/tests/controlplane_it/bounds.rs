@@ -7,12 +7,14 @@ use crate::world::World;
 
 /// Fields whose values come from earlier responses or have their own grammar. No schema specifies their valid
 /// values.
-const OPAQUE: [&str; 8] = [
+const OPAQUE: [&str; 10] = [
     "policyFile",
     "atLeast",
     "cron",
     "cursor",
+    "segment",
     "since",
+    "tests",
     "timeZone",
     "token",
     "upTo",

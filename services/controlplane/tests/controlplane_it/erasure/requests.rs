@@ -119,6 +119,10 @@ async fn a_request_waits_for_its_obstacles_and_lapses_with_its_principal() {
             .out
             .contains("unreadable")
     );
+
+    // The search index has the similar address in lowercase, which contains the subject's address.
+    world.ask(&request("privacy-5", &[&similar]));
+    assert_contains(&run_due(&world).await, "erased 1 execution,");
     world.replays_without_differences();
     assert!(!contains(&world.data(), SUBJECT));
 }
