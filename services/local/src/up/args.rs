@@ -65,7 +65,7 @@ pub struct Args {
     /// Workspace of the generated identities [default: demo]
     #[arg(long)]
     pub workspace: Option<WorkspaceId>,
-    /// Serve the skills in this bridge file, as written by `skill import`; may be repeated
+    /// Serve the skills in this bridge file, as written by `skill import`; may be repeated, and is not saved for later starts
     #[arg(long = "bridge", value_name = "FILE")]
     pub bridges: Vec<PathBuf>,
     /// Draft plans for plain-text intents with the language model that this file specifies
