@@ -38,14 +38,16 @@ const OPERATION = {
  * manifest's metadata before it is signed.
  *
  * `payments` lists the payments received. After `loseNextResponse()`, the bank makes the next payment and then drops
- * the connection, so that the step's outcome is unknown.
+ * the connection, so that the step's outcome is unknown. It rejects payments to the names in `lockedAccounts`.
  */
 export async function installBank({ directory, cli, start, defer }, edit = () => {}) {
   const payments = [];
+  const lockedAccounts = new Set();
   let responsesToLose = 0;
   const server = createServer((request, response) => {
     if (request.method !== 'POST') return response.writeHead(405).end();
     const inputs = Object.fromEntries(new URL(request.url, 'http://127.0.0.1').searchParams);
+    if (lockedAccounts.has(inputs.to)) return response.writeHead(409).end();
     const paymentId = `P-${1001 + payments.length}`;
     payments.push({ paymentId, ...inputs, amountMinor: Number(inputs.amountMinor) });
     if (responsesToLose > 0) {
@@ -82,5 +84,5 @@ export async function installBank({ directory, cli, start, defer }, edit = () =>
   const loseNextResponse = () => {
     responsesToLose += 1;
   };
-  return { payments, loseNextResponse };
+  return { payments, lockedAccounts, loseNextResponse };
 }

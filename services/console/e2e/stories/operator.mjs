@@ -42,11 +42,11 @@ await story({
 
   async play({ base, tokens, call, open, checkPage, olga, bank }) {
     const paid = () => bank.payments.map(({ to }) => to);
-    async function refund(requester, to) {
+    async function refund(requester, to, batch) {
       const intent = {
         workspaceId: 'demo',
         text: `Refund ${to}`,
-        draft: { steps: [pay('pay', to, 2450)] },
+        draft: { steps: [{ ...pay('pay', to, 2450), ...batch }] },
         waitMs: 15_000,
       };
       return (await call(tokens[requester], 'intent.submit', intent)).executionId;
@@ -142,5 +142,37 @@ await story({
     assert.deepEqual(paid(), ['Ann', 'Chen', 'Bela']);
     const { values } = await call(olga, 'execution.get', { executionId: lost, includePayloads: true });
     assert.deepEqual(values[0].output, { status: 200, body: { paymentId: 'P-1001' } });
+
+    // Resolving one item of a batch must not resend another, which may have been paid separately.
+    const batch = await refund('desktop-agent', 'three customers', {
+      ...pay('pay', { $item: '' }, 2450),
+      forEach: ['Dara', 'Emil', 'Finn'],
+      maxItems: 3,
+      maxFailures: 3,
+    });
+    bank.lockedAccounts.add('Dara').add('Finn');
+    bank.loseNextResponse();
+    await approve(batch);
+    await page.goto(`${base}/executions/${batch}?step=pay-1`);
+    await button(page, 'Retry').waitFor();
+    bank.lockedAccounts.clear();
+    await button(page, 'Resolve step…').click();
+    await dialog.getByText('Continuing can also retry pay-0').waitFor();
+    await dialog.getByLabel('Mark as done').check();
+    await dialog.getByLabel('status', { exact: true }).fill('200');
+    await dialog.getByLabel('paymentId').fill(bank.payments.at(-1).paymentId);
+    await dialog.getByLabel('How you verified the outcome').fill('The bank statement lists it');
+    await checkPage('resolve-item', page);
+    await button(dialog, 'Record outcome').click();
+    await dialog.waitFor({ state: 'detached' });
+    await page.goto(`${base}/executions/${batch}?step=pay-0`);
+    await button(page, 'Retry from this step…').click();
+    await dialog.getByLabel('Drop this item permanently').check();
+    await dialog.getByLabel('Also retry pay-2').waitFor();
+    assert(await dialog.locator('[type=submit]').isDisabled());
+    await dialog.getByLabel('Drop pay-2').check();
+    await dialog.locator('[type=submit]').click();
+    await verdict(page, /completed/i);
+    assert.deepEqual(paid().slice(3), ['Emil']);
   },
 });

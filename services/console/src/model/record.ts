@@ -25,6 +25,15 @@ export function retryResumesPlan(record: ExecutionRecord): boolean {
   return RESUMABLE.includes(record.failure?.code ?? '') && !hasCompensated;
 }
 
+/** The IDs of the other failed steps that run again when `step` is resolved or retried. */
+export function retriedWith(record: ExecutionRecord, step: StepSummary): string[] {
+  if (record.status !== 'failed' || step.undoes || !retryResumesPlan(record)) return [];
+  return (record.steps ?? [])
+    .filter((one) => one.status === 'failed' && one.id !== step.id)
+    .filter((one) => !one.batch && !one.continued && !one.undoes && !one.mayHaveBeenDone)
+    .map(({ id }) => id);
+}
+
 type Choices = Partial<Record<Resolution, [label: string, consequence: string]>>;
 
 /** The resolutions that the server accepts for a step. It rejects `retry` during a rollback. */

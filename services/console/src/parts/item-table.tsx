@@ -36,6 +36,7 @@ export function ItemTable({ rows, definition, open, controls }: Props) {
     )
     .sort((a, b) => (order.get(a.key) ?? 0) - (order.get(b.key) ?? 0));
   const pending = rows.filter(({ status }) => !status);
+  const counted = pending.length > 0 ? pending : rows;
   const hasAmounts = rows.some(({ amountText }) => amountText);
   const labels = new Set(rows.flatMap(({ targets }) => targets.map(({ label }) => label)));
   const [targetLabel] = labels.size === 1 ? labels : [];
@@ -43,10 +44,10 @@ export function ItemTable({ rows, definition, open, controls }: Props) {
     <div class="item-table">
       <div class="item-tools">
         <p>
-          <b>{itemCount(pending.length)}</b>, {pending.filter(({ warnings }) => warnings.length > 0).length}{' '}
+          <b>{itemCount(counted.length)}</b>, {counted.filter(({ warnings }) => warnings.length > 0).length}{' '}
           with warnings
         </p>
-        {rows.some(payeeOf) && <Payees rows={pending} noun={hasAmounts ? 'payee' : 'recipient'} />}
+        {rows.some(payeeOf) && <Payees rows={counted} noun={hasAmounts ? 'payee' : 'recipient'} />}
         {rows.length > FIRST_ROWS && (
           <input
             type="search"

@@ -2,7 +2,7 @@ import { useState } from 'preact/hooks';
 import { actionOfStep } from '../api/catalog';
 import { me, post } from '../api/client';
 import type { ExecutionRecord, Resolution, StepSummary } from '../api/types';
-import { resolutionChoices } from '../model/record';
+import { resolutionChoices, retriedWith } from '../model/record';
 import { Dialog, FormFooter } from './dialog';
 import { reportTo, SchemaForm, useSchemaForm } from './form/schema-form';
 import { TextField } from './form/text-field';
@@ -44,7 +44,8 @@ function ResolveDialog({ record, step, refresh, close }: Props & { close: () => 
   const action = useLoad('', () => actionOfStep(step));
   const form = useSchemaForm(action.value?.output);
   const [reason, setReason] = useState('');
-  const [isRecordOnly, setRecordOnly] = useState(false);
+  const others = retriedWith(record, step);
+  const [isRecordOnly, setRecordOnly] = useState(others.length > 0);
   const canStayStopped = record.status === 'failed' && resolution !== 'retry';
   const resume = !(canStayStopped && isRecordOnly);
   const { submit, isBusy, failure } = useSubmit(async () => {
@@ -78,6 +79,13 @@ function ResolveDialog({ record, step, refresh, close }: Props & { close: () => 
         {resolution === 'done' &&
           (action.isLoading ? <Skeleton rows={2} /> : <SchemaForm form={form} label="Output" />)}
         <TextField label="How you verified the outcome" value={reason} change={setReason} required />
+        {others.length > 0 && (
+          <p class="note" role="alert">
+            <b>Continuing can also retry {others.join(', ')}</b>, possibly without a new vote. Check that no
+            other execution has done that work since.
+            {step.itemOf && ' To drop a failed item, only record the outcome, and then retry from that item.'}
+          </p>
+        )}
         {canStayStopped && (
           <label class="check">
             <input type="checkbox" checked={isRecordOnly} onChange={() => setRecordOnly(!isRecordOnly)} />

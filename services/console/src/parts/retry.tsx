@@ -5,7 +5,7 @@ import { type Json, stringifyJson } from '../api/json';
 import type { ExecutionRecord, StepSummary } from '../api/types';
 import { MASK } from '../model/form-values';
 import { actionName } from '../model/labels';
-import { retryResumesPlan } from '../model/record';
+import { retriedWith, retryResumesPlan } from '../model/record';
 import { isRepeatable, repeatedEffects } from '../model/retry';
 import { Dialog, FormFooter } from './dialog';
 import { reportTo, SchemaForm, useSchemaForm } from './form/schema-form';
@@ -37,6 +37,10 @@ export function RetryFromStep(props: Required<Props>) {
 
 /** Step IDs cannot contain spaces. */
 const COLLECTED = 'collected failure';
+const OTHERS = 'other failures';
+
+const toggled = (ids: string[], id: string) =>
+  ids.includes(id) ? ids.filter((one) => one !== id) : [...ids, id];
 
 export function RetryDialog({ refresh, close, ...props }: Props & { close: () => void }) {
   // The confirmations apply to the run that was displayed when the dialog opened.
@@ -46,7 +50,8 @@ export function RetryDialog({ refresh, close, ...props }: Props & { close: () =>
   // Only the server knows whether a step with an unknown outcome is safe to repeat.
   const [unsafe, setUnsafe] = useState<string[]>([]);
   const [original, setOriginal] = useState<{ inputs: Json; schema: Json | undefined }>();
-  const [isDropped, setDropped] = useState(false);
+  const [dropped, setDropped] = useState<string[]>([]);
+  const isDropped = step !== undefined && dropped.includes(step.id);
   const [isMasked, setMasked] = useState(false);
   const form = useSchemaForm(original?.schema, original?.inputs);
   const from = step && isRepeatable(step) ? step.id : undefined;
@@ -57,6 +62,14 @@ export function RetryDialog({ refresh, close, ...props }: Props & { close: () =>
       COLLECTED,
       'Retry although the caller has received this failure, and may already have repeated the request.',
     );
+  }
+  const failed = step && !step.batch ? retriedWith(record, step) : [];
+  const items = (record.steps ?? [])
+    .filter(({ id, itemOf }) => itemOf && failed.includes(id))
+    .map(({ id }) => id);
+  const others = failed.filter((id) => !dropped.includes(id));
+  if (others.length > 0) {
+    warnings.set(OTHERS, `Also retry ${others.join(', ')}. No other execution has done that work since.`);
   }
   for (const { id, uses, action } of from ? repeatedEffects(record.steps ?? [], from) : []) {
     warnings.set(
@@ -86,13 +99,13 @@ export function RetryDialog({ refresh, close, ...props }: Props & { close: () =>
     // Unchanged inputs are omitted, because a correction discards the step's approval and bindings.
     const isChanged =
       step && inputs !== undefined && stringifyJson(inputs) !== stringifyJson(original?.inputs);
-    const confirm = confirmed.filter((id) => id !== COLLECTED);
+    const confirm = confirmed.filter((id) => id !== COLLECTED && id !== OTHERS);
     try {
       await post('/v1/execution.retry', {
         runId: record.runId ?? `${record.executionId}:1`,
         retriedBy: me.value?.id,
         from,
-        drop: isDropped ? [step?.id] : undefined,
+        drop: dropped.length > 0 ? dropped : undefined,
         reason: reason.trim() || undefined,
         confirm: confirm.length > 0 ? confirm : undefined,
         inputs: isChanged ? { [step.id]: inputs } : undefined,
@@ -107,15 +120,18 @@ export function RetryDialog({ refresh, close, ...props }: Props & { close: () =>
     close();
   });
 
-  const toggle = (id: string) =>
-    setConfirmed(confirmed.includes(id) ? confirmed.filter((one) => one !== id) : [...confirmed, id]);
+  const toggle = (id: string) => setConfirmed(toggled(confirmed, id));
+  const toggleDropped = (id: string) => {
+    setDropped(toggled(dropped, id));
+    setConfirmed(confirmed.filter((one) => one !== OTHERS));
+  };
   return (
     <Dialog title={step ? `Retry from step ${step.id}?` : 'Retry this execution?'} close={close}>
       <form onSubmit={submit}>
         <p>
           {from
             ? 'This step runs again, and so does every finished step that depends on it. The execution then continues.'
-            : 'The execution resumes at the failed step. Completed steps are not repeated.'}
+            : 'The execution resumes at all of its failed steps. Completed steps are not repeated.'}
         </p>
         {unsafe.length === 0 && record.mayHaveBeenDone && (
           <p class="note">
@@ -127,10 +143,16 @@ export function RetryDialog({ refresh, close, ...props }: Props & { close: () =>
         {original && <p>If you change the inputs, you cannot approve them yourself.</p>}
         {!original && step?.itemOf && step.status === 'failed' && (
           <label class="check">
-            <input type="checkbox" checked={isDropped} onChange={() => setDropped(!isDropped)} />
+            <input type="checkbox" checked={isDropped} onChange={() => toggleDropped(step.id)} />
             Drop this item permanently, and continue without it
           </label>
         )}
+        {items.map((id) => (
+          <label class="check" key={id}>
+            <input type="checkbox" checked={dropped.includes(id)} onChange={() => toggleDropped(id)} />
+            Drop {id}, which also failed
+          </label>
+        ))}
         {!original &&
           !isDropped &&
           step &&
@@ -147,8 +169,8 @@ export function RetryDialog({ refresh, close, ...props }: Props & { close: () =>
           )}
         {warnings.size > 0 && (
           <div class="note" role="alert">
-            <b>Check the target system before you repeat an effect.</b> Earlier effects are not reversed, and
-            steps that required approval must be approved again.
+            <b>Check the target system before you repeat an effect.</b> Earlier effects are not reversed. A
+            step that failed without an effect can run under its earlier approval.
             {[...warnings].map(([id, warning]) => (
               <label key={id} class="check">
                 <input type="checkbox" checked={confirmed.includes(id)} onChange={() => toggle(id)} />

@@ -10,6 +10,7 @@ use contracts::{
 };
 use terminal::{input::InputText, session::GlobalArgs};
 
+use super::run::{can_prompt, is_confirmed};
 use crate::arguments::parse_reason;
 
 #[derive(Debug, clap::Args)]
@@ -79,14 +80,13 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
         resolved_by: None,
         resume: args.no_resume.then_some(false),
     };
-    let output: ResolveOutput = api.call(OperationName::ExecutionResolve, &input).await?;
     let mut steps = execution.steps.iter().flatten();
-    let is_compensation = steps.any(|it| it.id == output.step_id && it.undoes.is_some());
+    let is_compensation = steps.any(|it| it.id == input.step_id && it.undoes.is_some());
     let left = execution.unfinished_compensations.iter().flatten();
-    let left = left.filter(|id| **id != output.step_id).count();
+    let left = left.filter(|id| **id != input.step_id).count();
     let others = execution.steps.iter().flatten().filter(|it| {
         it.status == StepStatus::Failed
-            && it.id != output.step_id
+            && it.id != input.step_id
             && it.batch.is_none()
             && it.continued.is_none()
             && it.resolved.is_none()
@@ -94,6 +94,25 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
             && !is_compensation
     });
     let others: Vec<_> = others.map(|it| format!("`{}`", it.id)).collect();
+    let may_resume =
+        execution.status == Status::Failed && !args.no_resume && execution.may_retry != Some(false);
+    let has_batch = execution
+        .steps
+        .iter()
+        .flatten()
+        .any(|it| it.batch.is_some());
+    if may_resume && has_batch && !others.is_empty() && can_prompt(screen) {
+        let warning = format!(
+            "resuming also retries {}, which another execution may have done since",
+            others.join(", ")
+        );
+        if !is_confirmed(screen, &[warning]) {
+            return Err(Failure::Unsuccessful(
+                "nothing was recorded: pass `--no-resume` to only record the outcome".to_owned(),
+            ));
+        }
+    }
+    let output: ResolveOutput = api.call(OperationName::ExecutionResolve, &input).await?;
     screen.print_result(&output, || {
         let step = &output.step_id;
         let status = screen.state(output.status.as_str());

@@ -188,12 +188,12 @@ fn is_outcome_unknown(failure: &Failure) -> bool {
     matches!(failure, Failure::Rejected(rejection) if rejection.code == Code::MayHaveBeenDone.as_str())
 }
 
-fn can_prompt(screen: Screen) -> bool {
+pub(super) fn can_prompt(screen: Screen) -> bool {
     !screen.is_json() && io::stdin().is_terminal() && io::stdout().is_terminal()
 }
 
 /// Warns that steps may already have taken effect, and returns whether the user wants to run them again.
-fn is_confirmed(screen: Screen, warnings: &[String]) -> bool {
+pub(super) fn is_confirmed(screen: Screen, warnings: &[String]) -> bool {
     for warning in warnings {
         screen.line(&screen.alert(warning));
     }
