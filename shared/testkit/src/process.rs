@@ -18,6 +18,9 @@ use tokio::{sync::watch, time::timeout};
 /// share the CPU cores.
 pub const WAIT_TIMEOUT: Duration = Duration::from_mins(1);
 
+/// The maximum wait for the output of a process that has exited. A surviving child can keep the pipe open.
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(3);
+
 /// The number of output lines kept in memory. The log file has all of them.
 const LINES_MAX: usize = 20_000;
 
@@ -116,12 +119,22 @@ impl Process {
         drop(ended.wait_timeout_while(lock(exit), deadline, |exit| exit.is_none()));
     }
 
-    /// Waits until the process has exited.
+    /// Waits until the process has exited and, unless it was killed, its output has been read.
     pub async fn wait(&self, deadline: Duration) -> ExitStatus {
         let mut exited = self.exited.clone();
-        let status = timeout(deadline, exited.wait_for(Option::is_some)).await;
-        match status.ok().and_then(Result::ok).and_then(|status| *status) {
-            Some(status) => status,
+        let status = timeout(deadline, exited.wait_for(Option::is_some))
+            .await
+            .ok()
+            .and_then(Result::ok)
+            .and_then(|status| *status);
+        match status {
+            Some(status) if status.code().is_none() => status,
+            Some(status) => {
+                // The channel closes at the end of the output.
+                let mut output = self.output.clone();
+                let _ = timeout(DRAIN_TIMEOUT, output.wait_for(|_| false)).await;
+                status
+            }
             None => panic!(
                 "`{}` is still running after {deadline:?}\n{}",
                 self.name,
