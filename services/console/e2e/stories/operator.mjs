@@ -65,6 +65,7 @@ await story({
     const lost = await refund('desktop-agent', 'Ann');
     const wanted = await refund('desktop-agent', 'Bela');
     const unwanted = await refund('desktop-agent', 'Mallory');
+    await refund('desktop-agent', 'Undecided');
     const unrelated = await refund('submitter', 'Chen');
     bank.loseNextResponse();
     await approve(lost);
@@ -91,6 +92,11 @@ await story({
     await page.unroute('**/assets/**');
 
     await banner(approver).getByText(REASON).waitFor();
+    const holdNotice = approver
+      .locator('.inbox > *')
+      .filter({ hasText: 'Refund Undecided' })
+      .getByText('This step is on hold');
+    await holdNotice.waitFor();
     assert.equal(await approver.getByRole('button', { name: /Lift hold|Emergency stop/ }).count(), 0);
     await checkPage('hold-banner', page);
     await checkHeader(page);
@@ -135,6 +141,7 @@ await story({
     await button(page, 'Lift hold…').click();
     await button(dialog, 'Lift hold').click();
     await banner(approver).waitFor({ state: 'detached' });
+    await holdNotice.waitFor({ state: 'detached' });
     for (const id of [lost, wanted]) {
       await page.goto(`${base}/executions/${id}`);
       await verdict(page, /completed/i);

@@ -103,7 +103,7 @@ function Inbox({ url }: { url: URL }) {
       )}
       {inbox.withheld > 0 && (
         <button type="button" class="main new-requests" onClick={inbox.showLatest}>
-          Show {inbox.withheld} new
+          Show {inbox.withheld} new (not in the totals)
         </button>
       )}
       <div class="inbox" ref={element}>

@@ -120,7 +120,10 @@ function Trends({
       <Chart title="Executions" empty={total.executions.length === 0 && 'No executions in this period.'}>
         <ColumnChart columns={columnsOf(periods, isHourly)} total={dataOf(total)} names={EXECUTION_NAMES} />
       </Chart>
-      <Chart title="Money" empty={!currency && 'No payment was completed or denied in this period.'}>
+      <Chart
+        title="Money"
+        empty={!currency && 'No payment with a declared amount was completed or denied in this period.'}
+      >
         {currencies.length > 1 && (
           <select
             aria-label="Currency"
@@ -137,6 +140,7 @@ function Trends({
           total={dataOf(total, currency)}
           names={MONEY_NAMES}
         />
+        <p class="quiet">Counts only actions whose manifest declares an amount.</p>
       </Chart>
     </div>
   );

@@ -124,7 +124,7 @@ function StopDialog({ refresh, close }: { refresh: () => void; close: () => void
           label="Reason (optional)"
           value={reason}
           change={setReason}
-          hint="Shown in a banner on every page."
+          hint="Shown in a banner on every page, and to the requesters and agents whose work is held."
           maxLength={500}
         />
         <div class="notice">

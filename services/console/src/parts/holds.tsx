@@ -3,6 +3,7 @@ import { get, may, me, post } from '../api/client';
 import { useFeed } from '../api/shared-feed';
 import type { Hold } from '../api/types';
 import { describeHoldScope } from '../model/labels';
+import { Store } from '../store';
 import { Dialog, FormFooter } from './dialog';
 import { TextField } from './form/text-field';
 import { useLoad, useThrottled } from './load';
@@ -16,6 +17,9 @@ import '../styles/holds.css';
 const POLL_INTERVAL_MS = 15_000;
 const REFRESH_MS = 500;
 const SHOWN_MAX = 2;
+
+/** Changes whenever a hold is placed or lifted. */
+export const holdsRevision = new Store('');
 
 function useHolds(round: number) {
   const { value, reload } = useLoad(`holds ${round}`, (signal) =>
@@ -37,6 +41,10 @@ function useHolds(round: number) {
   }, []);
   const holds = [...(value?.holds ?? [])].sort(
     (a, b) => Number(b.scope === 'all') - Number(a.scope === 'all') || b.placedAt.localeCompare(a.placedAt),
+  );
+  useEffect(
+    () => holdsRevision.set(holds.map(({ scope, placedAt }) => `${scope} ${placedAt}`).join()),
+    [value],
   );
   return { holds, reload };
 }
@@ -137,6 +145,7 @@ function Lift({ hold, close, refresh }: { hold: Hold; close: () => void; refresh
         )}
         <p>
           Held executions resume unless another hold applies to them. New executions start without waiting.
+          Steps that await approval are not counted as held, and run once approved.
         </p>
         {!!held && (
           <p class="notice">

@@ -4,8 +4,10 @@ import { feedPosition } from '../api/shared-feed';
 import { listName } from '../model/inbox';
 import type { Outcome } from '../model/votes';
 import { setQuery } from '../router';
+import { useStore } from '../store';
 import { ApprovalDetails } from './approval-details';
 import { Decision } from './decision';
+import { holdsRevision } from './holds';
 import { forgetInputs, useLoadedInputs } from './inputs';
 import { ErrorState, Skeleton, useLoad } from './load';
 import { usePointerAnchor } from './use-vote-focus';
@@ -41,7 +43,12 @@ const linkedStep = () => new URLSearchParams(location.search).get('step');
 /** The pending approval of one step on the execution page. Use `blockId` as its key. */
 export function StepApproval({ id, stepId, blockId, revision, refresh }: Props) {
   const [outcome, setOutcome] = useState<Outcome>();
-  const { value: item, error, reload } = useLoad(revision, (signal) => findApproval(id, blockId, signal));
+  const holds = useStore(holdsRevision);
+  const {
+    value: item,
+    error,
+    reload,
+  } = useLoad(`${revision} ${holds}`, (signal) => findApproval(id, blockId, signal));
   const [before] = useState(previous?.id === id ? previous : undefined);
   const [isReplacement, setReplacement] = useState(before?.stepId === stepId && before.blockId !== blockId);
   const element = useRef<HTMLDivElement>(null);

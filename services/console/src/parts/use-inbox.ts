@@ -6,6 +6,7 @@ import { type Group, groupsOf, idOf, updateGroups } from '../model/inbox';
 import type { ApprovalOutcome } from '../model/votes';
 import { useStore } from '../store';
 import { useDeputyPeriodKey } from './deputies';
+import { holdsRevision } from './holds';
 import { useLoad, useThrottled } from './load';
 import { pendingApprovalCount, refreshPendingCount } from './shell';
 
@@ -60,10 +61,11 @@ export function useInbox(query: { all: true | null; executionId: string | null; 
   const periodKey = useDeputyPeriodKey(
     (value?.items ?? []).flatMap(({ approval }) => approval.deputies ?? []),
   );
+  const holds = useStore(holdsRevision);
   const waiting = useStore(pendingApprovalCount);
   useEffect(() => {
     if (value) refresh();
-  }, [periodKey, waiting]);
+  }, [periodKey, waiting, holds]);
   const onLapse = ({ correlationid, data }: FeedEvent) => {
     decisions.current.delete(`${correlationid} ${String(data.stepId)}`);
     if (data.voter !== me.value?.id) return;
