@@ -36,7 +36,9 @@ use contracts::{
     canonical::Digest,
     event::Event,
     events::task::{TaskCallRecorded, TaskContinued},
+    facts::{Actor, ActorType},
     ids::{ExecutionId, Fingerprint, PrincipalId, StepId, TaskId, WorkspaceId},
+    operations::intent::{CALLER_CHANNEL, MCP_CHANNEL},
     record::{Head, RecordedEvent},
     task::{DataLabel, DeclaredStep, ResultValues, TaskCall, TaskSummary, TrustedValue},
     time::Timestamp,
@@ -93,6 +95,11 @@ struct Declaration {
     fields: BTreeMap<String, Digest>,
     /// The keys of the calls that used the step.
     used_by: BTreeSet<Fingerprint>,
+}
+
+/// Returns whether a request comes from an agent. MCP clients and SDK calls count, even with a user's token.
+pub fn is_agent(requester: &Actor, channel: Option<&str>) -> bool {
+    requester.kind == ActorType::Agent || matches!(channel, Some(MCP_CHANNEL | CALLER_CHANNEL))
 }
 
 /// Returns the ID of a principal's implicit task. A later principal with the same name has another one.

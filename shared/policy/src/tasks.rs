@@ -15,12 +15,15 @@ mod links;
 pub mod standing;
 
 use contracts::{
-    facts::{Actor, ActorType, StepFacts},
+    facts::{Actor, StepFacts},
     ids::{TaskId, WorkspaceId},
-    operations::intent::{CALLER_CHANNEL, MCP_CHANNEL},
     task::DataLabel,
 };
-use domain::{catalogue::Catalogue, execution::ExecutionState, task::implicit_id};
+use domain::{
+    catalogue::Catalogue,
+    execution::ExecutionState,
+    task::{implicit_id, is_agent},
+};
 
 use crate::{engine::Engine, flow};
 
@@ -40,9 +43,7 @@ impl Engine {
         workspace: &WorkspaceId,
         catalogue: &Catalogue,
     ) -> Option<TaskId> {
-        let is_agent = requester.kind == ActorType::Agent
-            || matches!(channel, Some(MCP_CHANNEL | CALLER_CHANNEL));
-        let implicit = (is_agent && self.uses_task)
+        let implicit = (is_agent(requester, channel) && self.uses_task)
             .then(|| implicit_id(catalogue, workspace, requester.acting_principal()));
         requester.task.map(|it| it.id).or(implicit)
     }

@@ -82,3 +82,37 @@ async fn a_batch_whose_failure_the_agent_received_is_retried_only_with_confirmat
     office.world.wait_until(id, "execution.completed").await;
     assert_eq!(office.calls().len(), 2);
 }
+
+#[tokio::test]
+async fn a_retried_batch_needs_a_new_vote_that_shows_the_items_done_since() {
+    let office = Office::open().await;
+    let (agent, world) = (office.agent(0).await, &office.world);
+    let run = async |failures: &[bool], end: &str| {
+        let step = json!({
+            "id": "send", "uses": "office__send", "forEach": failures, "maxItems": 9, "maxParallel": 1,
+            "with": { "reply": { "content": [], "isError": { "$item": "" } } },
+        });
+        let id = pending(&agent.submit_plan("Send", &json!({ "steps": [step] })).await);
+        agent.wait_until_blocked(&id).await;
+        world.ask(&["execution", "approve", &id, "--yes"]);
+        world.wait_until(&id, end).await;
+        office.wait_until_listed(&id);
+        id
+    };
+    let stopped = run(&[true, false], "execution.failed").await;
+    let separate = run(&[false], "execution.completed").await;
+    world.ask(&[
+        "execution",
+        "resolve",
+        &stopped,
+        "send-0",
+        "--done",
+        "--reason",
+        "Checked",
+    ]);
+    agent.wait_until_blocked(&stopped).await;
+    let duplicate = &office.approval(&stopped)["alike"][0];
+    assert_eq!(duplicate["item"], "send-1");
+    assert_eq!(duplicate["executionId"], separate);
+    assert_eq!(office.calls().len(), 2);
+}

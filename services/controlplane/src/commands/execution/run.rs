@@ -115,7 +115,7 @@ pub async fn retry(
     if failed.collected_at.is_some() && failed.may_retry == Some(true) {
         let warning =
             "the caller has received this failure, and may already have repeated the request";
-        // The remaining items of a batch run under its earlier approval. Other retries proceed, as in earlier releases.
+        // The remaining items of a batch may run without a new vote. Other retries proceed, as in earlier releases.
         let has_batch = failed.steps.iter().flatten().any(|it| it.batch.is_some());
         if has_batch && !yes && !can_prompt(screen) {
             return Err(Failure::Usage(format!(

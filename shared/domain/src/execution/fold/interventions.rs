@@ -307,6 +307,8 @@ pub(super) fn retry_requested(
         return Err("the run cannot resume because earlier steps were compensated".to_owned());
     }
     let keeps_reports = Rules::recorded(event.rules).keep_reports();
+    let is_from_agent =
+        crate::task::is_agent(known.requester(), known.intent.channel_key.as_deref());
     let steps = run.steps.iter().map(|(id, step)| {
         let mut step = step.clone();
         if Rules::recorded(event.rules).finish_rollbacks() {
@@ -317,6 +319,9 @@ pub(super) fn retry_requested(
         {
             step
         } else {
+            if is_from_agent {
+                discard_batch_votes(&mut step);
+            }
             reset_for_retry(&step, event.confirmed.contains(id), keeps_reports)
         };
         let is_second_effect =
@@ -353,6 +358,15 @@ pub(super) fn retry_requested(
     known.deadline_at = known.deadline_at.filter(|at| recorded.time() < *at);
     known.stop = None;
     Ok(())
+}
+
+/// Makes the remaining items of a batch require a new vote. An agent may have submitted them again while the batch was
+/// stopped, and the new approval request shows such duplicates.
+fn discard_batch_votes(step: &mut Step) {
+    if let Some(batch) = &mut step.batch {
+        batch.earlier_approvals.clear();
+        step.block = None;
+    }
 }
 
 /// Returns the next run, which only retries compensation steps. A step that was never approved still requires
