@@ -348,8 +348,17 @@ function Evidence({ id }: { id: string }) {
     );
   };
   return (
-    <button type="button" onClick={save} disabled={state === 'busy'}>
-      {{ idle: 'Download evidence', busy: 'Downloading…', failed: 'Download failed. Try again' }[state]}
+    <button
+      type="button"
+      title="The file contains all inputs and outputs, including secrets."
+      onClick={save}
+      disabled={state === 'busy'}
+    >
+      {
+        { idle: 'Download evidence (unmasked)', busy: 'Downloading…', failed: 'Download failed. Try again' }[
+          state
+        ]
+      }
     </button>
   );
 }

@@ -83,7 +83,9 @@ function Summary({ task }: { task: TaskRecord }) {
 
 function Calls({ execution }: { execution: TaskExecution }) {
   const { executionId, steps, createdAt, subtask } = execution;
-  const { tone, label } = statusLabel(execution);
+  const { tone, label: status } = statusLabel(execution);
+  // The timeline does not report what a call waits for, so it may be on hold.
+  const label = status === 'Running' ? 'Not finished' : status;
   return (
     <li>
       <StatusIcon tone={tone} size={20} />

@@ -66,7 +66,7 @@ function TaskList() {
       {value?.items.length === 0 && (
         <EmptyState title={status ? `No ${status} tasks` : 'No tasks'}>
           A task groups the calls that an agent makes for one request. The application that hosts the agent
-          opens it.
+          opens it. Implicit tasks are not listed here. Open them from one of their executions.
         </EmptyState>
       )}
       <ul class="incidents task">

@@ -63,7 +63,7 @@ export function RetryDialog({ refresh, close, ...props }: Props & { close: () =>
       'Retry although the caller has received this failure, and may already have repeated the request.',
     );
   }
-  const failed = step && !step.batch ? retriedWith(record, step) : [];
+  const failed = step && !step.batch && !from ? retriedWith(record, step) : [];
   const items = (record.steps ?? [])
     .filter(({ id, itemOf }) => itemOf && failed.includes(id))
     .map(({ id }) => id);
