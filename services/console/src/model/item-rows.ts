@@ -20,7 +20,7 @@ export interface Row {
 
 const OUTLIER_FACTOR = 3n;
 const OUTLIER_SAMPLE_MIN = 3;
-const natural = new Intl.Collator('en', { numeric: true });
+export const natural = new Intl.Collator('en', { numeric: true });
 
 export function batchRows(item: ApprovalSummary, items: Json[]): Row[] {
   const dropped = new Set(item.approval.batch?.dropped.map(({ stepId }) => stepId));

@@ -2,6 +2,7 @@ import { useEffect, useState } from 'preact/hooks';
 import type { ApprovalSummary } from '../api/types';
 import { rejectionEffect, rejectionText, reviewKey, warningsOf } from '../model/approval';
 import { groupsOf, idOf } from '../model/inbox';
+import { natural } from '../model/item-rows';
 import { totalText } from '../model/totals';
 import { type ApprovalOutcome, type Choice, type Outcome, vote } from '../model/votes';
 import { ApprovalDetails } from './approval-details';
@@ -25,7 +26,10 @@ interface Props {
 /** Casts the same vote on several approvals. What it displays changes only on request. */
 export function BulkVote({ choice, items, warnings, onOutcome, close }: Props) {
   const [snapshot, setSnapshot] = useState(items);
-  const shown = snapshot.map(useLoadedInputs());
+  // Each step can start as soon as it has its vote, so vote in the order of the list.
+  const shown = groupsOf(snapshot.map(useLoadedInputs())).flatMap((group) =>
+    group.sort((a, b) => natural.compare(a.stepId, b.stepId)),
+  );
   const [note, setNote] = useState('');
   const [outcomes, setOutcomes] = useState<Outcome[]>();
   const isApproval = choice === 'approve';

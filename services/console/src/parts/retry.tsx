@@ -131,7 +131,7 @@ export function RetryDialog({ refresh, close, ...props }: Props & { close: () =>
         <p>
           {from
             ? 'This step runs again, and so does every finished step that depends on it. The execution then continues.'
-            : 'The execution resumes at all of its failed steps. Completed steps are not repeated.'}
+            : 'The execution resumes at all of its failed steps. Completed steps are not repeated. A failed step is sent again in full, so check that its tool did not do part of the work.'}
         </p>
         {unsafe.length === 0 && record.mayHaveBeenDone && (
           <p class="note">
