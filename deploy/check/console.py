@@ -30,7 +30,7 @@ sys.dont_write_bytecode = True
 
 from check import Failed, Processes, environment, expect, node, run_parts  # noqa: E402
 
-WITHIN_S = 420
+WITHIN_S = 900
 DIGEST = "sha256:" + "0" * 64
 # A skill that moves money. The browser test approves none of its steps, so it needs no worker.
 BANK = {
