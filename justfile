@@ -17,13 +17,13 @@ test *args:
 soak:
     cargo build --workspace --bins --features failpoints
     target/debug/simulation --seeds 10000 --no-holes
-    python3 deploy/chaos/chaos.py --seed 1
-    python3 shared/simulation/planted.py
+    python3 shared/testing/chaos/chaos.py --seed 1
+    python3 shared/testing/simulation/planted.py
 
 # Check responses against the published API documents; `just published --long` takes hours
 published *args:
     cargo build --workspace --bins
-    python3 deploy/check/published.py {{args}}
+    python3 shared/testing/check/published.py {{args}}
 
 # Run the demo
 demo *args:
@@ -40,8 +40,8 @@ schemas:
 generate:
     cargo build --workspace --bins --features failpoints
     UPDATE_EXPECT=1 cargo test --workspace --features failpoints
-    python3 deploy/sdk/generate.py
-    cd deploy/sdk/typescript && npm ci && npm run build
+    python3 shared/sdk/generate.py
+    cd shared/sdk/typescript && npm ci && npm run build
 
 # Build the binary that is packaged
 dist:

@@ -22,9 +22,9 @@ use tempfile::TempDir;
 
 use crate::{cli::run, world::Answer};
 
-const LOG: &str = "../../shared/replay/tests/replay/released/a22c233.jsonl";
-const EVIDENCE: &str = "../../shared/replay/tests/replay/released/a22c233.evidence.json";
-const CHECKPOINT: &str = "../../shared/replay/tests/replay/released/a22c233.checkpoint";
+const LOG: &str = "../../shared/runtime/replay/tests/replay/released/a22c233.jsonl";
+const EVIDENCE: &str = "../../shared/runtime/replay/tests/replay/released/a22c233.evidence.json";
+const CHECKPOINT: &str = "../../shared/runtime/replay/tests/replay/released/a22c233.checkpoint";
 const KEY: &str = "control-plane+2a590b13+AZzVkIBBVZMmmGpkz7bd/pY1LCaf6bNCxol4DMx60pmb";
 
 impl Answer {

@@ -87,7 +87,7 @@ mod policy_commands;
 #[path = "controlplane_it/queries.rs"]
 mod queries;
 /// The reference contract, read by the same code as in the tests of `contracts`.
-#[path = "../../../shared/contracts/tests/contracts/reference/fixture.rs"]
+#[path = "../../../shared/core/contracts/tests/contracts/reference/fixture.rs"]
 mod reference;
 #[path = "controlplane_it/reference_pages.rs"]
 mod reference_pages;

@@ -16,7 +16,7 @@
 #[path = "../../controlplane/tests/controlplane_it/conformance.rs"]
 #[allow(dead_code, reason = "only the CLI tests validate events")]
 mod conforming;
-#[path = "../../../shared/contracts/tests/contracts/reference/fixture.rs"]
+#[path = "../../../shared/core/contracts/tests/contracts/reference/fixture.rs"]
 #[allow(dead_code, reason = "these tests validate only responses")]
 mod reference;
 

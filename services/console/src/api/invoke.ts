@@ -1,5 +1,5 @@
 /** Calls operations by name. Inputs are sent in the body, with every digit, and never appear in a URL. */
-import type { Operations } from '../../../../deploy/sdk/typescript/src/operations';
+import type { Operations } from '../../../../shared/sdk/typescript/src/operations';
 import { request } from './client';
 
 import type { Output } from './types';

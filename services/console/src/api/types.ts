@@ -1,5 +1,5 @@
-/** The API types, derived from the output of `deploy/sdk/generate.py`. */
-import type * as Api from '../../../../deploy/sdk/typescript/src/operations';
+/** The API types, derived from the output of `shared/sdk/generate.py`. */
+import type * as Api from '../../../../shared/sdk/typescript/src/operations';
 import type { ExactNumber, Json, JsonObject } from './json';
 
 /** Fields whose 64-bit integers can exceed the precision of a double. */

@@ -1,4 +1,4 @@
-//! `hook`, with events in the format that Claude Code documents. `deploy/check/hook.py` runs the real Codex.
+//! `hook`, with events in the format that Claude Code documents. `shared/testing/check/hook.py` runs the real Codex.
 
 use std::{
     fs,

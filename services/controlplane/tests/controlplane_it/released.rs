@@ -9,7 +9,7 @@ use crate::{
     world::{World, directory},
 };
 
-const RELEASED: &str = "../../shared/replay/tests/replay/released";
+const RELEASED: &str = "../../shared/runtime/replay/tests/replay/released";
 
 async fn opens_and_replays(release: &str, executions: u64, key: &str, subject: &str) {
     let directory = directory();

@@ -12,7 +12,7 @@ use crate::{
 
 /// Returns a manifest signed by Node.js with an RSA key, and the trust settings for its publisher.
 fn foreign() -> (Value, Value) {
-    let table = include_str!("../../../../shared/skills/tests/skills/foreign/cases.json");
+    let table = include_str!("../../../../shared/core/skills/tests/skills/foreign/cases.json");
     let mut table: Value = serde_json::from_str(table).unwrap();
     let cases = table["cases"].as_array_mut().unwrap();
     let case = cases

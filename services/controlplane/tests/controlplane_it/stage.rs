@@ -373,7 +373,7 @@ pub fn trusting() -> Bundle {
 
 /// Manifests signed by Node.js, most with a single defect, and the trust settings for their publishers.
 static FOREIGN: LazyLock<Value> = LazyLock::new(|| {
-    let table = include_str!("../../../../shared/skills/tests/skills/foreign/cases.json");
+    let table = include_str!("../../../../shared/core/skills/tests/skills/foreign/cases.json");
 
     serde_json::from_str(table).unwrap()
 });

@@ -166,7 +166,7 @@ async fn each_contract_error_code_is_returned_with_its_status() {
         ("control plane too new", Code::ControlPlaneTooNew),
         ("no such capability", Code::CapabilityMissing),
     ];
-    let table = include_str!("../../../../shared/skills/tests/skills/foreign/cases.json");
+    let table = include_str!("../../../../shared/core/skills/tests/skills/foreign/cases.json");
     let table: Value = serde_json::from_str(table).unwrap();
     let cases = table["cases"].as_array().unwrap();
     let input = |name: &str| {

@@ -12,7 +12,7 @@ type Files = &'static [(&'static str, &'static str)];
 
 macro_rules! embed {
     ($directory:literal, $($name:literal),+ $(,)?) => {
-        &[$(($name, include_str!(concat!("../../../../deploy/sdk/", $directory, "/", $name)))),+]
+        &[$(($name, include_str!(concat!("../../../../shared/sdk/", $directory, "/", $name)))),+]
     };
 }
 
