@@ -43,7 +43,8 @@ const FIGURES: [NamedFigure; 12] = [
 ];
 
 pub fn run(before: &Path, after: &Path, screen: Screen) -> Result<(), Failure> {
-    let (old, new) = (read(before)?, read(after)?);
+    let old = read(before)?;
+    let new = read(after)?;
     let compared = figures(&old, &new);
     screen.print_result(&compared, || {
         let row = |it: &FigureComparison| {
@@ -75,7 +76,8 @@ fn read(file: &Path) -> Result<Report, Failure> {
 /// Compares the metrics that are present in both reports.
 fn figures(before: &Report, after: &Report) -> Vec<FigureComparison> {
     let both = FIGURES.iter().filter_map(|(figure, of)| {
-        let (before, after) = (of(before)?, of(after)?);
+        let before = of(before)?;
+        let after = of(after)?;
         Some(FigureComparison {
             figure,
             before,

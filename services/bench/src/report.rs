@@ -261,6 +261,7 @@ fn by_process<'a>(of: &(impl Iterator<Item = &'a Measurement> + Clone)) -> BTree
 fn median(of: impl Iterator<Item = f64>) -> Option<f64> {
     let mut sorted: Vec<f64> = of.filter(|it| it.is_finite()).collect();
     sorted.sort_by(f64::total_cmp);
-    let (low, high) = (sorted.len().checked_sub(1)? / 2, sorted.len() / 2);
+    let low = sorted.len().checked_sub(1)? / 2;
+    let high = sorted.len() / 2;
     Some(f64::midpoint(*sorted.get(low)?, *sorted.get(high)?))
 }

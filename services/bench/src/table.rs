@@ -103,12 +103,14 @@ impl Display for Report {
             let baseline = format!("floor {process}");
             let baseline = figures.floor_cpu_ms_by_process.get(&baseline).copied();
             write_comparison(f, &format!("  {process}"), services, baseline)?;
-            let (prefix, all) = (format!("{process}-"), figures.cpu_ms_by_process.iter());
+            let prefix = format!("{process}-");
+            let all = figures.cpu_ms_by_process.iter();
             for (instance, cpu_ms) in all.filter(|(name, _)| name.starts_with(&prefix)) {
                 write_comparison(f, &format!("  {instance}"), Some(*cpu_ms), None)?;
             }
         }
-        let (services, baseline) = (figures.latency_ms, figures.floor_latency_ms);
+        let services = figures.latency_ms;
+        let baseline = figures.floor_latency_ms;
         write_percentiles(f, "end-to-end latency, ms", services, baseline)?;
         write_percentiles(f, "submit latency, ms", figures.submit_ms, None)?;
         let client = figures.client_cpu_ms_per_execution;

@@ -138,11 +138,13 @@ impl Traffic {
         let (started, mut start_times) = mpsc::unbounded_channel();
         let start = Instant::now();
         let producer = {
-            let (traffic, semaphore) = (Arc::clone(self), Arc::clone(&semaphore));
+            let traffic = Arc::clone(self);
+            let semaphore = Arc::clone(&semaphore);
             tokio::spawn(async move {
                 for _ in 0..number {
                     semaphore.acquire().await?.forget();
-                    let (traffic, started) = (Arc::clone(&traffic), started.clone());
+                    let traffic = Arc::clone(&traffic);
+                    let started = started.clone();
                     tokio::spawn(async move {
                         let id = System.execution_id();
                         // The receiver is dropped only if the measurement has already failed.
@@ -276,7 +278,8 @@ impl Traffic {
         consumer: &consumer::Consumer<pull::Config>,
     ) -> anyhow::Result<()> {
         let info = consumer.cached_info();
-        let (stream, name) = (&info.stream_name, &info.name);
+        let stream = &info.stream_name;
+        let name = &info.name;
         let subject = format!("$JS.API.CONSUMER.MSG.NEXT.{stream}.{name}");
         let payload = Bytes::from_static(br#"{"batch":1,"no_wait":true}"#);
         let probe = async {

@@ -61,7 +61,8 @@ pub fn write(global: &GlobalArgs, directory: &Path, bundle: &Bundle) -> Result<(
     let report =
         json!({ "directory": directory, "policies": bundle.policies.keys().collect::<Vec<_>>() });
     global.screen().print_result(&report, || {
-        let (command_prefix, shown) = (global.command_prefix(), directory.to_string_lossy());
+        let command_prefix = global.command_prefix();
+        let shown = directory.to_string_lossy();
         let shown = shell_quote(&shown);
         format!(
             "wrote {} and {SETTINGS_FILE} to {}\nedit the files, then preview the effect and activate the \
@@ -199,7 +200,8 @@ pub fn read(path: &Path) -> Result<Bundle, Failure> {
             InputText::read_file(file)?.document(&Bundle::schema())?,
         ),
         [one, other, ..] => {
-            let (one, other) = (one.display(), other.display());
+            let one = one.display();
+            let other = other.display();
             return Err(Failure::Usage(format!(
                 "both `{one}` and `{other}` exist: remove one of them"
             )));
@@ -233,10 +235,8 @@ fn read_policies(
     }
     for entry in fs::read_dir(directory).map_err(unreadable)? {
         let entry = entry.map_err(unreadable)?;
-        let (file, name) = (
-            entry.path(),
-            entry.file_name().to_string_lossy().into_owned(),
-        );
+        let file = entry.path();
+        let name = entry.file_name().to_string_lossy().into_owned();
         let is_settings = SETTINGS_FILES
             .iter()
             .any(|it| it.eq_ignore_ascii_case(&name));

@@ -87,11 +87,9 @@ async fn draft(
     execution: &ExecutionRecord,
     input: &mut CompileInput,
 ) -> Result<Option<String>, Failure> {
-    let (settings, id, text) = (
-        &model.settings,
-        execution.execution_id,
-        execution.text.as_deref().unwrap_or_default(),
-    );
+    let settings = &model.settings;
+    let id = execution.execution_id;
+    let text = execution.text.as_deref().unwrap_or_default();
     let actions = selection::relevant(text, usable_actions(api, id).await?, settings.max_actions);
     if actions.is_empty() {
         return Ok(Some(

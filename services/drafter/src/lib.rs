@@ -63,7 +63,8 @@ pub async fn serve(api: &Api, model: &Model) -> Result<(), Failure> {
         feed.next().await,
         feed
     ))));
-    let (mut active, mut running) = (BTreeSet::new(), FuturesUnordered::new());
+    let mut active = BTreeSet::new();
+    let mut running = FuturesUnordered::new();
     loop {
         // A rejected draft causes another request. It stays queued until its execution is no longer being drafted.
         while running.len() < model.settings.concurrency
@@ -89,7 +90,8 @@ pub async fn serve(api: &Api, model: &Model) -> Result<(), Failure> {
 
 /// Returns the executions that wait for a draft, oldest first, and the position from which later ones must be read.
 async fn waiting_executions(api: &Api) -> Result<(VecDeque<ExecutionId>, Positions), Failure> {
-    let (mut waiting, mut position) = (VecDeque::new(), None);
+    let mut waiting = VecDeque::new();
+    let mut position = None;
     let mut input = json!({ "status": "awaiting_draft" });
     loop {
         let page: ListOutput = api

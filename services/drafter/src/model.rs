@@ -90,7 +90,8 @@ impl Model {
 
     /// Returns the completion, or an error message for the requester.
     pub(crate) async fn complete(&self, body: &[u8]) -> Result<Completion, String> {
-        let (mut backoff, mut retries) = (FIRST_DELAY, 0..self.settings.retries);
+        let mut backoff = FIRST_DELAY;
+        let mut retries = 0..self.settings.retries;
         loop {
             let error = match self.send(body).await {
                 Ok(completion) => return Ok(completion),

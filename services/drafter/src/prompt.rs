@@ -65,7 +65,8 @@ fn describe(action: &ActionSummary) -> String {
             .fitting()
         }
     };
-    let (input, output) = (shown(&action.input), shown(&action.output));
+    let input = shown(&action.input);
+    let output = shown(&action.output);
     json!({ "uses": action.uses, "description": description, "effect": action.effect, "input": input, "output": output }).to_string()
 }
 

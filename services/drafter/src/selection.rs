@@ -51,7 +51,8 @@ pub fn relevant(text: &str, mut actions: Vec<ActionSummary>, max: usize) -> Vec<
     for word in matches.iter().flatten() {
         *frequencies.entry(word).or_default() += 1;
     }
-    let (mut scored, mut best_of_skill) = (Vec::new(), BTreeMap::new());
+    let mut scored = Vec::new();
+    let mut best_of_skill = BTreeMap::new();
     for (action, words) in actions.into_iter().zip(&matches) {
         let weight = |word| {
             let (at, frequency) = positions.get(word).zip(frequencies.get(word))?;
@@ -105,7 +106,8 @@ fn searchable_text(action: &ActionSummary) -> String {
 
 /// Splits text into lowercase words, also within `camelCase`, and removes common English endings.
 fn stems(text: &str) -> Vec<String> {
-    let (mut spaced, mut previous) = (String::new(), ' ');
+    let mut spaced = String::new();
+    let mut previous = ' ';
     for character in text.chars() {
         if previous.is_lowercase() && character.is_uppercase() {
             spaced.push(' ');

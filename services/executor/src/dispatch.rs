@@ -70,7 +70,8 @@ pub struct CallResult {
 impl Call {
     /// Runs the effect. Its start event must already be stored.
     pub async fn run(self) -> CallResult {
-        let (began_at, began) = (self.host.ambient.now(), Instant::now());
+        let began_at = self.host.ambient.now();
+        let began = Instant::now();
         let in_flight = self.host.metrics.executor.track_call();
         let outcome = self.outcome().await;
         drop(in_flight);

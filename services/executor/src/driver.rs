@@ -418,7 +418,8 @@ impl Driver<'_> {
             }
             return Ok(true);
         }
-        let (catalogue, confirmed_at) = (facts.catalogue, facts.started);
+        let catalogue = facts.catalogue;
+        let confirmed_at = facts.started;
         for (index, event) in events.into_iter().enumerate() {
             // Proposals do not yield to other writers. They have no effect, and deciding them again would resolve and hash
             // the inputs of all remaining steps.

@@ -244,7 +244,8 @@ impl Fleet {
 
     /// Wakes the executions that a lifted hold, a changed principal or a concurrency limit's timer may affect.
     fn wake_affected(self: &Arc<Self>, delivery: Delivery, wake: Wake) {
-        let (fleet, host) = (Arc::clone(self), Arc::clone(&self.host));
+        let fleet = Arc::clone(self);
+        let host = Arc::clone(&self.host);
         let span = logging::message_span(&delivery.message);
         let waking = async move {
             let workspace = wake.aggregate.workspace();
@@ -284,7 +285,8 @@ impl Fleet {
         let (wakes, receiver) = mpsc::channel(WAKES_MAX);
         // The channel is new and empty, so this cannot fail.
         let _ = wakes.try_send(wake_delivery);
-        let (held, turns) = (Deliveries::default(), WriterTurns::default());
+        let held = Deliveries::default();
+        let turns = WriterTurns::default();
         let handle = DriverHandle {
             wakes,
             held: held.clone(),

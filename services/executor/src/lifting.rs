@@ -220,7 +220,8 @@ async fn load_lift_event(
             Ok(Some((hold, Arc::clone(lifted))))
         }
         Message::Timer(timer) if timer.aggregate.kind() == AggregateKind::Hold => {
-            let (journal, hold) = (host.journal.as_ref(), &timer.aggregate);
+            let journal = host.journal.as_ref();
+            let hold = &timer.aggregate;
             let holds: Holds = aggregate::load(journal, hold, timer.version).await?;
             Ok(holds.lifted.map(|lifted| (hold.clone(), lifted)))
         }

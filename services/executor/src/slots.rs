@@ -164,7 +164,8 @@ impl SlotStore {
         of: &Limit<'_>,
         change: Change<'_>,
     ) -> Result<bool, ProcessingError> {
-        let (aggregate, limit) = (of.aggregate(), &of.limit);
+        let aggregate = of.aggregate();
+        let limit = &of.limit;
         let mut tracked = self.0.lock(host, &aggregate).await;
         for _ in 0..ATTEMPTS_MAX {
             tracked

@@ -49,7 +49,8 @@ impl Call<'_> {
 
     /// Returns whether the request's credential is still valid, with the same grants. Call this after a wait.
     pub async fn is_still_authenticated(&self) -> bool {
-        let (authenticator, own) = (&self.intake.authenticator, self.principal);
+        let authenticator = &self.intake.authenticator;
+        let own = self.principal;
         let current = match authenticator.authenticate(self.headers).await {
             // The broker authenticated the request.
             Err(Unauthenticated::Missing) => authenticator

@@ -96,7 +96,8 @@ impl Authorization<'_> {
         let call = self.call;
         let wait_until = call.received + self.request.wait;
         let work_until = wait_until.max(call.received + call.intake.outcome_timeout);
-        let (mut has_waited, mut reader) = (false, Reader::default());
+        let mut has_waited = false;
+        let mut reader = Reader::default();
         loop {
             let progress = self.progress(&self.history);
             let (waits, until) = match progress {
@@ -152,7 +153,9 @@ impl Authorization<'_> {
     }
 
     async fn claim(&mut self) -> Result<(), Problem> {
-        let (call, id, token_hash) = (self.call, self.id, self.request.token_hash);
+        let call = self.call;
+        let id = self.id;
+        let token_hash = self.request.token_hash;
         let claim = |history: &History<Execution>, now| {
             intake::require_existing(history.state(), id)
                 .and_then(|state| intake::claim(state, token_hash, call.actor(), now))
@@ -177,7 +180,8 @@ impl Authorization<'_> {
         progress: CallProgress,
         limits: (&'a tokio::sync::Semaphore, Instant),
     ) -> bool {
-        let (call, token_hash) = (self.call, self.request.token_hash);
+        let call = self.call;
+        let token_hash = self.request.token_hash;
         let is_joinable = |history: &History<Execution>| {
             let state = history.state().valid_state();
             state.is_some_and(|it| intake::is_joinable(it, Join::Always, call.intake.host.now()))
@@ -270,7 +274,8 @@ impl Authorization<'_> {
 
     /// Returns the result of a finished execution. Unless its outcome is unknown, the next identical call starts a new one.
     async fn finish(&mut self) -> Result<AuthorizeOutput, Problem> {
-        let (state, id) = (self.state()?, self.id);
+        let state = self.state()?;
+        let id = self.id;
         let step = intake::caller_step(state).map(|(_, step)| step);
         if step.is_some_and(|it| it.describe_unknown_attempts().is_some()) {
             let reason = format!(
@@ -331,7 +336,8 @@ fn denial_reason(state: &ExecutionState) -> String {
 }
 
 pub(crate) async fn report(call: &Call<'_>, input: ReportInput) -> Result<ReportOutput, Problem> {
-    let (id, token_hash) = (input.execution_id, Digest::of(input.token.as_bytes()));
+    let id = input.execution_id;
+    let token_hash = Digest::of(input.token.as_bytes());
     let is_completed = input.outcome == ReportedOutcome::Completed;
     let result = crate::step::parse_result(step::ReportInput {
         execution_id: id,

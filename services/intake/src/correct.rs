@@ -26,8 +26,10 @@ pub(crate) async fn correct(
         ));
     }
     let catalogue = call.catalogue().await?;
-    let (execution_id, step_id) = (input.execution_id, input.step_id);
-    let (inputs, reason) = (Value::Object(input.inputs), input.reason);
+    let execution_id = input.execution_id;
+    let step_id = input.step_id;
+    let inputs = Value::Object(input.inputs);
+    let reason = input.reason;
     crate::masked::reject_placeholder("/inputs", &inputs)?;
     let ballot = Ballot {
         standing: None,

@@ -61,7 +61,8 @@ pub(crate) async fn handle_events(
     let mut admitted = intake.authenticator.admit(&Caller::of(&parts)).await?;
     let kinds = [STRUCTURED, BATCH, JSON];
     let (kind, payload) = admitted.read_json(headers, body, &kinds).await?;
-    let (intake, principal) = (&intake, &admitted.principal);
+    let intake = &intake;
+    let principal = &admitted.principal;
     let trace = RequestTrace {
         traceparent: instrumentation::propagated_traceparent(&parts.extensions, headers),
         tracestate: instrumentation::tracestate(headers),
@@ -171,7 +172,8 @@ async fn submit_batch(
             return Err(problem.clone());
         }
         let event = parse_event(payload)?;
-        let (source, id) = (event.source().clone(), event.id().to_owned());
+        let source = event.source().clone();
+        let id = event.id().to_owned();
         let submitted = submit(intake, principal, trace, event).await;
         if let Err(problem) = &submitted
             && problem.code == Code::RateLimited

@@ -133,7 +133,8 @@ async fn check_approver_keeps_grant(call: &Call<'_>, by: &Actor) -> Result<(), P
     if by.via.is_none() {
         return Ok(());
     }
-    let (catalogue, grant) = (call.catalogue().await?, Grant::ExecutionApprove.as_str());
+    let catalogue = call.catalogue().await?;
+    let grant = Grant::ExecutionApprove.as_str();
     if catalogue
         .principals()
         .has_lost(&call.principal.workspace, by, grant)

@@ -58,7 +58,8 @@ pub(crate) async fn lift(call: &Call<'_>, input: LiftInput) -> Result<LiftOutput
     let aggregate = AggregateId::hold(call.principal.workspace.clone(), &input.scope);
     let committed = call
         .commit::<Holds, _>(&aggregate, |history, now| {
-            let (scope, reason) = ((&input.scope, input.revocation), input.reason.as_deref());
+            let scope = (&input.scope, input.revocation);
+            let reason = input.reason.as_deref();
             hold::lift(
                 history.state(),
                 scope,

@@ -218,7 +218,8 @@ impl Shared {
                 delivery = deliveries.next(), if has_room => {
                     let delivery = self.held.with_total_pending(workspace, delivery);
                     self.metrics.record_delivery(&delivery);
-                    let (shared, inbox) = (Arc::clone(self), Arc::clone(&inbox));
+                    let shared = Arc::clone(self);
+                    let inbox = Arc::clone(&inbox);
                     workers.spawn(async move { shared.process(&inbox, &delivery).await });
                 }
             }

@@ -71,7 +71,8 @@ where
     D: Fn(&ExecutionState, Timestamp) -> Decision,
 {
     let id = intent::read_idempotency_key(call)?.map(|key| {
-        let (workspace, operation) = (&call.principal.workspace, call.operation.entry().key);
+        let workspace = &call.principal.workspace;
+        let operation = call.operation.entry().key;
         intake::request_id(workspace, operation, key.sender, key.value)
     });
     let request = Request {

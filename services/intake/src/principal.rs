@@ -35,7 +35,8 @@ use crate::{
 };
 
 pub(crate) async fn add(call: &Call<'_>, input: AddInput) -> Result<TokenOutput, Problem> {
-    let (id, kind) = (&input.principal_id, input.kind);
+    let id = &input.principal_id;
+    let kind = input.kind;
     if is_from_provider(call, id) {
         let message = "belongs to an identity provider: choose an ID without that prefix";
         return Err(one_finding(
@@ -101,7 +102,8 @@ pub(crate) async fn rotate(call: &Call<'_>, input: RotateInput) -> Result<TokenO
 }
 
 pub(crate) async fn revoke(call: &Call<'_>, input: RevokeInput) -> Result<ChangeOutput, Problem> {
-    let (id, reason) = (&input.principal_id, input.reason.as_deref());
+    let id = &input.principal_id;
+    let reason = input.reason.as_deref();
     check_reason_length(reason, REASON_CHARS_MAX)?;
     if call.actor().id == *id {
         check_other_administrator(call).await?;

@@ -77,7 +77,8 @@ pub(crate) async fn submit(
     trace_id: Option<&str>,
     join: Join,
 ) -> Result<Submitted, Problem> {
-    let (workspace, request) = (&call.principal.workspace, submission.join_digest());
+    let workspace = &call.principal.workspace;
+    let request = submission.join_digest();
     let id = |number| intake::repetition_id(workspace, &call.actor().id, &request, number);
     let aggregate = |number| AggregateId::execution(workspace.clone(), id(number));
     let repetitions = &call.intake.repetitions;

@@ -38,7 +38,8 @@ pub(crate) async fn resolve(
     }
     let by = call.resolve_actor(input.resolved_by.as_ref())?;
     let catalogue = catalogue(call, input.resolution).await?;
-    let (execution_id, step_id) = (input.execution_id, input.step_id);
+    let execution_id = input.execution_id;
+    let step_id = input.step_id;
     let resumes = input.resume != Some(false);
     let request = ResolutionRequest {
         step: step_id.clone(),

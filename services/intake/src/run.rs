@@ -33,7 +33,8 @@ use crate::{
 
 pub(crate) async fn pause(call: &Call<'_>, input: PauseInput) -> Result<PauseOutput, Problem> {
     let by = call.resolve_actor(Some(&input.paused_by))?;
-    let (run, reason) = (input.run_id, input.reason.as_deref());
+    let run = input.run_id;
+    let reason = input.reason.as_deref();
     let history = commit_on_run(call, run, |state, now| {
         intake::pause(state, run, &by, reason, now)
     })
@@ -75,7 +76,8 @@ pub(crate) async fn resume(call: &Call<'_>, input: ResumeInput) -> Result<Resume
 
 pub(crate) async fn retry(call: &Call<'_>, input: RetryInput) -> Result<RetryOutput, Problem> {
     let by = call.resolve_actor(Some(&input.retried_by))?;
-    let (run, reason) = (input.run_id, input.reason.as_deref());
+    let run = input.run_id;
+    let reason = input.reason.as_deref();
     let confirm = input.confirm.unwrap_or_default();
     let inputs = input.inputs.unwrap_or_default().into_iter();
     let changes = RetryChanges {

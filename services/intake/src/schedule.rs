@@ -63,7 +63,8 @@ pub(crate) async fn create(call: &Call<'_>, input: CreateInput) -> Result<Create
                 if replaces {
                     return Err(Problem::missing_grant(Grant::ScheduleDisable));
                 }
-                let (id, owner) = (definition.schedule_id.clone(), last.created.by.id.clone());
+                let id = definition.schedule_id.clone();
+                let owner = last.created.by.id.clone();
                 return Err(schedule::Rejection::Exists { id, owner }.problem());
             }
             let definition = ScheduleCreated {
@@ -89,7 +90,8 @@ pub(crate) async fn disable(
     call: &Call<'_>,
     input: DisableInput,
 ) -> Result<DisableOutput, Problem> {
-    let (id, reason) = (&input.schedule_id, input.reason.as_deref());
+    let id = &input.schedule_id;
+    let reason = input.reason.as_deref();
     check_reason_length(reason, REASON_CHARS_MAX)?;
     let aggregate = AggregateId::schedule(call.principal.workspace.clone(), id);
     let committed = call.commit::<Schedule, _>(&aggregate, |history, now| {
@@ -205,11 +207,10 @@ fn bytes(document: Option<&Map<String, Value>>) -> usize {
 /// Rejects the caller as a schedule's owner if intake could not later submit intents on their behalf.
 async fn check_owner(call: &Call<'_>) -> Result<(), Problem> {
     call.principal.require(Grant::IntentSubmit)?;
-    let (workspace, owner) = (&call.principal.workspace, &call.actor().id);
-    let (principals, now) = (
-        call.intake.authenticator.principals(),
-        call.intake.host.now(),
-    );
+    let workspace = &call.principal.workspace;
+    let owner = &call.actor().id;
+    let principals = call.intake.authenticator.principals();
+    let now = call.intake.host.now();
     if principals
         .find_local(workspace, owner, now)
         .await?

@@ -188,7 +188,8 @@ pub(crate) async fn disable(
 ) -> Result<DisableOutput, Problem> {
     let aggregate = AggregateId::skill(call.principal.workspace.clone(), &input.skill_key);
     let by = call.resolve_actor(Some(&input.disabled_by))?;
-    let (version, reason) = (input.version.as_ref(), input.reason.as_deref());
+    let version = input.version.as_ref();
+    let reason = input.reason.as_deref();
     let done = call
         .commit::<Skill, _>(&aggregate, |history, now| {
             skill::disable(history.state(), &input.skill_key, version, &by, reason, now)

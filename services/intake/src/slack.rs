@@ -202,7 +202,8 @@ async fn find_voter(
     click: &Click,
     target: &VoteTarget,
 ) -> Result<Principal, Problem> {
-    let (user, workspace) = (click.text("/user/id"), &target.workspace);
+    let user = click.text("/user/id");
+    let workspace = &target.workspace;
     let denied = |reason: String| Problem::new(Code::Forbidden, reason);
     if click.text("/team/id") != settings.team_id {
         return Err(denied(
@@ -287,7 +288,8 @@ async fn check_approval(
     execution: &ExecutionState,
     block: &Block,
 ) -> Result<(), Problem> {
-    let (catalogue, workspace) = (call.catalogue().await?, &execution.workspace);
+    let catalogue = call.catalogue().await?;
+    let workspace = &execution.workspace;
     if !catalogue
         .active_policy(workspace)
         .is_some_and(|it| it.bundle.allows_slack_approval(block.tier))

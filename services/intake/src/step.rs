@@ -31,7 +31,8 @@ use crate::{
 };
 
 pub(crate) async fn report(call: &Call<'_>, input: ReportInput) -> Result<ReportOutput, Problem> {
-    let (execution_id, step_id) = (input.execution_id, input.step_id.clone());
+    let execution_id = input.execution_id;
+    let step_id = input.step_id.clone();
     let report = Report {
         step: step_id.clone(),
         token_hash: Digest::of(input.token.as_bytes()),

@@ -71,10 +71,8 @@ pub(crate) async fn open(call: &Call<'_>, input: OpenInput) -> Result<OpenOutput
             history.events.is_empty().then(|| opened.into()),
         ))
     };
-    let (empty, by) = (
-        History::empty(&call.intake.host),
-        (call.traceparent(), None),
-    );
+    let empty = History::empty(&call.intake.host);
+    let by = (call.traceparent(), None);
     let committed = call
         .commit_from_guess(empty, &aggregate(call, task_id), by, open)
         .await?;
@@ -153,7 +151,8 @@ pub(crate) async fn revoke(call: &Call<'_>, input: RevokeInput) -> Result<Change
 }
 
 pub(crate) async fn close(call: &Call<'_>, input: CloseInput) -> Result<ChangeOutput, Problem> {
-    let (id, caller) = (input.task_id, call.actor());
+    let id = input.task_id;
+    let caller = call.actor();
     // A model that has the caller's credential must not be able to make its own task forget.
     if id
         == implicit_id(
@@ -280,10 +279,8 @@ fn token_output(history: &History<Task>, token: String) -> Result<OpenOutput, Pr
 }
 
 async fn find_agent(call: &Call<'_>, id: &PrincipalId) -> Result<Actor, Problem> {
-    let (principals, now) = (
-        call.intake.authenticator.principals(),
-        call.intake.host.now(),
-    );
+    let principals = call.intake.authenticator.principals();
+    let now = call.intake.host.now();
     let found = principals
         .find_local(&call.principal.workspace, id, now)
         .await?;

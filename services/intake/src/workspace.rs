@@ -64,7 +64,8 @@ async fn record_creation(
     input: &CreateInput,
     hash: Digest,
 ) -> Result<Committed<WorkspaceCreation>, Problem> {
-    let (name, catalogue) = (&input.name, call.intake.latest_catalogue().await?);
+    let name = &input.name;
+    let catalogue = call.intake.latest_catalogue().await?;
     let principals = call.intake.authenticator.principals();
     let is_in_use = catalogue.workspaces().contains_key(name)
         || principals
@@ -103,7 +104,8 @@ async fn add_admin(
     hash: Digest,
 ) -> Result<Committed<PrincipalHistory>, Problem> {
     let aggregate = AggregateId::principal(input.name.clone(), &input.admin_id);
-    let (kind, roles) = (ActorType::User, [Role::Admin, Role::UserAdmin].into());
+    let kind = ActorType::User;
+    let roles = [Role::Admin, Role::UserAdmin].into();
     call.commit::<PrincipalHistory, _>(&aggregate, |history, now| {
         // A repeated request must not restore an administrator who has since been revoked.
         if history.state().head.is_some() {

@@ -256,7 +256,9 @@ fn up_args(args: &Args, script: &Script, data: &Path) -> up::Args {
 }
 
 fn differences(case: &script::DemoCase, outcome: &IntentOutcome) -> Vec<String> {
-    let (expect, record, title) = (&case.expect, &outcome.record, &case.title);
+    let expect = &case.expect;
+    let record = &outcome.record;
+    let title = &case.title;
     let mut differences = Vec::new();
     let mut compare = |label: &str, wanted: &str, found: &str| {
         if wanted != found {
@@ -291,10 +293,12 @@ fn differences(case: &script::DemoCase, outcome: &IntentOutcome) -> Vec<String> 
         let found = steps.filter(|step| step.status == StepStatus::Compensated);
         let found: Vec<&str> = found.map(|step| step.id.as_str()).collect();
         let wanted: Vec<&str> = wanted.iter().map(StepId::as_str).collect();
-        let (wanted, found) = (wanted.join(", "), found.join(", "));
+        let wanted = wanted.join(", ");
+        let found = found.join(", ");
         compare("list of compensated steps", &wanted, &found);
     }
-    let (wanted, found) = (case.votes.len().to_string(), outcome.votes.to_string());
+    let wanted = case.votes.len().to_string();
+    let found = outcome.votes.to_string();
     compare("number of votes", &wanted, &found);
     differences
 }

@@ -87,10 +87,8 @@ impl Project {
 
     /// Returns the digest of the source files and the list of dependencies.
     pub fn digest(&self) -> anyhow::Result<Digest> {
-        let (mut files, mut directories) = (
-            BTreeSet::from([PathBuf::from(self.language.dependencies().0)]),
-            vec![PathBuf::new()],
-        );
+        let mut files = BTreeSet::from([PathBuf::from(self.language.dependencies().0)]);
+        let mut directories = vec![PathBuf::new()];
         while let Some(directory) = directories.pop() {
             // An editor may remove a file or directory during the scan.
             for entry in fs::read_dir(self.root.join(&directory))

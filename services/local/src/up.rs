@@ -199,7 +199,8 @@ async fn start_services(
         staging,
         live_config: _,
     } = broker;
-    let (streams, tls) = (settings.stream_count()?, nats_tls.options()?);
+    let streams = settings.stream_count()?;
+    let tls = nats_tls.options()?;
     let installer = options(&nats_url, INSTALLER, streams, passwords.as_ref())?.tls(tls.clone());
     // On an external broker, leave the republish setting unchanged unless `--republish` is passed.
     let own = is_managed.then_some(settings.republish);
@@ -249,8 +250,10 @@ async fn start_services(
     };
     bridges::start(&args.bridges, directory, &bridge_settings, children, screen).await?;
 
-    let (codes, upstreams) = (Codes::default(), addresses.upstreams);
-    let (known, agents) = (codes.clone(), upstreams.mcp_endpoint(&url)?);
+    let codes = Codes::default();
+    let upstreams = addresses.upstreams;
+    let known = codes.clone();
+    let agents = upstreams.mcp_endpoint(&url)?;
     children
         .start_task(|stop| gateway::serve(known, listener, encryption, upstreams, agents, stop));
 

@@ -186,7 +186,8 @@ impl Request {
                 action.skill_key, action.version, action.action
             ));
         }
-        let (api, key) = (&self.api, call_key(&pinned, call_id)?);
+        let api = &self.api;
+        let key = call_key(&pinned, call_id)?;
         let input = GetInput {
             execution_id: keyed_id(
                 &api.workspace,
@@ -332,7 +333,8 @@ impl Request {
             && self.is_requester(output)
             && !self.is_abandoned()
         {
-            let (api, id) = (self.api.clone(), record.execution_id);
+            let api = self.api.clone();
+            let id = record.execution_id;
             let report =
                 tokio::spawn(
                     async move { requests::report(&api, id, CallerState::Collected).await },
@@ -417,7 +419,8 @@ Failure::Rejected(rejection) if rejection.status == 401 => {
         let work_until = wait_until.max(self.received + WORK_WAIT);
         let mut check_at = wait_until;
         let mut items = pin!(feed_items(&self.api, id));
-        let (mut position, mut events) = (None, 0_u32);
+        let mut position = None;
+        let mut events = 0_u32;
         let mut reported = f64::NEG_INFINITY;
         loop {
             let item = tokio::select! {

@@ -267,7 +267,8 @@ impl ServerHandler for AgentServer {
         context: RequestContext<RoleServer>,
     ) -> Result<CallToolResponse, ErrorData> {
         let request = self.request(context)?;
-        let (name, arguments) = (params.name, params.arguments.unwrap_or_default());
+        let name = params.name;
+        let arguments = params.arguments.unwrap_or_default();
         if plans::is_built_in(&name) {
             return plans::call(request, &name, arguments).await;
         }

@@ -185,10 +185,8 @@ async fn authenticate(
     if !scheme.eq_ignore_ascii_case("bearer") {
         return endpoint.challenge("send a token in `Authorization: Bearer …`");
     }
-    let (client, token) = (
-        endpoint.client.with_token(token.trim()),
-        Digest::of(token.as_bytes()),
-    );
+    let client = endpoint.client.with_token(token.trim());
+    let token = Digest::of(token.as_bytes());
     let check_token = || endpoint.identities.refresh(&client, token);
     let handled = async {
         let mut api = match endpoint.identities.get(&client, token) {

@@ -90,10 +90,8 @@ impl<'a> Response<'a> {
             pending.is_error = Some(self.has_output_schema);
             pending
         };
-        let (id, at) = (
-            self.output.execution.execution_id,
-            self.output.execution.updated_at,
-        );
+        let id = self.output.execution.execution_id;
+        let at = self.output.execution.updated_at;
         match self.replay {
             Replay::Yes if is_partial(self.output) => result.content.push(ContentBlock::text(
                 "Note from the control plane: this is the replayed result of an identical earlier plan. Nothing \

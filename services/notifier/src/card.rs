@@ -36,9 +36,11 @@ pub struct Card {
 
 impl Card {
     pub(crate) fn of(state: &ExecutionState, block: &Block, sources: &Sources<'_>) -> Option<Self> {
-        let (secrets, catalogue) = (sources.secrets, sources.catalogue);
-        let (review, opened, workspace) =
-            (Review::of(state, block)?, &block.opened, &state.workspace);
+        let secrets = sources.secrets;
+        let catalogue = sources.catalogue;
+        let review = Review::of(state, block)?;
+        let opened = &block.opened;
+        let workspace = &state.workspace;
         let impact = impact::of(state, review.step);
         let masked = |text: &str| masked(secrets, text);
         let mut inputs = review.inputs.clone()?;

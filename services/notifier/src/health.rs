@@ -124,11 +124,10 @@ mod tests {
 
     #[test]
     fn a_requested_pause_outlasts_a_concurrent_success() {
-        let (health, name) = (Health::default(), "chat".parse().unwrap());
-        let (limited, accepted) = (
-            health.acquire(&name).unwrap(),
-            health.acquire(&name).unwrap(),
-        );
+        let health = Health::default();
+        let name = "chat".parse().unwrap();
+        let limited = health.acquire(&name).unwrap();
+        let accepted = health.acquire(&name).unwrap();
         limited.pause(Duration::from_hours(1));
         accepted.record_success();
         assert!(health.acquire(&name).is_err_and(|wait| wait > BACKOFF_MAX));

@@ -196,7 +196,8 @@ impl Outbox {
             }
         });
         let statuses: Vec<_> = statuses.collect();
-        let (version, cause) = (Some(event.version()), Some(event.id()));
+        let version = Some(event.version());
+        let cause = Some(event.id());
         report::store(host, workspace, version, cause, &statuses).await
     }
 
@@ -227,7 +228,8 @@ impl Outbox {
             None => None,
         };
         let status = destination_status(&test.destination, configured, failed.as_ref(), now);
-        let (version, cause) = (Some(event.version()), Some(event.id()));
+        let version = Some(event.version());
+        let cause = Some(event.id());
         report::store(host, workspace, version, cause, &[status]).await
     }
 }

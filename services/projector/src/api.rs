@@ -230,7 +230,8 @@ async fn handle_feed(
     caller: &Caller,
 ) -> Result<Response, HttpRejection> {
     let admitted = api.authenticator.admit(caller).await?;
-    let (principal, headers) = (&admitted.principal, &caller.headers);
+    let principal = &admitted.principal;
+    let headers = &caller.headers;
     let feed = name.entry();
     // Check the grant first, so that an unauthorized caller learns nothing about the input.
     let owner = ownership::authorize_feed(principal, feed.grant)?;
@@ -250,7 +251,8 @@ async fn handle_feed(
             response.map_err(|rejection| attach_execution(rejection, Some(id)))
         }
         FeedName::Workspace => {
-            let (filter, rewind_count) = (request.filter(principal, owner), request.rewind_count());
+            let filter = request.filter(principal, owner);
+            let rewind_count = request.rewind_count();
             request.finish()?;
             let after = match rewind_count {
                 Some(events) => Some(api.rewind_position(after, events).await?),

@@ -162,7 +162,8 @@ async fn follow(
     live: LiveWindow,
     mut positions: watch::Receiver<Positions>,
 ) {
-    let (events, age) = (live.events(), live.age());
+    let events = live.events();
+    let age = live.age();
     tracing::info!(
         events,
         age_seconds = age.as_secs(),
@@ -180,7 +181,8 @@ async fn follow(
     let mut streams: BTreeMap<StreamId, Progress> = streams.map(initial_progress).collect();
     loop {
         let reached = positions.borrow_and_update().clone();
-        let (mut failing, mut has_worked) = (false, false);
+        let mut failing = false;
+        let mut has_worked = false;
         for (stream, progress) in &mut streams {
             if !progress.wait.is_over(reached.get(*stream), Instant::now()) {
                 continue;
@@ -230,7 +232,8 @@ struct ArchivePass<'a> {
 
 impl ArchivePass<'_> {
     async fn run(&self, progress: &mut Progress) -> Result<Wait, ArchiveError> {
-        let (archiver, stream) = (self.archiver, self.stream);
+        let archiver = self.archiver;
+        let stream = self.stream;
         // The wait condition of the first sealed window that cannot be purged yet.
         let mut blocker = Wait::FOREVER;
         loop {
@@ -344,7 +347,8 @@ impl ArchivePass<'_> {
         at_most: u64,
         progress: &mut Progress,
     ) -> Result<PurgeOutcome, ArchiveError> {
-        let (archiver, stream) = (self.archiver, self.stream);
+        let archiver = self.archiver;
+        let stream = self.stream;
         let mut last = first + at_most - 1;
         // Check the consumers first, because verification may read all of these windows.
         while let Some(blocker) = archiver.purge_blocker(stream, first, last).await? {
@@ -370,7 +374,8 @@ impl ArchivePass<'_> {
         progress.purge_at =
             Instant::now() + PURGE_INTERVAL_MIN.max(elapsed * PURGE_INTERVAL_FACTOR);
         if elapsed > LONG_PURGE {
-            let (stream, took_ms) = (stream.name(), elapsed.as_millis());
+            let stream = stream.name();
+            let took_ms = elapsed.as_millis();
             tracing::warn!(
                 stream,
                 took_ms,
@@ -396,7 +401,8 @@ fn wait_until_due(due: SealDue, last: u64) -> Wait {
 
 /// Logs an error, raises an incident if the log has forked, and returns the wait before the next attempt.
 async fn handle_failure(host: &Host, stream: StreamId, error: &ArchiveError) -> Wait {
-    let (stream, reason) = (stream.name(), format_error_chain(error));
+    let stream = stream.name();
+    let reason = format_error_chain(error);
     let is_transient = match error {
         ArchiveError::Unavailable(error) => !error.is_permanent(),
         ArchiveError::ConcurrentlyArchived { .. } | ArchiveError::OutOfOrder { .. } => true,

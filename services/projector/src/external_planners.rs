@@ -22,10 +22,8 @@ pub struct Registration {
 
 /// The subject is in the projector's inbox, which every broker configuration lets it subscribe to.
 fn subject(workspace: &WorkspaceId) -> String {
-    let (inbox, token) = (
-        inbox_prefix(Service::Projector.as_str()),
-        Digest::of(workspace.as_str().as_bytes()),
-    );
+    let inbox = inbox_prefix(Service::Projector.as_str());
+    let token = Digest::of(workspace.as_str().as_bytes());
     format!("{inbox}.planners.{token}")
 }
 

@@ -79,7 +79,8 @@ impl Feeds {
             return;
         }
         let before = Arc::new(before);
-        let (mut sent_bytes, mut count) = (0, 0);
+        let mut sent_bytes = 0;
+        let mut count = 0;
         for (entry, state) in entries.into_iter().zip(states) {
             let bytes = entry.raw.bytes();
             let Ok(recorded) = entry.recorded else {
@@ -129,7 +130,8 @@ fn message(
             message.data(decimal::untag(&event.to_string()))
         }
         Err(error) => {
-            let (id, reason) = (recorded.id(), format_error_chain(&error));
+            let id = recorded.id();
+            let reason = format_error_chain(&error);
             tracing::error!(reason, %id, "failed to encode an event as a CloudEvent");
             message.comment(format!(
                 "failed to encode event {id}: see the projector's logs"

@@ -83,7 +83,8 @@ impl Fold {
     /// secrets.
     pub fn derive(&mut self, recorded: &RecordedEvent, catalogue: &Catalogue) -> bool {
         let adds_secrets = self.collector.apply(recorded, catalogue);
-        let (event, secrets) = (&recorded.event, &self.collector.secrets);
+        let event = &recorded.event;
+        let secrets = &self.collector.secrets;
         if adds_secrets {
             self.search_terms.mask(secrets);
         }

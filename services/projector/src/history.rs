@@ -58,7 +58,8 @@ impl HistoryBreak {
 
 /// Checks that an event directly follows `head`.
 pub fn check_follows(head: Option<&Head>, recorded: &RecordedEvent) -> Result<(), HistoryError> {
-    let (found, expected) = (recorded.version(), head.map_or(1, |head| head.version + 1));
+    let found = recorded.version();
+    let expected = head.map_or(1, |head| head.version + 1);
     if found < expected {
         Err(HistoryError::Forked { version: found })
     } else if found > expected {

@@ -113,7 +113,8 @@ pub async fn start(host: Arc<Host>, config: Config) -> anyhow::Result<Work> {
     let authenticator =
         Authenticator::new(principals, Limits::default(), Arc::clone(&host.ambient));
     let progress = {
-        let (feeds, host) = (Arc::clone(&feeds), Arc::clone(&host));
+        let feeds = Arc::clone(&feeds);
+        let host = Arc::clone(&host);
         async move { feeds.progress.receive(&host).await }
     };
     let api = Api {

@@ -81,7 +81,8 @@ impl QueryLimiter {
     }
 
     pub async fn acquire(&self, principal: &Principal) -> Result<QueryPermit, Problem> {
-        let (limits, what) = (self.limits, self.limits.description);
+        let limits = self.limits;
+        let what = self.limits.description;
         let limit_error = |limit: usize, scope: &str| {
             let detail = format!(
                 "the concurrency limit of {limit} {what} {scope} has been reached: retry later"

@@ -26,7 +26,8 @@ pub fn add_amounts(
     let excluded: BTreeSet<_> = dropped
         .chain(impact.uncovered_items.iter().flatten().copied())
         .collect();
-    let (mut texts, mut totals) = (Vec::new(), BTreeMap::<String, i64>::new());
+    let mut texts = Vec::new();
+    let mut totals = BTreeMap::<String, i64>::new();
     for (index, inputs) in (0..).zip(item_inputs(inputs)) {
         let amount = policy::amount::extract_resolved(pointer, inputs).amount;
         texts.push(amount.as_ref().map(format_money).unwrap_or_default());

@@ -142,7 +142,8 @@ impl Projection {
         feeds: Arc<Feeds>,
         waiters: Arc<Waiters>,
     ) -> Result<(Self, watch::Receiver<Positions>), StartError> {
-        let (streams, epoch) = (host.journal.streams(), host.journal.epoch());
+        let streams = host.journal.streams();
+        let epoch = host.journal.epoch();
         let reached = write::positions(&mut writer.connection, &streams).await?;
         let ordinal = write::last_ordinal(&mut writer.connection).await;
         let ordinal = ordinal.map_err(WriteError::Sql)?;
@@ -204,7 +205,8 @@ impl Projection {
             model,
             waiters,
         } = self;
-        let (shutdown, feeds) = (model.host.shutdown.clone(), Arc::clone(&model.feeds));
+        let shutdown = model.host.shutdown.clone();
+        let feeds = Arc::clone(&model.feeds);
         let now = Instant::now();
         let mut schedule = TransactionSchedule {
             due: now,
@@ -231,7 +233,8 @@ impl Projection {
             let newer = entries.iter().position(is_newer);
             let unsupported = newer.map(|index| entries.split_off(index));
             if !entries.is_empty() {
-                let (started, count) = (Instant::now(), entries.len());
+                let started = Instant::now();
+                let count = entries.len();
                 let stored = tokio::select! {
                     stored = model.store(entries) => stored?,
                     end = read_ahead.fill() => match end {},

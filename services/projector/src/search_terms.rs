@@ -176,7 +176,8 @@ mod tests {
 
     #[test]
     fn a_value_that_turns_out_to_be_a_secret_leaves_the_index() {
-        let (mut terms, mut secrets) = (SearchTerms::default(), Secrets::default());
+        let mut terms = SearchTerms::default();
+        let mut secrets = Secrets::default();
         let cut = format!("{} hunter2-hunter2", "x".repeat(VALUE_BYTES_MAX - 9));
         terms.add_value(
             "",

@@ -101,8 +101,11 @@ impl BudgetEvaluator {
                 (&budgets, task, inspected),
             ));
         }
-        let (evaluator, catalogue) = (Arc::clone(&self.evaluator), catalogue.clone());
-        let (state, task, inspected) = (state.clone(), task.clone(), inspected.clone());
+        let evaluator = Arc::clone(&self.evaluator);
+        let catalogue = catalogue.clone();
+        let state = state.clone();
+        let task = task.clone();
+        let inspected = inspected.clone();
         let evaluation = tokio::task::spawn_blocking(move || {
             evaluator.decide_execution(&state, &catalogue, now, (&budgets, &task, &inspected))
         });

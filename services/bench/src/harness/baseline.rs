@@ -45,7 +45,8 @@ pub async fn start(
         if role == ProcessRole::Intake || (role == ProcessRole::Worker && !pattern.calls) {
             continue;
         }
-        let (url, file) = (url.clone(), file.clone());
+        let url = url.clone();
+        let file = file.clone();
         let name = format!("floor-{}", role.as_str());
         let command = move || command(role, &url, &file);
         let spec = ChildSpec::new(directory, &name, ReadinessCheck::Logged(READY), command);

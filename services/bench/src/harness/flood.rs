@@ -156,7 +156,9 @@ impl Flood {
     fn start(&self, stop: &Arc<AtomicBool>) -> JoinSet<Result<Submissions, Failure>> {
         let mut tasks = JoinSet::new();
         for api in self.clients.iter().cycle().take(self.concurrency) {
-            let (api, body, stop) = (api.clone(), Arc::clone(&self.body), Arc::clone(stop));
+            let api = api.clone();
+            let body = Arc::clone(&self.body);
+            let stop = Arc::clone(stop);
             tasks.spawn(async move {
                 let mut sent = Submissions::default();
                 loop {
@@ -189,7 +191,8 @@ impl Samples {
         load.wait_for_read_model().await?;
         self.alone.extend(load.run(count, pace).await?);
 
-        let (stop, started) = (Arc::default(), Instant::now());
+        let stop = Arc::default();
+        let started = Instant::now();
         let mut clients = flood.start(&stop);
         self.onset.extend(
             load.run(

@@ -106,7 +106,8 @@ impl Load {
         let next = Arc::new(AtomicUsize::new(0));
         let mut users = JoinSet::new();
         for user in 0..concurrency.min(number) {
-            let (one, next) = (self.submitter(user), Arc::clone(&next));
+            let one = self.submitter(user);
+            let next = Arc::clone(&next);
             users.spawn(async move {
                 let mut all = Vec::new();
                 while next.fetch_add(1, Ordering::Relaxed) < number {

@@ -32,7 +32,8 @@ pub async fn start(
     children: &mut Children,
 ) -> Result<(), Failure> {
     let context = &plane.context;
-    let (url, workspace) = (context.nats_url.clone(), context.workspace.to_string());
+    let url = context.nats_url.clone();
+    let workspace = context.workspace.to_string();
     let Some(user) = context.worker.clone() else {
         return Err(Failure::Unsuccessful(
             "the broker has no worker user".to_owned(),

@@ -102,7 +102,8 @@ pub fn read(path: &Path, options: &Options) -> Result<ImportedApi, ImportError> 
         outlines: Outlines::default(),
     };
     let mut notes: Vec<Note> = configured.notes.iter().map(Note::general).collect();
-    let (mut definitions, mut actions) = (BTreeMap::new(), BTreeMap::new());
+    let mut definitions = BTreeMap::new();
+    let mut actions = BTreeMap::new();
     for (operation, name) in selected {
         let name = name.ok_or_else(|| "another operation has the same method and path".to_owned());
         match name.and_then(|name| Ok((name, importer.import(operation)?))) {

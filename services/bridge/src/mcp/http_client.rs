@@ -83,7 +83,8 @@ impl HttpClient {
             let posted = if let Some(body) = exact::body(message) {
                 exact::post(&client, &url, body, session.map(AsRef::as_ref), headers).await
             } else {
-                let (message, session) = (message.clone(), session.cloned());
+                let message = message.clone();
+                let session = session.cloned();
                 client
                     .post_message_with_response_limits(url, message, session, None, headers, limits)
                     .await

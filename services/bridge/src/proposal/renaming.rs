@@ -28,7 +28,8 @@ pub fn keep_names(found: &mut DiscoveredActions, previous: &PreviousImport) -> V
         if api.actions.contains_key(&old) {
             continue;
         }
-        let (action, definition) = (api.actions.remove(&new), found.actions.remove(&new));
+        let action = api.actions.remove(&new);
+        let definition = found.actions.remove(&new);
         api.actions.extend(action.map(|it| (old.clone(), it)));
         found.actions.extend(definition.map(|it| (old.clone(), it)));
         let message =

@@ -133,7 +133,8 @@ pub fn revise(
     };
     let actions = new.merge_actions(&base, edited.clone());
     let [edited, new_actions] = [edited, new.actions.clone()].map(Value::Object);
-    let (mut changes, mut kept) = (Vec::new(), Vec::new());
+    let mut changes = Vec::new();
+    let mut kept = Vec::new();
     if !settings.is_empty() {
         compare("", Some(&edited), Some(&actions), &mut changes);
         compare("", Some(&new_actions), Some(&actions), &mut kept);
@@ -285,7 +286,8 @@ impl Snapshot {
     /// Builds the merge base when the previous proposal was not saved. It omits `EDITABLE_FIELDS`, the server
     /// settings and the playbooks, so that the merge treats their current values as edits.
     fn unreviewed(settings: &Value, actions: &Map<String, Value>) -> Self {
-        let (mut settings, mut actions) = (settings.clone(), actions.clone());
+        let mut settings = settings.clone();
+        let mut actions = actions.clone();
         let tools = server_section_pointer(&settings);
         take(&mut settings, &tools, "server");
         take(&mut settings, "/manifest/metadata", "playbooks");
@@ -410,7 +412,8 @@ fn finish(
     previous: &PreviousImport,
     version: &SkillVersion,
 ) -> (Vec<SkillManifest>, Vec<BridgedSkill>) {
-    let (mut manifests, mut entries) = (Vec::new(), Vec::new());
+    let mut manifests = Vec::new();
+    let mut entries = Vec::new();
     for (number, (mut manifest, mut entry)) in skills {
         manifest.skill.version = version.to_string();
         entry.version = version.clone();

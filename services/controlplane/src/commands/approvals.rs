@@ -106,7 +106,8 @@ pub fn render_approval(screen: Screen, item: &ApprovalSummary, now: Timestamp) -
         );
     }
     add_line("reason", item.approval.reason.clone());
-    let (votes, quorum) = (item.approval.votes.len(), item.approval.quorum);
+    let votes = item.approval.votes.len();
+    let quorum = item.approval.quorum;
     let eligibility_note = if item.may_vote {
         ""
     } else {

@@ -124,7 +124,8 @@ async fn update_checkpoint(global: &GlobalArgs, file: &Path, keys: &Keys) -> Res
     write(file, &output.checkpoint)?;
     global.screen().print_result(&output, || {
         let size = |checkpoint: &Checkpoint| checkpoint.trees.values().map(|tree| tree.size).sum();
-        let (events, file) = (count(size(&now), "event"), file.display());
+        let events = count(size(&now), "event");
+        let file = file.display();
         match &before {
             None => format!(
                 "{events} at {}, saved to {file}: later checkpoints will be verified against it",
@@ -152,7 +153,8 @@ fn inconsistency_error(
     if let Err(failure) = write(&rejected_path, &output.checkpoint) {
         return failure;
     }
-    let (file, rejected_path) = (file.display(), rejected_path.display());
+    let file = file.display();
+    let rejected_path = rejected_path.display();
     let contradict = inconsistencies
         .iter()
         .any(|it| matches!(it, Inconsistency::Contradicts(_)));
@@ -174,7 +176,8 @@ fn inconsistency_error(
 /// contradiction.
 fn unused_rejection_path(file: &Path) -> PathBuf {
     let first = file.with_added_extension("refused");
-    let (mut path, mut number) = (first.clone(), 1_u64);
+    let mut path = first.clone();
+    let mut number = 1_u64;
     while path.exists() {
         number += 1;
         path = first.with_added_extension(number.to_string());

@@ -90,7 +90,8 @@ impl Scope {
 
 pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
     let session = global.session("admin")?;
-    let (api, screen) = (&session.api, session.screen);
+    let api = &session.api;
+    let screen = session.screen;
     match command {
         Command::Place { scope, reason } => {
             let scope = scope.read()?;
@@ -125,7 +126,8 @@ pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
             };
             let output: LiftOutput = api.call(OperationName::HoldLift, &input).await?;
             screen.print_result(&output, || {
-                let (lifted, scope) = (screen.success("lifted"), output.scope.label(revocation));
+                let lifted = screen.success("lifted");
+                let scope = output.scope.label(revocation);
                 format!("{lifted}  {scope}  held executions will resume")
             });
         }

@@ -55,7 +55,8 @@ pub enum Command {
 
 pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
     let session = global.session("admin")?;
-    let (api, screen) = (&session.api, session.screen);
+    let api = &session.api;
+    let screen = session.screen;
     match command {
         Command::List {
             resolved,

@@ -222,7 +222,8 @@ async fn list(global: &GlobalArgs, limit: u32, at_least: Option<Positions>) -> R
 
 fn render_bundle(screen: Screen, bundle: &BundleSummary) -> String {
     let by = sanitize_text(bundle.requested_by.as_str());
-    let (status, at) = (bundle.status.as_str(), bundle.requested_at);
+    let status = bundle.status.as_str();
+    let at = bundle.requested_at;
     format!(
         "{}  {}\nrequested by {by} at {at}",
         screen.state(status),

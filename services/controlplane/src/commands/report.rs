@@ -54,7 +54,8 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
     let recording = if let Some(file) = &args.from {
         Recording::open(file).await?
     } else {
-        let (workspace, filter) = (args.workspace.as_ref(), args.report.filter(&period));
+        let workspace = args.workspace.as_ref();
+        let filter = args.report.filter(&period);
         ApiLog::open(global, workspace, filter).await?.into()
     };
     let screen = global.screen();

@@ -253,7 +253,8 @@ async fn restore_unverified(
                 passwords: running.passwords,
                 streams: backup.stream_count()?,
             };
-            let (replicas, unfinished) = (running.replicas, args.unfinished);
+            let replicas = running.replicas;
+            let unfinished = args.unfinished;
             let restoring = backup.restore(
                 &args.directory,
                 unfinished,

@@ -112,7 +112,8 @@ pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
             let request = session.api.call(OperationName::ScheduleDisable, &input);
             let output: DisableOutput = request.await?;
             screen.print_result(&output, || {
-                let (disabled, schedule) = (screen.waiting("disabled"), &output.schedule_id);
+                let disabled = screen.waiting("disabled");
+                let schedule = &output.schedule_id;
                 format!(
                     "{disabled}  {schedule}  no new runs start, and running executions continue"
                 )
@@ -145,7 +146,8 @@ impl Create {
     async fn run(&self, global: &GlobalArgs) -> Result<(), Failure> {
         let session = global.session("submitter")?;
         let screen = session.screen;
-        let (api, body) = (&session.api, self.body()?);
+        let api = &session.api;
+        let body = self.body()?;
         let output: CreateOutput = api.call(OperationName::ScheduleCreate, &body).await?;
         screen.print_result(&output, || {
             let schedule = &output.schedule;

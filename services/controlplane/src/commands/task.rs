@@ -210,7 +210,9 @@ async fn open(
         let subtask = output
             .subtask
             .map_or_else(String::new, |number| format!(", subtask {number}"));
-        let (opened, id, until) = (screen.success("opened"), output.task_id, output.expires_at);
+        let opened = screen.success("opened");
+        let id = output.task_id;
+        let until = output.expires_at;
         format!(
             "{opened}  task {id}{subtask}, until {until}\nThe token is shown only once:\n{}",
             output.token

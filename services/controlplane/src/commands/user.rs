@@ -147,10 +147,8 @@ pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
         Command::Rotate(args) => rotate(args, global).await,
         Command::Revoke(args) => revoke::run(args, global).await,
         Command::Reinstate { id } => {
-            let (session, input) = (
-                global.session("admin")?,
-                ReinstateInput { principal_id: id },
-            );
+            let session = global.session("admin")?;
+            let input = ReinstateInput { principal_id: id };
             let output: ChangeOutput = session
                 .api
                 .call(OperationName::PrincipalReinstate, &input)
@@ -166,7 +164,9 @@ pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
 }
 
 async fn add(args: AddArgs, global: &GlobalArgs) -> Result<(), Failure> {
-    let (id, kind, screen) = (&args.id, ActorType::from(args.kind), global.screen());
+    let id = &args.id;
+    let kind = ActorType::from(args.kind);
+    let screen = global.screen();
     let grants: BTreeSet<String> = args.grants.iter().map(ToString::to_string).collect();
     let roles = Role::for_new_principal(
         kind,
@@ -301,7 +301,8 @@ async fn change(args: ChangeArgs, global: &GlobalArgs) -> Result<(), Failure> {
 }
 
 async fn rotate(args: RotateArgs, global: &GlobalArgs) -> Result<(), Failure> {
-    let (id, screen) = (&args.id, global.screen());
+    let id = &args.id;
+    let screen = global.screen();
     match args.target.resolve(global)?.of_user(id).await? {
         Target::Remote(api) => {
             let input = RotateInput {
@@ -320,7 +321,8 @@ async fn rotate(args: RotateArgs, global: &GlobalArgs) -> Result<(), Failure> {
                     "`{id}` was revoked: add it again with `user add`"
                 )));
             }
-            let (token, overlap_ms) = (random_secret(), u64::from(args.overlap) * 60_000);
+            let token = random_secret();
+            let overlap_ms = u64::from(args.overlap) * 60_000;
             let own = location
                 .credentials()?
                 .into_iter()

@@ -69,7 +69,8 @@ fn as_owner(global: &GlobalArgs) -> Option<PathBuf> {
 }
 
 async fn create(args: CreateArgs, global: &GlobalArgs) -> Result<(), Failure> {
-    let (name, current) = (&args.name, global.context()?);
+    let name = &args.name;
+    let current = global.context()?;
     let api = match as_owner(global) {
         Some(data) => Api::for_identity(&current, &workspace_admin(&data)?, ApiTransport::Http)?,
         None => global.session(Role::WorkspaceAdmin.as_str())?.api,

@@ -135,7 +135,8 @@ fn duplicate_lines(screen: Screen, item: &ApprovalSummary, now: Timestamp) -> Ve
 
 /// Formats the step's task, with the user's first and latest message.
 fn task_lines(screen: Screen, item: &ApprovalSummary) -> Vec<String> {
-    let (id, task) = (item.task_id.map(|it| it.to_string()), item.task.as_ref());
+    let id = item.task_id.map(|it| it.to_string());
+    let task = item.task.as_ref();
     let lines = [
         ("task", id.as_ref()),
         ("end user", task.and_then(|it| it.end_user.as_ref())),

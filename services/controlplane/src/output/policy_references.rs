@@ -37,7 +37,8 @@ fn unchecked_warnings(bundle: &Bundle) -> Vec<String> {
 }
 
 async fn fetch_installed_actions(api: &Api) -> Option<Vec<ActionSummary>> {
-    let (mut installed, mut cursor) = (Vec::new(), None);
+    let mut installed = Vec::new();
+    let mut cursor = None;
     loop {
         let page = catalogue::page(api, None, cursor).await.ok()?;
         installed.extend(page.items);

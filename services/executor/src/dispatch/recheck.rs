@@ -17,7 +17,8 @@ pub fn is_outdated(
     decided_on: &Catalogue,
     current: &Catalogue,
 ) -> bool {
-    let (workspace, pin) = (&state.workspace, &started.pin);
+    let workspace = &state.workspace;
+    let pin = &started.pin;
     let is_enabled =
         |catalogue: &Catalogue| catalogue.skill(workspace, pin).is_some_and(|it| it.enabled);
     let step = state.run().zip(state.effective(&started.step_id));

@@ -191,7 +191,9 @@ impl Call {
 
     /// Returns whether the action is declared read-only in both the step's pinned version and the current version.
     fn is_read_only(&self) -> bool {
-        let (workspace, pin, name) = (&self.workspace, &self.step.uses, &self.step.action);
+        let workspace = &self.workspace;
+        let pin = &self.step.uses;
+        let name = &self.step.action;
         let is_read = |action: &ActionDefinition| action.effect == Effect::Read;
         let pinned = self.catalogue.action(workspace, pin, name);
         let current = self.catalogue.successor(workspace, pin, name);

@@ -17,7 +17,8 @@ impl Driver<'_> {
         if matches!(error, ProcessingError::Poison { .. }) {
             self.calls.abandon();
         }
-        let (aggregate, wake) = (&self.aggregate, self.held.cause().map(|lead| lead.wake));
+        let aggregate = &self.aggregate;
+        let wake = self.held.cause().map(|lead| lead.wake);
         let build_incident = |code, cause| Incident {
             workspace: aggregate.workspace().clone(),
             subject_id: aggregate.id().to_owned(),

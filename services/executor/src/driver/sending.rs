@@ -141,7 +141,8 @@ impl Driver<'_> {
             step = %started.step_id, attempt = started.attempt, takeover = started.takeover,
             "dispatching"
         );
-        let (step, attempt) = (started.step_id.clone(), started.attempt);
+        let step = started.step_id.clone();
+        let attempt = started.attempt;
         match self.effect(start, catalogue) {
             Effect::Call(call) => {
                 failpoint::reach("before-dispatch");

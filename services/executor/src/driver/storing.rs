@@ -95,7 +95,8 @@ impl Driver<'_> {
             .speculative_state
             .take()
             .filter(|it| it.head() == current.head());
-        let (mut state, mut sealed) = (cached.unwrap_or_else(|| current.clone()), Vec::new());
+        let mut state = cached.unwrap_or_else(|| current.clone());
+        let mut sealed = Vec::new();
         let context = self.decision_context();
         let mut next = Some(event);
         while let Some((event, parent)) = next {

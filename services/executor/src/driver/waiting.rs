@@ -50,7 +50,8 @@ impl Driver<'_> {
     /// execution. Returns `true` if a timer is new. Because the change may have happened in the meantime, the caller
     /// then decides again, using a catalog confirmed after this call.
     pub(super) async fn await_catalogue_changes(&mut self) -> Result<bool, ProcessingError> {
-        let (state, now) = (&self.execution.state, self.decision_timestamp());
+        let state = &self.execution.state;
+        let now = self.decision_timestamp();
         let timers = [
             (HOLD_LIFTED, waits::hold_recheck_at(state, now)),
             (VOTER_CHANGED, waits::vote_recheck_at(state, now)),
@@ -90,7 +91,8 @@ impl Driver<'_> {
         failpoint::reach("before-timer-armed");
         self.host.journal.arm(&timer).await?;
         failpoint::reach("after-timer-armed");
-        let (key, due) = (timer.key, timer.due);
+        let key = timer.key;
+        let due = timer.due;
         tracing::debug!(timer = key, %due, "armed");
         let armed = ArmedTimer {
             due,

@@ -64,10 +64,8 @@ impl CallRequest {
         let action = skill.and_then(|it| it.metadata.actions.get(&input.action));
         let is_repeatable =
             input.repeat == Some(true) || action.is_some_and(|it| it.effect == Effect::Read);
-        let (uses, inputs) = (
-            format!("{}/{}", input.skill_key, input.action),
-            Value::Object(input.inputs.clone()),
-        );
+        let uses = format!("{}/{}", input.skill_key, input.action);
+        let inputs = Value::Object(input.inputs.clone());
         let proposal = input
             .proposal
             .as_ref()

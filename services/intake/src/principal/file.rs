@@ -56,9 +56,11 @@ pub(crate) async fn record(intake: &Intake, is_urgent: bool) -> Result<(), Probl
         return Ok(());
     }
     let catalogue = intake.latest_catalogue().await?;
-    let (directory, never_added) = (catalogue.principals(), PrincipalHistory::default());
+    let directory = catalogue.principals();
+    let never_added = PrincipalHistory::default();
     for key in candidates(recorded.as_deref(), &declared, directory) {
-        let ((workspace, id), declaration) = (&key, declared.get(&key));
+        let (workspace, id) = &key;
+        let declaration = declared.get(&key);
         let entry = directory.get(workspace, id);
         if declaration.is_some() && entry.is_some_and(|it| it.api_account().is_some()) {
             tracing::error!(

@@ -76,7 +76,8 @@ impl Backlog {
         let quota = quotas.workspace.backlog.map(|limit| u64::from(limit.get()));
         let quota = quota.or(is_shared.then_some(SHARED_BACKLOG_DEFAULT));
         state.has_quotas |= quota.is_some() || quotas.principal.backlog.is_some();
-        let (ledger, workspace) = (&state.ledger, &key.workspace);
+        let ledger = &state.ledger;
+        let workspace = &key.workspace;
         let own = ledger.of_principal(&key);
         if let Some(limit) = quotas.principal.backlog
             && own >= u64::from(limit.get())

@@ -66,7 +66,8 @@ impl Pacer {
         if !activity.is_flooding(now) || !self.0.values().any(|it| it.is_protected(now)) {
             return Ok(now);
         }
-        let (workspace, activity) = (&key.workspace, self.activity(&key.workspace, now));
+        let workspace = &key.workspace;
+        let activity = self.activity(&key.workspace, now);
         if activity
             .warned_at
             .is_none_or(|at| now >= at + WARNING_INTERVAL)

@@ -94,7 +94,8 @@ mod tests {
 
     #[test]
     fn a_principal_gets_a_burst_of_one_second_and_then_its_rate() {
-        let (mut rates, start) = (Rates::default(), Instant::now());
+        let mut rates = Rates::default();
+        let start = Instant::now();
         let mut admitted = |ms| {
             let now = start + Duration::from_millis(ms);
             let mut admit = || rates.admit(&key("acme", "bot"), &quotas(0, 10), now);
@@ -108,7 +109,8 @@ mod tests {
 
     #[test]
     fn a_busy_principal_leaves_workspace_quota_for_a_colleague() {
-        let (mut rates, start) = (Rates::default(), Instant::now());
+        let mut rates = Rates::default();
+        let start = Instant::now();
         let mut total = 0;
         for ms in 0..10_000 {
             let now = start + Duration::from_millis(ms);
@@ -124,7 +126,8 @@ mod tests {
 
     #[test]
     fn idle_principals_are_evicted() {
-        let (mut rates, start) = (Rates::default(), Instant::now());
+        let mut rates = Rates::default();
+        let start = Instant::now();
         for number in 0..10_000 {
             let now = start + Duration::from_millis(number * 100);
             let caller = key("acme", &format!("agent-{number}"));

@@ -345,7 +345,8 @@ impl Run<'_> {
         if self.definition.created.overlap == Overlap::Allow {
             return Ok(None);
         }
-        let (mut id, mut state) = (last, self.load_earlier(last).await?);
+        let mut id = last;
+        let mut state = self.load_earlier(last).await?;
         let of = |state: &Execution| state.valid_state()?.intent.schedule.as_ref()?.after;
         // The last run of a replaced schedule may itself have been skipped.
         if let Some(after) = of(&state) {
@@ -361,11 +362,10 @@ impl Run<'_> {
     /// Returns the owner with their current grants.
     async fn owner(&self) -> Result<Principal, Problem> {
         let created = &self.definition.created;
-        let (workspace, owner) = (self.aggregate.workspace(), &created.by.id);
-        let (principals, now) = (
-            self.intake.authenticator.principals(),
-            self.intake.host.now(),
-        );
+        let workspace = self.aggregate.workspace();
+        let owner = &created.by.id;
+        let principals = self.intake.authenticator.principals();
+        let now = self.intake.host.now();
         let known = principals.find_local(workspace, owner, now).await?;
         // A later principal with the same name does not inherit the schedule.
         let Some(known) = known.filter(|known| known.actor.owns(&created.by)) else {
@@ -415,7 +415,8 @@ impl Run<'_> {
         let by = (Some(traceparent.as_str()), Some(self.definition.event));
         let committed = call
             .commit_from_guess(history, self.aggregate, by, |history, now| {
-                let (created, owner) = (&self.definition.created, call.actor().clone());
+                let created = &self.definition.created;
+                let owner = call.actor().clone();
                 let submission = run::submission(created, owner, self.at, after, now);
                 run::submit(history.state(), self.id, &submission, now)
                     .map_err(IntoProblem::problem)

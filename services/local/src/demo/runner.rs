@@ -211,7 +211,8 @@ fn print_event(screen: Screen, event: &CloudEvent) {
         Some(EventName::StepFailed) => {
             let is_unknown = event.string_field("outcome") == Some("unknown");
             let prefix = if is_unknown { "outcome unknown; " } else { "" };
-            let (code, message) = (text("errorCode"), text("errorMessage"));
+            let code = text("errorCode");
+            let message = text("errorMessage");
             let description = format!("{step}: {prefix}{code} {message}");
             print("failed", screen.alert(&description));
         }

@@ -103,7 +103,8 @@ pub struct Broker {
 
 /// Starts the broker on its previous address or a free port.
 pub async fn start(setup: &LocalSetup<'_>, children: &mut Children) -> Result<Broker, Failure> {
-    let (directory, settings) = (setup.directory, &setup.settings);
+    let directory = setup.directory;
+    let settings = &setup.settings;
     let passwords = Passwords(directory.secrets());
     let binary = find(setup.args.nats_server.as_deref(), setup.screen).await?;
     if settings.durability == DurabilityLevel::Disk
@@ -155,7 +156,8 @@ pub async fn start(setup: &LocalSetup<'_>, children: &mut Children) -> Result<Br
     child.ready().await?;
     let reloader = child.reloader();
     let url = broker_address(&directory.run())?;
-    let (streams, durability) = (settings.streams, settings.durability.as_str());
+    let streams = settings.streams;
+    let durability = settings.durability.as_str();
     let text = format!("{url}, streams {streams}, durability {durability}");
     setup.screen.note("nats-server", &text);
     Ok(Broker {
@@ -269,9 +271,11 @@ pub(super) fn migrate_streams(store: &Path) -> anyhow::Result<()> {
     /// The name of the broker's default account.
     const UNNAMED: &str = "$G";
     let accounts = store.join("jetstream");
-    let (unnamed, named) = (accounts.join(UNNAMED), accounts.join(ACCOUNT));
+    let unnamed = accounts.join(UNNAMED);
+    let named = accounts.join(ACCOUNT);
     if unnamed.exists() {
-        let (from, to) = (unnamed.display(), named.display());
+        let from = unnamed.display();
+        let to = named.display();
         // Both directories exist if an older version ran after the migration.
         anyhow::ensure!(
             !named.exists(),

@@ -275,7 +275,8 @@ impl Child {
 
     async fn startup_timeout(&self) {
         sleep(SLOW_START_WARNING_AFTER).await;
-        let (name, log) = (&self.name, self.log.display());
+        let name = &self.name;
+        let log = self.log.display();
         let text = format!("for `{name}` to be ready; see {log}");
         self.screen.note("waiting", &text);
         sleep(READY_TIMEOUT.saturating_sub(SLOW_START_WARNING_AFTER)).await;
@@ -283,7 +284,9 @@ impl Child {
 
     fn failure(&self, reason: &str) -> Failure {
         let log_from = self.state.borrow().log_offset;
-        let (name, log, tail) = (&self.name, self.log.display(), tail(&self.log, log_from));
+        let name = &self.name;
+        let log = self.log.display();
+        let tail = tail(&self.log, log_from);
         Failure::Unsuccessful(format!("`{name}` {reason}; last lines of {log}:\n{tail}"))
     }
 }

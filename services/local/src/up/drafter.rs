@@ -32,10 +32,8 @@ pub async fn start(
     directory: &Directory,
     children: &mut Children,
 ) -> Result<(), Failure> {
-    let (screen, client) = (
-        children.screen(),
-        client::api::Api::token_client(context, &identity.token)?,
-    );
+    let screen = children.screen();
+    let client = client::api::Api::token_client(context, &identity.token)?;
     if client
         .current_principal()
         .await

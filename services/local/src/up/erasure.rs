@@ -58,7 +58,8 @@ pub(super) async fn erase_store(
     server.stop().await;
     store_copy::recover(&store.path)?;
     let plan = plan?;
-    let (outcome, changes_nothing) = (plan.outcome.clone(), plan.changes_nothing());
+    let outcome = plan.outcome.clone();
+    let changes_nothing = plan.changes_nothing();
     if let Some(signer) = signer {
         let mut erasure = Erasure::sign(plan, signer)?;
         let earlier = directory.root().join(erasure::list::FILE);

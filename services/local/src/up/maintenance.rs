@@ -66,7 +66,8 @@ pub(super) fn validate(schedule: &str) -> Result<String, String> {
 
 impl Maintenance {
     pub(super) fn new(setup: &LocalSetup<'_>, store: Store, url: String) -> Result<Self, Failure> {
-        let (screen, schedule) = (setup.screen, setup.settings.erase_at.as_deref());
+        let screen = setup.screen;
+        let schedule = setup.settings.erase_at.as_deref();
         let timing = parse(schedule.unwrap_or(DEFAULT_SCHEDULE))
             .map_err(|it| Failure::Usage(format!("invalid `--erase-at`: {it}")))?;
         if schedule.is_some() {

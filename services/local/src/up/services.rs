@@ -81,7 +81,8 @@ pub async fn start(
     settings: &ServiceSettings<'_>,
     children: &mut Children,
 ) -> Result<ServiceAddresses, Failure> {
-    let (http, program) = (api::client()?, current_executable()?);
+    let http = api::client()?;
+    let program = current_executable()?;
     let is_wanted = |service: &Service| *service != Service::Notifier || settings.notices.is_some();
     let services = Service::ALL.into_iter().filter(is_wanted);
     let numbers = 1..=settings.extra_instances + 1;
@@ -101,7 +102,8 @@ pub async fn start(
             http.clone(),
         ));
     }
-    let (mut all, mut intakes) = (BTreeMap::new(), Vec::new());
+    let mut all = BTreeMap::new();
+    let mut intakes = Vec::new();
     for (instance, child) in instances
         .into_iter()
         .zip(children.others().iter().skip(already_started))
@@ -179,7 +181,8 @@ fn child_spec(
 
 fn environment(settings: &ServiceSettings<'_>, instance: Instance) -> Vec<(&'static str, String)> {
     let service = instance.service;
-    let (directory, tls) = (settings.directory, settings.nats_tls);
+    let directory = settings.directory;
+    let tls = settings.nats_tls;
     let password_file = |user| settings.passwords.map(|passwords| passwords.file(user));
     // Enable the NATS API only on a broker whose users `up` configured. That API relies on the broker's
     // authentication, and only the operator of an external broker knows whether its users can be trusted.

@@ -48,7 +48,8 @@ impl<'a> LocalSetup<'a> {
         args: &'a Args,
         screen: Screen,
     ) -> Result<Self, Failure> {
-        let (nats_tls, tls) = (broker_tls_files(args)?, args.encryption.load(args.listen)?);
+        let nats_tls = broker_tls_files(args)?;
+        let tls = args.encryption.load(args.listen)?;
         if let Some(notices) = &args.notices {
             // Validate first, so that an invalid file is not saved in the settings.
             check_destinations(notices.file()?.as_deref())?;

@@ -52,7 +52,8 @@ impl Staging {
         ) else {
             return;
         };
-        let (mut starts, screen) = (broker.watch_restarts(), children.screen());
+        let mut starts = broker.watch_restarts();
+        let screen = children.screen();
         children.start_task(|stop| async move {
             // The broker removes the links whenever it starts, so recreate them after each restart.
             loop {

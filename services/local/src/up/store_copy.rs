@@ -211,7 +211,8 @@ impl StoreCopy<'_> {
         fs::create_dir_all(&run)
             .and_then(|()| write_private(&file, text.as_bytes()))
             .context("cannot write the broker's configuration")?;
-        let (binary, ports) = (self.from.binary.clone(), run.clone());
+        let binary = self.from.binary.clone();
+        let ports = run.clone();
         let command = move || {
             let mut command = broker::command(&binary, &file, &ports);
             command.envs(key.as_ref().map(StoreKey::variable));

@@ -121,7 +121,8 @@ impl Updater {
         let sequence = self.update(&follower, false).await?;
         let after = Position { stream, sequence }.into();
         let tail = journal.tail(&after, Scope::Stream(stream)).await;
-        let (mut tail, screen) = (tail.map_err(anyhow::Error::new)?, children.screen());
+        let mut tail = tail.map_err(anyhow::Error::new)?;
+        let screen = children.screen();
         children.start_task(|stop| async move {
             let following = async {
                 loop {

@@ -107,10 +107,8 @@ fn decided(state: &ExecutionState, blocked: &StepBlocked, outcome: &str) -> Noti
 
 fn pending_list(trigger: Trigger, state: &ExecutionState, requests: &[&Block]) -> Option<Notice> {
     let riskiest = requests.iter().max_by_key(|it| it.tier)?;
-    let (blocked, step) = (
-        &riskiest.opened,
-        state.effective(&riskiest.opened.step_id)?.planned,
-    );
+    let blocked = &riskiest.opened;
+    let step = state.effective(&riskiest.opened.step_id)?.planned;
     let description = format!(
         "`{}/{}` ({})",
         sanitize_text(step.uses.key.as_str()),
@@ -135,7 +133,9 @@ fn pending_list(trigger: Trigger, state: &ExecutionState, requests: &[&Block]) -
 }
 
 fn pending(trigger: Trigger, state: &ExecutionState, block: &Block) -> Option<Notice> {
-    let (workspace, blocked, review) = (&state.workspace, &block.opened, Review::of(state, block)?);
+    let workspace = &state.workspace;
+    let blocked = &block.opened;
+    let review = Review::of(state, block)?;
     let missing = u64::from(blocked.approval.quorum).saturating_sub(block.votes.len() as u64);
     let title = title(
         trigger,
@@ -162,7 +162,8 @@ fn pending(trigger: Trigger, state: &ExecutionState, block: &Block) -> Option<No
 }
 
 fn describe(state: &ExecutionState, block: &Block, review: &Review<'_>) -> String {
-    let (skill, action) = (&review.step.uses.key, &review.step.action);
+    let skill = &review.step.uses.key;
+    let action = &review.step.action;
     let of_amount = review
         .amount
         .as_ref()

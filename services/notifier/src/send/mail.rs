@@ -156,7 +156,9 @@ async fn transmit(
     connection
         .command(commands::Mail::new(sender, parameters))
         .await?;
-    let (mut is_accepted, mut deferred, mut errors) = (false, 0, Vec::new());
+    let mut is_accepted = false;
+    let mut deferred = 0;
+    let mut errors = Vec::new();
     for (position, recipient) in target.to.iter().enumerate() {
         let bit = 1 << (position % 64);
         if pending.is_some_and(|pending| pending.positions & bit == 0) {

@@ -41,7 +41,8 @@ pub async fn send(
 ) -> Result<Option<PostedMessage>, SendError> {
     let token = outbound::secret::read(&app.token_file)
         .map_err(|error| SendError::Settings(error.into()))?;
-    let (text, blocks) = (neutralize_markup(&notice.title), slack_blocks::of(notice));
+    let text = neutralize_markup(&notice.title);
+    let blocks = slack_blocks::of(notice);
     let (method, body) = match posted {
         Some(PostedMessage { channel, ts }) => (
             "chat.update",

@@ -113,7 +113,8 @@ pub fn load_gradually(
     log: &dyn Journal,
     references: Vec<MessageRef>,
 ) -> BoxStream<'_, Result<Raw, MessageError>> {
-    let (mut batches, mut bytes) = (Vec::<Vec<_>>::new(), 0);
+    let mut batches = Vec::<Vec<_>>::new();
+    let mut bytes = 0;
     for reference in references {
         bytes += reference.bytes;
         if let Some(batch) = batches.last_mut().filter(|_| bytes <= BATCH_BYTES) {

@@ -20,7 +20,9 @@ pub(super) async fn grow(
     from: u64,
     to: u64,
 ) -> Result<(), sqlx::Error> {
-    let (mut from, mut to, mut height) = (from, to, 0);
+    let mut from = from;
+    let mut to = to;
+    let mut height = 0;
     loop {
         let below = height;
         height += STORED_LEVEL_STEP;

@@ -456,7 +456,8 @@ impl Write<'_> {
     /// it.
     pub async fn advance(&mut self, from: &Positions, to: &Positions) -> Result<(), WriteError> {
         for reached in to.iter() {
-            let (stream, before) = (reached.stream.name(), from.get(reached.stream));
+            let stream = reached.stream.name();
+            let before = from.get(reached.stream);
             if before == reached.sequence {
                 continue;
             }

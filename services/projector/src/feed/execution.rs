@@ -98,7 +98,8 @@ pub async fn watch(
     if feed.unread.is_empty() && feed.finished {
         return Ok(StatusCode::NO_CONTENT.into_response());
     }
-    let (access, requester) = (&feed.payload_access, feed.requester.as_ref());
+    let access = &feed.payload_access;
+    let requester = feed.requester.as_ref();
     access.note_read(requester, Target::Execution(execution));
     if with_progress && access.allows(requester) {
         feed.progress = Some(api.feeds.progress.watch(&feed.aggregate));
@@ -320,7 +321,8 @@ impl Feed {
         if !matches!(reached, Ok(Ok(()))) {
             return Vec::new();
         }
-        let (before, reader) = (first.version() - 1, &self.reader);
+        let before = first.version() - 1;
+        let reader = &self.reader;
         let found = reader.statuses(&self.aggregate, before, events.len()).await;
         found.unwrap_or_default()
     }

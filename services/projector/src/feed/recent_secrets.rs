@@ -56,7 +56,8 @@ impl RecentSecrets {
         ) {
             return Ok(None);
         }
-        let (workspace, task) = (aggregate.workspace(), secrets::task_of(requester));
+        let workspace = aggregate.workspace();
+        let task = secrets::task_of(requester);
         if matches!(
             event.event.name(),
             EventName::TaskOpened | EventName::TaskContinued | EventName::SubtaskOpened

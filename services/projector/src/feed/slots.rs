@@ -120,7 +120,8 @@ impl FeedSlots {
             return Err(too_many_feeds(FEEDS_PER_PRINCIPAL_MAX, "per principal"));
         }
         own.open_feeds += 1;
-        let (by_workspace, workspace) = (&mut usage.by_workspace, principal.workspace.clone());
+        let by_workspace = &mut usage.by_workspace;
+        let workspace = principal.workspace.clone();
         Ok(FeedSlot {
             slots: Arc::clone(self),
             per_principal: Arc::clone(&own.catching_up),

@@ -209,7 +209,8 @@ impl Feed {
             match self.unread.pop() {
                 Ok(None) => {}
                 Ok(Some(it)) => {
-                    let (state, requester) = (it.execution_state.as_ref(), it.requester.as_ref());
+                    let state = it.execution_state.as_ref();
+                    let requester = it.requester.as_ref();
                     let event = self
                         .render_event(it.position, &it.recorded, state, requester)
                         .await;

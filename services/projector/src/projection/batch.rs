@@ -505,7 +505,8 @@ async fn count_intact_events(
     log: &dyn Journal,
     events: Vec<MessageRef>,
 ) -> Result<(usize, Option<HistoryBreak>), WriteError> {
-    let (mut count, mut intact) = (0, Execution::NeverReceived);
+    let mut count = 0;
+    let mut intact = Execution::NeverReceived;
     let mut stored = messages::load_gradually(log, events);
     while let Some(raw) = stored.try_next().await? {
         let expected_version = intact.head().map_or(1, |head| head.version + 1);

@@ -59,7 +59,8 @@ pub async fn list(
     let found = found.map_err(|error| read_error(&error))?;
 
     let mut has_more = found.len() == count;
-    let (mut items, mut reached) = (Vec::new(), 0);
+    let mut items = Vec::new();
+    let mut reached = 0;
     for (sequence, record) in found {
         if input.since.is_none_or(|since| record.last_at >= since)
             && input.until.is_none_or(|until| record.at < until)

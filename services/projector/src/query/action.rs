@@ -117,7 +117,8 @@ async fn usable_actions(
     let Some(Event::IntentReceived(intent)) = first.map(|it| it.event) else {
         return Err(Problem::of(Code::ExecutionCorrupt));
     };
-    let (workspace, now) = (principal.workspace.clone(), api.host.now());
+    let workspace = principal.workspace.clone();
+    let now = api.host.now();
     let bundle = match catalogue.policy_version(&workspace) {
         Some(hash) => {
             Some(super::policy::bundle(api, principal, hash, catalogue.sequence()).await?)

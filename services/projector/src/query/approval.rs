@@ -59,7 +59,8 @@ pub async fn list(
     let target = input.execution_id.map_or(Target::Any, Target::Execution);
     // The list must stay available while the broker is not, so the catalog is not confirmed.
     let catalogue = api.host.catalogue.unconfirmed();
-    let (workspace, principals) = (&principal.workspace, api.authenticator.principals());
+    let workspace = &principal.workspace;
+    let principals = api.authenticator.principals();
     let approvers = Approvers::of(workspace, catalogue.principals(), principals);
     // Thresholds are part of the policy.
     let bundle = if Grant::PolicyRead.is_held_by(&principal.actor)
@@ -71,7 +72,8 @@ pub async fn list(
     };
     let with_details = |mut item: PendingApproval| {
         let budgets = budget_impact(&bundle, &item);
-        let (summary, requester) = (&mut item.summary, item.requester.as_ref());
+        let summary = &mut item.summary;
+        let requester = item.requester.as_ref();
         let is_revoked =
             requester.is_some_and(|it| catalogue.principals().is_revoked(workspace, it));
         let step = requester.zip(summary.uses.as_ref());
@@ -130,7 +132,8 @@ fn outline(
     workspace: &WorkspaceId,
     summary: &ApprovalSummary,
 ) -> Option<ActionOutline> {
-    let (pin, name) = (summary.uses.as_ref()?, summary.action.as_ref()?);
+    let pin = summary.uses.as_ref()?;
+    let name = summary.action.as_ref()?;
     let (_, action) = catalogue.action(workspace, pin, name)?;
     let scopes = [pin.key.to_string(), format!("{}/{name}", pin.key)];
     let in_policy = scopes.iter().filter_map(|it| {

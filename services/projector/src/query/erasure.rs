@@ -39,7 +39,9 @@ pub async fn preview(
     let invalid = |message: String| Err(one_finding("/targets", INVALID_VALUE, message));
     let permit = api.limiter.acquire(principal).await?;
     let inspector = Inspector::load(api, principal).await?;
-    let (mut items, mut next_cursor, mut matched_values) = (Vec::new(), None, None);
+    let mut items = Vec::new();
+    let mut next_cursor = None;
+    let mut matched_values = None;
     match (input.containing, input.targets) {
         (Some(values), None) => {
             // A search can read anything that an export can.
@@ -95,10 +97,8 @@ pub async fn list(
 ) -> Result<ListOutput, Problem> {
     let _permit = api.limiter.acquire(principal).await?;
     let inspector = Inspector::load(api, principal).await?;
-    let (requests, position) = (
-        &inspector.retention.requests,
-        Some(inspector.position.clone()),
-    );
+    let requests = &inspector.retention.requests;
+    let position = Some(inspector.position.clone());
     let Some(name) = input.name else {
         return Ok(ListOutput {
             items: requests.list(),

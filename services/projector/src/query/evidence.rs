@@ -66,9 +66,11 @@ pub async fn get(api: &Api, principal: &Principal, input: GetInput) -> Result<Ge
     wait_until_current(api, input.at_least.as_ref()).await?;
     let _permit = api.limiter.acquire(principal).await?;
     let mut snapshot = api.reader.log_snapshot().await?;
-    let (workspace, execution) = (principal.workspace.clone(), input.execution_id);
+    let workspace = principal.workspace.clone();
+    let execution = input.execution_id;
     let found = collect_events(&mut snapshot, &workspace, execution).await?;
-    let (mut entries, mut hashes) = (Vec::new(), Vec::new());
+    let mut entries = Vec::new();
+    let mut hashes = Vec::new();
     for found in found {
         hashes.push(found.hash);
         let proof = snapshot.inclusion_proof(found.position).await?;
@@ -147,7 +149,8 @@ async fn collect_events(
 }
 
 fn attach_proof(found: EvidenceEvent, proof: Vec<Digest>) -> Proved {
-    let (position, raw) = (found.position, found.raw);
+    let position = found.position;
+    let raw = found.raw;
     Proved {
         stream: position.stream.name(),
         sequence: position.sequence,

@@ -33,7 +33,8 @@ use crate::{
 };
 
 pub async fn get(api: &Api, principal: &Principal, input: GetInput) -> Result<GetOutput, Problem> {
-    let (id, access) = (input.execution_id, PayloadAccess::of(principal));
+    let id = input.execution_id;
+    let access = PayloadAccess::of(principal);
     let owner = ownership::limit(principal, OperationName::ExecutionGet);
     ownership::require(api, principal, owner, id).await?;
     let (mut output, history) = read(api, principal, &input).await?;

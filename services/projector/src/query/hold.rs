@@ -15,7 +15,8 @@ use crate::{api::Api, log};
 /// The hold of a revoked principal is listed only while it covers an unfinished execution.
 pub async fn list(api: &Api, principal: &Principal, _: ListInput) -> Result<ListOutput, Problem> {
     let catalogue = log::catalogue(&api.host).await?;
-    let (workspace, principals) = (&principal.workspace, catalogue.principals());
+    let workspace = &principal.workspace;
+    let principals = catalogue.principals();
     let requesters = api.reader.active_requesters(workspace).await?;
     let revocations: BTreeSet<_> = requesters
         .iter()

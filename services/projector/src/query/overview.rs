@@ -110,7 +110,8 @@ fn sum_of(sums: &Sums, measure: &Measure) -> u64 {
 }
 
 fn period(from: Timestamp, sums: &Sums) -> PeriodStatistics {
-    let (mut executions, mut money) = (Vec::new(), Vec::new());
+    let mut executions = Vec::new();
+    let mut money = Vec::new();
     for (measure, &sum) in sums {
         let segment = measure.to_string();
         if let Measure::Executions(verdict) = *measure {
@@ -179,7 +180,8 @@ async fn budgets(
         return Ok(Vec::new());
     };
 
-    let (zone, mut totals) = (window::bundle_zone(&active.bundle), Vec::new());
+    let zone = window::bundle_zone(&active.bundle);
+    let mut totals = Vec::new();
     for (name, limit) in &active.bundle.limits {
         let current = window::name_at(&zone, limit.per, now);
         let mut rows = api.reader.budget_totals(workspace, name, &current).await?;

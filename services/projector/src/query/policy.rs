@@ -80,10 +80,8 @@ pub async fn explain(
         .engines
         .evaluate(evaluation_permit, bundle, explain_with);
     let mut output = explained.await??;
-    let (access, target) = (
-        PayloadAccess::of(principal),
-        Target::Execution(input.execution_id),
-    );
+    let access = PayloadAccess::of(principal);
+    let target = Target::Execution(input.execution_id);
     protect_input_values(&mut output, || {
         access.read(requester.as_ref(), target).is_ok()
     });

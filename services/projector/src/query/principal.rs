@@ -30,7 +30,8 @@ use crate::{
 };
 
 pub async fn get(api: &Api, principal: &Principal, input: GetInput) -> Result<GetOutput, Problem> {
-    let (workspace, id) = (&principal.workspace, &input.principal_id);
+    let workspace = &principal.workspace;
+    let id = &input.principal_id;
     api.read_position.wait_for(input.at_least.as_ref()).await?;
     let catalogue = log::catalogue(&api.host).await?;
     let providers = api.authenticator.principals().providers();
@@ -100,9 +101,12 @@ async fn work(
     owner: Actor,
     directory: &Directory,
 ) -> Result<Work, Problem> {
-    let (reader, now, principals) = (&api.reader, api.host.now(), api.authenticator.principals());
+    let reader = &api.reader;
+    let now = api.host.now();
+    let principals = api.authenticator.principals();
     let approvers = Approvers::of(workspace, directory, principals);
-    let (votes, mut quorums) = (votes(api, workspace, &owner.id).await?, Steps::default());
+    let votes = votes(api, workspace, &owner.id).await?;
+    let mut quorums = Steps::default();
     let visit = |PendingApproval {
                      summary, requester, ..
                  }| {

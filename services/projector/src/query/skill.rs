@@ -134,7 +134,9 @@ const SHARED: &str = "shared";
 
 fn parse_cursor(text: &str) -> Option<SortKey> {
     let mut parts = text.split(' ');
-    let (key, version, owner) = (parts.next()?, parts.next()?, parts.next()?);
+    let key = parts.next()?;
+    let version = parts.next()?;
+    let owner = parts.next()?;
     let is_shared = match owner {
         OWN => false,
         SHARED => true,
@@ -157,7 +159,8 @@ pub async fn verify(
     let aggregate = AggregateId::skill(workspace.clone(), &input.skill_key);
     let loaded = load_confirmed::<Skill>(&*api.host.journal, &aggregate).await;
     let skill = loaded.map_err(load_error)?;
-    let (now, workspace) = (api.host.now(), workspace.clone());
+    let now = api.host.now();
+    let workspace = workspace.clone();
     let permit = api.limiter.acquire(principal).await?;
     // Use a blocking thread, because the check compiles the skill's schemas, which can be slow.
     let checking = permit.run_blocking(move || {

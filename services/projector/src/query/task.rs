@@ -66,7 +66,8 @@ pub async fn get(api: &Api, principal: &Principal, input: GetInput) -> Result<Ge
         return Err(Problem::of(Code::TaskNotFound));
     }
 
-    let (access, agent) = (PayloadAccess::of(principal), task.access.agent());
+    let access = PayloadAccess::of(principal);
+    let agent = task.access.agent();
     if agent.is_some() {
         access.note_read(agent.as_ref(), Target::Any);
     }
@@ -169,7 +170,8 @@ async fn timeline(
     listed: &[ExecutionSummary],
     task: &mut TaskRecord,
 ) -> Result<Vec<TaskExecution>, Problem> {
-    let (access, mut entries) = (PayloadAccess::of(principal), Vec::new());
+    let access = PayloadAccess::of(principal);
+    let mut entries = Vec::new();
     let shared = secrets::of_task(api, &principal.workspace, task.task_id).await?;
     for summary in listed {
         let events =

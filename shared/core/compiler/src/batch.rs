@@ -44,10 +44,8 @@ pub fn filters_items(step: &PlanStep) -> bool {
 
 /// Returns the indexes of the items that will run, if they are known before the plan starts.
 pub fn listed_items(rules: Rules, step: &PlanStep) -> Option<Vec<u32>> {
-    let (filter, mut budget) = (
-        step.when.as_ref().filter(|_| filters_items(step)),
-        condition::Budget::default(),
-    );
+    let filter = step.when.as_ref().filter(|_| filters_items(step));
+    let mut budget = condition::Budget::default();
     let mut selected = Vec::new();
     for (index, value) in (0..).zip(step.batch.as_ref()?.items.as_array()?) {
         let is_selected = filter.map_or(Ok(true), |it| {
@@ -196,7 +194,10 @@ pub fn resolve<'a>(
     result_of: impl Fn(&StepId) -> Option<StepResult<'a>>,
 ) -> Result<Value, ResolveError> {
     let filter = step.when.as_ref().filter(|_| filters_items(step));
-    let (mut all, mut bytes, mut memory, sizes) = (Vec::new(), 0, 0, rules.sizes());
+    let mut all = Vec::new();
+    let mut bytes = 0;
+    let mut memory = 0;
+    let sizes = rules.sizes();
     let mut budget = condition::Budget::default();
     for (index, value) in (0..).zip(list(batch, &result_of).map_err(ResolveError::Batch)?) {
         let hint = if value.is_null() {

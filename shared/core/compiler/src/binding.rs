@@ -242,12 +242,11 @@ pub fn sources(step: &PlanStep) -> BTreeSet<StepId> {
 
 /// Returns the references in a step's inputs and list.
 pub fn references(step: &PlanStep) -> Vec<Reference> {
-    let (bound, list) = (
-        find(&step.with),
-        step.batch
-            .as_ref()
-            .and_then(|it| crate::batch::source(&it.items)),
-    );
+    let bound = find(&step.with);
+    let list = step
+        .batch
+        .as_ref()
+        .and_then(|it| crate::batch::source(&it.items));
     let references = bound
         .iter()
         .flat_map(|it| &it.binding)

@@ -348,7 +348,8 @@ fn fill(schema: &Value, value: &mut Value) {
 
 /// Returns whether the producer's and the consumer's types overlap.
 pub fn types_overlap(producer: &Value, consumer: &Value) -> bool {
-    let (from, to) = (types(producer), types(consumer));
+    let from = types(producer);
+    let to = types(consumer);
     from.is_empty()
         || to.is_empty()
         || from.iter().any(|kind| {

@@ -49,8 +49,9 @@ pub fn parse_ms(text: &str) -> Result<u64, InvalidDuration> {
             "use whole numbers with the units w, d, h, m and s in that order, such as 1h30m",
         )
     };
-    let (mut rest, mut units, mut total) =
-        (text.strip_prefix('+').unwrap_or(text), UNITS.iter(), 0_u64);
+    let mut rest = text.strip_prefix('+').unwrap_or(text);
+    let mut units = UNITS.iter();
+    let mut total = 0_u64;
     loop {
         let (digits, after) = rest.split_at(rest.bytes().take_while(u8::is_ascii_digit).count());
         if digits.is_empty() {

@@ -147,7 +147,8 @@ impl Plan {
     /// Returns the steps in topological order, breaking ties by ID.
     pub fn in_dependency_order(&self) -> Vec<&PlanStep> {
         let mut remaining: Vec<_> = self.steps.iter().collect();
-        let (mut ordered, mut seen) = (Vec::new(), std::collections::BTreeSet::new());
+        let mut ordered = Vec::new();
+        let mut seen = std::collections::BTreeSet::new();
         while let Some(index) = remaining
             .iter()
             .position(|it| it.needs.iter().chain(&it.after).all(|id| seen.contains(id)))

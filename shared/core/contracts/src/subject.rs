@@ -415,7 +415,8 @@ pub enum InvalidSubject {
 impl Subject {
     /// Returns the subject as sent to the broker.
     pub fn text(&self) -> String {
-        let (prefix, version) = (self.aggregate.prefix(), self.version.to_string());
+        let prefix = self.aggregate.prefix();
+        let version = self.version.to_string();
         [prefix, ".", &version, ".", self.event.as_str()].concat()
     }
 }

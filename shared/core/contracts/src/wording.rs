@@ -64,10 +64,12 @@ pub fn quote_value(value: &str) -> String {
 /// request value if it follows a colon, the word `spell`, or `for <input name>`. A worker's error message, which
 /// follows `was:`, is kept.
 pub fn redact_quoted(reason: &str) -> String {
-    let (mut redacted, mut rest) = (String::new(), reason);
+    let mut redacted = String::new();
+    let mut rest = reason;
     while let Some((before, after)) = rest.split_once('“') {
         let mut words = before.split_whitespace().rev();
-        let (last, previous) = (words.next().unwrap_or_default(), words.next());
+        let last = words.next().unwrap_or_default();
+        let previous = words.next();
         let is_value =
             previous == Some("for") || last == "spell" || (last.ends_with(':') && last != "was:");
         redacted.push_str(before);

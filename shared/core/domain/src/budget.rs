@@ -149,7 +149,8 @@ impl Budget {
 
     /// Re-derives a recorded event for replay. Returns `None` if the change is not possible in this state.
     pub fn derive(&self, recorded: &BudgetUpdated) -> Option<Event> {
-        let (mut budget, now) = (self.clone(), recorded.updated_at);
+        let mut budget = self.clone();
+        let now = recorded.updated_at;
         let label = Label {
             name: &recorded.name,
             window: &recorded.window,

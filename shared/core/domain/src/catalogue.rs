@@ -512,10 +512,8 @@ impl Catalogue {
         action: &ActionName,
     ) -> Option<u64> {
         let newer = self.newer_version(workspace, pin)?;
-        let (new, (_, old)) = (
-            newer.metadata.actions.get(action)?,
-            self.action(workspace, pin, action)?,
-        );
+        let new = newer.metadata.actions.get(action)?;
+        let (_, old) = self.action(workspace, pin, action)?;
         let is_same = (new.effect, new.risk) == (old.effect, old.risk)
             && (&new.labels, &new.amount, &new.visible) == (&old.labels, &old.amount, &old.visible)
             && (&new.sensitive_inputs, &new.trusted_outputs)

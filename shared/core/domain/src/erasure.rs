@@ -93,7 +93,8 @@ pub fn assess(
     now: Timestamp,
 ) -> Result<Erasable, Obstacle> {
     let (first, last) = events.first().zip(events.last()).ok_or(Obstacle::Corrupt)?;
-    let (mut requester, mut execution) = (None, None);
+    let mut requester = None;
+    let mut execution = None;
     match first.subject.aggregate.kind() {
         AggregateKind::Execution => {
             let state = events
@@ -205,7 +206,9 @@ fn summarize(state: &ExecutionState, events: &[RecordedEvent], now: Timestamp) -
             .collect(),
         repeats: intake::repeated_call(state),
     };
-    let (mut plan, mut facts, mut verdicts) = (None, None, BTreeMap::new());
+    let mut plan = None;
+    let mut facts = None;
+    let mut verdicts = BTreeMap::new();
     for recorded in events {
         match &recorded.event {
             Event::PlanCompiled(it) => plan = Some(&it.plan),

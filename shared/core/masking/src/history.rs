@@ -106,13 +106,11 @@ impl SecretCollector {
     )]
     pub fn apply(&mut self, recorded: &RecordedEvent, catalogue: &Catalogue) -> bool {
         let workspace = recorded.subject.aggregate.workspace();
-        let (skills, before) = (
-            Skills {
-                catalogue,
-                workspace,
-            },
-            self.size(),
-        );
+        let skills = Skills {
+            catalogue,
+            workspace,
+        };
+        let before = self.size();
         self.version = self.version.max(recorded.version());
         match &recorded.event {
             Event::IntentReceived(it) => {

@@ -28,7 +28,8 @@ fn children(value: &Value) -> impl Iterator<Item = &Value> {
 }
 
 pub(crate) fn marked_fields<'a>(root: &Value, value: &'a Value) -> Vec<Field<'a>> {
-    let (mut found, mut pending) = (Vec::new(), vec![("", value, vec![root])]);
+    let mut found = Vec::new();
+    let mut pending = vec![("", value, vec![root])];
     while let Some((name, value, schemas)) = pending.pop() {
         let mut schemas = applicable(root, schemas);
         if !value.is_array() {
@@ -62,7 +63,8 @@ pub(crate) fn marked_fields<'a>(root: &Value, value: &'a Value) -> Vec<Field<'a>
 
 /// Adds the subschemas that describe the same value. Each is visited once, so reference cycles end.
 fn applicable<'a>(root: &'a Value, mut pending: Vec<&'a Value>) -> Vec<&'a Value> {
-    let (mut all, mut seen) = (Vec::new(), BTreeSet::new());
+    let mut all = Vec::new();
+    let mut seen = BTreeSet::new();
     while let Some(schema) = pending.pop() {
         if !seen.insert(ptr::from_ref(schema)) {
             continue;

@@ -119,7 +119,8 @@ impl Secrets {
         let mut ranges = self.patterns.find(text);
         ranges.extend(credentials::find(text));
         ranges.sort_by_key(|it| it.start);
-        let (mut masked, mut end) = (String::new(), None);
+        let mut masked = String::new();
+        let mut end = None;
         for range in ranges {
             if end.is_none_or(|end| range.start > end) {
                 masked.extend([

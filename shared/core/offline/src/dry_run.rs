@@ -71,8 +71,9 @@ impl<'a> DryRun<'a> {
         self.now = request.at.map_or(self.now, |at| at.max(self.now));
         let id = ExecutionId::of(Uuid::from_u128(self.ledgers.earlier.len() as u128 + 1));
         let aggregate = AggregateId::execution(self.workspace.id.clone(), id);
-        let (mut state, mut report, mut needed) =
-            (Execution::NeverReceived, Report::default(), BTreeSet::new());
+        let mut state = Execution::NeverReceived;
+        let mut report = Report::default();
+        let mut needed = BTreeSet::new();
         let mut events = intake::submit(&state, id, &request.submission()?, self.now)?;
         while !events.is_empty() {
             ensure!(
@@ -287,10 +288,8 @@ impl<'a> DryRun<'a> {
 fn steps_that_are_read(plan: &Plan) -> BTreeSet<StepId> {
     let mut read = BTreeSet::new();
     for step in plan.steps.iter().filter(|it| it.undoes.is_none()) {
-        let (bindings, list) = (
-            binding::find(&step.with),
-            step.batch.as_ref().and_then(|it| batch::source(&it.items)),
-        );
+        let bindings = binding::find(&step.with);
+        let list = step.batch.as_ref().and_then(|it| batch::source(&it.items));
         let references = bindings
             .iter()
             .flat_map(|it| &it.binding)

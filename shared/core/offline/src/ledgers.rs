@@ -60,7 +60,8 @@ impl Ledgers {
             evaluator,
             ..
         } = workspace;
-        let (task_id, mut no_task) = (evaluator.required_task(state, catalogue), Task::default());
+        let task_id = evaluator.required_task(state, catalogue);
+        let mut no_task = Task::default();
         let task = task_id.map_or(&mut no_task, |it| self.tasks.entry(it).or_default());
         let update = |task: &mut Task, event| {
             if let Some(task_id) = task_id {

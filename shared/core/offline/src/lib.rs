@@ -42,11 +42,9 @@ impl Workspace {
     pub fn new(bundle: Bundle, manifests: Vec<SkillManifest>) -> anyhow::Result<Self> {
         let mut installed: Vec<(SkillManifest, Digest)> = Vec::new();
         for manifest in manifests {
-            let (key, version, publisher) = (
-                &manifest.skill.key,
-                &manifest.skill.version,
-                &manifest.publisher.id,
-            );
+            let key = &manifest.skill.key;
+            let version = &manifest.skill.version;
+            let publisher = &manifest.publisher.id;
             // Every step of the skill would be blocked, so a test that expects this would pass for the wrong reason.
             ensure!(
                 bundle.trust.publishers.iter().any(|it| it.id == *publisher),

@@ -164,10 +164,8 @@ pub fn for_step(
     facts.inputs_known = true;
     // A secret reference that is not in the plan came from an earlier step's output. Flag it, because this step
     // would receive that secret.
-    let (planned_secrets, resolved_secrets) = (
-        referenced_secrets(&planned.with),
-        referenced_secrets(inputs),
-    );
+    let planned_secrets = referenced_secrets(&planned.with);
+    let resolved_secrets = referenced_secrets(inputs);
     if planned_secrets != resolved_secrets {
         facts.uses_secrets = true;
         facts.signals.insert(TextSignal::SecretRequest);

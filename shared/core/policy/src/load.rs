@@ -189,7 +189,8 @@ fn parse_policies<'b>(
     for (file, text) in &bundle.policies {
         let path = policy_path(file);
         if let Err(error) = nesting::check_policies(text) {
-            let (at, error) = (String::new(), error.to_string());
+            let at = String::new();
+            let error = error.to_string();
             findings.push(BundleError::Syntax { at, error }.finding_at(&*path));
             continue;
         }
@@ -236,7 +237,8 @@ fn parse_policies<'b>(
         }
     }
     if all.len() > POLICIES_MAX {
-        let (count, max) = (all.len(), POLICIES_MAX);
+        let count = all.len();
+        let max = POLICIES_MAX;
         findings.push(BundleError::TooManyPolicies { count, max }.finding_at("/policies"));
     }
     all
@@ -292,7 +294,8 @@ fn validate_policies(
     let set = match PolicySet::from_policies(found.iter().map(|found| found.policy.clone())) {
         Ok(set) => set,
         Err(error) => {
-            let (at, error) = (String::new(), error.to_string());
+            let at = String::new();
+            let error = error.to_string();
             return vec![BundleError::Validation { at, error }.finding_at("/policies")];
         }
     };

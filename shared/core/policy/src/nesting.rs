@@ -78,7 +78,9 @@ fn measure(
     (opening, closing): &Brackets,
     size: &mut Size,
 ) -> Result<(), ComplexityError> {
-    let (mut depth, mut ifs, mut operators) = (0_usize, 0, 0);
+    let mut depth = 0_usize;
+    let mut ifs = 0;
+    let mut operators = 0;
     let mut rest = text;
     while let Some(c) = rest.chars().next() {
         let word = rest

@@ -176,7 +176,8 @@ mod tests {
             },
         }))
         .unwrap();
-        let (verdicts, evaluations) = (VerdictCache::default(), Cell::new(0));
+        let verdicts = VerdictCache::default();
+        let evaluations = Cell::new(0);
         for _ in 0..2 {
             let evaluate = || {
                 evaluations.set(evaluations.get() + 1);

@@ -92,8 +92,8 @@ impl<T> Watched<T> {
                         state.rejected = None;
                     }
                     Err(error) if state.rejected.as_ref() != Some(&found) => {
-                        let (description, error) =
-                            (self.description, journal::format_error_chain(&error));
+                        let description = self.description;
+                        let error = journal::format_error_chain(&error);
                         tracing::error!(
                             "cannot reload {description}; keeping the previous version: {error}"
                         );

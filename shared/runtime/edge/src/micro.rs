@@ -271,7 +271,8 @@ impl Api {
             .authenticate_broker_user(&workspace, &principal)
             .await;
         if let (Err(problem), Some(name)) = (&authenticated, name) {
-            let (caller, key) = (Some((workspace, principal)), name.entry().key);
+            let caller = Some((workspace, principal));
+            let key = name.entry().key;
             access::record_rejection(&self.host, AccessTransport::Nats, caller, key, problem);
         }
         let authenticated = authenticated

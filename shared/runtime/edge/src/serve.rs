@@ -110,7 +110,8 @@ where
     shutdown::drain_on_signal(Arc::clone(&host))?;
     let requests_ended = CancellationToken::new();
     let access_log = tokio::spawn({
-        let (host, stop) = (Arc::clone(&host), requests_ended.clone());
+        let host = Arc::clone(&host);
+        let stop = requests_ended.clone();
         async move { access::write(&host, access::Limits::default(), stop.cancelled()).await }
     });
     let listen = config.listen;
@@ -182,7 +183,8 @@ fn load_tls(service: Service, config: &Config) -> anyhow::Result<Option<Arc<Tls>
     }
     let takes_credentials = matches!(service, Service::Intake | Service::Projector);
     if takes_credentials && !config.listen.ip().is_loopback() {
-        let (cert, key) = (names::TLS_CERT_FILE, names::TLS_KEY_FILE);
+        let cert = names::TLS_CERT_FILE;
+        let key = names::TLS_KEY_FILE;
         anyhow::ensure!(
             config.plaintext,
             "`{}` is {} without TLS, so tokens could be intercepted: set `{cert}` and `{key}`, or set `{}` \

@@ -71,7 +71,8 @@ impl Assessor<'_> {
 
     /// Like a vote, a request counts only while its principal may make it.
     pub fn lapse(&self, request: &ErasureRequested) -> Option<Obstacle> {
-        let (principals, by) = (self.catalogue.principals(), &request.by);
+        let principals = self.catalogue.principals();
+        let by = &request.by;
         let has_lapsed = principals.is_revoked(self.workspace, by)
             || principals.has_lost(self.workspace, by, Grant::ErasureRequest.as_str());
         has_lapsed.then(|| Obstacle::Lapsed(by.id.clone()))

@@ -72,15 +72,14 @@ impl Plan {
         let mut scan = Scan::run(journal.as_ref(), &selection.search).await?;
         scan.erased.include(&selection.repeated);
         selection.validate(&scan).map_err(PlanError::Selection)?;
-        let (catalogue, mut retention) = (
-            rules::catalogue(journal).await?,
-            rules::retention(journal.as_ref()).await?,
-        );
+        let catalogue = rules::catalogue(journal).await?;
+        let mut retention = rules::retention(journal.as_ref()).await?;
         let mut groups: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for group in scan.groups() {
             groups.entry(group.0.workspace()).or_default().push(group);
         }
-        let (mut outcome, mut workspaces) = (Outcome::default(), BTreeMap::new());
+        let mut outcome = Outcome::default();
+        let mut workspaces = BTreeMap::new();
         for (workspace, groups) in groups {
             let mut retention = retention.remove(workspace).unwrap_or_default();
             if !selection.repeated.targets.is_empty() {
@@ -279,10 +278,8 @@ impl Planner<'_> {
     }
 
     fn add_message(&mut self, sequence: u64, rejection: &InboxRejection) {
-        let (workspace, found) = (
-            self.assessor.workspace,
-            self.selection.search.in_rejection(rejection),
-        );
+        let workspace = self.assessor.workspace;
+        let found = self.selection.search.in_rejection(rejection);
         let candidate = Candidate {
             target: Some(Target::Message(sequence)),
             updated_at: Some(rejection.refused_at),

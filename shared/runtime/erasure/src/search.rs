@@ -219,7 +219,8 @@ impl SearchValue {
             ("-'’", "-")
         };
         let matches = text.match_indices(&self.0).map(|(at, value)| {
-            let (before, after) = (text.split_at(at).0, text.split_at(at + value.len()).1);
+            let before = text.split_at(at).0;
+            let after = text.split_at(at + value.len()).1;
             let is_partial = (value.starts_with(is_letter)
                 && continues(before.chars().rev(), leading))
                 || (value.ends_with(is_letter) && continues(after.chars(), trailing));
@@ -285,7 +286,8 @@ mod tests {
 
     #[test]
     fn a_value_is_found_in_its_common_encodings_but_not_in_longer_words() {
-        let (whole, partial) = (Some(Match::Whole), Some(Match::Partial));
+        let whole = Some(Match::Whole);
+        let partial = Some(Match::Partial);
         for (value, text, expected) in [
             ("ann@example.com", "Write to <ANN@Example.com>.", whole),
             ("ann@example.com", "Write to ann@example.com.", whole),

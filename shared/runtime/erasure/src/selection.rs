@@ -109,7 +109,8 @@ impl Selection {
             return unknown(id.clone());
         }
         for aggregate in &self.named {
-            let (id, root) = (aggregate.id(), scan.root(aggregate));
+            let id = aggregate.id();
+            let root = scan.root(aggregate);
             if !scan.histories.contains_key(aggregate) || Target::of(aggregate).is_none() {
                 return unknown(format!("`{aggregate}`"));
             }
@@ -217,10 +218,8 @@ impl<'a> Selector<'a> {
 
     fn expired(&self, candidate: &Candidate<'_>) -> Option<Cause> {
         let Assessor { retention, now, .. } = self.assessor;
-        let (cause, period) = (
-            self.by_age(candidate, retention.cutoff(now)?)?,
-            retention.period.as_ref()?,
-        );
+        let cause = self.by_age(candidate, retention.cutoff(now)?)?;
+        let period = retention.period.as_ref()?;
         let reason = format!(
             "retention period of {}",
             describe_period(Some(period.keep_ms))

@@ -139,7 +139,8 @@ impl<A: Aggregate> Tracked<A> {
         match self.trust {
             Trust::Full if host.is_fresh(self.as_of) && self.state.version() >= version => {}
             Trust::NotLoaded if version > 0 => {
-                let (as_of, journal) = (AsOf::now(host.journal.as_ref()), host.journal.as_ref());
+                let as_of = AsOf::now(host.journal.as_ref());
+                let journal = host.journal.as_ref();
                 self.state = match self.delivered.take() {
                     Some(event) if event.version() == version => {
                         aggregate::load_up_to(journal, aggregate, &event).await?
@@ -197,7 +198,8 @@ impl<A: Aggregate> Tracked<A> {
         host: &Host,
         aggregate: &AggregateId,
     ) -> Result<LoadedEvents, LoadError> {
-        let (at, head) = (Instant::now(), self.state.head());
+        let at = Instant::now();
+        let head = self.state.head();
         let known = match self.trust {
             Trust::Full | Trust::Stale => head,
             Trust::NotLoaded | Trust::NeedsReload => None,
@@ -223,7 +225,8 @@ impl<A: Aggregate> Tracked<A> {
         writer: &Writer<'_>,
         event: Event,
     ) -> Result<(Position, RecordedEvent), WriteError> {
-        let (as_of, at) = (self.trusted_as_of()?, Instant::now());
+        let as_of = self.trusted_as_of()?;
+        let at = Instant::now();
         let appended = writer.append(&self.state, event, as_of).await;
         match &appended {
             Ok((_, recorded)) => {
@@ -246,7 +249,9 @@ impl<A: Aggregate> Tracked<A> {
         events: Vec<SealedEvent>,
         until: Instant,
     ) -> Result<Vec<RecordedEvent>, WriteError> {
-        let (as_of, at, count) = (self.trusted_as_of()?, Instant::now(), events.len());
+        let as_of = self.trusted_as_of()?;
+        let at = Instant::now();
+        let count = events.len();
         let WriteOutcome { stored, failed } = writer.append_all(events, as_of, Some(until)).await;
         for recorded in &stored {
             self.evolve(recorded);

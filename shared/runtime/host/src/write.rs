@@ -108,7 +108,8 @@ impl Writer<'_> {
         event: Event,
         parent: Parent,
     ) -> Result<SealedEvent, WriteError> {
-        let (aggregate, after) = (self.aggregate, state.head());
+        let aggregate = self.aggregate;
+        let after = state.head();
         let service = self.host.service;
         let (envelope, recorded) = seal(aggregate, after, event, service, self.cause, self.now)?;
         Ok(SealedEvent {

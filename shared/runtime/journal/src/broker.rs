@@ -166,7 +166,8 @@ impl ServerConfig {
 }
 
 fn render_tls(text: &mut String, tls: &ServerTls) {
-    let (cert, key) = (quoted(&tls.cert_file), quoted(&tls.key_file));
+    let cert = quoted(&tls.cert_file);
+    let key = quoted(&tls.key_file);
     let _ = write!(text, "tls {{\n  cert_file: {cert}\n  key_file: {key}\n");
     if let Some(authorities) = &tls.client_ca_file {
         let _ = write!(text, "  ca_file: {}\n  verify: true\n", quoted(authorities));

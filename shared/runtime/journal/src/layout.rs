@@ -80,7 +80,8 @@ impl StreamCount {
     /// is not part of the log.
     pub fn stream_of_subject(self, subject: &str) -> Option<StreamId> {
         let mut tokens = subject.split('.').skip(2);
-        let (kind, shard) = (tokens.next()?, tokens.next()?);
+        let kind = tokens.next()?;
+        let shard = tokens.next()?;
         let kind = AggregateKind::ALL
             .into_iter()
             .find(|known| known.as_str() == kind)?;

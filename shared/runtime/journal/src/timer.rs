@@ -123,7 +123,8 @@ impl Timer {
         key: &str,
     ) -> String {
         let shard = shard.map_or_else(|| "*".to_owned(), |shard| shard.to_string());
-        let (kind, key) = (AggregateKind::Execution.as_str(), encode_token(key));
+        let kind = AggregateKind::Execution.as_str();
+        let key = encode_token(key);
         format!("{ARMED}.{service}.{workspace}.{kind}.{shard}.*.{key}")
     }
 

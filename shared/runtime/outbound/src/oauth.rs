@@ -132,7 +132,8 @@ impl TokenProvider {
         }
         // Run the request in its own task, so that it finishes even if the caller is cancelled. The response may
         // contain the only copy of a rotated refresh token.
-        let (this, client) = (self.clone(), client.clone());
+        let this = self.clone();
+        let client = client.clone();
         let request = tokio::spawn(async move {
             let started = Instant::now();
             let issued = endpoint.request(&client).await;

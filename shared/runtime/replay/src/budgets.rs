@@ -98,7 +98,8 @@ impl Citations {
                     BudgetChange::Reserved(it) => Some(Box::new(it.clone())),
                     BudgetChange::Released(_) | BudgetChange::Imported(_) => None,
                 };
-                let (version, total) = (recorded.version(), budget::total(event));
+                let version = recorded.version();
+                let total = budget::total(event);
                 self.updates.insert(
                     (workspace(), BudgetVersion { id, version }),
                     Update { total, reservation },
@@ -118,7 +119,8 @@ impl Citations {
     /// message index.
     pub fn differences(&self) -> impl Iterator<Item = (u64, Difference)> {
         self.verdicts.iter().filter_map(|verdict| {
-            let (name, version) = (&verdict.name, verdict.source.1.version);
+            let name = &verdict.name;
+            let version = verdict.source.1.version;
             let difference = Difference {
                 place: verdict.location.clone(),
                 what: DifferenceKind::Budget,

@@ -167,7 +167,8 @@ pub fn rules_of(event: &Event) -> Result<Rules, String> {
     let rules = Rules::of(version).ok_or_else(|| {
         format!("the event was decided under rules version {version}, but this binary supports 1 to {RULES_VERSION}")
     })?;
-    let (own, compiler) = (rules.compiler(), compiler_version(event));
+    let own = rules.compiler();
+    let compiler = compiler_version(event);
     if let Some(version) = compiler.filter(|version| *version != own) {
         return Err(format!(
             "the plan was compiled by compiler version {version}, but rules version {} uses {own}",

@@ -104,7 +104,8 @@ impl Erasures {
     /// Returns the remaining differences, and the erasures that cover a replayed history. Any signer is accepted if
     /// `trusted` is empty.
     pub fn check(self, trusted: &[Verifier]) -> (Vec<(u64, Difference)>, Vec<Erasure>) {
-        let (mut differences, mut erasures) = (Vec::new(), Vec::new());
+        let mut differences = Vec::new();
+        let mut erasures = Vec::new();
         let mut report = |(number, place): Place, message: String| {
             differences.push((
                 number,

@@ -271,7 +271,8 @@ pub fn derive_accepted(
     let outcome = Outcome::Accepted {
         within_ms: event.expires_at.since_ms(event.accepted_at),
     };
-    let (step, attempt) = (&event.step_id, event.attempt);
+    let step = &event.step_id;
+    let attempt = event.attempt;
     match attempt_outcome::finish_attempt(state, step, attempt, &outcome, recorded.time()) {
         Ok(event) => Derivation::Input(DifferenceKind::Outcome, event),
         Err(reason) => rejected_outcome(reason),
@@ -284,7 +285,8 @@ fn finish_attempt(
     outcome: &Outcome,
     recorded: &RecordedEvent,
 ) -> Result<Event, attempt_outcome::DiscardReason> {
-    let (step, attempt) = (&event.step_id, event.attempt);
+    let step = &event.step_id;
+    let attempt = event.attempt;
     attempt_outcome::finish_attempt(state, step, attempt, outcome, recorded.time())
 }
 

@@ -111,7 +111,8 @@ pub struct OmittedLine {
 impl OmittedLine {
     pub fn item(self) -> Result<Item, InvalidLine> {
         let stream = StreamId::parse_name(&self.stream).ok_or(InvalidLine::Stream(self.stream))?;
-        let (sequence, leaves) = (self.sequence, self.omitted);
+        let sequence = self.sequence;
+        let leaves = self.omitted;
         if leaves.is_empty() || sequence.checked_add(leaves.len() as u64).is_none() {
             return Err(InvalidLine::OmittedRange);
         }

@@ -105,13 +105,16 @@ pub fn derive_hold(state: &Holds, recorded: &RecordedEvent) -> Derivation {
         |scope| *aggregate == AggregateId::hold(aggregate.workspace().clone(), scope);
     match &recorded.event {
         Event::HoldPlaced(event) if matches_subject(&event.scope) => {
-            let (scope, reason) = (&event.scope, event.reason.as_deref());
+            let scope = &event.scope;
+            let reason = event.reason.as_deref();
             let events = hold::place(state, scope, &event.by, reason, event.placed_at);
             Derivation::first(DifferenceKind::Request, events)
         }
         Event::HoldLifted(event) if matches_subject(&event.scope) => {
-            let (scope, reason) = (&event.scope, event.reason.as_deref());
-            let (per_second, at) = (event.per_second, event.lifted_at);
+            let scope = &event.scope;
+            let reason = event.reason.as_deref();
+            let per_second = event.per_second;
+            let at = event.lifted_at;
             match hold::lift(
                 state,
                 (scope, event.revocation),
@@ -146,7 +149,8 @@ pub fn derive_schedule(state: &Schedule, recorded: &RecordedEvent) -> Derivation
             schedule::create(state, event.as_ref().clone(), true)
         }
         Event::ScheduleDisabled(event) if matches_subject(&event.schedule_id) => {
-            let (id, reason) = (&event.schedule_id, event.reason.as_deref());
+            let id = &event.schedule_id;
+            let reason = event.reason.as_deref();
             schedule::disable(state, id, &event.by, reason, event.disabled_at)
         }
         Event::ScheduleCreated(_) | Event::ScheduleDisabled(_) => {
@@ -172,14 +176,16 @@ pub fn derive_policy(
 ) -> Derivation {
     match &recorded.event {
         Event::PolicyActivationRequested(event) => {
-            let (bundle, by) = (&event.bundle, &event.by);
+            let bundle = &event.bundle;
+            let by = &event.by;
             match policy::request_activation(state, bundle, by, event.requested_at) {
                 Ok((events, _)) => Derivation::first(DifferenceKind::Request, events),
                 Err(error) => Derivation::NoEvent(DifferenceKind::Request, error.to_string()),
             }
         }
         Event::PolicyActivated(_) | Event::PolicyRefused(_) => {
-            let (evaluator, now) = (context.evaluator, recorded.time());
+            let evaluator = context.evaluator;
+            let now = recorded.time();
             let answers = evaluator.replay_activation(state, &recorded.event, now);
             match answers.into_iter().next() {
                 Some(event) => Derivation::Decision(event),

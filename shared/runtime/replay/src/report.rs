@@ -54,10 +54,8 @@ pub struct Erasure {
 impl fmt::Display for Erasure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let record = &self.record;
-        let (executions, tasks) = (
-            count(record.executions, "execution"),
-            count(record.tasks, "task"),
-        );
+        let executions = count(record.executions, "execution");
+        let tasks = count(record.tasks, "task");
         let [by, reason, signer] =
             [&record.erased_by, &record.reason, &record.signer].map(|it| sanitize_text(it));
         write!(

@@ -85,7 +85,8 @@ pub fn derive(
             intake::resume(execution, event.run_id, &event.by, event.resumed_at)
         }),
         Event::RetryRequested(event) => derive_request(state, |execution| {
-            let (run, reason) = (event.run_id, event.reason.as_deref());
+            let run = event.run_id;
+            let reason = event.reason.as_deref();
             let retry = Retry {
                 run,
                 confirm: &event.confirmed,
@@ -97,12 +98,15 @@ pub fn derive(
             intake::drop_failed_items(execution, events, &event.dropped)
         }),
         Event::StepReopened(event) => derive_request(state, |execution| {
-            let (run, at) = (event.run_id, event.reopened_at);
+            let run = event.run_id;
+            let at = event.reopened_at;
             intake::reopen(execution, run, &event.step_id, &event.by, at).map(|event| vec![event])
         }),
         Event::StepCorrected(event) => derive_corrected(state, event, &catalogue()),
         Event::ExecutionSignalled(event) => derive_request(state, |execution| {
-            let (name, data, at) = (&event.name, event.data.as_ref(), event.signalled_at);
+            let name = &event.name;
+            let data = event.data.as_ref();
+            let at = event.signalled_at;
             intake::signal(execution, name, data, &event.by, at)
         }),
         Event::ExecutionCommented(event) => derive_request(state, |execution| {

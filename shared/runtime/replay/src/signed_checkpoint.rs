@@ -80,7 +80,9 @@ impl CheckpointVerifier {
     pub fn finish(self) -> impl Iterator<Item = (Position, String)> {
         let evidence_difference = self.evidence.and_then(EvidenceVerifier::finish);
         let streams = self.trees.into_iter().filter_map(|(stream, (tree, rebuilt))| {
-            let (found, signed, name) = (rebuilt.size(), tree.size, stream.name());
+            let found = rebuilt.size();
+            let signed = tree.size;
+            let name = stream.name();
             let message = if found < signed {
                 format!(
                     "`{name}` contains only {found} of the {signed} events in the checkpoint; if this is an \
@@ -109,8 +111,10 @@ impl EvidenceVerifier {
                 .ok()
                 .map(|it: Subject| it.aggregate),
         };
-        let (workspace, execution) = (&self.shown.workspace, self.shown.execution);
-        let (sequence, time) = (entry.position.sequence, recorded.map(RecordedEvent::time));
+        let workspace = &self.shown.workspace;
+        let execution = self.shown.execution;
+        let sequence = entry.position.sequence;
+        let time = recorded.map(RecordedEvent::time);
         match subject.and_then(|it| EvidencePart::of(workspace, execution, &it)) {
             Some(EvidencePart::Catalogue) => self.catalogue.push((sequence, time, None, hash)),
             Some(EvidencePart::Principal(id)) => {

@@ -125,12 +125,14 @@ impl Tasks {
 
     /// Returns the differences, each with the index of its message, and the tasks that can still allow a call.
     pub fn check(&self) -> (Vec<(u64, Difference)>, Vec<AggregateId>) {
-        let (mut found, mut active) = (Vec::new(), Vec::new());
+        let mut found = Vec::new();
+        let mut active = Vec::new();
         for (id, collected) in &self.by_id {
             let task = self.check_task(
                 collected,
                 &mut |(number, place), Mismatch(message, changes)| {
-                    let (place, what) = (place.clone(), DifferenceKind::Task);
+                    let place = place.clone();
+                    let what = DifferenceKind::Task;
                     found.push((
                         *number,
                         Difference {

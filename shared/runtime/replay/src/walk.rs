@@ -219,7 +219,8 @@ impl Walk {
         }
         for (aggregate, state) in self.histories.unfinished() {
             let status = state.status().to_string();
-            let (version, max) = (state.head.version, self.unfinished_max);
+            let version = state.head.version;
+            let max = self.unfinished_max;
             self.findings
                 .add_unfinished(aggregate, version, status, max);
         }

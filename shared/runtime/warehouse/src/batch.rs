@@ -47,7 +47,8 @@ impl Folds {
             budgets: budget_rows(entries),
             ..Rows::default()
         };
-        let (mut cached, mut uncached) = (Vec::new(), BTreeMap::new());
+        let mut cached = Vec::new();
+        let mut uncached = BTreeMap::new();
         for (aggregate, entries) in by_execution(entries) {
             if let Some(fold) = self.cache.remove(&aggregate) {
                 self.bytes -= fold.bytes;

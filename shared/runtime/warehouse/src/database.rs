@@ -290,8 +290,10 @@ async fn upsert<R: Row>(connection: &mut PgConnection, rows: &[R]) -> Result<(),
         return Ok(());
     };
     let columns: Vec<&str> = first.keys().map(String::as_str).collect();
-    let (table, key) = (R::TABLE, R::KEY);
-    let (names, excluded) = (columns.join(", "), columns.join(", excluded."));
+    let table = R::TABLE;
+    let key = R::KEY;
+    let names = columns.join(", ");
+    let excluded = columns.join(", excluded.");
     // The statement contains only the names of Rust fields and constants.
     let statement = AssertSqlSafe(format!(
         "INSERT INTO {table} ({names}) SELECT {names} FROM jsonb_populate_recordset(NULL::{table}, $1) \

@@ -44,7 +44,8 @@ async fn load_pages(
     aggregate: &AggregateId,
     version: u64,
 ) -> Result<Option<Fold>, LoadError> {
-    let (mut fold, mut head) = (Fold::empty(), None);
+    let mut fold = Fold::empty();
+    let mut head = None;
     while fold.version() < version {
         let page = journal.page(aggregate, head.as_ref()).await?;
         if page.events.is_empty() {

@@ -43,7 +43,8 @@ impl Projection {
 
     /// Runs until shutdown. `log_end` provides the positions against which the lag is measured.
     pub async fn run(mut self, log_end: watch::Receiver<Positions>) {
-        let (host, reached) = (Arc::clone(&self.host), self.reached.subscribe());
+        let host = Arc::clone(&self.host);
+        let reached = self.reached.subscribe();
         tokio::select! {
             never = self.retry_forever() => match never {},
             never = report_lag(&host, log_end, reached) => match never {},
@@ -114,7 +115,8 @@ async fn report_lag(
     mut reached: watch::Receiver<Positions>,
 ) -> Infallible {
     loop {
-        let (end, stored) = (log_end.borrow().clone(), reached.borrow().clone());
+        let end = log_end.borrow().clone();
+        let stored = reached.borrow().clone();
         let behind = |end: Position| end.sequence.saturating_sub(stored.get(end.stream));
         host.metrics.postgres.set_lag(end.iter().map(behind).sum());
         tokio::select! {

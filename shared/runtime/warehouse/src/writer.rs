@@ -116,7 +116,8 @@ pub async fn check_same_log(journal: &dyn Journal, cursor: &Cursor) -> Result<()
     let streams = journal.streams();
     let names: BTreeSet<String> = streams.iter().copied().map(StreamId::name).collect();
     if !names.iter().eq(cursor.0.keys()) {
-        let (stored, actual) = (cursor.0.len(), names.len());
+        let stored = cursor.0.len();
+        let actual = names.len();
         return Err(Error::OtherLog(format!(
             "it had {stored} streams, and this log has {actual}"
         )));

@@ -33,7 +33,8 @@ pub struct EvidenceEntry {
 pub fn read(path: &Path) -> Result<GetOutput, Failure> {
     let text = terminal::input::read_normalized(path)?;
     serde_json::from_str(&text).map_err(|error| {
-        let (file, is_truncated) = (path.display(), error.is_eof());
+        let file = path.display();
+        let is_truncated = error.is_eof();
         let cause = if is_truncated {
             "the file is truncated".to_owned()
         } else {
@@ -138,7 +139,8 @@ fn list_differences(
         return vec!["the checkpoint was not signed as part of any evidence".to_owned()];
     };
     let mut lines = Vec::new();
-    let (workspace, execution) = (&signed.workspace, signed.execution);
+    let workspace = &signed.workspace;
+    let execution = signed.execution;
     if (workspace, execution) != (&found.workspace, found.execution) {
         lines.push(format!(
             "`workspaceId` or `executionId` was modified: the evidence is signed for {execution} in \
@@ -167,7 +169,8 @@ fn list_differences(
         lines.extend(list_gaps(entries));
     }
     if found.events != signed.events {
-        let (found, signed) = (found.events, signed.events);
+        let found = found.events;
+        let signed = signed.events;
         lines.push(format!(
             "the evidence contains {found} events, but {signed} were signed"
         ));

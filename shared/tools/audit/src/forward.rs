@@ -48,7 +48,8 @@ pub async fn run(session: &Session, options: &ForwardOptions) -> Result<u64, Fai
         up_to: saved.progress.pending.as_ref().map(|it| it.up_to.clone()),
         ..filter.into_input()
     };
-    let (mut limits, mut forwarded) = (RetryLimits::FIRST_REQUEST, 0);
+    let mut limits = RetryLimits::FIRST_REQUEST;
+    let mut forwarded = 0;
     let mut is_recovering = input.up_to.is_some();
     loop {
         let page = Page::fetch(session, &input, limits).await;
@@ -88,7 +89,8 @@ pub async fn run(session: &Session, options: &ForwardOptions) -> Result<u64, Fai
 
 /// Encodes one line per event, and returns the lines and their number.
 fn encode_lines(items: Vec<Item>, payloads: Payloads) -> Result<(Vec<u8>, u64), Failure> {
-    let (mut lines, mut count) = (Vec::new(), 0);
+    let mut lines = Vec::new();
+    let mut count = 0;
     for message in items
         .into_iter()
         .filter_map(Item::into_message)

@@ -103,7 +103,9 @@ pub async fn write_rows<W: Write>(
     (period, workspace): (&Period, Option<&WorkspaceId>),
     table: &mut Table<W>,
 ) -> Result<u64, Failure> {
-    let (mut source, mut count, mut erased) = (kind.row_source(), 0, 0);
+    let mut source = kind.row_source();
+    let mut count = 0;
+    let mut erased = 0;
     let mut write = |recorded: &RecordedEvent, cells: Cells| {
         if !period.contains(recorded.time()) {
             return Ok(());
@@ -130,7 +132,8 @@ pub async fn write_rows<W: Write>(
         let recorded = match &entry.recorded {
             Ok(recorded) if !is_modified => recorded,
             Ok(_) | Err(_) => {
-                let (stream, sequence) = (entry.position.stream.name(), entry.position.sequence);
+                let stream = entry.position.stream.name();
+                let sequence = entry.position.sequence;
                 return Err(Failure::Unsuccessful(format!(
                     "the event at {stream}:{sequence} was modified or cannot be decoded: inspect it with `events \
                      show --event`, or upgrade `controlplane` if a newer release wrote it"

@@ -133,7 +133,8 @@ impl ApiRejection {
         let advice = self.code.parse::<Code>().ok().map(Code::advice);
         let repeats_finding = matches!(self.findings.as_slice(), [it] if self.detail == format!("`{}`: {}", it.path, it.message));
         let summary = advice.filter(|_| repeats_finding).unwrap_or(&self.detail);
-        let (detail, code) = (sanitize_text(summary), sanitize_text(&self.code));
+        let detail = sanitize_text(summary);
+        let code = sanitize_text(&self.code);
         let mut lines = vec![format!("  {detail} ({code})")];
         // Skip a finding about the whole input, such as a missing signature, if `detail` already contains its
         // message.
@@ -162,7 +163,9 @@ pub fn format_findings<'a>(
     let width = findings.clone().map(|finding| finding.path.chars().count());
     let width = width.max().unwrap_or(0);
     findings.map(move |finding| {
-        let (path, code, message) = (&finding.path, &finding.code, &finding.message);
+        let path = &finding.path;
+        let code = &finding.code;
+        let message = &finding.message;
         let line = sanitize_text(&format!("{path:width$}  {code}: {message}"));
         line.trim_start().to_owned()
     })

@@ -49,7 +49,8 @@ impl Api {
         limits: RetryLimits,
         on_retry: impl Fn(&Failure, Duration),
     ) -> Result<O, Failure> {
-        let (started, mut backoff) = (Instant::now(), FIRST_DELAY);
+        let started = Instant::now();
+        let mut backoff = FIRST_DELAY;
         loop {
             let failure = match self.call(operation, input).await {
                 Ok(output) => return Ok(output),

@@ -35,7 +35,8 @@ pub async fn approver_warnings(bundle: &Bundle, global: &GlobalArgs) -> Vec<Stri
     };
     let catalogue = async { log::catalogue(&log::reader_options(&context)?).await };
     let recorded = catalogue.await.map(|it| Arc::clone(it.principals()));
-    let (workspace, prefix) = (&context.workspace, global.command_prefix());
+    let workspace = &context.workspace;
+    let prefix = global.command_prefix();
     warnings_for_file(
         bundle,
         &file,

@@ -208,7 +208,8 @@ async fn digest(path: &Path) -> Result<(Digest, u64), Failure> {
     let reading = path.to_owned();
     let read = tokio::task::spawn_blocking(move || -> io::Result<(Digest, u64)> {
         let mut file = File::open(reading)?;
-        let (mut digest, mut bytes) = (Sha256::new(), 0);
+        let mut digest = Sha256::new();
+        let mut bytes = 0;
         let mut buffer = vec![0; 1 << 20];
         loop {
             let length = file.read(&mut buffer)?;

@@ -145,10 +145,8 @@ pub async fn erase_to_backup(
         .await
         .map_err(anyhow::Error::new)?;
     let plan = plan(&broker, selection).await?;
-    let (outcome, is_written) = (
-        plan.outcome.clone(),
-        target.is_some() && !plan.changes_nothing(),
-    );
+    let outcome = plan.outcome.clone();
+    let is_written = target.is_some() && !plan.changes_nothing();
     if let Some((directory, signer)) = target.filter(|_| is_written) {
         let Erasure {
             redaction, list, ..

@@ -18,7 +18,8 @@ pub fn confirm(
             "cannot prompt for confirmation, so {otherwise}: pass `--yes` to {action}"
         )));
     }
-    let (mut out, mut answer) = (io::stdout().lock(), String::new());
+    let mut out = io::stdout().lock();
+    let mut answer = String::new();
     let read = write!(out, "{question}? [y/N] ")
         .and_then(|()| out.flush())
         .and_then(|()| io::stdin().read_line(&mut answer));

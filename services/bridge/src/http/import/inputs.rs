@@ -235,7 +235,8 @@ impl<'a> Builder<'a, '_> {
             return Ok(());
         }
         let mut format = BodyFormat::default();
-        let (mut properties, mut required) = (Map::new(), BTreeSet::new());
+        let mut properties = Map::new();
+        let mut required = BTreeSet::new();
         for &(name, node) in parameters {
             let schema = self.schema(Some(node), true)?;
             properties.insert(name.to_owned(), schema);

@@ -27,7 +27,8 @@ pub struct Operation<'a> {
 
 /// Returns the operations in document order, and the entries that cannot be read.
 pub fn list(root: Node<'_>) -> (Vec<Operation<'_>>, Vec<SkippedTool>) {
-    let (mut operations, mut skipped) = (Vec::new(), Vec::new());
+    let mut operations = Vec::new();
+    let mut skipped = Vec::new();
     let mut skip = |name: String, reason: String| skipped.push(SkippedTool { name, reason });
     for (name, _) in root.entries("webhooks") {
         let reason = "it is a webhook, which the API sends rather than receives";

@@ -96,7 +96,8 @@ impl<'a> Translator<'a> {
         dependencies: &mut SchemaDependencies,
     ) -> Result<Map<String, Value>, String> {
         let mut pending: VecDeque<String> = dependencies.references.iter().cloned().collect();
-        let (mut all, mut size) = (Map::new(), Size::default());
+        let mut all = Map::new();
+        let mut size = Size::default();
         while let Some(name) = pending.pop_front() {
             if all.contains_key(&name) {
                 continue;

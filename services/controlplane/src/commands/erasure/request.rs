@@ -93,7 +93,8 @@ pub async fn search(session: &Session, values: Vec<String>) -> Result<(), Failur
 }
 
 pub async fn run(session: &Session, args: Args) -> Result<(), Failure> {
-    let (screen, reason) = (session.screen, args.reason.clone().unwrap_or_default());
+    let screen = session.screen;
+    let reason = args.reason.clone().unwrap_or_default();
     args.check_permanent_text(&reason)?;
     let (selected, skipped) = args.select(&session.api).await?;
     let lines = [("erase", &selected), ("skip", &skipped)]

@@ -23,7 +23,8 @@ pub struct Args {
 }
 
 pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
-    let (context, output) = (global.context()?, args.output.as_deref());
+    let context = global.context()?;
+    let output = args.output.as_deref();
     let exported = if is_api_only(&context) {
         let log = ApiLog::open(global, None, Filter::whole_log()).await?;
         export_workspace(log, create(output).await?).await?

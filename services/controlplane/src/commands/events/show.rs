@@ -73,7 +73,8 @@ enum Source {
 pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
     let source = args.open(global).await?;
     let screen = global.screen();
-    let (mut shown, mut modified) = (0_u64, 0_u64);
+    let mut shown = 0_u64;
+    let mut modified = 0_u64;
     let mut show = |message: &Message| {
         modified += u64::from(message.is_modified);
         if args.matches_entry(&message.entry) {
@@ -295,7 +296,8 @@ fn parse_event_selector(text: &str) -> Result<EventSelector, String> {
         return Ok(EventSelector::Position(positions));
     }
     let location = text.split_once(':').and_then(|(stream, sequence)| {
-        let (stream, sequence) = (StreamId::parse_name(stream)?, sequence.parse().ok()?);
+        let stream = StreamId::parse_name(stream)?;
+        let sequence = sequence.parse().ok()?;
         Some(Position { stream, sequence })
     });
     location.map(|location| EventSelector::Position(location.into())).ok_or_else(|| {

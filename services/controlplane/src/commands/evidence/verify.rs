@@ -73,7 +73,8 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<ExitCode, Failure> {
     if let Some(saved) = &saved {
         check_extends(saved, &checkpoint, &evidence)?;
     }
-    let (workspace_id, execution_id) = (evidence.workspace_id, evidence.execution_id);
+    let workspace_id = evidence.workspace_id;
+    let execution_id = evidence.execution_id;
     let entries = evidence::events(evidence.entries)?;
     evidence::check_complete(&checkpoint, &workspace_id, execution_id, &entries)?;
     validate_entries(&workspace_id, execution_id, &entries)?;
@@ -219,7 +220,8 @@ fn is_within_bounds(entry: &Entry) -> bool {
 
 impl VerificationResult {
     fn render(&self, screen: Screen) -> String {
-        let (workspace, execution) = (&self.workspace_id, self.execution_id);
+        let workspace = &self.workspace_id;
+        let execution = self.execution_id;
         let mut lines = vec![format!(
             "{} {execution} in workspace `{workspace}`",
             screen.bold("execution  ")

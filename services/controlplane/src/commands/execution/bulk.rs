@@ -186,7 +186,8 @@ struct Request {
 impl Request {
     /// Shows the matching executions and prompts for confirmation.
     fn confirm(&self, page: &ListOutput, yes: bool) -> Result<(), Failure> {
-        let (screen, verb) = (self.session.screen, self.operation.verb());
+        let screen = self.session.screen;
+        let verb = self.operation.verb();
         screen.line(&render_matches(screen, page));
         if yes || page.total == 0 {
             return Ok(());

@@ -63,7 +63,8 @@ fn render_explanation(
     explained: &Explained,
     shown: &mut BTreeSet<String>,
 ) -> String {
-    let (screen, execution) = (session.screen, record.execution_id);
+    let screen = session.screen;
+    let execution = record.execution_id;
     let mut steps = record.steps.iter().flatten();
     let is_compensation =
         steps.any(|it| it.undoes.is_some() && Some(&it.id) == explained.step_id.as_ref());

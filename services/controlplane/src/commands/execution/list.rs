@@ -97,7 +97,8 @@ pub struct Args {
 
 pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
     let session = global.session("admin")?;
-    let (all, screen) = (args.all, session.screen);
+    let all = args.all;
+    let screen = session.screen;
     let mut input = args.input();
     let mut shown = 0;
     loop {

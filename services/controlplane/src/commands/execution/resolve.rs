@@ -67,7 +67,8 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
         None => None,
     };
     let session = global.session("admin")?;
-    let (api, screen) = (&session.api, session.screen);
+    let api = &session.api;
+    let screen = session.screen;
     // Include the current run ID, so that a delayed request cannot affect a later run.
     let execution = calls::execution(api, args.execution, None).await?.execution;
     let input = ResolveInput {

@@ -30,7 +30,8 @@ async fn last_run(session: &Session, execution: ExecutionId) -> Result<RunId, Fa
 
 fn last_run_id(execution: &ExecutionRecord) -> Result<RunId, Failure> {
     execution.run_id.ok_or_else(|| {
-        let (id, status) = (execution.execution_id, execution.status);
+        let id = execution.execution_id;
+        let status = execution.status;
         Failure::Unsuccessful(format!("execution `{id}` is {status}: it has no run yet"))
     })
 }
@@ -110,7 +111,8 @@ pub async fn retry(
         None => None,
     };
     let session = global.session("admin")?;
-    let (api, screen) = (&session.api, session.screen);
+    let api = &session.api;
+    let screen = session.screen;
     let failed = calls::execution(api, execution, None).await?.execution;
     if failed.collected_at.is_some() && failed.may_retry == Some(true) {
         let warning =

@@ -110,7 +110,9 @@ pub fn render_execution(screen: Screen, record: &ExecutionRecord) -> String {
         add_line("hold", screen.waiting(&text));
     }
     for comment in record.comments.iter().flatten() {
-        let (by, at, text) = (&comment.by, comment.at, sanitize_text(&comment.text));
+        let by = &comment.by;
+        let at = comment.at;
+        let text = sanitize_text(&comment.text);
         add_line("comment", format!("{by} at {at}: {text}"));
     }
     for finding in format_findings(record.findings.iter().flatten()) {
@@ -292,7 +294,9 @@ fn describe_schema_mismatch(step: &StepSummary) -> Option<String> {
 /// Describes who corrected a step's inputs.
 fn describe_correction(step: &StepSummary) -> Option<String> {
     let entry = step.corrected.as_ref()?;
-    let (by, at, reason) = (&entry.by, entry.at, sanitize_text(&entry.reason));
+    let by = &entry.by;
+    let at = entry.at;
+    let reason = sanitize_text(&entry.reason);
     Some(format!(
         "{by} corrected the inputs of `{}` at {at}: {reason}",
         step.id
@@ -309,7 +313,9 @@ fn describe_earlier_runs(step: &StepSummary) -> impl Iterator<Item = String> {
 fn describe_resolution(step: &StepSummary) -> Option<String> {
     let entry = step.resolved.as_ref()?;
     let outcome = entry.resolution.told();
-    let (by, at, reason) = (&entry.by, entry.at, sanitize_text(&entry.reason));
+    let by = &entry.by;
+    let at = entry.at;
+    let reason = sanitize_text(&entry.reason);
     Some(format!(
         "{by} reported at {at} that `{}` {outcome}: {reason}",
         step.id

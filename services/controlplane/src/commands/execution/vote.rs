@@ -162,7 +162,8 @@ fn obstacle(item: &ApprovalSummary) -> Option<&'static str> {
 /// Approves every step that is waiting for the caller's vote, after a single confirmation. Each vote is tied to the
 /// inputs that were shown, so a step that has changed since is not approved.
 async fn approve_all(approve: Approve, session: &Session) -> Result<(), Failure> {
-    let (api, screen) = (&session.api, session.screen);
+    let api = &session.api;
+    let screen = session.screen;
     let mut waiting = fetch_approvals(api, approve.execution, None, false).await?;
     waiting.retain(|item| item.may_vote);
     waiting.sort_by_cached_key(|it| list_order(&it.step_id));
@@ -311,10 +312,12 @@ async fn show_and_confirm(
     verb: &str,
     yes: bool,
 ) -> Result<Option<ApprovalSummary>, Failure> {
-    let (screen, mut shown) = (session.screen, None);
+    let screen = session.screen;
+    let mut shown = None;
     // JSON mode shows no details and requires `--yes`.
     if !screen.is_json() {
-        let (execution, at_least) = (ballot.record.execution_id, ballot.position.clone());
+        let execution = ballot.record.execution_id;
+        let at_least = ballot.position.clone();
         let listed = fetch_approvals(&session.api, execution, at_least, true).await?;
         shown = find_approval(&listed, ballot).cloned();
         screen.line(&render_ballot(screen, ballot, shown.as_ref()));

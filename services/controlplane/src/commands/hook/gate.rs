@@ -247,10 +247,8 @@ impl<'a> Gate<'a> {
             // Without this file, the default policy would allow every read.
             policy_file: Some(POLICY.0.to_owned()),
         };
-        let (api, until) = (
-            self.api(task)?,
-            Instant::now() + Duration::from_secs(self.options.wait),
-        );
+        let api = self.api(task)?;
+        let until = Instant::now() + Duration::from_secs(self.options.wait);
         let output = loop {
             let left = until.saturating_duration_since(Instant::now()).as_millis();
             input.wait_ms = Some(u64::try_from(left).unwrap_or(u64::MAX).min(WAIT_MS_MAX));
@@ -260,7 +258,8 @@ impl<'a> Gate<'a> {
             }
             input.execution_id = Some(output.execution_id);
         };
-        let (execution_id, reason) = (output.execution_id, output.reason.unwrap_or_default());
+        let execution_id = output.execution_id;
+        let reason = output.reason.unwrap_or_default();
         let url = api.console_url(&format!("/executions/{execution_id}"));
         match output.decision {
             CallDecision::Allowed => {

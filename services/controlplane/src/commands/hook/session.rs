@@ -85,7 +85,8 @@ impl SessionFiles {
         name: &str,
         value: T,
     ) -> anyhow::Result<T> {
-        let (own, shared) = (self.0.join(random_secret()), self.0.join(name));
+        let own = self.0.join(random_secret());
+        let shared = self.0.join(name);
         if let Some(saved) = read(&shared)? {
             return Ok(saved);
         }

@@ -92,7 +92,8 @@ fn known_action(
             let mut options = input.as_object()?.clone();
             options
                 .retain(|name, _| !["command", "description", "timeout"].contains(&name.as_str()));
-            let (command, directory) = (field("command")?, resolve(directories.current, ".")?);
+            let command = field("command")?;
+            let directory = resolve(directories.current, ".")?;
             let inputs = json!({ "command": command, "directory": directory, "project": project, "options": options });
             Some(("shell", inputs))
         }
@@ -163,7 +164,8 @@ fn patch_paths(text: &str) -> Option<Vec<&str>> {
 /// spaces, or resolve `..` before or after symbolic links.
 fn resolve(directory: &Path, path: &str) -> Option<String> {
     let joined = directory.join(path);
-    let (real, mut normalized) = (real_path(&joined), PathBuf::new());
+    let real = real_path(&joined);
+    let mut normalized = PathBuf::new();
     for component in joined.components() {
         if component == Component::ParentDir {
             normalized.pop();

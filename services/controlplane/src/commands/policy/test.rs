@@ -122,12 +122,10 @@ struct Outcome {
 }
 
 async fn run_cases(args: &Args) -> Result<Outcome, Failure> {
-    let (mut results, mut untested, mut exempt, mut actions) = (
-        Vec::new(),
-        BTreeSet::new(),
-        BTreeSet::new(),
-        BTreeMap::new(),
-    );
+    let mut results = Vec::new();
+    let mut untested = BTreeSet::new();
+    let mut exempt = BTreeSet::new();
+    let mut actions = BTreeMap::new();
     for file in &args.cases {
         let suite = read_suite(file)?;
         let workspace = offline_files::workspace(Some(&args.bundle), &suite.skills)?;

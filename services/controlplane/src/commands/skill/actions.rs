@@ -68,7 +68,8 @@ fn render_action(screen: Screen, item: &ActionSummary, with_schemas: bool) -> St
     if let Some(description) = &item.description {
         add_line("description", description);
     }
-    let (effect, risk) = (effect_label(item.effect), risk_label(item.risk));
+    let effect = effect_label(item.effect);
+    let risk = risk_label(item.risk);
     add_line(
         "effect",
         &format!("{effect}, risk {risk}, version {}", item.version),

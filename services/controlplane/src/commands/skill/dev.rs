@@ -56,11 +56,9 @@ pub struct Args {
 }
 
 pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
-    let (project, stop, screen) = (
-        Project::open(&args.directory)?,
-        Stop::on_signals()?,
-        global.screen(),
-    );
+    let project = Project::open(&args.directory)?;
+    let stop = Stop::on_signals()?;
+    let screen = global.screen();
     let data = Path::new(DEFAULT_FILE).with_file_name("");
     if global.context_file() != Path::new(DEFAULT_FILE) || is_running(global).await {
         return develop(&args, &project, global, &stop).await;

@@ -131,7 +131,8 @@ pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
         }
     };
     let names = common.names(&described)?;
-    let (mut found, mut notes) = (described.discovered, described.notes);
+    let mut found = described.discovered;
+    let mut notes = described.notes;
     skip_uninstallable(&mut found, &names)?;
     let files = Files {
         directory: common.out.as_deref().unwrap_or(Path::new("")),

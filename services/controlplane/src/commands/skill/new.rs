@@ -32,7 +32,8 @@ pub fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
     }
     scaffold::write(&directory, &args.key, args.language)?;
     global.screen().print_result(&json!({ "directory": directory }), || {
-        let (file, prefix) = (directory.join(args.language.skill_file()), global.command_prefix());
+        let file = directory.join(args.language.skill_file());
+        let prefix = global.command_prefix();
         format!("created {}\nserve it and make a first call:\n  {prefix} skill dev {shown} --run hello", file.display())
     });
     Ok(())

@@ -10,8 +10,10 @@ const NAMES_MAX: usize = 10;
 /// Returns a warning about removed actions. Call it before installing the manifest. Returns `None` if the current
 /// actions cannot be listed.
 pub async fn warning(api: &Api, manifest: &SkillManifest) -> Option<String> {
-    let (key, new_actions) = (&manifest.skill.key, manifest.skill_metadata().ok()?.actions);
-    let (mut removed, mut cursor) = (Vec::new(), None);
+    let key = &manifest.skill.key;
+    let new_actions = manifest.skill_metadata().ok()?.actions;
+    let mut removed = Vec::new();
+    let mut cursor = None;
     loop {
         let page = catalogue::page(api, Some(key.parse().ok()?), cursor)
             .await

@@ -42,7 +42,8 @@ pub(super) async fn run(args: Args, session: &Session) -> Result<(), Failure> {
         cursor: None,
         at_least: args.at_least,
     };
-    let (screen, mut shown) = (session.screen, 0);
+    let screen = session.screen;
+    let mut shown = 0;
     loop {
         let output: ListOutput = session.api.call(OperationName::TaskList, &input).await?;
         shown += output.items.len();

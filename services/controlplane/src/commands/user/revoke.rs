@@ -38,7 +38,8 @@ pub struct Args {
 }
 
 pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
-    let (id, screen) = (&args.id, global.screen());
+    let id = &args.id;
+    let screen = global.screen();
     let target = args.target.resolve(global)?.of_user(id).await?;
     let api = match &target {
         Target::Remote(api) => Some(api),
@@ -82,7 +83,8 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
             "its unused votes lapse, and its unfinished executions are held for an operator";
         lines.push(work.as_ref().map_or_else(|| unknown.to_owned(), describe));
         if work.as_ref().is_none_or(|work| work.execution_count > 0) {
-            let (prefix, id) = (global.command_prefix(), shell_quote(id.as_str()));
+            let prefix = global.command_prefix();
+            let id = shell_quote(id.as_str());
             // The time excludes the executions of a later user with this name.
             let now = System.now();
             let revocation =
@@ -158,7 +160,8 @@ fn describe(work: &Work) -> String {
         section(work.schedule_count, "schedule", "stopped", schedules),
     ];
     if work.quorum_count > 0 {
-        let (effect, steps) = ("left with too few approvers", work.quorums.iter().map(step));
+        let effect = "left with too few approvers";
+        let steps = work.quorums.iter().map(step);
         sections.push(section(
             work.quorum_count,
             "approval request",

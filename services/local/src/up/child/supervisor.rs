@@ -181,7 +181,8 @@ impl Supervisor {
         self.state_sender
             .send_modify(|run_state| run_state.stage = Stage::Ready);
         if let Some(since) = down_since.take() {
-            let (name, elapsed) = (&spec.name, since.elapsed().as_millis());
+            let name = &spec.name;
+            let elapsed = since.elapsed().as_millis();
             let text = format!("`{name}` is ready again, {elapsed} ms after it exited");
             self.screen.note("ready", &text);
         }

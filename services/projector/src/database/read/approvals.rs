@@ -100,7 +100,8 @@ impl Reader {
         );
         filter(&mut query, criteria);
         if let Some(after) = after {
-            let (expires, execution) = (after.expires.as_millis(), after.execution.to_string());
+            let expires = after.expires.as_millis();
+            let execution = after.execution.to_string();
             query.push(" AND (a.expires_at > ").push_bind(expires);
             query.push(" OR (a.expires_at = ").push_bind(expires);
             query
@@ -276,7 +277,8 @@ fn parse_pending_approval(row: &SqliteRow) -> Result<PendingApproval, ReadError>
 
 fn summary(row: &SqliteRow, parsed: Option<VoteSubject>) -> Result<ApprovalSummary, ReadError> {
     let subject = parsed.as_ref();
-    let (votes, eligible): (String, String) = (row.try_get("votes")?, row.try_get("eligible")?);
+    let votes: String = row.try_get("votes")?;
+    let eligible: String = row.try_get("eligible")?;
     let deputies: Option<&str> = row.try_get("deputies")?;
     let quorum = unsigned(row.try_get("quorum")?);
     Ok(ApprovalSummary {

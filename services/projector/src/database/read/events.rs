@@ -210,7 +210,9 @@ async fn page_rows(
     snapshot: &mut sqlx::SqliteConnection,
     mut query: QueryBuilder<Sqlite>,
 ) -> Result<(Vec<(MessageRef, (Position, SqliteRow))>, bool), ReadError> {
-    let (mut rows, mut page, mut bytes) = (query.build().fetch(snapshot), Vec::new(), 0);
+    let mut rows = query.build().fetch(snapshot);
+    let mut page = Vec::new();
+    let mut bytes = 0;
     while let Some(row) = rows.try_next().await? {
         let message = MessageRef::from_row(&row)?;
         let position = message.position;

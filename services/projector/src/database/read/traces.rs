@@ -49,7 +49,9 @@ impl Reader {
         let row_limit = filter.limit.map_or(-1, |limit| i64::from(limit) + 1);
         query.push(" ORDER BY ordinal LIMIT ").push_bind(row_limit);
         let mut rows = query.build().fetch(&self.pool);
-        let (mut page, mut found, mut bytes) = (TracePage::default(), Vec::new(), 0);
+        let mut page = TracePage::default();
+        let mut found = Vec::new();
+        let mut bytes = 0;
         while let Some(row) = rows.try_next().await? {
             let is_full = filter.limit.is_some_and(|limit| {
                 found.len() >= usize::try_from(limit).unwrap_or(usize::MAX) || bytes >= PAGE_BYTES

@@ -73,7 +73,9 @@ impl Reader {
         push_order_and_limit(&mut query, filter, from, i64::from(limit) + 1);
         let found: Vec<(i64, String)> = query.build_query_as().fetch_all(&mut *snapshot).await?;
         let limit = usize::try_from(limit).unwrap_or(usize::MAX);
-        let (mut executions, mut rows, mut bytes) = (Vec::new(), Vec::new(), 0);
+        let mut executions = Vec::new();
+        let mut rows = Vec::new();
+        let mut bytes = 0;
         for (created, id) in &found {
             if executions.len() == limit || bytes >= BYTES_MAX {
                 break;

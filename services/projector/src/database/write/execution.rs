@@ -203,7 +203,8 @@ impl Write<'_> {
         approval: &ApprovalRow,
     ) -> Result<(), WriteError> {
         let open_approval = &approval.open_approval;
-        let (deputies, subject) = (open_approval.deputies.as_ref(), approval.subject.as_ref());
+        let deputies = open_approval.deputies.as_ref();
+        let subject = approval.subject.as_ref();
         sqlx::query(
             "INSERT INTO approvals (workspace, execution, step, block, risk_tier, plan_hash, \
              inputs_digest, plan_hash_required, quorum, votes, eligible, reason, opened_at, \

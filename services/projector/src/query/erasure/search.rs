@@ -48,7 +48,8 @@ pub(super) async fn page(
     cursor: Option<&str>,
     mut permit: QueryPermit,
 ) -> Result<(Page, QueryPermit), Problem> {
-    let (journal, search) = (api.host.journal.as_ref(), Arc::new(parse_values(values)?));
+    let journal = api.host.journal.as_ref();
+    let search = Arc::new(parse_values(values)?);
     let streams = journal.streams();
     let position = cursor
         .map_or(Some((0, 0)), parse_cursor)
@@ -61,7 +62,9 @@ pub(super) async fn page(
         )
     })?;
     let unavailable = |error: Unavailable| log::load_error(error.into());
-    let (mut matches, mut matched_values, mut bytes) = (BTreeMap::new(), BTreeSet::new(), 0);
+    let mut matches = BTreeMap::new();
+    let mut matched_values = BTreeSet::new();
+    let mut bytes = 0;
     for _ in 0..READS_MAX {
         let last = if let Some(stream) = streams.get(index) {
             let entries = journal
@@ -70,7 +73,8 @@ pub(super) async fn page(
                 .map_err(unavailable)?;
             let last = entries.last().map(|it| it.position.sequence);
             bytes += entries.iter().map(|it| it.raw.payload.len()).sum::<usize>();
-            let (search, workspace) = (Arc::clone(&search), workspace.clone());
+            let search = Arc::clone(&search);
+            let workspace = workspace.clone();
             let (histories, values);
             ((histories, values), permit) = permit
                 .run_blocking_and_keep(move || in_entries(&search, &workspace, &entries))
@@ -152,7 +156,8 @@ fn in_entries(
     workspace: &WorkspaceId,
     entries: &[Entry],
 ) -> (BTreeMap<AggregateId, Found>, BTreeSet<u32>) {
-    let (mut histories, mut values) = (BTreeMap::new(), BTreeSet::new());
+    let mut histories = BTreeMap::new();
+    let mut values = BTreeSet::new();
     for entry in entries.iter().filter(|it| it.stub().is_none()) {
         if let Ok(Subject { aggregate, .. }) = entry.raw.subject.parse()
             && aggregate.workspace() == workspace

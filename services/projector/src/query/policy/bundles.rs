@@ -45,7 +45,8 @@ pub async fn get(api: &Api, principal: &Principal, input: GetInput) -> Result<Ge
         .wait_for_lists(input.at_least.as_ref())
         .await?;
     let _permit = api.limiter.acquire(principal).await?;
-    let (workspace, hash) = (&principal.workspace, input.hash.as_ref());
+    let workspace = &principal.workspace;
+    let hash = input.hash.as_ref();
     let (found, position) = api.reader.policy(workspace, hash).await?;
     let SubmittedBundle {
         summary,

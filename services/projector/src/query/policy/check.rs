@@ -31,7 +31,8 @@ pub async fn check(
 ) -> Result<CheckOutput, Problem> {
     let permit = api.engines.acquire_for_simulation(principal).await?;
     let catalogue = log::catalogue(&api.host).await?;
-    let (workspace, now) = (principal.workspace.clone(), api.host.now());
+    let workspace = principal.workspace.clone();
+    let now = api.host.now();
     permit
         .run_blocking(move || check_bundle(input, workspace, &catalogue, now))
         .await?
@@ -73,13 +74,11 @@ fn check_bundle(
             .warnings
             .extend(resets::warnings(&active.bundle, &bundle, now));
     }
-    let (policy, started) = (
-        ActivePolicy {
-            hash,
-            bundle: Arc::clone(&bundle),
-        },
-        Instant::now(),
-    );
+    let policy = ActivePolicy {
+        hash,
+        bundle: Arc::clone(&bundle),
+    };
+    let started = Instant::now();
     let workspace = Workspace::with_installed_skills(id, catalogue, policy, move || {
         started.elapsed() > TESTS_TIMEOUT
     });

@@ -68,7 +68,8 @@ impl<'a> StepReader<'a> {
         } else {
             CandidateFacts::required_events(self.overlay)
         };
-        let (mut steps, mut after) = (Vec::new(), None);
+        let mut steps = Vec::new();
+        let mut after = None;
         loop {
             let mut found = self
                 .api
@@ -102,7 +103,8 @@ fn steps_of(execution: &RecordedExecution, overlay: &Overlay) -> Vec<PastStep> {
     let Some(verified) = last_verdict(&events) else {
         return Vec::new();
     };
-    let (reevaluated, started) = (latest_reevaluations(&events), step_start_times(&events));
+    let reevaluated = latest_reevaluations(&events);
+    let started = step_start_times(&events);
     let derived = plan_of(&events, verified)
         .and_then(|plan| CandidateFacts::derive(overlay, &events, verified, plan));
     let candidate = derived.unwrap_or_else(|| CandidateFacts::recorded(&events, verified));

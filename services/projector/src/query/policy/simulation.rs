@@ -114,7 +114,8 @@ pub async fn simulate(
     {
         return Err(Problem::of(Code::ExecutionNotFound).with_position(found.position));
     }
-    let (executions, more) = (found.executions, found.more);
+    let executions = found.executions;
+    let more = found.more;
     let workspace = &principal.workspace;
     let (engine, permit) = api
         .engines
@@ -193,7 +194,8 @@ impl Page {
         executions: &[RecordedExecution],
         more: bool,
     ) -> Self {
-        let (started, mut bytes) = (Instant::now(), 0);
+        let started = Instant::now();
+        let mut bytes = 0;
         let mut page = Self::default();
         for (at, RecordedExecution { cursor, events }) in executions.iter().enumerate() {
             // Unreadable events are skipped.
@@ -248,7 +250,8 @@ impl CandidateBundle<'_> {
                 "the recorded facts have a different version than this build uses",
             ));
         }
-        let (mut reevaluated, started) = (latest_reevaluations(events), step_start_times(events));
+        let mut reevaluated = latest_reevaluations(events);
+        let started = step_start_times(events);
         // A batch is compared by the verdicts on its items.
         let items = reevaluated
             .keys()

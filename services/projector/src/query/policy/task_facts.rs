@@ -121,7 +121,8 @@ impl TaskReader<'_> {
         executions: &[RecordedExecution],
         data: &mut TaskData,
     ) -> Result<BTreeMap<TaskId, Members>, Problem> {
-        let (mut tasks, mut same_settings) = (BTreeMap::new(), BTreeMap::new());
+        let mut tasks = BTreeMap::new();
+        let mut same_settings = BTreeMap::new();
         for execution in executions {
             let events: Vec<_> = execution.events.iter().flat_map(Raw::decode).collect();
             let Some(verified) = last_verdict(&events) else {
@@ -137,10 +138,8 @@ impl TaskReader<'_> {
                 continue;
             };
             let mut is_current = facts.steps.values().all(|it| it.task.is_some());
-            let (mut bundles, mut last) = (
-                BTreeSet::from([verified.policy_version]),
-                verified.verified_at,
-            );
+            let mut bundles = BTreeSet::from([verified.policy_version]);
+            let mut last = verified.verified_at;
             for verdict in latest_reevaluations(&events).values() {
                 bundles.insert(verdict.policy_version);
                 last = last.max(verdict.judged_at);

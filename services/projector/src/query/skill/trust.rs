@@ -25,14 +25,16 @@ pub(super) fn check(
     listed: &ListedSkill,
     now: Timestamp,
 ) -> Option<UntrustedSkill> {
-    let (summary, global) = (&listed.skill, WorkspaceId::global());
+    let summary = &listed.skill;
+    let global = WorkspaceId::global();
     let owner = if listed.is_shared { &global } else { workspace };
     let skill = catalogue.resolve(owner, &summary.skill_key, Some(&summary.version))?;
     if summary.status != SkillStatus::Installed || skill.signature.is_none() {
         return None;
     }
     let first_error = |workspace: &WorkspaceId| {
-        let (policy, no_trust) = (catalogue.active_policy(workspace), Trust::default());
+        let policy = catalogue.active_policy(workspace);
+        let no_trust = Trust::default();
         let trust = policy.map_or(&no_trust, |policy| &policy.bundle.trust);
         origin(skill).trust_errors(trust, now).into_iter().next()
     };
@@ -84,7 +86,8 @@ fn advice(
     is_denied: bool,
     is_foreign: bool,
 ) -> String {
-    let (key, version) = (&skill.pin.key, &skill.pin.version);
+    let key = &skill.pin.key;
+    let version = &skill.pin.version;
     let disable = format!("run `controlplane skill disable {key} --only {version}`");
     match (is_denied, is_foreign) {
         (true, true) => {

@@ -54,7 +54,8 @@ fn message_name(event: EventName) -> String {
 }
 
 fn add_event(parts: &mut Parts, event: EventName) {
-    let (name, key) = (message_name(event), event_key(event));
+    let name = message_name(event);
+    let key = event_key(event);
     let schema = event_schema(event);
     let text = description(&schema).unwrap_or(&key).to_owned();
     let payload = parts.schemas.add(&pascal_case(event.as_str()), schema);

@@ -69,11 +69,9 @@ fn response_name(operation: OperationName) -> String {
 
 fn add_operation(parts: &mut Parts, operation: OperationName) {
     let entry = operation.entry();
-    let (name, request, response) = (
-        channel_name(operation),
-        request_name(operation),
-        response_name(operation),
-    );
+    let name = channel_name(operation);
+    let request = request_name(operation);
+    let response = response_name(operation);
     let input = entry.input();
     let text = description(&input).unwrap_or(entry.key).to_owned();
     let input = parts

@@ -239,7 +239,9 @@ impl<'a, F: Fn(&StepId) -> Option<StepResult<'a>>> Resolver<F> {
         };
         let step_result = (self.step_result)(step);
         let output = step_result.and_then(|it| it.part(part)?.pointer(pointer));
-        let (path, step, pointer) = (path.to_owned(), step.clone(), pointer.clone());
+        let path = path.to_owned();
+        let step = step.clone();
+        let pointer = pointer.clone();
         match (output, default) {
             (Some(found), _)
                 if !self.rules.dollar_fields_are_data() && contains_reference(found) =>

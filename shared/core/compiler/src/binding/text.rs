@@ -100,7 +100,8 @@ impl Template {
 
     /// Serializes the template so that it parses back to the same template, regardless of the substituted values.
     pub fn serialize(&self) -> String {
-        let (mut source, mut literal) = (String::new(), String::new());
+        let mut source = String::new();
+        let mut literal = String::new();
         for part in &self.0 {
             match part {
                 // Join adjacent literals before escaping, because their braces may form a pair.

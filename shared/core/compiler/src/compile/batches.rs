@@ -27,7 +27,8 @@ const INVALID_ITEMS_MAX: usize = 10;
 
 /// Returns the step's batch, if it is one and its list is valid.
 pub(super) fn read(step: &DraftStep, findings: &mut Findings) -> Option<Batch> {
-    let (list, control) = (step.for_each.as_ref()?, &step.control);
+    let list = step.for_each.as_ref()?;
+    let control = &step.control;
     let max_items = control.max_items?;
     // A parameter that was not substituted has its own finding, unless the draft is not a playbook.
     if list.items.get("$param").is_some() && !findings.is_empty() {
@@ -154,7 +155,8 @@ pub(super) fn check(
         return;
     };
     if step.compensates.is_none() {
-        let (path, list) = (format!("{}/forEach", step.path), json!({ "type": "array" }));
+        let path = format!("{}/forEach", step.path);
+        let list = json!({ "type": "array" });
         references::check(
             &path,
             step,
@@ -188,10 +190,8 @@ pub(super) fn check(
 
 /// Checks that the inputs of all items can fit in one event, before they are built.
 fn has_acceptable_size(step: &DraftStep, batch: &Batch, findings: &mut Findings) -> bool {
-    let (bound, limit) = (
-        binding::find(&step.with),
-        Rules::NEWEST.sizes().bound_outputs,
-    );
+    let bound = binding::find(&step.with);
+    let limit = Rules::NEWEST.sizes().bound_outputs;
     let mut bytes = binding::json_size(&step.with).saturating_mul(size_bound(batch) as usize);
     for reference in bound
         .iter()

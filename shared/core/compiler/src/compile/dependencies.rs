@@ -21,8 +21,8 @@ pub(super) struct Dependencies {
 pub(super) fn collect_dependencies(resolved: &ResolvedStep<'_>) -> Dependencies {
     let step = resolved.step;
     let named = |ids: &[(String, StepId)]| ids.iter().map(|(_, id)| id.clone()).collect();
-    let (mut needs, mut after): (BTreeSet<_>, BTreeSet<_>) =
-        (named(&step.needs), named(&step.after));
+    let mut needs: BTreeSet<_> = named(&step.needs);
+    let mut after: BTreeSet<_> = named(&step.after);
     let list = resolved
         .batch
         .as_ref()

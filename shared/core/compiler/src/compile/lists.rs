@@ -364,7 +364,8 @@ impl Expansion<'_> {
         }
         let count = self.lists.get(step)?.len();
         let mut tokens = pointer.splitn(3, '/').skip(1);
-        let (index, rest) = (tokens.next(), tokens.next());
+        let index = tokens.next();
+        let rest = tokens.next();
         let index = index.and_then(|index| index.parse::<usize>().ok());
         let Some(id) = index
             .filter(|index| *index < count)

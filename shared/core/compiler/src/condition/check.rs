@@ -205,7 +205,8 @@ impl<'s, F: Fn(&StepId) -> Option<&'s Value>> TypeChecker<'s, F> {
                 TypeInfo::of(self.kinds(yes).or(self.kinds(no)))
             }
             Expression::Equal(left, right) => {
-                let (left, right) = (self.kinds(left), self.kinds(right));
+                let left = self.kinds(left);
+                let right = self.kinds(right);
                 // Allow any comparison with `null`, which is a common test for an optional field.
                 if !left.overlaps(right) && left != TypeSet::NULL && right != TypeSet::NULL {
                     self.errors.push(format!("{left} never equals {right}"));
@@ -213,7 +214,8 @@ impl<'s, F: Fn(&StepId) -> Option<&'s Value>> TypeChecker<'s, F> {
                 TypeInfo::of(TypeSet::BOOL)
             }
             Expression::Compare(_, left, right) => {
-                let (left, right) = (self.kinds(left), self.kinds(right));
+                let left = self.kinds(left);
+                let right = self.kinds(right);
                 let ordered = TypeSet::NUMBER.or(TypeSet::STRING).or(TypeSet::BOOL);
                 if !left.and(right).overlaps(ordered) {
                     self.errors
@@ -222,7 +224,8 @@ impl<'s, F: Fn(&StepId) -> Option<&'s Value>> TypeChecker<'s, F> {
                 TypeInfo::of(TypeSet::BOOL)
             }
             Expression::Calculate(operation, left, right) => {
-                let (left, right) = (self.kinds(left), self.kinds(right));
+                let left = self.kinds(left);
+                let right = self.kinds(right);
                 let allowed_types = if *operation == Operation::Add {
                     TypeSet::NUMBER.or(TypeSet::STRING)
                 } else {

@@ -151,11 +151,13 @@ impl<'e, 'a: 'e, F: Fn(&StepId) -> Option<StepResult<'a>>> Evaluator<'e, F> {
                 other => invalid(format!("`-` requires a number, not {}", other.kind())),
             },
             Expression::And(left, right) => {
-                let (left, right) = (self.boolean(left), |it: &mut Self| it.boolean(right));
+                let left = self.boolean(left);
+                let right = |it: &mut Self| it.boolean(right);
                 Ok(Val::Bool(self.short_circuit(false, left, right)?))
             }
             Expression::Or(left, right) => {
-                let (left, right) = (self.boolean(left), |it: &mut Self| it.boolean(right));
+                let left = self.boolean(left);
+                let right = |it: &mut Self| it.boolean(right);
                 Ok(Val::Bool(self.short_circuit(true, left, right)?))
             }
             Expression::If(parts) => {
@@ -164,19 +166,23 @@ impl<'e, 'a: 'e, F: Fn(&StepId) -> Option<StepResult<'a>>> Evaluator<'e, F> {
                 self.value(chosen)
             }
             Expression::Equal(left, right) => {
-                let (left, right) = (self.value(left)?, self.value(right)?);
+                let left = self.value(left)?;
+                let right = self.value(right)?;
                 Ok(Val::Bool(self.is_equal(&left, &right)?))
             }
             Expression::Compare(order, left, right) => {
-                let (left, right) = (self.value(left)?, self.value(right)?);
+                let left = self.value(left)?;
+                let right = self.value(right)?;
                 self.compare(*order, &left, &right).map(Val::Bool)
             }
             Expression::Calculate(operation, left, right) => {
-                let (left, right) = (self.value(left)?, self.value(right)?);
+                let left = self.value(left)?;
+                let right = self.value(right)?;
                 self.calculate(*operation, &left, &right)
             }
             Expression::In(item, list) => {
-                let (item, list) = (self.value(item)?, self.value(list)?);
+                let item = self.value(item)?;
+                let list = self.value(list)?;
                 self.is_in(&item, &list).map(Val::Bool)
             }
             Expression::Call(function, args) => {
@@ -219,7 +225,8 @@ impl<'e, 'a: 'e, F: Fn(&StepId) -> Option<StepResult<'a>>> Evaluator<'e, F> {
     }
 
     fn item(&mut self, of: &'e Expression, at: &'e Expression) -> Result<Val<'e>> {
-        let (of, at) = (self.value(of)?, self.value(at)?);
+        let of = self.value(of)?;
+        let at = self.value(at)?;
         if let Some(name) = at.text() {
             return match get_field(&of, name)? {
                 Some(value) => Ok(Val::of(value)),
@@ -260,7 +267,8 @@ impl<'e, 'a: 'e, F: Fn(&StepId) -> Option<StepResult<'a>>> Evaluator<'e, F> {
     ) -> Result<Val<'e>> {
         let items = Items::of(list)?;
         self.charge(items.length() * if items.is_allocated() { ITEM_COST } else { 1 })?;
-        let (mut result, mut count) = (Ok(kind == ComprehensionKind::All), 0_usize);
+        let mut result = Ok(kind == ComprehensionKind::All);
+        let mut count = 0_usize;
         let mut collected: Vec<Val<'e>> = Vec::new();
         for index in 0..items.length() {
             let Some(item) = items.at(index) else { break };
@@ -371,7 +379,8 @@ impl<'e, 'a: 'e, F: Fn(&StepId) -> Option<StepResult<'a>>> Evaluator<'e, F> {
         } else if let Some(found) = compare(left, right) {
             found
         } else {
-            let (left, right) = (left.kind(), right.kind());
+            let left = left.kind();
+            let right = right.kind();
             return invalid(format!("cannot compare {left} with {right}"));
         };
         Ok(match order {
@@ -468,7 +477,8 @@ impl<'e, 'a: 'e, F: Fn(&StepId) -> Option<StepResult<'a>>> Evaluator<'e, F> {
             }
             (function, [of, part]) => {
                 let (Some(of), Some(part)) = (of.text(), part.text()) else {
-                    let (of, part) = (of.kind(), part.kind());
+                    let of = of.kind();
+                    let part = part.kind();
                     return invalid(format!("cannot search for {part} in {of}"));
                 };
                 Ok(Val::Bool(match function {

@@ -40,7 +40,8 @@ pub(super) fn calculate<'e>(
         return check_range(calculate_integer(operation, *of, *by)?, kind, engine);
     }
     let (Some(of), Some(by)) = (float(left), float(right)) else {
-        let (left, right) = (left.kind(), right.kind());
+        let left = left.kind();
+        let right = right.kind();
         return Err(format!("cannot perform arithmetic on {left} and {right}"));
     };
     check_finite(match operation {
@@ -97,7 +98,8 @@ pub(super) fn check_range<'e>(
     kind: Type,
     engine: u32,
 ) -> Result<Val<'e>, String> {
-    let (min, max) = (i128::from(i64::MIN), i128::from(u64::MAX));
+    let min = i128::from(i64::MIN);
+    let max = i128::from(u64::MAX);
     let range = match kind {
         Type::Int if engine > 1 => min..=i128::from(i64::MAX),
         Type::Uint if engine > 1 => 0..=max,

@@ -266,7 +266,8 @@ impl Converter {
 
     fn call(&mut self, call: &CallExpr, depth: usize) -> Result<Expression, MalformedCondition> {
         let name = call.func_name.as_str();
-        let (target, args) = (call.target.as_deref(), call.args.as_slice());
+        let target = call.target.as_deref();
+        let args = call.args.as_slice();
         if let (operators::CONDITIONAL, [condition, yes, no]) = (name, args) {
             return Ok(Expression::If(Box::new([
                 self.expression(condition, depth)?,

@@ -196,7 +196,8 @@ impl<'s> SchemaGraph<'s> {
     /// Checks the number of subschema applications at every possible location, level by level.
     fn check_applications(&self, root: usize) -> Result<(), String> {
         let mut locations = vec![ApplicationCounts::from([(root, 1)])];
-        let (mut seen, mut visits) = (BTreeSet::new(), 0);
+        let mut seen = BTreeSet::new();
+        let mut visits = 0;
         for _ in 0..DEPTH_MAX {
             let mut deeper = Vec::new();
             for key in locations {

@@ -26,7 +26,8 @@ pub fn digits(text: &str) -> Option<&str> {
 /// Replaces each number that would lose precision in parsing with a tagged string. Everything else is unchanged,
 /// including invalid JSON.
 pub fn tag(json: &[u8]) -> Cow<'_, [u8]> {
-    let (mut tagged, mut copied) = (Vec::new(), 0);
+    let mut tagged = Vec::new();
+    let mut copied = 0;
     for (start, number) in locations::numbers(json).filter(|(_, number)| is_long(number)) {
         let before = json.get(copied..start).unwrap_or_default();
         for part in [before, b"\"", TAG.as_bytes(), number.as_bytes(), b"\""] {
@@ -47,7 +48,8 @@ pub fn untag(json: &str) -> Cow<'_, str> {
     if !json.contains(TAG) {
         return Cow::Borrowed(json);
     }
-    let (mut untagged, mut copied) = (String::new(), 0);
+    let mut untagged = String::new();
+    let mut copied = 0;
     for (at, _) in json.match_indices(TAG) {
         let (before, rest) = json.split_at(at);
         // An escaped quote is part of another string.

@@ -167,7 +167,9 @@ impl UntrustedSkill {
         } else {
             "skill"
         };
-        let (key, version, message) = (&self.skill_key, &self.version, &self.message);
+        let key = &self.skill_key;
+        let version = &self.version;
+        let message = &self.message;
         format!("{kind} `{key}@{version}` is not trusted: {message}")
     }
 }

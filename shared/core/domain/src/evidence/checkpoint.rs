@@ -202,7 +202,9 @@ impl FromStr for Verifier {
     fn from_str(text: &str) -> Result<Self, InvalidVerifier> {
         let read = || {
             let mut parts = text.splitn(3, '+');
-            let (name, _id, key) = (parts.next()?, parts.next()?, parts.next()?);
+            let name = parts.next()?;
+            let _id = parts.next()?;
+            let key = parts.next()?;
             let key = STANDARD.decode(key).ok()?;
             let key: &[u8; 32] = key.strip_prefix(&[ED25519])?.try_into().ok()?;
             Some(Self {
@@ -264,7 +266,8 @@ impl FromStr for Checkpoint {
             let mut lines = text.lines();
             let kind = lines.next()?;
             let at = lines.next()?.parse().ok()?;
-            let (mut trees, mut shown) = (BTreeMap::new(), None);
+            let mut trees = BTreeMap::new();
+            let mut shown = None;
             for line in lines {
                 match line.strip_prefix(CLAIM_PREFIX) {
                     Some(line) => shown = Some(parse_claim(line)?),

@@ -68,7 +68,8 @@ fn check_stream(
         Contradiction::Rewritten { stream, size }
     } else {
         let proof = proofs.get(&stream.name()).map_or(&[][..], Vec::as_slice);
-        let (before, now) = ((before.size, &before.root), (now.size, &now.root));
+        let before = (before.size, &before.root);
+        let now = (now.size, &now.root);
         return (!tree::verify_consistency(before, now, proof))
             .then_some(Inconsistency::Unproved(stream));
     };

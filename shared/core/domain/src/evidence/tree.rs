@@ -71,7 +71,8 @@ pub fn nodes(range: Range<u64>) -> Vec<Node> {
 /// `size` leaves.
 pub fn inclusion_ranges(index: u64, size: u64) -> Vec<Range<u64>> {
     let mut ranges = Vec::new();
-    let (mut start, mut end) = (0, size);
+    let mut start = 0;
+    let mut end = size;
     while end - start > 1 && (start..end).contains(&index) {
         let middle = start + split(end - start);
         if index < middle {
@@ -93,7 +94,8 @@ pub fn consistency_ranges(old: u64, new: u64) -> Vec<Range<u64>> {
     if old == 0 || old >= new {
         return ranges;
     }
-    let (mut start, mut end) = (0, new);
+    let mut start = 0;
+    let mut end = new;
     while end != old {
         let middle = start + split(end - start);
         if old <= middle {
@@ -142,7 +144,8 @@ pub fn verify_inclusion(
 
 /// Verifies a consistency proof: returns whether every leaf of the old tree is at the same index in the new tree.
 pub fn verify_consistency(old: (u64, &Digest), new: (u64, &Digest), proof: &[Digest]) -> bool {
-    let ((old, old_root), (new, new_root)) = (old, new);
+    let (old, old_root) = old;
+    let (new, new_root) = new;
     if old == new {
         return old_root == new_root && proof.is_empty();
     }

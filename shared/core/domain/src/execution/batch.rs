@@ -176,7 +176,8 @@ impl BatchState {
         let failed = count(0, |it| {
             matches!(it.state, StepState::Failed { .. }) && !it.compensated
         })?;
-        let (items, skipped) = (self.size?, u32::try_from(self.skipped.len()).ok()?);
+        let items = self.size?;
+        let skipped = u32::try_from(self.skipped.len()).ok()?;
         let finished =
             completed + compensated + failed + skipped + u32::try_from(self.dropped.len()).ok()?;
         Some(BatchProgress {
@@ -199,7 +200,8 @@ impl Step {
     /// Returns the evaluated total of a batch, without the dropped items and those in `except`.
     pub fn batch_total(&self, except: impl IntoIterator<Item = u32>) -> Option<Tally> {
         let facts = &self.evaluation.as_ref()?.event.facts;
-        let (amounts, mut total) = (&facts.batch.as_ref()?.amounts, facts.total());
+        let amounts = &facts.batch.as_ref()?.amounts;
+        let mut total = facts.total();
         let excluded: BTreeSet<_> = self
             .batch
             .as_ref()?
@@ -347,7 +349,8 @@ impl ExecutionState {
     }
 
     pub(super) fn retired_step(&self, id: &StepId) -> Option<&(PlanStep, Step)> {
-        let (steps, item) = (self.steps()?, ItemRef::parse(id)?);
+        let steps = self.steps()?;
+        let item = ItemRef::parse(id)?;
         let batch = steps
             .get(&item.batch)?
             .compensates

@@ -264,7 +264,8 @@ impl<'a> EffectiveStep<'a> {
 
 /// Returns the steps whose outputs feed the planned inputs of `step`, directly or transitively.
 pub(super) fn all_sources(plan: &Plan, step: &PlanStep) -> BTreeSet<StepId> {
-    let (mut all, mut rest) = (BTreeSet::new(), Vec::from_iter(sources(step)));
+    let mut all = BTreeSet::new();
+    let mut rest = Vec::from_iter(sources(step));
     while let Some(id) = rest.pop() {
         if all.insert(id.clone()) {
             rest.extend(plan.step(&id).into_iter().flat_map(sources));

@@ -39,7 +39,8 @@ impl Influence {
                 before: it.before.map(truncated),
                 after: it.after.map(truncated),
             });
-        let (step, reason) = (&event.step_id, Some(event.reason.as_str()));
+        let step = &event.step_id;
+        let reason = Some(event.reason.as_str());
         let mut influence = Self::new(
             ChangeKind::Correction,
             step,

@@ -28,11 +28,9 @@ pub(super) fn unsatisfied(
     now: Timestamp,
 ) -> Option<StepFailed> {
     let poll = step.poll.as_ref()?;
-    let (number, max, until) = (
-        state.polls - state.earlier_polls + 1,
-        poll.max_polls,
-        &poll.until.cel,
-    );
+    let number = state.polls - state.earlier_polls + 1;
+    let max = poll.max_polls;
+    let until = &poll.until.cel;
     let (code, message) = match condition::evaluate_poll(known.rules, &poll.until, output, |id| {
         run.step_result(id)
     }) {

@@ -190,8 +190,10 @@ fn drive_running(known: &ExecutionState, run: &Run, context: &Context<'_>) -> Ve
             context,
         )];
     }
-    let (mut events, mut proposed) = (Vec::new(), 0);
-    let (mut finished, mut waiting) = (None, StepsByHold::default());
+    let mut events = Vec::new();
+    let mut proposed = 0;
+    let mut finished = None;
+    let mut waiting = StepsByHold::default();
     for (step, state) in run
         .steps_with_state()
         .filter(|(step, _)| step.undoes.is_none())

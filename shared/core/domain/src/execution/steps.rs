@@ -372,7 +372,8 @@ fn facts_changed_at(known: &ExecutionState, step: &PlanStep, context: &Context<'
 
 fn unresolved_inputs(step: &PlanStep, unresolved: &[impl ToString]) -> StopReason {
     let causes: Vec<String> = unresolved.iter().map(ToString::to_string).collect();
-    let (id, causes) = (&step.id, causes.join("; "));
+    let id = &step.id;
+    let causes = causes.join("; ");
     let message = format!("cannot resolve the inputs of step `{id}`: {causes}");
     StopReason::of_step(FailureCode::StepFailed, id, message)
 }

@@ -93,7 +93,8 @@ fn changes(
         };
         events.push(changed.into());
     }
-    let (known, wanted) = (&account.tokens, declared.tokens);
+    let known = &account.tokens;
+    let wanted = declared.tokens;
     let different = wanted.iter().filter(|it| known.get(&it.hash) != Some(it));
     let (updated, issued): (Vec<StoredToken>, Vec<StoredToken>) =
         different.partition(|it| known.contains_key(&it.hash));

@@ -171,7 +171,8 @@ fn explain_pause(Pause { by, at, reason }: &Pause) -> Explained {
 
 /// Explains the steps blocked by one hold.
 fn explain_hold(record: &ExecutionRecord, HeldSteps { hold, steps }: &HeldSteps) -> Explained {
-    let (by, at) = (&hold.placed_by, hold.placed_at);
+    let by = &hold.placed_by;
+    let at = hold.placed_at;
     let description = match &hold.scope {
         HoldScope::All => "All new work".to_owned(),
         HoldScope::Actor(id) => match hold.revocation {
@@ -221,7 +222,8 @@ fn explain_hold(record: &ExecutionRecord, HeldSteps { hold, steps }: &HeldSteps)
 /// Explains what the execution as a whole is waiting for.
 fn explain_execution_wait(record: &ExecutionRecord) -> Option<Explained> {
     let waits = |kind| record.waiting_for.iter().flatten().any(|it| *it == kind);
-    let (since, until) = (Some(record.updated_at), record.due_at);
+    let since = Some(record.updated_at);
+    let until = record.due_at;
     if waits(WaitingFor::Draft) {
         let description = "The execution has been waiting for a draft from an external planner";
         Some(with_next_action(
@@ -255,7 +257,8 @@ fn explain_execution_wait(record: &ExecutionRecord) -> Option<Explained> {
 
 fn explain_queue(step: &StepSummary) -> Option<Explained> {
     let queued = step.queued.as_ref()?;
-    let (of, max) = (sanitize_text(&queued.limit.of), queued.limit.max);
+    let of = sanitize_text(&queued.limit.of);
+    let max = queued.limit.max;
     let description = format!("has been queued for `{of}` (concurrency limit: {max})");
     let explained = explain_step(
         Standing::Capacity,
@@ -395,7 +398,8 @@ fn is_held(record: &ExecutionRecord, step: &StepSummary) -> bool {
 
 /// Explains a step that is running or awaiting completion.
 fn explain_in_flight(step: &StepSummary) -> Option<Explained> {
-    let (since, until) = (step.started_at, step.due_at);
+    let since = step.started_at;
+    let until = step.due_at;
     match step.status {
         StepStatus::Waiting => Some(with_next_action(
             explain_step(

@@ -126,7 +126,8 @@ pub fn approval_ends_at(known: &ExecutionState, blocked: &StepBlocked) -> Timest
 }
 
 pub(super) fn batch_progress(known: &ExecutionState, step: &Step) -> Option<BatchProgress> {
-    let (batch, steps) = (step.batch.as_ref()?, known.steps()?);
+    let batch = step.batch.as_ref()?;
+    let steps = known.steps()?;
     let mut progress = batch.progress(steps)?;
     // An item that stopped the run without an attempt is displayed as failed.
     let stopped = batch

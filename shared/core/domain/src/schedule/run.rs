@@ -258,7 +258,8 @@ pub fn validate(
     created: &ScheduleCreated,
     catalogue: &Catalogue,
 ) -> Vec<Finding> {
-    let (id, now) = (ExecutionId::of(Uuid::nil()), created.created_at);
+    let id = ExecutionId::of(Uuid::nil());
+    let now = created.created_at;
     let intent = submission(created, created.by.clone(), now, None, now);
     let events = intake::submit(&Execution::NeverReceived, id, &intent, now).unwrap_or_default();
     let aggregate = AggregateId::execution(workspace.clone(), id);
@@ -307,6 +308,7 @@ pub fn catch_up_delay(
         .filter(|it| !it.is_finished())?
         .intent
         .received_at;
-    let (interval, waited) = (timing.after(at)?.since_ms(at), now.since_ms(started_at));
+    let interval = timing.after(at)?.since_ms(at);
+    let waited = now.since_ms(started_at);
     (started_at >= at && waited < interval).then(|| (waited / 4).clamp(1000, 60_000))
 }

@@ -17,7 +17,8 @@ impl Task {
         let Some(text) = &value.text else {
             return unknown;
         };
-        let (exact, loose) = (values::exact(&value.kind, text), values::loose(text));
+        let exact = values::exact(&value.kind, text);
+        let loose = values::loose(text);
         let message = self
             .requests()
             .position(|it| request_text::contains(it, &value.kind, text));

@@ -83,7 +83,8 @@ fn without_scheme(text: &str) -> &str {
 /// Returns the values in a step's inputs: each one whole, each of its words, and all of them joined. Returns `None`
 /// if there are too many.
 pub fn supplied(inputs: &Value) -> Option<BTreeSet<Fingerprint>> {
-    let (mut found, mut joined) = (BTreeSet::new(), String::new());
+    let mut found = BTreeSet::new();
+    let mut joined = String::new();
     visit_scalars(inputs, true, &mut |text| {
         found.insert(loose(text));
         found.extend(words(text).take(SUPPLIED_MAX).map(loose));
@@ -106,7 +107,8 @@ pub fn of_result(output: &Value, trusted_outputs: &FieldKinds, is_untrusted: boo
             .collect();
         visit_pointer(output, &segments, &mut |text| {
             if values.trusted.len() < TRUSTED_MAX {
-                let (exact, loose) = (exact(kind, text), loose(text));
+                let exact = exact(kind, text);
+                let loose = loose(text);
                 values.trusted.insert(TrustedValue { exact, loose });
             }
         });

@@ -60,7 +60,8 @@ pub(crate) fn findings(
         }
     }
     if bundle.limits.len() > LIMITS_MAX {
-        let (what, max) = ("limits", LIMITS_MAX);
+        let what = "limits";
+        let max = LIMITS_MAX;
         add(
             BundleError::TooManyItems { what, max },
             "/limits".to_owned(),

@@ -127,7 +127,8 @@ fn find(bundle: &Bundle, policy: &str, tree: &Value) -> Vec<Threshold> {
     };
     let comparisons = nodes(tree).filter_map(|node| {
         let operands = ["<", "<=", ">", ">="].iter().find_map(|it| node.get(it))?;
-        let (left, right) = (operands.get("left")?, operands.get("right")?);
+        let left = operands.get("left")?;
+        let right = operands.get("right")?;
         threshold(left, right).or_else(|| threshold(right, left))
     });
     comparisons.collect()

@@ -29,7 +29,8 @@ const ENTRY_BYTES_MAX: usize = 200;
 
 pub(crate) fn findings(bundle: &Bundle) -> Vec<BundleFinding> {
     if bundle.visible.len() > INPUTS_MAX {
-        let (what, max) = ("visible inputs", INPUTS_MAX);
+        let what = "visible inputs";
+        let max = INPUTS_MAX;
         return vec![BundleError::TooManyItems { what, max }.finding_at("/visible")];
     }
     let mut findings = entry_findings("labels", &bundle.labels, label_error);
@@ -88,7 +89,8 @@ pub(crate) fn entry_findings(
             let of = of.chars().take(ENTRY_BYTES_MAX).collect();
             BundleError::LimitScopeInvalid { of }
         } else if entries.len() > ENTRIES_MAX {
-            let (what, max) = ("entries for one skill or action", ENTRIES_MAX);
+            let what = "entries for one skill or action";
+            let max = ENTRIES_MAX;
             BundleError::TooManyItems { what, max }
         } else {
             entries.iter().find_map(|it| entry_error(it))?

@@ -59,7 +59,8 @@ pub(super) fn limit_combinations(
     if counts.fold(1, usize::saturating_mul) > VALUES_MAX {
         for reading in readings.values_mut() {
             if let Some(dropped) = reading.values.get(1) {
-                let (at, cause) = (dropped.at.clone(), TOO_MANY.to_owned());
+                let at = dropped.at.clone();
+                let cause = TOO_MANY.to_owned();
                 reading
                     .unreadable
                     .get_or_insert(UnreadableValue { at, cause });
@@ -111,7 +112,8 @@ impl Reader<'_> {
             (Value::Object(fields), Some(segment))
                 if segment != "*" && !fields.contains_key("$secret") =>
             {
-                let (name, at) = (unescape(segment), format!("{at}/{segment}"));
+                let name = unescape(segment);
+                let at = format!("{at}/{segment}");
                 if self.has_lookalike(fields, &name, depth) {
                     self.reject(&at, "another field has almost the same name");
                 }

@@ -70,14 +70,16 @@ impl Engine {
         let Some(unreadable) = &reading.unreadable else {
             return;
         };
-        let (fact, input) = (fact(name), self.overlay.visible.get(name));
+        let fact = fact(name);
+        let input = self.overlay.visible.get(name);
         // Many ordinary scripts cannot be analyzed in full, so an approver may decide on them.
         let is_command = input.is_some_and(|it| it.kind == ValueType::Command);
         let dependent = self
             .find_dependent_policy(&fact, step, ruling)
             .filter(|_| !is_command)
             .map(str::to_owned);
-        let (at, cause) = (&unreadable.at, &unreadable.cause);
+        let at = &unreadable.at;
+        let cause = &unreadable.cause;
         let (verdict, reason) = match &dependent {
             Some(id) => (
                 Verdict::Blocked,

@@ -51,7 +51,8 @@ fn unsegmented_words(folded: &str) -> impl Iterator<Item = &str> {
 
 /// Folds a text. Normalization never reaches across a space, so only the parts with other characters than ASCII need it.
 pub fn text(original: &str) -> String {
-    let (mut folded, table) = (String::with_capacity(original.len()), &*ASCII);
+    let mut folded = String::with_capacity(original.len());
+    let table = &*ASCII;
     let mut append = |part: &str| {
         if !part.is_ascii() {
             return folded.push_str(&fold_text(part));

@@ -46,7 +46,8 @@ impl Vocabulary {
 
     /// Returns the longest word that `text` starts with.
     pub fn longest_prefix(&self, text: &str) -> Option<Prefix> {
-        let (mut node, mut longest) = (self.nodes.first()?, None);
+        let mut node = self.nodes.first()?;
+        let mut longest = None;
         for (bytes, byte) in (1..).zip(text.bytes()) {
             let Some(child) = node.child(byte) else {
                 break;

@@ -67,11 +67,10 @@ impl Engine {
 }
 
 fn planned_call(scope: Scope<'_>, step: EffectiveStep<'_>) -> Option<PastCall> {
-    let (facts, inputs) = (
-        step.planned_facts()
-            .filter(|_| step.planned.item.is_none())?,
-        binding::resolve_constants(BindingForms::All, &step.planned.with),
-    );
+    let facts = step
+        .planned_facts()
+        .filter(|_| step.planned.item.is_none())?;
+    let inputs = binding::resolve_constants(BindingForms::All, &step.planned.with);
     Some(PastCall {
         call: scope.call(step.planned, &relabeled(scope, facts), &inputs, None),
         stage: Stage::Plan,
@@ -147,7 +146,8 @@ pub fn opened_task(events: &[RecordedEvent], calls: &[PastCall]) -> FactsByVerdi
     };
     let mut calls = Vec::from_iter(calls);
     calls.sort_by_key(|it| (it.version(), it.at));
-    let (mut events, mut facts) = (events.iter().peekable(), FactsByVerdict::new());
+    let mut events = events.iter().peekable();
+    let mut facts = FactsByVerdict::new();
     for call in calls {
         while let Some(recorded) = events.next_if(|it| it.version() <= call.version()) {
             history.apply(recorded);

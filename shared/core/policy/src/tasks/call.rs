@@ -52,7 +52,8 @@ impl Scope<'_> {
         inputs: &Value,
         key: Option<Fingerprint>,
     ) -> Call {
-        let (settings, versions) = (&self.engine.tasks, self.versions(step));
+        let settings = &self.engine.tasks;
+        let versions = self.versions(step);
         let mut labels: BTreeSet<_> = super::sensitive_labels(step).collect();
         let mut trusted_outputs = FieldKinds::new();
         // An implicit task is assumed to have read untrusted content, and trusts no value.
@@ -156,7 +157,8 @@ impl Scope<'_> {
 
     /// Returns the pinned and the current definition of the step's action. The stricter one applies.
     fn versions(&self, step: &StepFacts) -> Vec<&ActionDefinition> {
-        let (catalogue, workspace) = (self.catalogue, &self.execution.workspace);
+        let catalogue = self.catalogue;
+        let workspace = &self.execution.workspace;
         let pinned = catalogue.action(workspace, &step.uses, &step.action);
         let current = catalogue.successor(workspace, &step.uses, &step.action);
         pinned

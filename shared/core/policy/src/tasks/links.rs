@@ -50,7 +50,8 @@ fn sections(text: &str) -> impl Iterator<Item = (&str, bool)> {
     let pairs = std::iter::from_fn(move || {
         let text = rest.take()?;
         let opening = text.match_indices(['"', '\'']).find_map(|(at, quote)| {
-            let (before, value) = (text.get(..at)?, text.get(at + 1..)?);
+            let before = text.get(..at)?;
+            let value = text.get(at + 1..)?;
             Some((before.trim_end().strip_suffix('=')?, value, quote))
         });
         let Some((before, value, quote)) = opening else {

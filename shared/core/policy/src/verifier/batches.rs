@@ -63,12 +63,11 @@ impl BatchEvaluation<'_> {
         tasks: Vec<ItemTaskFacts>,
         ledger: &mut Ledger,
     ) -> Option<(StepFacts, StepVerdict)> {
-        let (id, plan) = (proposed.step, &proposed.run.evaluated.verdict.facts);
+        let id = proposed.step;
+        let plan = &proposed.run.evaluated.verdict.facts;
         let items = self.resolved_items(proposed, &tasks)?;
-        let (budgets, total) = (
-            self.read_budgets(&items, recorded, ledger)?,
-            total_of(&items),
-        );
+        let budgets = self.read_budgets(&items, recorded, ledger)?;
+        let total = total_of(&items);
         let mut amounts = Vec::new();
         for (index, item) in items.iter().filter(|_| total.amount.is_some()) {
             amounts.resize(*index as usize, 0);
@@ -198,7 +197,8 @@ impl BatchEvaluation<'_> {
         if let Some(recorded) = recorded.and_then(|it| it.batch.as_ref()) {
             return Some(recorded.budgets.clone());
         }
-        let (actor, mut totals) = (self.execution.requester(), BTreeMap::new());
+        let actor = self.execution.requester();
+        let mut totals = BTreeMap::new();
         for (counter, _) in items
             .iter()
             .flat_map(|(_, it)| self.engine.counters(actor, it, self.now))
@@ -270,11 +270,9 @@ impl BatchEvaluation<'_> {
         if let Some(denial) = self.denied_compensation(plan, id, &items) {
             return (denial, Vec::new());
         }
-        let (actor, total, currencies) = (
-            execution.requester(),
-            total_of(&items),
-            describe_currencies(&items),
-        );
+        let actor = execution.requester();
+        let total = total_of(&items);
+        let currencies = describe_currencies(&items);
         let lost_grants = catalogue
             .principals()
             .lost_grants(&execution.workspace, actor);
@@ -286,7 +284,8 @@ impl BatchEvaluation<'_> {
                 ..it.clone()
             })
         });
-        let (forecast, mut groups) = (prediction.budgets, Vec::new());
+        let forecast = prediction.budgets;
+        let mut groups = Vec::new();
         for (index, mut item) in items {
             let siblings = if item.moves_money() {
                 total.minus(&item.share())

@@ -163,7 +163,8 @@ impl PolicyEvaluator {
         catalogue: &Catalogue,
         now: Timestamp,
     ) -> (Vec<Event>, Vec<TaskCitation>) {
-        let (record, mut ledgers) = (RecordedVerdict::of(recorded), Ledgers::default());
+        let record = RecordedVerdict::of(recorded);
+        let mut ledgers = Ledgers::default();
         let events = self.verdict_events(state, catalogue, now, record, &mut ledgers);
         (events, ledgers.task.citations)
     }
@@ -260,7 +261,8 @@ impl EvaluationContext<'_> {
 
     /// Returns the engine for a step that is a batch. Without an engine or the action, it is blocked like any other step.
     fn batch_engine(&self, proposed: &ProposedStep<'_>) -> Option<Arc<Engine>> {
-        let (workspace, planned) = (&self.execution.workspace, proposed.planned);
+        let workspace = &self.execution.workspace;
+        let planned = proposed.planned;
         self.execution.step(proposed.step)?.batch.as_ref()?;
         self.catalogue
             .action(workspace, &planned.uses, &planned.action)?;
@@ -432,10 +434,8 @@ impl EvaluationContext<'_> {
         (facts, record): (&mut StepFacts, Option<&StepJudged>),
         ledger: &mut TaskLedger<'_>,
     ) -> Option<(StepVerdict, Option<Authorizer>)> {
-        let (rules, step) = (
-            self.execution.rules,
-            self.execution.effective(proposed.step)?,
-        );
+        let rules = self.execution.rules;
+        let step = self.execution.effective(proposed.step)?;
         let recorded = record.map(|it| &it.facts);
         let call = engine.and_then(|it| self.task_scope(it)).map(|scope| {
             let key = call::key(step, proposed.inputs_digest);

@@ -133,7 +133,8 @@ fn predictable_steps(plan: &Plan, includes_later: bool) -> Vec<&PlanStep> {
         (step.when.is_none() || filters_items(step)) && step.undoes.is_none() && !is_wait_only(step)
     };
     let mut waiting: Vec<&PlanStep> = plan.steps.iter().filter(is_unconditional).collect();
-    let (mut ordered, mut done) = (Vec::new(), BTreeSet::new());
+    let mut ordered = Vec::new();
+    let mut done = BTreeSet::new();
     loop {
         let is_ready = |step: &mut &PlanStep| {
             let mut earlier = step.needs.iter().chain(&step.after);

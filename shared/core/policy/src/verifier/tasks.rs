@@ -93,11 +93,13 @@ impl<'a> TaskLedger<'a> {
         proposed: &ProposedStep<'_>,
         now: Timestamp,
     ) -> Option<Vec<ItemTaskFacts>> {
-        let (task, step) = (self.task?, scope.execution.effective(proposed.step)?);
+        let task = self.task?;
+        let step = scope.execution.effective(proposed.step)?;
         let batch = step.state?.batch.as_ref()?;
         let accepts_standing = proposed.accepts_standing_approval(scope.execution.rules);
         let mut calls = scope.item_calls(step.planned, proposed.planned, proposed.inputs);
-        let (mut groups, mut uses) = (BTreeMap::new(), UsesForecast::default());
+        let mut groups = BTreeMap::new();
+        let mut uses = UsesForecast::default();
         for call in &mut calls {
             let Some(item) = ItemRef::parse(&call.step_id).filter(|it| batch.includes(it.index))
             else {

@@ -129,8 +129,10 @@ fn differ_in_ideographs(left: &str, right: &str) -> bool {
     if left.is_ascii() || right.is_ascii() {
         return false;
     }
-    let (left, right): (String, String) = (left.nfkd().collect(), right.nfkd().collect());
-    let (mut left, mut right) = (left.as_str(), right.as_str());
+    let left: String = left.nfkd().collect();
+    let right: String = right.nfkd().collect();
+    let mut left = left.as_str();
+    let mut right = right.as_str();
     while let (Some((before, ideograph, rest)), Some((other_before, other, other_rest))) =
         (split_at_ideograph(left), split_at_ideograph(right))
     {

@@ -167,7 +167,8 @@ fn parse_public_key(key: &Jwk) -> Result<DecodingKey, &'static str> {
     match &key.algorithm {
         AlgorithmParameters::RSA(_) => match read()?.kind() {
             DecodingKeyKind::RsaModulusExponent { n, e } => {
-                let (n, e) = (strip_leading_zeros(n), strip_leading_zeros(e));
+                let n = strip_leading_zeros(n);
+                let e = strip_leading_zeros(e);
                 if bit_length(n) < RSA_BITS_MIN {
                     return Err("an RSA key must have at least 2048 bits");
                 }

@@ -42,7 +42,8 @@ impl<'a> Token<'a> {
         }
         let (signed, signature) = text.rsplit_once('.').ok_or(InvalidToken::Malformed)?;
         let (header, claims) = signed.split_once('.').ok_or(InvalidToken::Malformed)?;
-        let (header, claims) = (decode_object(header)?, decode_object(claims)?);
+        let header = decode_object(header)?;
+        let claims = decode_object(claims)?;
         decode_base64url(signature)?;
         Ok(Self {
             signing_input: signed.as_bytes(),

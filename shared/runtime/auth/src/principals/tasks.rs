@@ -70,7 +70,8 @@ impl TaskTokens {
         if ended == EndedTask::Reject && tracked.state.has_ended(now) {
             return Err(Unauthenticated::TaskEnded);
         }
-        let (workspace, directory) = (task.workspace(), &roster.directory);
+        let workspace = task.workspace();
+        let directory = &roster.directory;
         let host = tracked.state.opened.as_ref().map(|it| &it.by);
         let is_withdrawn = directory.is_revoked(workspace, &holder)
             || host.is_none_or(|it| directory.has_lost(workspace, it, Grant::TaskOpen.as_str()));

@@ -61,7 +61,8 @@ impl Origins {
 /// Parses an origin in the form that browsers send: scheme, host and, unless it is the default, port.
 fn parse_origin(text: &str) -> Option<HeaderValue> {
     let uri: Uri = text.parse().ok()?;
-    let (scheme, authority) = (uri.scheme_str()?, uri.authority()?);
+    let scheme = uri.scheme_str()?;
+    let authority = uri.authority()?;
     let origin = format!("{scheme}://{authority}").to_ascii_lowercase();
     let is_origin = matches!(scheme, "http" | "https")
         && !authority.as_str().contains(['@', '*'])

@@ -181,7 +181,8 @@ impl Authenticator {
 
     /// Exchanges a valid token for a session value that a browser can store. See [`Principals::create_session`].
     pub async fn create_session(&self, token: &str) -> Result<String, Unauthenticated> {
-        let (now, random) = (self.now(), self.random_bytes());
+        let now = self.now();
+        let random = self.random_bytes();
         self.principals.create_session(token, now, random).await
     }
 
@@ -218,7 +219,8 @@ impl Authenticator {
         workspace: &WorkspaceId,
         id: &PrincipalId,
     ) -> Result<Principal, Problem> {
-        let (principals, now) = (&self.principals, self.now());
+        let principals = &self.principals;
+        let now = self.now();
         principals
             .authenticate_broker_user(workspace, id, now)
             .await

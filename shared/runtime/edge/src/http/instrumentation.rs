@@ -79,7 +79,8 @@ async fn instrument_request(
     mut request: Request,
     next: Next,
 ) -> Response {
-    let (started_at, start) = (host.now(), Instant::now());
+    let started_at = host.now();
+    let start = Instant::now();
     let target = request_target(&request);
     let (interface, transport) = if is_preauthenticated(request.extensions()) {
         (Interface::Nats, AccessTransport::Nats)

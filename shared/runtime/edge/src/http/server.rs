@@ -92,7 +92,8 @@ pub async fn serve(
             None => routes.clone(),
             Some(excess) => excess.restrict(routes.clone()),
         };
-        let (tls, shutdown) = (tls.clone(), shutdown.clone());
+        let tls = tls.clone();
+        let shutdown = shutdown.clone();
         connections.spawn(async move {
             let expired = async {
                 match excess {

@@ -38,7 +38,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn however_many_ask_it_is_one_question_a_second() {
-        let (cache, query_count) = (CachedQuery::default(), AtomicUsize::new(0));
+        let cache = CachedQuery::default();
+        let query_count = AtomicUsize::new(0);
         let query = async || {
             let number = query_count.fetch_add(1, Ordering::Relaxed);
             tokio::task::yield_now().await;

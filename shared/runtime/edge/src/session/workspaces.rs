@@ -31,7 +31,8 @@ pub async fn list(sessions: &Sessions, mut parts: Parts) -> Result<SignedIn, Htt
     let headers = &parts.headers;
     let is_encrypted = sessions.encryption.is_encrypted(headers);
     let mut workspaces = cookie::workspaces(headers);
-    let (mut latest, mut cookies) = (None, Vec::new());
+    let mut latest = None;
+    let mut cookies = Vec::new();
     if let Some(session) = cookie::SESSION.value(headers)
         && let Some(workspace) = authenticate(sessions, &parts).await?
     {

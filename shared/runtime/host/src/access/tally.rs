@@ -85,7 +85,8 @@ impl Tally {
 
     fn entry(&mut self, access: Access) -> &mut Option<Occurrences> {
         if !self.entries.contains_key(&access) {
-            let (source, workspace) = (Selection::source(&access), access.workspace_id.clone());
+            let source = Selection::source(&access);
+            let workspace = access.workspace_id.clone();
             *self.per_source.entry(source).or_default() += 1;
             *self.per_workspace.entry(workspace).or_default() += 1;
         }

@@ -220,13 +220,15 @@ impl Group {
     pub fn parts(&self, mut head: Option<ChainHead>) -> (Vec<Part>, Vec<String>) {
         let Some(prefix) = &self.prefix else {
             let name = |first: &StoredMessage| {
-                let (stream, sequence) = (self.stream.name(), first.sequence);
+                let stream = self.stream.name();
+                let sequence = first.sequence;
                 format!("{PARTS_ROOT}.{STRAYS}.{stream}.{sequence}")
             };
             let events: Vec<_> = self.events.iter().collect();
             return (split(&events, name), Vec::new());
         };
-        let (mut history, mut detached) = (Vec::new(), Vec::new());
+        let mut history = Vec::new();
+        let mut detached = Vec::new();
         for event in &self.events {
             let version = version_of(event);
             if ChainHead::is_followed_by(head.as_ref(), &event.raw, version) {
@@ -262,7 +264,8 @@ fn split(events: &[&StoredMessage], name: impl Fn(&StoredMessage) -> String) -> 
         return build_part(events, name).into_iter().collect();
     }
     let mut parts = Vec::new();
-    let (mut batch, mut bytes): (Vec<&StoredMessage>, usize) = (Vec::new(), PART_FRAME_BYTES);
+    let mut batch: Vec<&StoredMessage> = Vec::new();
+    let mut bytes: usize = PART_FRAME_BYTES;
     for &event in events {
         let size = encode(&EncodedEvent::from(event)).len();
         if bytes + size > PART_BYTES_MAX {
@@ -278,7 +281,8 @@ fn split(events: &[&StoredMessage], name: impl Fn(&StoredMessage) -> String) -> 
 }
 
 fn build_part(events: &[&StoredMessage], name: impl Fn(&StoredMessage) -> String) -> Option<Part> {
-    let (first, last) = (events.first()?, events.last()?);
+    let first = events.first()?;
+    let last = events.last()?;
     Some(Part {
         subject: name(first),
         first: first.sequence,
@@ -315,7 +319,8 @@ pub(crate) fn parse_event_subject(subject: &str) -> Option<(&str, u64)> {
     let mut dots = subject.match_indices('.').map(|(index, _)| index);
     let end = dots.nth(4)?;
     let version_end = dots.next()?;
-    let (prefix, text) = (subject.get(..end)?, subject.get(end + 1..version_end)?);
+    let prefix = subject.get(..end)?;
+    let text = subject.get(end + 1..version_end)?;
     let version: u64 = text.parse().ok()?;
     // Accept only the canonical representation of a version.
     let is_canonical = version > 0 && version.to_string() == text;
@@ -346,7 +351,8 @@ impl PartIndex {
 
     pub fn of<'a>(aggregate: &AggregateId, subjects: impl IntoIterator<Item = &'a String>) -> Self {
         let prefix = archived_prefix(aggregate.prefix());
-        let (mut history, mut aside) = (Vec::new(), Vec::new());
+        let mut history = Vec::new();
+        let mut aside = Vec::new();
         for subject in subjects {
             let rest = subject.strip_prefix(&prefix);
             let Some(rest) = rest.and_then(|rest| rest.strip_prefix('.')) else {

@@ -336,7 +336,8 @@ impl JetStreamJournal {
 
 /// Converts the event for a group commit. Returns `None` if it cannot be sent.
 fn prepare_event(envelope: &Envelope) -> Option<PreparedEvent> {
-    let (subject, guard) = (envelope.subject.text(), concurrency_filter(envelope));
+    let subject = envelope.subject.text();
+    let guard = concurrency_filter(envelope);
     let headers = conditional_headers(envelope, &guard);
     let bytes = headers.iter().map(|(name, value)| name.len() + value.len());
     let payload = envelope.stored_payload();

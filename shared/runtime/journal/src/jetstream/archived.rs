@@ -180,7 +180,8 @@ impl JetStreamJournal {
                 .await?;
         }
         let next_version = after.map_or(1, |head| head.version + 1);
-        let (mut entries, mut bytes) = (Vec::new(), 0);
+        let mut entries = Vec::new();
+        let mut bytes = 0;
         let mut before = None;
         'parts: for subject in names.history_since(next_version) {
             for stored in self.read_parts(&[subject]).await.map_err(unavailable)? {
@@ -285,7 +286,8 @@ impl JetStreamJournal {
         let seal = match self.read_seal(stream, window).await {
             Ok(Some(seal)) => seal,
             Ok(None) => {
-                let (first, last) = (window.first, window.last);
+                let first = window.first;
+                let last = window.last;
                 let reason =
                     format!("sequences {first} to {last} were purged without being sealed");
                 return Err(archive_read_error(
@@ -374,7 +376,8 @@ impl ArchivedWindow {
         journal: &JetStreamJournal,
         max_events: usize,
     ) -> Result<Vec<Entry>, Unavailable> {
-        let (stream, after) = (self.stream, self.cursor);
+        let stream = self.stream;
+        let after = self.cursor;
         let stored = self.next_messages(journal, max_events.max(1)).await;
         let stored = stored.map_err(|error| archive_read_error(stream, after, error))?;
         let Some(last) = stored.last() else {
@@ -391,7 +394,8 @@ impl ArchivedWindow {
         journal: &JetStreamJournal,
         max_events: usize,
     ) -> Result<Vec<StoredMessage>, CallError> {
-        let (mut stored, mut bytes) = (Vec::new(), 0);
+        let mut stored = Vec::new();
+        let mut bytes = 0;
         loop {
             // Only events before the first sequence of the next unread part can be returned in order.
             let buffered_until = self.spans.front().map_or(u64::MAX, |span| span.first);

@@ -304,7 +304,8 @@ impl Archiver {
         stream: StreamId,
         index: u64,
     ) -> Result<VerifiedRange, ArchiveError> {
-        let (window, epoch) = (self.journal.window.window(index), self.journal.link.epoch());
+        let window = self.journal.window.window(index);
+        let epoch = self.journal.link.epoch();
         let mismatch = |reason: String| ArchiveError::Mismatch {
             stream,
             first: window.first,

@@ -342,8 +342,8 @@ impl Puller {
                 return PullEnd::Stopped;
             }
             let batch = self.queue.capacity();
-            let (epoch, reconnections) =
-                (self.journal.link.epoch(), self.journal.link.reconnections());
+            let epoch = self.journal.link.epoch();
+            let reconnections = self.journal.link.reconnections();
             let request = json!({
                 "batch": batch,
                 "expires": nanoseconds(PULL_EXPIRES + self.source.heartbeat),
@@ -386,7 +386,8 @@ impl Puller {
             mut reconnections,
         } = request;
         while remaining > 0 {
-            let (started, mut is_reconnected) = (Instant::now(), false);
+            let started = Instant::now();
+            let mut is_reconnected = false;
             let message = tokio::select! {
                 message = next(from, self.source.heartbeat) => message,
                 // After a reconnection, send a new pull request. The open one was lost with the old connection or
@@ -413,10 +414,8 @@ impl Puller {
                     PullEnd::Failed
                 };
             };
-            let (detector, silent_max) = (
-                &self.journal.link.suspend_detector,
-                silence_threshold(self.source.ack_wait),
-            );
+            let detector = &self.journal.link.suspend_detector;
+            let silent_max = silence_threshold(self.source.ack_wait);
             if waited {
                 self.seen_empty = detector.earliest_arrival(started, silent_max);
             } else {

@@ -378,7 +378,9 @@ impl From<PushedMessage> for StoredMessage {
 /// Converts a direct get response. Reads each header only once, because a replay passes millions of messages
 /// through this function.
 fn direct_message(message: Message) -> Result<StoredMessage, CallError> {
-    let (mut sequence, mut subject, mut stored_at) = (None, None, None);
+    let mut sequence = None;
+    let mut subject = None;
+    let mut stored_at = None;
     let mut headers = Vec::new();
     for (name, values) in message.headers.iter().flat_map(HeaderMap::iter) {
         let name: &str = name.as_ref();

@@ -184,11 +184,13 @@ impl Follower {
             first = None;
             let read = self.read_archive().await;
             read.inspect_err(|error| {
-                let (stream, after) = (self.stream.name(), self.cursor);
+                let stream = self.stream.name();
+                let after = self.cursor;
                 tracing::warn!(stream, after, %error, "cannot read purged events from the archive yet");
             })?;
         }
-        let (link, after) = (&self.journal.link, self.cursor);
+        let link = &self.journal.link;
+        let after = self.cursor;
         match first {
             Some(first) => Ok(first),
             None => PushConsumer::start(link, self.stream, after, &self.filters).await,
@@ -337,7 +339,8 @@ impl Follower {
         let Some(last) = entries.last() else {
             return Ok(());
         };
-        let (cursor, bytes) = (last.position.sequence, bytes_of(&entries));
+        let cursor = last.position.sequence;
+        let bytes = bytes_of(&entries);
         self.enqueue(Decoding::Done(entries), cursor, bytes).await
     }
 

@@ -226,7 +226,8 @@ impl CommitQueue {
     /// another writer, and would cause the whole group to be rejected.
     fn next_round(&mut self) -> CommitRound {
         let mut round = CommitRound::default();
-        let (mut aggregates, mut bytes) = (BTreeSet::new(), 0);
+        let mut aggregates = BTreeSet::new();
+        let mut bytes = 0;
         let mut deferred = VecDeque::new();
         while round.events() < GROUP_EVENTS_MAX && deferred.len() < GROUP_EVENTS_MAX {
             let next = self.overflow.pop_front();
@@ -331,7 +332,8 @@ impl CommitQueue {
     ) {
         /// "JetStream minimum api level required"
         const TOO_OLD: u16 = 10185;
-        let (mut events, mut replies) = (Vec::new(), Vec::new());
+        let mut events = Vec::new();
+        let mut replies = Vec::new();
         for queued in group {
             replies.push((events.len() as u64, queued.reply));
             events.extend(queued.events);

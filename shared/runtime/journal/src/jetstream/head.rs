@@ -33,7 +33,8 @@ impl JetStreamJournal {
         if known >= LONG_HISTORY {
             let read =
                 |version| self.last_matching(aggregate, stream, aggregate.version_filter(version));
-            let (mut present, mut absent) = (known, known + 1);
+            let mut present = known;
+            let mut absent = known + 1;
             while read(absent).await?.is_some() {
                 (present, absent) = (absent, absent + (absent - known));
             }

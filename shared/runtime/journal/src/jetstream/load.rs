@@ -196,7 +196,8 @@ impl JetStreamJournal {
             }
         }
         let mut is_last = reached == PageExtent::Complete;
-        let (mut entries, mut bytes) = (Vec::with_capacity(stored.len()), 0);
+        let mut entries = Vec::with_capacity(stored.len());
+        let mut bytes = 0;
         for (sequence, raw) in stored {
             if bytes >= PAGE_BYTES {
                 is_last = false;
@@ -277,7 +278,8 @@ impl JetStreamJournal {
             })?;
             return Ok(PageExtent::Complete);
         }
-        let (name, mut bytes) = (stream.name(), 0);
+        let name = stream.name();
+        let mut bytes = 0;
         for missing in reached + 1..last.min(versions.end) {
             if bytes >= PAGE_BYTES {
                 return Ok(PageExtent::Partial);

@@ -28,7 +28,9 @@ impl DeliveryMetadata {
         let skipped = if with_domain { 4 } else { 2 };
         let mut tokens = tokens.skip(skipped);
         let mut number = || parse_decimal(tokens.next()?);
-        let (times, sequence, consumed) = (number()?, number()?, number()?);
+        let times = number()?;
+        let sequence = number()?;
+        let consumed = number()?;
         let nanoseconds = i64::try_from(number()?).ok()?;
         Some(Self {
             delivery_count: times,

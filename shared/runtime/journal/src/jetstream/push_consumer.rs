@@ -214,7 +214,8 @@ async fn create(
     {
         config.insert("filter_subjects".to_owned(), json!(filters));
     }
-    let (stream, consumer) = (stream.name(), consumer_name(inbox));
+    let stream = stream.name();
+    let consumer = consumer_name(inbox);
     let request = json!({ "stream_name": stream, "config": config });
     // Pass the filters in the request body, because the API subject can hold only one.
     let operation = format!("CONSUMER.CREATE.{stream}.{consumer}");

@@ -87,7 +87,8 @@ impl Inbox {
         let random = inbox.rsplit_once('.').map_or(&*inbox, |(_, random)| random);
         let prefix = format!("{inbox}.{random}-");
         let receivers = Receivers::default();
-        let (registry, token_offset) = (receivers.clone(), prefix.len());
+        let registry = receivers.clone();
+        let token_offset = prefix.len();
         let reading = tokio::spawn(async move {
             while let Some(message) = subscriber.next().await {
                 registry.deliver(message, token_offset);

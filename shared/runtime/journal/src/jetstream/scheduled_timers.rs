@@ -60,7 +60,8 @@ impl JetStreamJournal {
         count: usize,
     ) -> Result<Vec<AggregateId>, Unavailable> {
         let filter = Timer::armed_filter(service, workspace, None, key);
-        let (mut executions, mut next) = (Vec::new(), 1);
+        let mut executions = Vec::new();
+        let mut next = 1;
         for _ in 0..count {
             let request = json!({ "seq": next, "next_by_subj": filter });
             let found = fetch_message(&self.link, TIMERS, request).await;

@@ -273,7 +273,8 @@ async fn verify_streams(
     count: StreamCount,
     streams: Vec<StreamDefinition>,
 ) -> Result<BTreeMap<String, Map<String, Value>>, ConnectError> {
-    let (mut all, mut differences) = (BTreeMap::new(), Vec::new());
+    let mut all = BTreeMap::new();
+    let mut differences = Vec::new();
     for definition in streams {
         let Some(found) = find(link, &definition.name).await? else {
             require_readable_store(link).await?;
@@ -328,7 +329,8 @@ async fn send(
     mut settings: Map<String, Value>,
 ) -> Result<(), ConnectError> {
     settings.retain(|_, value| !value.is_null());
-    let (operation, settings) = (format!("STREAM.{verb}.{name}"), Value::Object(settings));
+    let operation = format!("STREAM.{verb}.{name}");
+    let settings = Value::Object(settings);
     let sent = with_retries(READY_TIMEOUT, async || {
         let sent = link.api::<IgnoredAny>(&operation, &settings).await;
         match sent {
@@ -349,7 +351,8 @@ pub(super) const INSUFFICIENT_STORAGE: u16 = 10047;
 fn stream_error(stream: &str, source: CallError) -> ConnectError {
     /// "stream is offline": the stream has settings that this broker does not support.
     const OFFLINE: u16 = 10194;
-    let (stream, code) = (stream.to_owned(), source.api_code());
+    let stream = stream.to_owned();
+    let code = source.api_code();
     let source = source.into();
     match code {
         Some(OFFLINE) => ConnectError::NewerBroker { stream, source },

@@ -265,7 +265,8 @@ impl SnapshotClient {
             return Ok(Vec::new());
         }
         let operation = format!("CONSUMER.LIST.{stream}");
-        let (mut consumers, mut seen) = (Vec::new(), 0);
+        let mut consumers = Vec::new();
+        let mut seen = 0;
         loop {
             let request = json!({ "offset": seen });
             let attempt = with_retries(READ_TIMEOUT, async || {

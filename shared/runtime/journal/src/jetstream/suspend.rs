@@ -80,7 +80,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn who_runs_takes_what_comes_for_new_however_long_it_waited() {
-        let (detector, empty_at) = (begun(), Instant::now());
+        let detector = begun();
+        let empty_at = Instant::now();
         for _ in 0..10 {
             advance(Duration::from_secs(4)).await;
             detector.record_activity(SILENT_MAX);
@@ -93,7 +94,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn who_stood_still_takes_it_for_as_old_as_the_pause() {
-        let (detector, empty_at) = (begun(), Instant::now());
+        let detector = begun();
+        let empty_at = Instant::now();
         advance(Duration::from_secs(4)).await;
         detector.record_activity(SILENT_MAX);
         let paused_at = Instant::now();
@@ -103,7 +105,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_pause_that_another_task_noticed_first_counts_too() {
-        let (detector, empty_at) = (begun(), Instant::now());
+        let detector = begun();
+        let empty_at = Instant::now();
         advance(Duration::from_secs(20)).await;
         detector.record_activity(SILENT_MAX);
         assert_eq!(detector.earliest_arrival(empty_at, SILENT_MAX), empty_at);
@@ -125,7 +128,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn long_after_a_pause_what_comes_is_new_for_who_waited_through_it() {
-        let (detector, empty_at) = (begun(), Instant::now());
+        let detector = begun();
+        let empty_at = Instant::now();
         advance(Duration::from_secs(20)).await;
         detector.record_activity(SILENT_MAX);
         for _ in 0..2 {

@@ -44,7 +44,8 @@ impl MemoryJournal {
             Scope::Aggregate(aggregate) => vec![self.count.stream_of(aggregate)],
         };
         for stream in &streams {
-            let (after, end) = (after.get(*stream), self.shared.lock().end(*stream));
+            let after = after.get(*stream);
+            let end = self.shared.lock().end(*stream);
             if after > end {
                 return Err(TailError::BeyondEnd {
                     stream: stream.name(),
@@ -75,7 +76,9 @@ struct ConsumerMember {
 #[async_trait]
 impl Deliveries for ConsumerMember {
     async fn next(&mut self) -> Delivery {
-        let (consumer, member, count) = (&self.consumer, self.id, self.count);
+        let consumer = &self.consumer;
+        let member = self.id;
+        let count = self.count;
         let (key, delivered, message) = self
             .shared
             .wait_until(|state| state.next_delivery(consumer, member, count))
@@ -97,7 +100,9 @@ impl Deliveries for ConsumerMember {
     }
 
     fn outstanding_counter(&self) -> OutstandingCounter {
-        let (shared, consumer, member) = (Arc::clone(&self.shared), self.consumer.clone(), self.id);
+        let shared = Arc::clone(&self.shared);
+        let consumer = self.consumer.clone();
+        let member = self.id;
         Box::new(move || shared.lock().held_by(&consumer, member))
     }
 
@@ -179,7 +184,8 @@ fn is_in_scope(scope: &Scope, raw: &Raw) -> bool {
 #[async_trait]
 impl Tail for Follower {
     async fn next(&mut self) -> Entry {
-        let (scope, cursors) = (&self.scope, &mut self.cursors);
+        let scope = &self.scope;
+        let cursors = &mut self.cursors;
         self.shared
             .wait_until(|state| Self::next_entry(state, scope, cursors))
             .await

@@ -153,7 +153,8 @@ impl ExportReader {
         let previous = self
             .reached
             .insert(stream, sequence + (item.event_count() - 1));
-        let (found, due) = (sequence, previous.unwrap_or(0) + 1);
+        let found = sequence;
+        let due = previous.unwrap_or(0) + 1;
         if found != due && !allows_gaps {
             return Err(self.line_error(line, LineError::Gap { found, due }));
         }
@@ -200,7 +201,8 @@ impl ExportReader {
     /// Returns an error if the message is out of order or in the wrong stream. Missing sequence numbers before the
     /// message are not an error here.
     fn order_error(&self, item: &Item) -> Option<LineError> {
-        let (Position { stream, sequence }, count) = (item.position(), item.event_count());
+        let Position { stream, sequence } = item.position();
+        let count = item.event_count();
         let expected = match item {
             Item::Message(message) => self.streams.stream_of_subject(&message.entry.raw.subject),
             Item::Omitted(_) => None,
@@ -214,10 +216,8 @@ impl ExportReader {
         if stream == StreamId::Catalogue && self.reached.keys().any(|other| *other != stream) {
             return Some(LineError::CatalogueFirst);
         }
-        let (expected, end) = (
-            self.reached.get(&stream).map_or(1, |reached| reached + 1),
-            self.header.positions.get(stream),
-        );
+        let expected = self.reached.get(&stream).map_or(1, |reached| reached + 1);
+        let end = self.header.positions.get(stream);
         if sequence != expected {
             let next = self.peek_sequence(stream);
             let continues_in_order =

@@ -98,13 +98,15 @@ pub fn context(traceparent: &str, tracestate: Option<&str>) -> Option<SpanContex
 
 /// Returns the context for the local span with ID `span`, in the same trace as `context`.
 pub fn context_in_trace(context: &SpanContext, span: SpanId) -> SpanContext {
-    let (trace, flags) = (context.trace_id(), context.trace_flags());
+    let trace = context.trace_id();
+    let flags = context.trace_flags();
     SpanContext::new(trace, span, flags, false, context.trace_state().clone())
 }
 
 /// Formats the `traceparent` of a span.
 pub fn traceparent(context: &SpanContext) -> String {
-    let (trace, span) = (context.trace_id(), context.span_id());
+    let trace = context.trace_id();
+    let span = context.span_id();
     format!("00-{trace}-{span}-{:02x}", context.trace_flags())
 }
 

@@ -16,7 +16,8 @@ impl AuditReport {
         let mut add_line = |topic: &str, text: String| lines.push(screen.labeled(topic, &text));
         if let Some(request) = &self.request {
             add_line("request", format!("“{}”", request.text));
-            let (by, at) = (describe_actor(&request.by), request.at);
+            let by = describe_actor(&request.by);
+            let at = request.at;
             add_line("requester", format!("{by}, at {at}"));
             if request.mode == Mode::Observe {
                 add_line("mode", "observe: a preview, which runs no step".to_owned());
@@ -26,7 +27,8 @@ impl AuditReport {
             add_line("plan", format!("{plan_hash}, compiled at {at}"));
         }
         if let Some(evaluation) = &self.verdict {
-            let (verdict, tier) = (evaluation.verdict.as_str(), evaluation.risk_tier.as_str());
+            let verdict = evaluation.verdict.as_str();
+            let tier = evaluation.risk_tier.as_str();
             let at = evaluation.at;
             add_line("verdict", format!("{verdict}, risk {tier}, at {at}"));
             add_line("policy", evaluation.policy.describe());
@@ -119,7 +121,8 @@ impl Step {
                 [] => String::new(),
                 ids => format!(" ({})", ids.join(", ")),
             };
-            let (verdict, tier) = (verdict.as_str(), tier.as_str());
+            let verdict = verdict.as_str();
+            let tier = tier.as_str();
             add_line(
                 "  verdict",
                 format!("{verdict}, risk {tier}: {}{rules}", reasons.join("; ")),
@@ -129,7 +132,9 @@ impl Step {
             add_line("  inputs", format_value(inputs));
         }
         if let Some(correction) = corrected {
-            let (by, at, reason) = (&correction.by, correction.at, &correction.reason);
+            let by = &correction.by;
+            let at = correction.at;
+            let reason = &correction.reason;
             add_line(
                 "  corrected",
                 format!("{by} changed the inputs at {at}: “{reason}”"),
@@ -152,7 +157,9 @@ impl Step {
         }
         if let Some(entry) = resolved {
             let text = entry.resolution.told();
-            let (by, at, reason) = (&entry.by, entry.at, &entry.reason);
+            let by = &entry.by;
+            let at = entry.at;
+            let reason = &entry.reason;
             add_line(
                 "  resolved",
                 format!("{by} reported at {at} that the step {text}: “{reason}”"),
@@ -168,7 +175,9 @@ impl Vote {
         } else {
             "rejected"
         };
-        let (by, step, at) = (describe_actor(&self.by), &self.step_id, self.at);
+        let by = describe_actor(&self.by);
+        let step = &self.step_id;
+        let at = self.at;
         add_line("vote", format!("{by} {label} `{step}` at {at}"));
         if let Some(terms) = &self.standing {
             add_line("  standing", terms.describe());

@@ -109,7 +109,8 @@ impl Changes {
                 Change::new(&it.schedule_id, Some(&it.by)).reason(it.reason.as_ref())
             }
             Event::PrincipalAdded(it) => {
-                let (kind, source) = (json!(it.kind), it.source.as_str());
+                let kind = json!(it.kind);
+                let source = it.source.as_str();
                 let kind = kind.as_str().unwrap_or_default();
                 let (permissions, earlier) = self.assign(recorded, &it.permissions);
                 let reuse = earlier.map_or("", |_| "; reuses the name of a revoked principal");
@@ -123,8 +124,9 @@ impl Changes {
                     .details(&format!("{permissions} (previous {})", cell(earlier)))
             }
             Event::PrincipalTokensChanged(it) => {
-                let (issued, updated, revoked) =
-                    (it.issued.len(), it.updated.len(), it.revoked.len());
+                let issued = it.issued.len();
+                let updated = it.updated.len();
+                let revoked = it.revoked.len();
                 Change::new(&it.principal_id, it.by.as_ref()).details(&format!(
                     "issued: {issued}; expiry changed: {updated}; revoked: {revoked}"
                 ))
@@ -148,7 +150,8 @@ impl Changes {
         recorded: &RecordedEvent,
         permissions: &Permissions,
     ) -> (String, Option<String>) {
-        let (roles, grants) = (permissions.roles.iter(), permissions.grants.iter());
+        let roles = permissions.roles.iter();
+        let grants = permissions.grants.iter();
         let text = format!(
             "roles: {}; grants: {}",
             join(roles, ", "),

@@ -51,7 +51,8 @@ impl RowSource for Erasures {
             .tombstone
             .as_ref()
             .filter(|_| aggregate.kind() != AggregateKind::Incident)?;
-        let (recorded, summary) = (self.0.get(&tombstone.record)?, &tombstone.summary);
+        let recorded = self.0.get(&tombstone.record)?;
+        let summary = &tombstone.summary;
         let Event::ErasureRecorded(record) = &recorded.event else {
             return None;
         };

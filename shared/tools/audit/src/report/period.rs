@@ -47,10 +47,8 @@ impl Period {
         let zone = zone.map(domain::schedule::timing::zone).transpose();
         let zone = zone.map_err(|error| Failure::Usage(error.to_string()))?;
         let resolve = |it: Boundary| it.resolve(zone.as_ref().unwrap_or(&TimeZone::UTC));
-        let (since, until) = (
-            since.map(resolve).transpose()?,
-            until.map(resolve).transpose()?,
-        );
+        let since = since.map(resolve).transpose()?;
+        let until = until.map(resolve).transpose()?;
         if let (Some(since), Some(until)) = (since, until)
             && since >= until
         {

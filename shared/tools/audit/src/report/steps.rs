@@ -122,7 +122,8 @@ impl Steps {
 
 impl RowSource for Steps {
     fn apply(&mut self, recorded: &RecordedEvent, period: &Period) -> Vec<Cells> {
-        let (aggregate, event) = (&recorded.subject.aggregate, &recorded.event);
+        let aggregate = &recorded.subject.aggregate;
+        let event = &recorded.event;
         if !EVENTS.contains(&event.name()) {
             return Vec::new();
         }
@@ -223,17 +224,15 @@ impl Execution {
                 ..total.clone()
             }
         });
-        let (evaluation, block) = (
-            Evaluation {
-                amount,
-                item_amounts: Vec::new(),
-                is_batch: false,
-                action: evaluation.action.clone(),
-                verdict: evaluation.verdict.clone(),
-                policy_version: evaluation.policy_version,
-            },
-            batch.block.clone(),
-        );
+        let evaluation = Evaluation {
+            amount,
+            item_amounts: Vec::new(),
+            is_batch: false,
+            action: evaluation.action.clone(),
+            verdict: evaluation.verdict.clone(),
+            policy_version: evaluation.policy_version,
+        };
+        let block = batch.block.clone();
         let step = self.step(id);
         step.evaluation.get_or_insert(evaluation);
         step.block = step.block.take().or(block);

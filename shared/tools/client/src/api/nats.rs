@@ -73,7 +73,9 @@ impl Nats {
         let password = fs::read_to_string(file).map_err(|source| {
             Failure::unreachable(format!("cannot read `{}`", file.display()), source)
         })?;
-        let (url, tls, password) = (&self.url, self.tls.clone(), password.trim_end());
+        let url = &self.url;
+        let tls = self.tls.clone();
+        let password = password.trim_end();
         let caller = Caller::connect_with_tls(url, tls, &self.workspace, &self.principal, password);
         caller.await.map_err(|source| {
             let message = format!("cannot reach the broker at `{url}`");

@@ -37,7 +37,8 @@ async fn end_one(journal: &Arc<dyn Journal>, aggregate: &AggregateId) -> Result<
         }
         loaded => loaded.map_err(anyhow::Error::new)?,
     };
-    let (by, now) = (restore_actor()?, System.now());
+    let by = restore_actor()?;
+    let now = System.now();
     if !id.is_implicit() {
         let events = requests::close(&task, id, &by, now).map_err(anyhow::Error::new)?;
         return store(journal, aggregate, task, events, now).await.map(drop);

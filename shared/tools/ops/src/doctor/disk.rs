@@ -70,7 +70,8 @@ pub fn evaluate(usages: &[StorageUsage]) -> Vec<Finding> {
 
 fn evaluate_usage(usage: &StorageUsage) -> Finding {
     let percent = usage.used.saturating_mul(100) / usage.capacity.max(1);
-    let (name, free) = (&usage.name, format_size(usage.free()));
+    let name = &usage.name;
+    let free = format_size(usage.free());
     let text = format!("{name} is {percent}% full, with {free} free");
     if percent <= USAGE_PERCENT_MAX {
         Finding::ok(text)

@@ -53,11 +53,9 @@ pub fn evaluate(skills: &Skills) -> Vec<Finding> {
             .collect::<Vec<_>>()
     };
     let mut findings = Vec::new();
-    let (served, unserved, unreported) = (
-        with_state(Some(true)),
-        with_state(Some(false)),
-        with_state(None),
-    );
+    let served = with_state(Some(true));
+    let unserved = with_state(Some(false));
+    let unreported = with_state(None);
     if !served.is_empty() {
         findings.push(Finding::ok(format!(
             "a worker is connected for {}",

@@ -115,10 +115,8 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
         let table = session
             .screen
             .table(&["ACTION", "CHANGE", "EFFECT", "RISK", "INPUTS"], &rows);
-        let (shown, command) = (
-            shell_quote(&file.to_string_lossy()),
-            &session.command_prefix,
-        );
+        let shown = shell_quote(&file.to_string_lossy());
+        let command = &session.command_prefix;
         let next = if args.install {
             format!("{key}@{version} is installed. Keep {shown} for the next import.")
         } else {

@@ -7,7 +7,8 @@ const FENCE: &str = "```";
 
 /// Determines the cause of a syntax error from the text at the position where the parser stopped.
 pub(super) fn of(json: &[u8], error: &serde_json::Error) -> JsonParseError {
-    let (line, column) = (error.line(), error.column());
+    let line = error.line();
+    let column = error.column();
     let reason =
         well_known(json, line, column).map_or_else(|| strip_location(error), str::to_owned);
     JsonParseError::NotJson {

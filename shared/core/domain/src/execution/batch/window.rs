@@ -132,13 +132,11 @@ impl Window<'_> {
 
     fn derive(&self, index: u32) -> Option<RetiredItem> {
         let template = self.compiled.plan.step(self.id)?;
-        let (bounds, item) = (
-            template.batch.as_ref()?,
-            ItemRef {
-                batch: self.id.clone(),
-                index,
-            },
-        );
+        let bounds = template.batch.as_ref()?;
+        let item = ItemRef {
+            batch: self.id.clone(),
+            index,
+        };
         let value = list(bounds, |id| self.steps.get(id)?.result())
             .ok()?
             .get(index as usize)?;
@@ -210,7 +208,8 @@ impl Window<'_> {
             let item = self.remove(index);
             self.batch.compensated.insert(index, item);
         }
-        let (mut failed, mut latest) = (0, None);
+        let mut failed = 0;
+        let mut latest = None;
         for index in self.select(|it| it.output().is_some() && !it.compensated) {
             if item_id(&template, index)
                 .and_then(|id| self.steps.get(&id))

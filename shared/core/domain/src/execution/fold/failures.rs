@@ -18,7 +18,8 @@ use crate::execution::{
 
 /// Applies the step's `onFailure` or its batch's `maxFailures`, and returns why the run stops, if it does.
 pub(super) fn apply(run: &mut Run, event: &StepFailed) -> Option<Stop> {
-    let (plan, id) = (&run.evaluated.compiled.plan, &event.step_id);
+    let plan = &run.evaluated.compiled.plan;
+    let id = &event.step_id;
     let planned = plan.step(id)?;
     let note = if let Some(((_, batch), item)) = run.batch_of(planned).zip(planned.item.as_ref()) {
         let max = plan.step(&item.batch)?.batch.as_ref()?.max_failures;

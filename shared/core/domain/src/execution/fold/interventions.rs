@@ -32,7 +32,8 @@ use crate::execution::{
 /// Records an operator's resolution of a step. The rollback or the next run continues from the resulting step
 /// state.
 pub(super) fn resolved(known: &mut ExecutionState, event: &Arc<StepResolved>) -> FoldResult {
-    let (version, id) = (known.head.version + 1, &event.step_id);
+    let version = known.head.version + 1;
+    let id = &event.step_id;
     let rules = Rules::recorded(event.rules);
     let checked = known.check_resolution(id, event.resolution, rules);
     checked.map_err(|rejection| rejection.to_string())?;
@@ -113,7 +114,8 @@ fn resume_unless_compensated(known: &mut ExecutionState) {
 
 /// Replaces the inputs of a step. An open approval request for the old inputs is withdrawn.
 pub(super) fn corrected(known: &mut ExecutionState, event: &Arc<StepCorrected>) -> FoldResult {
-    let (id, rules) = (&event.step_id, Rules::recorded(event.rules));
+    let id = &event.step_id;
+    let rules = Rules::recorded(event.rules);
     let before = known.effective(id).and_then(|it| it.inputs().ok());
     let has_failed = matches!(known.stage, Stage::Failed { .. });
     let is_compensation = known
@@ -296,7 +298,8 @@ pub(super) fn retry_requested(
         return Err("only a failed run can be retried".to_owned());
     };
     if !event.compensations.is_empty() {
-        let (stop, run) = (stop.clone(), resumed_rollback(run, event)?);
+        let stop = stop.clone();
+        let run = resumed_rollback(run, event)?;
         (known.stop, known.stage) = (Some(stop), Stage::Running(run));
         return Ok(());
     }
@@ -407,10 +410,8 @@ fn keep_denied_approval(step: &mut Step) {
 
 /// Returns whether calling the worker again with the same idempotency key may cause a duplicate effect.
 fn is_repeated_by_worker(run: &Run, id: &StepId, event: &RetryRequested) -> bool {
-    let (rules, planned) = (
-        Rules::recorded(event.rules),
-        run.evaluated.compiled.plan.step(id),
-    );
+    let rules = Rules::recorded(event.rules);
+    let planned = run.evaluated.compiled.plan.step(id);
     rules.sum_current_amounts()
         && planned.is_some_and(|it| run.repeat_needs_confirmation(it, rules))
 }
@@ -427,7 +428,8 @@ fn count_additional_effect(mut step: Step) -> Step {
 /// Resets a step for a retry. Attempt numbers keep increasing. `is_repeated` means that the step is repeated after
 /// an unknown outcome. Its approval is then dropped, because an approval covers only one effect.
 fn reset_for_retry(step: &Step, is_repeated: bool, keeps_reports: bool) -> Step {
-    let (report, block) = (step.report.clone(), step.block.clone());
+    let report = step.report.clone();
+    let block = step.block.clone();
     let task = step.evaluation.as_ref().and_then(|it| {
         let facts = &it.event.facts;
         facts

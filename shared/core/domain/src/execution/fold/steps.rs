@@ -295,7 +295,8 @@ pub(super) fn reported(known: &mut ExecutionState, event: &Arc<StepReported>) ->
 /// later attempt has since failed or the run has finished.
 pub(super) fn completed(known: &mut ExecutionState, event: &StepCompleted) -> FoldResult {
     let version = known.head.version + 1;
-    let (supplier, is_finished) = (output_supplier(known, event), known.is_finished());
+    let supplier = output_supplier(known, event);
+    let is_finished = known.is_finished();
     let step = step_of_last_run(known, event.run_id, &event.step_id)?;
     let is_late = !step.in_flight();
     if event.attempt <= step.reopened_after || event.attempt > step.attempts {
@@ -345,7 +346,8 @@ pub(super) fn completed(known: &mut ExecutionState, event: &StepCompleted) -> Fo
 
 /// Returns who supplied a step's output: the sender of a signal with data, or the user who reported it.
 fn output_supplier(known: &ExecutionState, event: &StepCompleted) -> Option<Influence> {
-    let (id, step) = (&event.step_id, known.effective(&event.step_id)?);
+    let id = &event.step_id;
+    let step = known.effective(&event.step_id)?;
     if let Some(name) = step.signal_name() {
         let signal = known.signals.get(&name).filter(|it| it.data.is_some())?;
         return Some(Influence::new(
@@ -411,7 +413,8 @@ fn record_success_time(known: &mut ExecutionState, run: RunId, at: Timestamp) ->
 }
 
 pub(super) fn failed(known: &mut ExecutionState, event: &Arc<StepFailed>) -> FoldResult {
-    let (stopping, version) = (known.stop.is_some(), known.head.version + 1);
+    let stopping = known.stop.is_some();
+    let version = known.head.version + 1;
     let step = step(known, event.run_id, &event.step_id)?;
     if !step.in_flight() || event.attempt != step.attempts {
         return Err("the attempt is not running".to_owned());

@@ -141,10 +141,8 @@ pub(super) fn rejected(
     event: &ExecutionRejected,
 ) -> FoldResult {
     let requester = known.intent.actor.clone();
-    let (item, voted_on) = (
-        known.item_ref(&event.step_id),
-        known.rejection_target(&event.step_id),
-    );
+    let item = known.item_ref(&event.step_id);
+    let voted_on = known.rejection_target(&event.step_id);
     let step = runnable_step(known, event.run_id, &voted_on)?;
     let counts = step.block.as_ref().is_some_and(|block| {
         block.opened.block_id == event.block_id
@@ -158,7 +156,8 @@ pub(super) fn rejected(
             )
     });
     if counts && step.compensates.is_some() {
-        let (by, why) = (&event.by.id, &event.reason);
+        let by = &event.by.id;
+        let why = &event.reason;
         step.is_rejected = true;
         step.state = StepState::Skipped {
             reason: Arc::from(format!("rejected by `{by}`: {why}")),

@@ -50,7 +50,8 @@ pub fn repetition_id(
 ) -> ExecutionId {
     /// A project-specific namespace, generated randomly once.
     const NAMESPACE: Uuid = Uuid::from_u128(0x6c41_e9b3_2f7d_4a58_b0c6_91d4_7e35_a8f2);
-    let (request, number) = (request.to_string(), number.to_string());
+    let request = request.to_string();
+    let number = number.to_string();
     let parts = [workspace.as_str(), sender.as_str(), &request, &number];
     ExecutionId::of(derive_uuid(&NAMESPACE, parts))
 }

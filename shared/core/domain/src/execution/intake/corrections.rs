@@ -160,7 +160,8 @@ pub fn retry_with_changes(
 /// compensation. Otherwise the write could be repeated with different inputs under the same idempotency key, and
 /// the compensation might not match what happened.
 fn check_inputs_stable(run: &Run, reopened: &BTreeSet<&StepId>) -> Result<(), Rejection> {
-    let (plan, facts) = (&run.evaluated.compiled.plan, &run.evaluated.verdict.facts);
+    let plan = &run.evaluated.compiled.plan;
+    let facts = &run.evaluated.verdict.facts;
     for step in &plan.steps {
         let id = step.undoes.as_ref().unwrap_or(&step.id);
         let is_unknown = run
@@ -269,7 +270,8 @@ fn validate_inputs(
         let message = format!("the inputs exceed {limit} bytes");
         return reject(vec![finding("", message)]);
     }
-    let (mut secrets, mut findings) = (Vec::new(), Vec::new());
+    let mut secrets = Vec::new();
+    let mut findings = Vec::new();
     let current = known.effective_for(step).inputs().ok();
     for bound in binding::find(inputs) {
         if let Ok(Binding::Secret(_)) = bound.binding {

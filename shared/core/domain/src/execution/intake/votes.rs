@@ -267,7 +267,8 @@ pub(super) fn require_votable_block<'a>(
     if ballot.by.shares_principal_with(known.requester()) {
         return Err(Rejection::RequesterCannotVote);
     }
-    let (rule, opened) = (&block.opened.approval, block.opened.blocked_at);
+    let rule = &block.opened.approval;
+    let opened = block.opened.blocked_at;
     if !rule.is_ever_eligible(&ballot.by, known.requester(), opened) {
         return Err(Rejection::NotEligible(ballot.by.id.clone()));
     }

@@ -41,7 +41,8 @@ pub(super) fn drive_in_flight(
     }
     if run.repeat_needs_confirmation(step, known.rules) {
         // The lost call may have taken effect, so another call requires confirmation.
-        let (failure, now) = (Failure::call_lost(), context.now);
+        let failure = Failure::call_lost();
+        let now = context.now;
         let number = attempt.number;
         return Transition::Exclusive(attempt_outcome::failed(
             known, run, step, state, number, &failure, now,

@@ -60,7 +60,8 @@ fn has_approver_changed(
     cause: LapseCause,
     catalogue: &Catalogue,
 ) -> bool {
-    let (principals, workspace) = (catalogue.principals(), &known.workspace);
+    let principals = catalogue.principals();
+    let workspace = &known.workspace;
     let approver = Actor {
         via: None,
         ..by.clone()
@@ -106,14 +107,16 @@ fn cause(
     vote: &CountedVote,
     catalogue: &Catalogue,
 ) -> Option<LapseCause> {
-    let (principals, workspace) = (catalogue.principals(), &known.workspace);
+    let principals = catalogue.principals();
+    let workspace = &known.workspace;
     if principals.is_revoked(workspace, &vote.by) {
         return Some(LapseCause::Revoked);
     }
     let has_lost = |grant: &str| principals.has_lost(workspace, &vote.by, grant);
     let mut voter = vote.by.clone();
     voter.grants.retain(|grant| !has_lost(grant));
-    let (rule, opened) = (&block.opened.approval, block.opened.blocked_at);
+    let rule = &block.opened.approval;
+    let opened = block.opened.blocked_at;
     let is_eligible = !has_lost(Grant::ExecutionApprove.as_str())
         && rule.is_eligible_at(&voter, known.requester(), opened, vote.at);
     (!is_eligible).then_some(LapseCause::GrantRemoved)

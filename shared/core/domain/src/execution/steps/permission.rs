@@ -52,7 +52,8 @@ impl Run {
     /// Describes why `step` requires approval regardless of policy.
     pub(super) fn approval_cause(&self, step: &PlanStep) -> Option<String> {
         let outdated = self.steps.get(&step.id).and_then(|state| {
-            let (source, by) = (state.correction_outdated_by.as_ref()?, &state.corrected.as_ref()?.by);
+            let source = state.correction_outdated_by.as_ref()?;
+            let by = &state.corrected.as_ref()?.by;
             Some(format!(
                 "`{}` corrected these inputs before step `{source}` was retried, so they ignore its new output",
                 by.acting_principal()
@@ -136,7 +137,8 @@ pub(in crate::execution) fn leave(
         }
         Verdict::Autonomous | Verdict::Assist => {
             let plan_hash = run.evaluated.compiled.deterministic_hash;
-            let (rule, tier) = (approval_rule(state, verdict), verdict.tier);
+            let rule = approval_rule(state, verdict);
+            let tier = verdict.tier;
             let block = state.block.as_ref();
             block
                 .is_some_and(|block| {

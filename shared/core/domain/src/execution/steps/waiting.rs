@@ -104,7 +104,8 @@ pub(super) fn finish_wait(
                 return Transition::Idle;
             };
             let failure = Failure::no_signal(ends_at.since_ms(attempt.started_at));
-            let (number, now) = (attempt.number, context.now);
+            let number = attempt.number;
+            let now = context.now;
             return Transition::Exclusive(attempt_outcome::failed(
                 known, run, step, state, number, &failure, now,
             ));

@@ -37,7 +37,8 @@ pub(super) fn prepend_warnings(
         .into_iter()
         .flat_map(|it| misspelled::fields(&it.input, &Value::Null, inputs));
     let typos = typos.take(MISSPELLED_MAX).map(|(path, name)| {
-        let (path, name) = (sanitize_text(&path), sanitize_text(name));
+        let path = sanitize_text(&path);
+        let name = sanitize_text(name);
         format!("the tool may ignore the unknown input `{path}`, which resembles `{name}`")
     });
     let warnings = [

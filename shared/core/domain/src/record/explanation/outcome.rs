@@ -502,12 +502,10 @@ pub(super) fn explain_resolution(step: &StepSummary) -> Option<Explained> {
         Resolution::NotDone => "was not done",
         Resolution::Retry => "should be repeated, although it may already have taken effect",
     };
-    let (id, by, at, reason) = (
-        &step.id,
-        &resolved.by,
-        resolved.at,
-        trim_period(&resolved.reason),
-    );
+    let id = &step.id;
+    let by = &resolved.by;
+    let at = resolved.at;
+    let reason = trim_period(&resolved.reason);
     let has_completed = matches!(step.status, StepStatus::Completed | StepStatus::Compensated);
     let later = if has_completed && resolved.resolution != Resolution::Done {
         if step.attempts > 1 {

@@ -92,7 +92,8 @@ impl Walk<'_> {
     }
 
     fn visit_command<'t>(&mut self, node: Node<'t>) -> Vec<Node<'t>> {
-        let (mut words, mut nested) = (Vec::new(), Vec::new());
+        let mut words = Vec::new();
+        let mut nested = Vec::new();
         for child in children(node) {
             if matches!(
                 child.kind(),

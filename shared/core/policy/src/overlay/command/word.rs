@@ -11,7 +11,8 @@ const KEYWORDS: [&str; 21] = [
 /// Returns a word without its quotes. Returns `None` if the source is not exactly one word, or if its value depends on
 /// an expansion. Wildcards and `~` are kept as written.
 pub(super) fn literal(source: &str) -> Option<String> {
-    let (mut word, mut chars) = (String::new(), source.chars().peekable());
+    let mut word = String::new();
+    let mut chars = source.chars().peekable();
     let mut has_brace = false;
     while let Some(c) = chars.next() {
         match c {

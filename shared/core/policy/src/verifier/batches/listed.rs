@@ -63,7 +63,8 @@ impl<'a> ListedBatches<'a> {
         plan: &mut Facts,
         forecast: &mut Forecast,
     ) -> Option<StepVerdict> {
-        let (id, items) = (&step.id, self.unevaluated.remove(&step.id)?);
+        let id = &step.id;
+        let items = self.unevaluated.remove(&step.id)?;
         // Replay starts from the recorded totals, so they must include the forecast.
         let budgets = &mut plan.steps.get_mut(id)?.batch.as_mut()?.budgets;
         let mut unused = Forecast::default();

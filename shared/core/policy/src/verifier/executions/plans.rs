@@ -56,7 +56,8 @@ impl EvaluationContext<'_> {
             .steps
             .iter()
             .filter(|step| certain.iter().all(|it| it.id != step.id));
-        let (mut calls, mut uses) = (Vec::new(), UsesForecast::default());
+        let mut calls = Vec::new();
+        let mut uses = UsesForecast::default();
         for (index, planned) in certain.iter().copied().chain(others).enumerate() {
             if let Some(step) = facts.steps.get_mut(&planned.id) {
                 let inputs = binding::resolve_constants(BindingForms::All, &planned.with);
@@ -116,7 +117,8 @@ impl EvaluationContext<'_> {
             ) {
                 Ok(facts) => {
                     let engine = evaluator.active_engine(&known.workspace, catalogue);
-                    let (mut facts, mut verdicts) = (as_recorded(facts), BTreeMap::new());
+                    let mut facts = as_recorded(facts);
+                    let mut verdicts = BTreeMap::new();
                     if let Some(engine) = &engine {
                         facts = engine.overlay.apply_to_plan(facts, &compiled.plan);
                         self.add_task_facts(

@@ -173,7 +173,8 @@ impl Slot {
     /// Reserves capacity for a request body. The limit per principal keeps a slow sender from exhausting the total.
     pub fn reserve_body(&mut self, kib: usize) -> Result<(), HttpRejection> {
         const UNIT: &str = "KiB of concurrent request bodies";
-        let (key, limits) = (&self.key, &self.usage.limits);
+        let key = &self.key;
+        let limits = &self.usage.limits;
         let mut table = self.usage.table();
         let with_body = |in_flight: InFlight| in_flight.bodies_kib.saturating_add(kib);
         let own = table.by_principal.get(key).map(|usage| usage.in_flight);
@@ -206,7 +207,8 @@ impl Drop for Slot {
 
 impl Key {
     fn principal_error(&self, limit: usize, unit: &str) -> HttpRejection {
-        let (principal, (workspace, _)) = (&self.principal, &self.workspace);
+        let principal = &self.principal;
+        let (workspace, _) = &self.workspace;
         limit_error(&format!(
             "`{principal}` in workspace `{workspace}` reached the limit of {limit} {unit} per principal"
         ))

@@ -60,7 +60,8 @@ impl Excess {
     pub fn restrict(&self, routes: Router) -> Router {
         let excess = self.clone();
         Router::new().fallback_service(service_fn(move |request| {
-            let (excess, routes) = (excess.clone(), routes.clone());
+            let excess = excess.clone();
+            let routes = routes.clone();
             async move { Ok::<_, Infallible>(excess.respond(routes, request).await) }
         }))
     }

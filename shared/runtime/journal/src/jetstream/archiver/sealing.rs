@@ -216,7 +216,8 @@ impl WindowSealer<'_> {
         // An aggregate whose version 1 is in this window almost never has archived events, so look for them only
         // after a conflict.
         let mut is_lookup_skipped = predecessor_filter.is_none();
-        let (mut written, mut next) = (Vec::new(), 0);
+        let mut written = Vec::new();
+        let mut next = 0;
         while let Some(part) = parts.get(next) {
             let stored = self
                 .archiver
@@ -280,7 +281,8 @@ impl WindowSealer<'_> {
     pub async fn seal(mut self) -> Result<(), ArchiveError> {
         while self.write_next(|| {}).await? {}
         self.written.sort_unstable();
-        let (stream, window) = (self.stream, self.window);
+        let stream = self.stream;
+        let window = self.window;
         let seal = Seal {
             events: self.hashes.len() as u64,
             digest: digest(&self.hashes),

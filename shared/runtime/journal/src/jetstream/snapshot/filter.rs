@@ -32,7 +32,8 @@ impl SnapshotClient {
         select: impl Fn(&Raw) -> Option<T> + Send + 'static,
     ) -> Result<BTreeMap<u64, T>, SnapshotError> {
         let search = move |input| {
-            let (mut reader, mut found) = (Reader::open(input)?.0, BTreeMap::new());
+            let mut reader = Reader::open(input)?.0;
+            let mut found = BTreeMap::new();
             while let Some(message) = reader.next_message()? {
                 found.extend(select(&message.content()).map(|it| (message.sequence, it)));
             }
@@ -61,7 +62,8 @@ impl SnapshotClient {
             redaction.reserve_records(stream, &mut snapshot.state);
             snapshot
         };
-        let ((output, mut rewritten), name) = (duplex(UNACKNOWLEDGED_BYTES_MAX), stream.to_owned());
+        let (output, mut rewritten) = duplex(UNACKNOWLEDGED_BYTES_MAX);
+        let name = stream.to_owned();
         let shared = Arc::clone(&redaction);
         let rewrite = move |input| shared.rewrite(&name, input, Blocking(output));
         let export = self.export_through(

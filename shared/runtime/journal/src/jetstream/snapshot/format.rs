@@ -95,8 +95,11 @@ impl<R: Read> Reader<R> {
     }
 
     fn record(&mut self) -> io::Result<Record> {
-        let (subject, timestamp, sequence) = (self.number()?, self.number()?, self.number()?);
-        let (headers, payload) = (self.number()?, self.number()?);
+        let subject = self.number()?;
+        let timestamp = self.number()?;
+        let sequence = self.number()?;
+        let headers = self.number()?;
+        let payload = self.number()?;
         Ok(Record {
             subject: String::from_utf8(self.bytes(subject)?).map_err(io::Error::other)?,
             timestamp,
@@ -117,7 +120,8 @@ impl<R: Read> Reader<R> {
 
     /// Reads an unsigned LEB128 number.
     fn number(&mut self) -> io::Result<u64> {
-        let (mut number, mut byte) = (0, [0]);
+        let mut number = 0;
+        let mut byte = [0];
         for shift in (0..u64::BITS).step_by(7) {
             self.0.read_exact(&mut byte)?;
             number |= u64::from(byte[0] & 0x7f) << shift;

@@ -31,7 +31,8 @@ impl Redaction {
         let mut state = serde_json::from_slice(&first.payload)?;
         let appended = self.reserve_records(stream, &mut state);
         first.payload = state.to_string().into();
-        let (mut writer, mut deleted) = (Writer::start(output, &first)?, 0);
+        let mut writer = Writer::start(output, &first)?;
+        let mut deleted = 0;
         while let Some(message) = reader.next_message()? {
             match self.apply(stream, message)? {
                 Some(message) => writer.write(&message)?,
