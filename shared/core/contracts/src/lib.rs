@@ -15,6 +15,7 @@
 //! * [`operations`], [`problem`]: commands and queries, and their error responses
 //! * [`registry`]: a table of all operations, with their grants, errors and capabilities
 //! * [`size`]: size limits for inputs and results
+//! * [`pointer`](mod@pointer): JSON Pointers; [`truncate`]: length limits for untrusted text
 //! * [`wording`]: helpers for user-facing text; [`masked`]: the placeholder for secrets
 
 pub mod batch;
@@ -36,6 +37,7 @@ pub mod masked;
 pub mod notice;
 pub mod operations;
 pub mod plan;
+pub mod pointer;
 pub mod position;
 pub mod principal;
 pub mod problem;
@@ -50,5 +52,6 @@ pub mod subject;
 pub mod task;
 mod text;
 pub mod time;
+pub mod truncate;
 pub mod visible;
 pub mod wording;
