@@ -1,55 +1,69 @@
 # Shortcuts. Each recipe only runs the commands shown, so `just` is optional.
 
+# Run the checks that your changes can affect
+check *args:
+    .ci/run --changed {{args}}
+
 # Run everything that a change must pass
-check:
-    .ci/run
+ci *args:
+    .ci/run {{args}}
 
-# Run the tests that need no broker
-quick:
-    cargo test --workspace --features failpoints --test contracts --test domain --test policy --test skills
-
-# Run all Rust tests
+# Run the Rust tests that match a name or a nextest filter
 test *args:
-    cargo build --workspace --bins --features failpoints
-    cargo test --workspace --features failpoints {{args}}
+    cargo build --workspace --features failpoints --bins
+    "$(python3 shared/testing/check/dependencies.py cargo-nextest)" nextest run --workspace --features failpoints {{args}}
 
-# Run the long campaigns: simulation, mutation testing and chaos
+# Run the long campaigns: simulation, chaos and mutation testing
 soak:
-    cargo build --workspace --bins --features failpoints
-    target/debug/simulation --seeds 10000 --no-holes
+    cargo build --profile quick --workspace --features failpoints --bin simulation
+    target/quick/simulation --seeds 10000 --no-holes
+    cargo build --workspace --features failpoints --bins
     python3 shared/testing/chaos/chaos.py --seed 1
     python3 shared/testing/simulation/planted.py
 
 # Check responses against the published API documents; `just published --long` takes hours
 published *args:
-    cargo build --workspace --bins
+    cargo build --workspace --features failpoints --bins
     python3 shared/testing/check/published.py {{args}}
 
 # Run the demo
 demo *args:
-    cargo run --package controlplane --no-default-features -- demo {{args}}
+    cargo run --bin controlplane -- demo {{args}}
 
 fmt:
     cargo fmt --all
 
 # Rewrite the generated schemas
 schemas:
-    UPDATE_EXPECT=1 cargo test --test contracts schemas
+    UPDATE_EXPECT=1 cargo test --workspace --features failpoints --test contracts schemas
 
 # Rewrite all snapshots and generated files
 generate:
-    cargo build --workspace --bins --features failpoints
+    cargo build --workspace --features failpoints --bins
     UPDATE_EXPECT=1 cargo test --workspace --features failpoints
     python3 shared/sdk/generate.py
     cd shared/sdk/typescript && npm ci && npm run build
 
 # Build the binary that is packaged
 dist:
-    cargo build --profile dist --bin controlplane
+    cargo build --profile dist --bin controlplane --features jemalloc
+
+# Check the binary that is packaged, which has jemalloc and no failpoints
+release-check: dist
+    target/dist/controlplane demo --once --all
+    python3 shared/testing/check/packages.py wheel archive chart --binary target/dist/controlplane
+
+# Build a binary for benchmarks, in much less time than `dist`: target/quick/controlplane
+quick-build:
+    cargo build --profile quick --bin controlplane --features jemalloc
 
 # Build a Python wheel for `pip install` and `uv tool install`
 wheel *args:
     deploy/packages/wheel/build.py {{args}}
+
+# Build a tar archive of the binary
+archive *args:
+    deploy/packages/archive.py {{args}}
 
 # Build Debian packages: the services for systemd, and a recent broker
 deb *args:

@@ -12,6 +12,7 @@ from pathlib import Path
 HERE = Path(__file__).resolve().parent
 DEPLOY = HERE.parent
 PROJECT = DEPLOY.parent
+BUILD = "cargo build --profile dist --bin controlplane --features jemalloc"
 SUMMARY = "the governance layer for agentic execution"
 # Maps the machine architecture to the name used by Debian and container images.
 MACHINES = {"x86_64": "amd64", "aarch64": "arm64"}
@@ -47,7 +48,7 @@ def checked(binary: Path) -> Path:
     """Returns the binary after checking that it can run every service."""
     binary = binary.resolve()
     if not binary.is_file():
-        raise Refused(f"`{binary}` is missing: run `cargo build --profile dist --bin controlplane`, or specify another")
+        raise Refused(f"`{binary}` is missing: run `{BUILD}`, or specify another")
     run = subprocess.run([binary, "service", "--help"], capture_output=True, text=True, check=False)
     if run.returncode != 0:
         raise Refused(f"`{binary}` has no `service` command: it is older than this package")
@@ -74,6 +75,15 @@ def glibc(binary: Path) -> tuple[int, int]:
     if not found:
         raise Refused(f"`{binary}` is not linked to the GNU C library")
     return max(found)
+
+
+def macos(binary: Path) -> int:
+    """Returns the oldest major version of macOS that can run the binary."""
+    run = subprocess.run(["otool", "-l", binary], capture_output=True, text=True, check=True)
+    found = re.search(r"^ *minos (\d+)\.", run.stdout, re.MULTILINE)
+    if found is None:
+        raise Refused(f"`{binary}` specifies no minimum version of macOS: build it with MACOSX_DEPLOYMENT_TARGET=13.0")
+    return int(found[1])
 
 
 def nats_server_version() -> str:

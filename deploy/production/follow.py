@@ -29,11 +29,13 @@ from typing import Any
 
 HERE = Path(__file__).resolve().parent
 DEPLOY = HERE.parent
-sys.path[:0] = [str(DEPLOY / "chaos"), str(HERE)]
+TESTING = DEPLOY.parent / "shared" / "testing"
+sys.path[:0] = [str(TESTING / "chaos"), str(TESTING / "check"), str(HERE)]
 
 import fleet  # noqa: E402
 import network as networks  # noqa: E402
 import rolling  # noqa: E402
+from dependencies import cache_directory  # noqa: E402
 from provider import Provider, openssl  # noqa: E402
 
 OPERATIONS = DEPLOY.parent / "shared" / "docs" / "operations"
@@ -75,7 +77,7 @@ def steps(page: Path) -> Iterator[Step]:
 
 def debian() -> Path:
     """Returns the hosts' base Debian system, which is created once and cached."""
-    target: Path = fleet.cache() / f"debian-{RELEASE}-host"
+    target: Path = cache_directory() / f"debian-{RELEASE}-host"
     if not target.exists():
         print(f"creating {target} (first run only)", flush=True)
         target.parent.mkdir(parents=True, exist_ok=True)

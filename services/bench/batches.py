@@ -14,11 +14,11 @@ import time
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
-sys.path[:0] = [str(ROOT / "deploy" / folder) for folder in ("check", "demo/clients")]
+sys.path.insert(0, str(ROOT / "shared" / "testing" / "check"))
 sys.dont_write_bytecode = True
 
-from check import expect, run_parts  # noqa: E402
 from example_processes import Examples, draft  # noqa: E402
+from harness import expect, run_parts  # noqa: E402
 
 BUDGET = """@id("payout-budget")
 forbid (principal, action, resource == SkillAction::"acme.ops/pay")
@@ -63,7 +63,7 @@ class Benchmark(Examples):
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--binaries", type=Path, metavar="DIR", default=ROOT / "target" / "release")
+    parser.add_argument("--binaries", type=Path, metavar="DIR", default=ROOT / "target" / "quick")
     parser.add_argument("--items", type=int, nargs=2, default=[1000, 10_000])
     arguments, cpu_s = parser.parse_args(), []
     for items in arguments.items:

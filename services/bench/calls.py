@@ -20,10 +20,10 @@ from functools import partial
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
-sys.path[:0] = [str(ROOT / "deploy" / folder) for folder in ("check", "demo/clients")]
+sys.path.insert(0, str(ROOT / "shared" / "testing" / "check"))
 sys.dont_write_bytecode = True
 
-from check import expect, node, run_parts  # noqa: E402
+from harness import expect, node, run_parts  # noqa: E402
 from tools import Agent, Check  # noqa: E402
 
 SERVER = "node_modules/@modelcontextprotocol/server-everything/dist/index.js"
@@ -101,8 +101,8 @@ def percentiles(times: list[float]) -> list[float]:
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
-    parser.add_argument("--binaries", type=Path, metavar="DIR", default=ROOT / "target" / "release",
-        help="directory of the `controlplane` binary (default: target/release)")  # fmt: skip
+    parser.add_argument("--binaries", type=Path, metavar="DIR", default=ROOT / "target" / "quick",
+        help="directory of the `controlplane` binary (default: target/quick)")  # fmt: skip
     parser.add_argument("-n", "--calls", type=int, default=500, help="calls of each kind (default: 500)")
     options = parser.parse_args()
     if options.calls < 1:

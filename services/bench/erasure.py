@@ -36,7 +36,7 @@ def wait_for(up: "subprocess.Popen[str]", text: str) -> str:
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--binaries", type=Path, metavar="DIR", default=ROOT / "target" / "release")
+    parser.add_argument("--binaries", type=Path, metavar="DIR", default=ROOT / "target" / "quick")
     parser.add_argument("--executions", type=int, default=5000)
     arguments = parser.parse_args()
     binary = arguments.binaries / "controlplane"

@@ -25,7 +25,7 @@ sys.dont_write_bytecode = True
 from queries import ROOT, Queries  # noqa: E402
 
 # isort: split
-from check import expect, run_parts  # noqa: E402
+from harness import expect, run_parts  # noqa: E402
 
 DAYS = 89
 DAY_MS = 86_400_000
@@ -100,8 +100,8 @@ class Overview(Queries):
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
-    parser.add_argument("--binaries", type=Path, metavar="DIR", default=ROOT / "target" / "release",
-        help="directory of the `controlplane` binary (default: target/release)")  # fmt: skip
+    parser.add_argument("--binaries", type=Path, metavar="DIR", default=ROOT / "target" / "quick",
+        help="directory of the `controlplane` binary (default: target/quick)")  # fmt: skip
     parser.add_argument("-n", "--executions", type=int, default=200_000, help="number of executions (default: 200000)")
     options = parser.parse_args()
     with tempfile.TemporaryDirectory(prefix="overview-") as root:

@@ -23,10 +23,10 @@ from urllib.error import HTTPError
 from urllib.request import Request, urlopen
 
 ROOT = Path(__file__).resolve().parents[2]
-sys.path[:0] = [str(ROOT / "deploy" / folder) for folder in ("check", "demo/clients")]
+sys.path.insert(0, str(ROOT / "shared" / "testing" / "check"))
 sys.dont_write_bytecode = True
 
-from check import expect, run_parts  # noqa: E402
+from harness import expect, run_parts  # noqa: E402
 from tools import Check  # noqa: E402
 
 CONCURRENCY = 16
@@ -141,8 +141,8 @@ class Queries(Check):
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
-    parser.add_argument("--binaries", type=Path, metavar="DIR", default=ROOT / "target" / "release",
-        help="directory of the `controlplane` binary (default: target/release)")  # fmt: skip
+    parser.add_argument("--binaries", type=Path, metavar="DIR", default=ROOT / "target" / "quick",
+        help="directory of the `controlplane` binary (default: target/quick)")  # fmt: skip
     parser.add_argument("-n", "--executions", type=int, default=10_000, help="number of executions (default: 10000)")
     parser.add_argument("--archived", action="store_true", help="measure again after archiving, in about 10 minutes")
     options = parser.parse_args()

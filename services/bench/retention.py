@@ -44,7 +44,7 @@ def store_bytes(data: Path) -> int:
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--binaries", type=Path, metavar="DIR", default=ROOT / "target" / "release")
+    parser.add_argument("--binaries", type=Path, metavar="DIR", default=ROOT / "target" / "quick")
     parser.add_argument("--executions", type=int, default=20, help="executions per period")
     arguments = parser.parse_args()
     binary, source, sizes = arguments.binaries / "controlplane", random.Random(1), []

@@ -23,10 +23,11 @@ from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
-sys.path.insert(0, str(ROOT / "deploy" / "demo" / "clients"))
+sys.path.insert(0, str(ROOT / "shared" / "testing" / "check"))
 sys.dont_write_bytecode = True
 
-from check import Processes, environment, expect, node, run_parts  # noqa: E402
+from dependencies import install_node, install_python  # noqa: E402
+from harness import Processes, environment, expect, node, run_parts  # noqa: E402
 
 DESK = ROOT / "deploy" / "demo" / "clients" / "desk.json"
 WITHIN_S = 60
@@ -64,7 +65,8 @@ class Check:
         return done.stdout
 
     def start(self) -> None:
-        (self.root / "deploy").symlink_to(ROOT / "deploy")
+        for name in ("deploy", "shared"):
+            (self.root / name).symlink_to(ROOT / name)
         log = self.root / "up.log"
         up = self.processes.start(
             [str(self.controlplane), "up", "--listen", "127.0.0.1:0"], log, cwd=self.root, env=self.env
@@ -94,14 +96,15 @@ class Check:
             sys.executable, "-m", "pip", "install", "--quiet", "--disable-pip-version-check", "--no-input", "--no-deps",
             "--target", self.python,
         ]  # fmt: skip
-        self.run([*pip, "--require-hashes", "--requirement", HERE / "requirements.txt"])
-        self.run([*pip, "--no-build-isolation", HERE / "python"])
+        install_python(HERE / "requirements.txt", self.python)
+        # Releases documented this path, which is a link to this directory.
+        self.run([*pip, "--no-build-isolation", ROOT / "deploy" / "sdk" / "python"])
 
     def install_typescript(self) -> None:
         if not self.has_node:
             return
         shutil.copytree(HERE / "typescript", self.typescript, ignore=shutil.ignore_patterns("node_modules"))
-        self.run(["npm", "ci", "--prefer-offline", "--no-audit", "--no-fund", "--loglevel=error"], self.typescript)
+        install_node(HERE / "typescript", self.typescript)
         self.app.mkdir()
         (self.app / "package.json").write_text('{ "private": true, "type": "module" }')
         # The examples' other dependencies are already installed, so no registry request is needed.

@@ -6,6 +6,7 @@ Installing it requires no compiler. `pip install`, `uv tool install` and `uvx` a
 
 import base64
 import hashlib
+import platform
 import sys
 import time
 import zipfile
@@ -66,10 +67,16 @@ def metadata(version: str) -> str:
     )
 
 
+def platform_tag(binary: Path) -> str:
+    if platform.system() == "Darwin":
+        return f"macosx_{payload.macos(binary)}_0_{platform.machine()}"
+    major, minor = payload.glibc(binary)
+    return f"manylinux_{major}_{minor}_{payload.machine()}"
+
+
 def build(binary: Path, out: Path) -> Path:
     version = payload.version()
-    major, minor = payload.glibc(binary)
-    tag = f"py3-none-manylinux_{major}_{minor}_{payload.machine()}"
+    tag = f"py3-none-{platform_tag(binary)}"
     info = f"{NAME}-{version}.dist-info"
     out.mkdir(parents=True, exist_ok=True)
     target = out / f"{NAME}-{version}-{tag}.whl"

@@ -70,7 +70,7 @@ def arguments() -> argparse.Namespace:
     add("--short", action="store_true", help="inject each kind once; takes about four minutes")
     add("--keep", type=Path, metavar="DIR", help="save logs, ledger, responses and the exported log in DIR")
     add("--json", type=Path, metavar="FILE", help="write the report to FILE")
-    add("--binaries", type=Path, metavar="DIR", default=HERE.parent.parent / "target" / "debug",
+    add("--binaries", type=Path, metavar="DIR", default=HERE.parents[2] / "target" / "debug",
         help="directory of the service binaries (default: target/debug)")  # fmt: skip
     add("--nats-server", type=Path, metavar="FILE", help="default: the one from deploy/get-nats-server")
     add("--ack-wait-ms", type=int, metavar="MS",

@@ -11,11 +11,9 @@ import json
 import os
 import re
 import secrets
-import shutil
 import signal
 import subprocess
 import sys
-import tempfile
 import threading
 import time
 from collections.abc import Callable, Iterator
@@ -26,6 +24,11 @@ from typing import Any, Protocol
 from chronicle import Chronicle
 from disk import Disk
 from network import HERE, Address, Impossible, Network, Place
+
+sys.path.append(str(HERE.parent / "check"))
+
+from dependencies import site_packages
+from harness import ROOT, Failed
 
 SERVICES = ("intake", "planner", "verifier", "executor", "projector")
 HOSTS = ("a", "b")
@@ -434,35 +437,12 @@ def fetch(host: str, port: int, path: str, timeout: float = 2) -> tuple[int | No
         connection.close()
 
 
-def cache() -> Path:
-    base = os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache"
-    return Path(base) / "control-plane"
-
-
 def python_packages() -> Path:
     """Returns a directory with the worker's dependencies, at the hashes that the demo worker pins."""
-    requirements = HERE.parent / "demo" / "requirements.txt"
-    digest = hashlib.sha256(requirements.read_bytes()).hexdigest()[:12]
-    target = cache() / f"python-{sys.version_info.major}.{sys.version_info.minor}-{digest}"
-    if target.exists():
-        return target
-    target.parent.mkdir(parents=True, exist_ok=True)
-    # Install next to the target and then rename, so that other processes never see a partial installation.
-    with tempfile.TemporaryDirectory(dir=target.parent) as scratch:
-        packages = Path(scratch) / "packages"
-        run = subprocess.run(
-            [sys.executable, "-m", "pip", "install", "--quiet", "--disable-pip-version-check",
-             "--no-deps", "--require-hashes", "--no-input", "--target", str(packages),
-             "--requirement", str(requirements)],
-            capture_output=True, text=True, check=False,
-        )  # fmt: skip
-        if run.returncode != 0:
-            raise Impossible(f"the worker's Python packages cannot be installed: {run.stderr.strip()}")
-        try:
-            packages.rename(target)
-        except OSError:
-            shutil.rmtree(packages)
-    return target
+    try:
+        return site_packages(ROOT / "deploy" / "demo" / "requirements.txt")
+    except Failed as failed:
+        raise Impossible(f"the worker's Python packages cannot be installed: {failed}") from None
 
 
 def nats_server(given: str | Path | None) -> str | Path:
@@ -471,7 +451,7 @@ def nats_server(given: str | Path | None) -> str | Path:
     if given:
         return given
     run = subprocess.run(
-        [sys.executable, str(HERE.parent / "get-nats-server")], stdout=subprocess.PIPE, text=True, check=False
+        [sys.executable, str(ROOT / "deploy" / "get-nats-server")], stdout=subprocess.PIPE, text=True, check=False
     )
     if run.returncode != 0:
         raise Impossible("cannot download nats-server")

@@ -49,7 +49,7 @@ class Postgres:
 
     def __init__(self, fleet: Fleet) -> None:
         self.fleet = fleet
-        script = HERE.parent / "get-postgres"
+        script = HERE.parents[2] / "deploy" / "get-postgres"
         found = subprocess.run([sys.executable, script], stdout=subprocess.PIPE, text=True, check=False)
         if found.returncode != 0:
             raise Impossible("cannot download PostgreSQL")

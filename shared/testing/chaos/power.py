@@ -165,7 +165,7 @@ def arguments() -> argparse.Namespace:
     add("--only-leader", action="store_true", help="cut only the broker that leads the log")
     add("--staging-in-memory", action="store_true", help="stage batches in memory, as `controlplane up` does")
     add("--cuts", type=int, default=3, metavar="N", help="default: 3")
-    add("--binaries", type=Path, metavar="DIR", default=HERE.parent.parent / "target" / "debug",
+    add("--binaries", type=Path, metavar="DIR", default=HERE.parents[2] / "target" / "debug",
         help="directory of the service binaries (default: target/debug)")  # fmt: skip
     add("--nats-server", type=Path, metavar="FILE", help="default: the one from deploy/get-nats-server")
     parser.set_defaults(streams=1, ack_wait_ms=15_000, log="info")

@@ -19,7 +19,7 @@ from typing import Any
 import nats
 from nats.aio.client import Client
 
-ROOT = Path(__file__).resolve().parents[2]
+ROOT = Path(__file__).resolve().parents[3]
 MESSAGES, MARKED = 2000, 1000
 # Enough to make a server compact its Raft log, which it does beyond 8 MiB, and discard the old blocks.
 FILLER_MIB = 24

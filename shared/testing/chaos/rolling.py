@@ -33,7 +33,7 @@ sys.path.insert(0, str(HERE.parent / "check"))
 
 from debian import Missing, program  # noqa: E402
 
-INGRESS = HERE.parent / "ingress" / "nginx.conf"
+INGRESS = HERE.parents[2] / "deploy" / "ingress" / "nginx.conf"
 # The number of requests that must be served while a process is down, because a real update also takes time to start its
 # replacement.
 ANSWERS_WITHOUT = 10
@@ -164,7 +164,7 @@ def arguments() -> argparse.Namespace:
     )
     add = parser.add_argument
     add("--load", type=float, default=5.0, metavar="R", help="submissions per second (default: 5)")
-    add("--binaries", type=Path, metavar="DIR", default=HERE.parent.parent / "target" / "debug",
+    add("--binaries", type=Path, metavar="DIR", default=HERE.parents[2] / "target" / "debug",
         help="directory of the service binaries (default: target/debug)")  # fmt: skip
     add("--nats-server", type=Path, metavar="FILE", help="default: the one from deploy/get-nats-server")
     options = parser.parse_args()

@@ -135,7 +135,7 @@ def arguments() -> argparse.Namespace:
         description=first, epilog=rest, formatter_class=argparse.RawDescriptionHelpFormatter
     )
     add = parser.add_argument
-    add("--binaries", type=Path, metavar="DIR", default=HERE.parent.parent / "target" / "debug",
+    add("--binaries", type=Path, metavar="DIR", default=HERE.parents[2] / "target" / "debug",
         help="directory of the service binaries (default: target/debug)")  # fmt: skip
     add("--nats-server", type=Path, metavar="FILE", help="default: the one from deploy/get-nats-server")
     add("--keep", type=Path, metavar="DIR", help="save logs in DIR")

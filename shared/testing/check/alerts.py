@@ -8,11 +8,11 @@ run.
 import re
 import subprocess
 import sys
-from pathlib import Path
 
 from debian import Missing, program
+from harness import ROOT
 
-RULES = Path(__file__).resolve().parents[1] / "prometheus"
+RULES = ROOT / "deploy" / "prometheus"
 
 
 def main() -> int:

@@ -34,12 +34,8 @@ from enum import StrEnum
 from pathlib import Path
 from typing import Any
 
-sys.dont_write_bytecode = True
-
-from tools import WITHIN_S, Check, options  # noqa: E402
-
-# isort: split
-from check import Failed, expect, run_parts  # noqa: E402
+from harness import Failed, expect, run_parts
+from tools import WITHIN_S, Check, options
 
 # `grpcio-tools` provides the protobuf compiler.
 REQUIREMENTS = """

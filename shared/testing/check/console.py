@@ -10,25 +10,20 @@ import argparse
 import contextlib
 import filecmp
 import json
-import os
 import re
 import shutil
-import subprocess
 import sys
 import tempfile
 from collections.abc import Callable
 from functools import partial
 from pathlib import Path
 
-HERE = Path(__file__).resolve().parent
-ROOT = HERE.parents[1]
+from dependencies import has_chromium, install_node
+from harness import DEBUG_BUILD, ROOT, Failed, Processes, environment, expect, node, run_parts
+
 CONSOLE = ROOT / "services" / "console"
 # The console imports these generated types by relative path, so the copy keeps the repository layout.
-API_TYPES = ROOT / "deploy" / "sdk" / "typescript" / "src" / "operations.ts"
-sys.path.insert(0, str(ROOT / "deploy" / "demo" / "clients"))
-sys.dont_write_bytecode = True
-
-from check import Failed, Processes, environment, expect, node, run_parts  # noqa: E402
+API_TYPES = ROOT / "shared" / "sdk" / "typescript" / "src" / "operations.ts"
 
 WITHIN_S = 900
 DIGEST = "sha256:" + "0" * 64
@@ -87,7 +82,7 @@ class Check:
         types = self.root / API_TYPES.relative_to(ROOT)
         types.parent.mkdir(parents=True)
         shutil.copyfile(API_TYPES, types)
-        self.run("npm", "ci", "--no-audit", "--no-fund", "--loglevel=error")
+        install_node(CONSOLE, self.copy)
 
     def source(self) -> None:
         self.run("npm", "run", "check")
@@ -146,18 +141,9 @@ def child(parent: int, name: str) -> int:
     raise Failed(f"`up` has no child process named `{name}`")
 
 
-def has_chromium() -> bool:
-    if not shutil.which("chromium") and os.geteuid() == 0 and shutil.which("apt-get"):
-        # The layout checks depend on the metrics of a common font.
-        packages = ["chromium", "fonts-liberation"]
-        for command in (["update"], ["install", "--yes", "--no-install-recommends", *packages]):
-            subprocess.run(["apt-get", "--quiet", *command], capture_output=True, check=False)
-    return shutil.which("chromium") is not None
-
-
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
-    parser.add_argument("--binaries", type=Path, metavar="DIR", default=ROOT / "target" / "debug",
+    parser.add_argument("--binaries", type=Path, metavar="DIR", default=DEBUG_BUILD,
         help="directory that contains `controlplane` (default: target/debug)")  # fmt: skip
     parser.add_argument("--pictures", type=Path, metavar="DIR", help="save a screenshot of every page here")
     options = parser.parse_args()

@@ -1,10 +1,11 @@
 """Provides programs from Debian packages for checks. Packages are unpacked into the cache, not installed."""
 
-import os
 import shutil
 import subprocess
 import tempfile
 from pathlib import Path
+
+from dependencies import cache_directory
 
 
 class Missing(Exception):
@@ -16,7 +17,7 @@ def program(name: str, package: str) -> str:
     found = shutil.which(name)
     if found:
         return found
-    cache = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "control-plane" / package
+    cache = cache_directory() / package
     if not cache.exists():
         unpack(package, cache)
     for folder in ("usr/bin", "usr/sbin"):

@@ -16,13 +16,9 @@ import sys
 import tempfile
 from pathlib import Path
 
-sys.dont_write_bytecode = True
-
-from sandbox import SERVERS, Sandbox  # noqa: E402
-from tools import HERE, PARTS, Check, options  # noqa: E402
-
-# isort: split
-from check import expect, node, run_parts  # noqa: E402
+from harness import expect, node, run_parts
+from sandbox import SERVERS, Sandbox
+from tools import HERE, PARTS, Check, options
 
 OWN = HERE / "differential"
 WITHIN_S = 1800

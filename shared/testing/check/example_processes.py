@@ -12,11 +12,8 @@ import tempfile
 from pathlib import Path
 from typing import Any
 
-ROOT = Path(__file__).resolve().parents[2]
-sys.path.insert(0, str(ROOT / "deploy" / "demo" / "clients"))
-sys.dont_write_bytecode = True
-
-from check import GUIDES, Check, expect, run_parts  # noqa: E402
+from example_clients import GUIDES, Check
+from harness import DEBUG_BUILD, ROOT, expect, run_parts
 
 EXAMPLES = ROOT / "deploy" / "demo" / "processes"
 # The time limit for one execution, in seconds.
@@ -109,7 +106,7 @@ class Examples(Check):
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--binaries", type=Path, metavar="DIR", default=ROOT / "target" / "debug")
+    parser.add_argument("--binaries", type=Path, metavar="DIR", default=DEBUG_BUILD)
     with tempfile.TemporaryDirectory(prefix="processes-") as root:
         it = Examples(parser.parse_args().binaries.resolve(), Path(root).resolve())
         parts = [it.start, it.trip, it.fulfillment, it.offboarding, it.canary, it.branches, it.payouts]

@@ -22,17 +22,14 @@ from enum import StrEnum
 from pathlib import Path
 from typing import Any
 
-sys.dont_write_bytecode = True
 sys.path.append(str(Path(__file__).resolve().parent / "frameworks"))
 
-import local_tools  # noqa: E402
-import model  # noqa: E402
-from approver import Approver  # noqa: E402
-from sandbox import Sandbox  # noqa: E402
-from tools import HERE, PARTS, WITHIN_S, Check, options  # noqa: E402
-
-# isort: split
-from check import Failed, expect, node, run_parts  # noqa: E402
+import local_tools
+import model
+from approver import Approver
+from harness import Failed, expect, node, run_parts
+from sandbox import Sandbox
+from tools import HERE, PARTS, WITHIN_S, Check, options
 
 OWN = HERE / "frameworks"
 FRAMEWORKS = {
@@ -50,7 +47,6 @@ class Verdict(StrEnum):
     APPROVED = "approved late"
     REJECTED = "rejected by the approver"
     FORBIDDEN = "denied by policy"
-
 
 # The reasons that the model must receive. The second one is in `forbidden.cedar`.
 DENIALS = {Verdict.REJECTED: "nobody needs this change", Verdict.FORBIDDEN: "this tool is off limits"}
@@ -88,7 +84,6 @@ class Case:
         if self == Case(Verdict.APPROVED, output_schema=False):
             return "[{'affected_rows': 1}]"
         return DENIALS.get(self.verdict, marker)
-
 
 CASES = [Case(verdict, output_schema) for verdict in Verdict for output_schema in (True, False)]
 

@@ -19,13 +19,9 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from typing import Any
 
-sys.dont_write_bytecode = True
-
-from approver import Approver  # noqa: E402
-from tools import HERE, WITHIN_S, Check, options  # noqa: E402
-
-# isort: split
-from check import expect, node, run_parts  # noqa: E402
+from approver import Approver
+from harness import expect, node, run_parts
+from tools import HERE, WITHIN_S, Check, options
 
 Item = dict[str, Any]
 ISOLATED = ["unshare", "--map-root-user", "--net"]

@@ -17,7 +17,6 @@ import json
 import os
 import re
 import secrets
-import subprocess
 import sys
 import tempfile
 from collections import Counter
@@ -26,12 +25,19 @@ from functools import cache
 from pathlib import Path
 from urllib.parse import unquote
 
-HERE = Path(__file__).resolve().parent
-ROOT = HERE.parents[1]
-sys.path.insert(0, str(ROOT / "deploy" / "demo" / "clients"))
-sys.dont_write_bytecode = True
-
-from check import Check, Failed, Processes, blocks_of, expect, missing_of, node, run_parts  # noqa: E402
+from example_clients import Check
+from harness import (
+    DEBUG_BUILD,
+    ROOT,
+    Failed,
+    Processes,
+    blocks_of,
+    expect,
+    missing_of,
+    node,
+    repository_files,
+    run_parts,
+)
 
 PARTS = ("links", "tutorials")
 MANUAL = ROOT / "shared" / "docs"
@@ -46,15 +52,6 @@ EXTERNAL = re.compile(r"[a-z][a-z0-9+.-]*:|//", re.IGNORECASE)
 HEADING = re.compile(r"^#{1,6} +(.+?)(?: +#+)? *$", re.MULTILINE)
 HTML_ANCHOR = re.compile(r'<a (?:id|name)="([^"]+)"')
 MANUAL_PATH = re.compile(r"shared/docs/[\w/-]+\.md(?:#[\w-]+)?")
-
-
-def repository_files() -> list[Path]:
-    """Returns the tracked files, and new files that are not ignored."""
-    listed = subprocess.run(
-        ["git", "ls-files", "-z", "--cached", "--others", "--exclude-standard"],
-        cwd=ROOT, stdout=subprocess.PIPE, text=True, check=True,
-    ).stdout  # fmt: skip
-    return sorted({ROOT / name for name in listed.split("\0") if (ROOT / name).is_file()})
 
 
 def without(code: re.Pattern[str], text: str) -> str:
@@ -127,8 +124,9 @@ class Tutorial(Check):
     """Enters a tutorial's commands into a shell, one block at a time."""
 
     def __init__(self, page: Path, binaries: Path, checkout: Path) -> None:
-        # A tutorial's directory is inside a checkout, so that it can install the SDK from `../deploy`.
-        (checkout / "deploy").symlink_to(ROOT / "deploy")
+        # A tutorial's directory is inside a checkout, so that it can install the SDK from `../shared/sdk`.
+        for name in ("deploy", "shared"):
+            (checkout / name).symlink_to(ROOT / name)
         (checkout / "tutorial").mkdir()
         super().__init__(binaries, checkout / "tutorial")
         self.page = page
@@ -190,7 +188,7 @@ def check_tutorial(page: Path, binaries: Path) -> bool:
 def arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("parts", nargs="*", metavar="PART", help=f"{' or '.join(PARTS)} (default: both)")
-    parser.add_argument("--binaries", type=Path, metavar="DIR", default=ROOT / "target" / "debug",
+    parser.add_argument("--binaries", type=Path, metavar="DIR", default=DEBUG_BUILD,
         help="the directory that contains `controlplane` (default: target/debug)")  # fmt: skip
     options = parser.parse_args()
     for part in options.parts:

@@ -25,13 +25,8 @@ from typing import Any
 
 import jsonschema
 import yaml
-
-ROOT = Path(__file__).resolve().parents[2]
-sys.path.insert(0, str(ROOT / "deploy" / "demo" / "clients"))
-sys.dont_write_bytecode = True
-
-from check import Failed, Processes, environment, expect  # noqa: E402
-from openapi_inputs import Generator  # noqa: E402
+from harness import DEBUG_BUILD, ROOT, Failed, Processes, environment, expect
+from openapi_inputs import Generator
 
 METHODS = ("get", "put", "post", "delete", "options", "head", "patch", "trace")
 COLUMNS = ("Documents", "Operations", "Imported", "Skills", "Accepted", "With optional fields")
@@ -188,7 +183,7 @@ def validated(caller: Caller, skill: Any, name: str, schema: Any) -> list[str]:
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--binaries", type=Path, default=ROOT / "target" / "debug", metavar="DIR")
+    parser.add_argument("--binaries", type=Path, default=DEBUG_BUILD, metavar="DIR")
     parser.add_argument("--prism", default="prism", metavar="PATH")
     parser.add_argument("apis", nargs="+", metavar="NAME=PATTERN")
     options = parser.parse_args()

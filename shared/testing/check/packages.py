@@ -2,6 +2,7 @@
 """Builds the installable packages from a given binary, and tests each in a clean environment.
 
 - wheel: is installed in a new environment, runs the demo, and opens data stored by the first release
+- archive: is unpacked, and its binary reports the version
 - chart: is rendered by Helm's own code and validated against the Kubernetes schemas
 - debian: is installed, upgraded, removed and purged on a separate systemd host that runs every service
 
@@ -24,9 +25,12 @@ from concurrent.futures import ThreadPoolExecutor, as_completed
 from pathlib import Path
 from typing import Any
 
+from dependencies import virtual_environment
+from harness import ROOT
+
 HERE = Path(__file__).resolve().parent
-DEPLOY = HERE.parent
-sys.path[:0] = [str(DEPLOY / folder) for folder in ("chaos", "packages", "production")]
+DEPLOY = ROOT / "deploy"
+sys.path[:0] = [str(HERE.parent / "chaos"), str(DEPLOY / "packages"), str(DEPLOY / "production")]
 
 import follow  # noqa: E402
 import network as networks  # noqa: E402
@@ -35,7 +39,7 @@ from follow import Failed, Host  # noqa: E402
 
 REQUIREMENTS = HERE / "packages-requirements.txt"
 KUBERNETES = "1.33"
-RELEASED = DEPLOY.parent / "shared" / "replay" / "tests" / "replay" / "released" / "a22c233.data.tar.xz"
+RELEASED = ROOT / "shared" / "runtime" / "replay" / "tests" / "replay" / "released" / "a22c233.data.tar.xz"
 RELEASED_EXECUTIONS = 11
 # The `systemd-analyze security` score, from 0 (fully restricted) to 10 (unrestricted).
 EXPOSURE_MAX = 1.5
@@ -121,6 +125,15 @@ def wheel(binary: Path, root: Path) -> str:
     return f"{Path(built).name}, {size(Path(built))}"
 
 
+def archive(binary: Path, root: Path) -> str:
+    built = Path(run([DEPLOY / "packages" / "archive.py", "--binary", binary, "--out", root]).strip())
+    run(["tar", "-xzf", built, "-C", root])
+    reported = run([root / built.name.removesuffix(".tar.gz") / "controlplane", "--version"])
+    if payload.version() not in reported:
+        raise Failed(f"the binary in the archive reports another version: {reported}")
+    return f"{built.name}, {size(built)}"
+
+
 def released(command: Path, folder: Path, env: dict[str, str]) -> None:
     """Checks that data stored by the first release can be opened, and that its log replays."""
     shutil.unpack_archive(RELEASED, folder)
@@ -146,7 +159,6 @@ def released(command: Path, folder: Path, env: dict[str, str]) -> None:
 
 def size(file: Path) -> str:
     return f"{file.stat().st_size / 1e6:.0f} MB"
-
 
 RENDER = """
 import json, sys
@@ -177,8 +189,7 @@ print(count)
 
 def chart(_binary: Path, root: Path) -> str:
     built = run([DEPLOY / "packages" / "chart.py", "--out", root]).strip()
-    python = environment(root / "helm")
-    install(python, "--no-deps", "--require-hashes", "--requirement", REQUIREMENTS)
+    python = virtual_environment(REQUIREMENTS) / "bin" / "python"
     count = run([python, "-c", RENDER, built, KUBERNETES, json.dumps(VALUES), json.dumps(REFUSED)]).split()[-1]
     return f"{Path(built).name}, {count} objects match the schemas"
 
@@ -253,7 +264,7 @@ def live(host: Host) -> None:
     do("test -d /var/lib/nats/jetstream")
 
 
-PARTS: dict[str, Callable[[Path, Path], str]] = {"wheel": wheel, "chart": chart, "debian": debian}
+PARTS: dict[str, Callable[[Path, Path], str]] = {"wheel": wheel, "archive": archive, "chart": chart, "debian": debian}
 
 
 def folder(scratch: str, part: str) -> Path:

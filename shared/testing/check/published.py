@@ -6,13 +6,12 @@ as an administrator and as a submitter. No response may be a server error, excep
 document specifies. Every status, media type and body must match the document. Feeds are skipped because they do not
 end. If Node is available, `/asyncapi.json` is validated with the AsyncAPI parser.
 
-Installs dependencies in the temporary folder at pinned versions and hashes, and stops only what it started. Exit code
+Installs dependencies at pinned versions and hashes, and stops only what it started. Exit code
 0: the check passed; 1: it failed.
 """
 
 import argparse
 import json
-import shutil
 import subprocess
 import sys
 import tempfile
@@ -21,12 +20,11 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from pathlib import Path
 
-HERE = Path(__file__).resolve().parent
-ROOT = HERE.parents[1]
-sys.path.insert(0, str(ROOT / "deploy" / "demo" / "clients"))
-sys.dont_write_bytecode = True
+from dependencies import install_node, virtual_environment
+from harness import BINARIES, DEBUG_BUILD, Failed, Processes, environment, expect, node, run_parts
 
-from check import BINARIES, Failed, Processes, environment, expect, node, run_parts  # noqa: E402
+HERE = Path(__file__).resolve().parent
+
 
 # The essential conformance checks. None of them verifies that a body without a required field is rejected.
 # `status_code_conformance` and the project's own tests cover that.
@@ -37,7 +35,6 @@ IDENTITIES = {"submitter": "examples,coverage,fuzzing,stateful", "admin": "examp
 # Examples per operation. A run takes a minute or two with the first value, and a whole night with the second.
 EXAMPLES, EXAMPLES_LONG = 15, 500
 WITHIN_S, WITHIN_LONG_S = 600, 4 * 3600
-INSTALLED_WITHIN_S = 300
 
 
 class Check:
@@ -76,19 +73,10 @@ class Check:
                 (self.root / f"{name}.json").write_bytes(answer.read())
 
     def install(self) -> None:
-        venv = self.root / "venv"
-        self.run([sys.executable, "-m", "venv", venv], INSTALLED_WITHIN_S)
-        self.run([
-            venv / "bin" / "python", "-m", "pip", "install", "--quiet", "--disable-pip-version-check", "--no-input",
-            "--no-deps", "--require-hashes", "--requirement", HERE / "requirements.txt",
-        ], INSTALLED_WITHIN_S)  # fmt: skip
-        self.schemathesis = venv / "bin" / "schemathesis"
+        self.schemathesis = virtual_environment(HERE / "requirements.txt") / "bin" / "schemathesis"
         self.node = node("the AsyncAPI parser")
         if self.node:
-            for name in ("package.json", "package-lock.json"):
-                shutil.copy(HERE / name, self.root / name)
-            command = ["npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund", "--loglevel=error"]
-            self.run(command, INSTALLED_WITHIN_S)
+            install_node(HERE, self.root)
 
     # Checks
 
@@ -117,7 +105,7 @@ class Check:
 
 def arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
-    parser.add_argument("--binaries", type=Path, metavar="DIR", default=ROOT / "target" / "debug",
+    parser.add_argument("--binaries", type=Path, metavar="DIR", default=DEBUG_BUILD,
         help="directory of `controlplane` and the services (default: target/debug)")  # fmt: skip
     parser.add_argument("--seed", type=int, default=11, help="seed for the generated requests (default: 11)")
     parser.add_argument("--long", action="store_true", help=f"{EXAMPLES_LONG} examples per operation; takes hours")

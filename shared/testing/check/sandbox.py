@@ -60,7 +60,7 @@ class Sandbox:
                     sys.executable, "-m", "mcp_server_git", "--repository", "."],
             # This server needs version 1 of the SDK.
             "sqlite": [f"PYTHONPATH={sdk_1}{os.pathsep}{python}",
-                       sys.executable, str(sdk_1 / "bin" / "mcp-server-sqlite"), "--db-path", "data.db"],
+                       sys.executable, "-c", "from mcp_server_sqlite import main; main()", "--db-path", "data.db"],
             "memory": [f"MEMORY_FILE_PATH={self.folder / 'memory.jsonl'}", "node", script],
             "everything": ["GZIP_ALLOWED_DOMAINS=127.0.0.1", "node", script],
         }[self.server]  # fmt: skip

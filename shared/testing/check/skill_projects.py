@@ -12,11 +12,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-ROOT = Path(__file__).resolve().parents[2]
-sys.path.insert(0, str(ROOT / "deploy" / "demo" / "clients"))
-sys.dont_write_bytecode = True
-
-from check import Check, expect, node, run_parts  # noqa: E402
+from example_clients import Check
+from harness import DEBUG_BUILD, expect, node, run_parts
 
 
 @dataclass(frozen=True)
@@ -27,7 +24,6 @@ class Language:
     # An action that appends to a ledger, and then blocks until the file `release` exists. Two further actions accept
     # a call, and report both its expired attempt and its second one.
     payment: str
-
 
 PYTHON = Language("python", "skill.py", ".venv/bin/python -m unittest", """
 import os, time
@@ -91,7 +87,6 @@ skill.action('settle', queued, async () => {
 });
 
 """)  # fmt: skip
-
 
 # Begins one call in a store, then in a second store of the same process, and then in another process.
 SHARED_STORE = """
@@ -209,7 +204,7 @@ def check_language(binaries: Path, language: Language) -> bool:
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--binaries", type=Path, metavar="DIR", default=ROOT / "target" / "debug")
+    parser.add_argument("--binaries", type=Path, metavar="DIR", default=DEBUG_BUILD)
     binaries = parser.parse_args().binaries.resolve()
     languages = [PYTHON, *([TYPESCRIPT] if node("the TypeScript project") else [])]
     return int(not all(check_language(binaries, language) for language in languages))

@@ -15,12 +15,10 @@ from typing import Any
 from urllib.request import Request, urlopen
 
 HERE = Path(__file__).resolve().parent
-ROOT = HERE.parents[1]
-sys.path[:0] = [str(HERE / "slack"), str(ROOT / "deploy" / "demo" / "clients")]
-sys.dont_write_bytecode = True
+sys.path.insert(0, str(HERE / "slack"))
 
-from check import expect, run_parts  # noqa: E402
 from console import BANK, child  # noqa: E402
+from harness import DEBUG_BUILD, expect, run_parts  # noqa: E402
 from receivers import SECRET, TEAM, TOKEN, Json, Receivers, buttons  # noqa: E402
 from tools import Check  # noqa: E402
 
@@ -204,7 +202,7 @@ class SlackCheck(Check):
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
-    parser.add_argument("--binaries", type=Path, metavar="DIR", default=ROOT / "target" / "debug",
+    parser.add_argument("--binaries", type=Path, metavar="DIR", default=DEBUG_BUILD,
         help="directory that contains `controlplane` (default: target/debug)")  # fmt: skip
     with tempfile.TemporaryDirectory(prefix="slack-") as root:
         check = SlackCheck(parser.parse_args().binaries.resolve(), Path(root).resolve())

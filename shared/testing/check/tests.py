@@ -1,11 +1,12 @@
 #!/usr/bin/env python3
-"""Checks that every Rust test in the source is run by `cargo test`.
+"""Checks that every Rust test in the source is in a test binary, and that no test binary is empty.
 
 A test is skipped silently if its crate sets `test = false`, if its file is not a module of any target, or if a `cfg`
 attribute excludes it. This script compares the functions that have a test attribute with the tests that the test
 binaries list. A test may be ignored only with a reason, and those are printed.
 
-Exit codes: 0 every test runs or is ignored with a reason, 1 one does not.
+Reads the output of `cargo nextest list --list-type binaries-only --message-format json` from standard input.
+Exit codes: 0 the check passed, 1 it failed.
 """
 
 import json
@@ -15,7 +16,8 @@ import sys
 from collections import Counter
 from pathlib import Path
 
-ROOT = Path(__file__).resolve().parents[2]
+from harness import ROOT, Failed, expect
+
 # A test attribute, further attributes, and the function. Names that a macro supplies begin with `$` and do not match.
 TEST = re.compile(r"#\[(?:tokio::)?test\b[^\n]*\n((?:\s*(?:#\[|//|[\w\")]).*\n)*?)\s*(?:pub )?(?:async )?fn (\$?\w+)")
 
@@ -28,22 +30,26 @@ def package_of(file: Path) -> Path:
     return next(folder for folder in file.parents if (folder / "Cargo.toml").exists())
 
 
-def listed() -> Counter[tuple[Path, str]]:
+def listed(binaries: list[dict[str, str]]) -> Counter[tuple[Path, str]]:
     """The tests that the binaries contain, by package and function name."""
     found: Counter[tuple[Path, str]] = Counter()
-    built = output("cargo", "test", "--workspace", "--features", "failpoints", "--no-run", "--message-format=json")
-    for line in built.splitlines():
-        artifact = json.loads(line)
-        if artifact.get("executable") and artifact["profile"]["test"]:
-            package = Path(artifact["manifest_path"]).parent
-            names = output(artifact["executable"], "--list", cwd=package)
-            for test in re.findall(r"^(.+): test$", names, re.MULTILINE):
-                found[package, test.rsplit("::", 1)[-1]] += 1
+    packages = json.loads(output("cargo", "metadata", "--format-version=1", "--no-deps"))["packages"]
+    directories = {package["id"]: Path(package["manifest_path"]).parent for package in packages}
+    for binary in binaries:
+        package = directories[binary["package-id"]]
+        names = re.findall(r"^(.+): test$", output(binary["binary-path"], "--list", cwd=package), re.MULTILINE)
+        expect(names, f"`{binary['binary-id']}` has no test, but takes time to link: set `test = false`")
+        found.update((package, test.rsplit("::", 1)[-1]) for test in names)
     return found
 
 
 def main() -> int:
-    available, faults = listed(), []
+    try:
+        available = listed(list(json.load(sys.stdin)["rust-binaries"].values()))
+    except Failed as failed:
+        print(failed, file=sys.stderr)
+        return 1
+    faults = []
     for name in output("git", "ls-files", "--cached", "--others", "--exclude-standard", "*.rs").splitlines():
         file = ROOT / name
         if not file.exists():

@@ -7,7 +7,6 @@ folder, and stops only what it started. Exit code 0: the check passed; 1: it fai
 
 import argparse
 import json
-import shutil
 import subprocess
 import sys
 import tempfile
@@ -15,14 +14,12 @@ import time
 from pathlib import Path
 from typing import Any
 
-HERE = Path(__file__).resolve().parent
-ROOT = HERE.parents[1]
-PARTS = HERE / "tools"
-sys.path.insert(0, str(ROOT / "deploy" / "demo" / "clients"))
-sys.dont_write_bytecode = True
+from approver import Approver
+from dependencies import install_node, install_python
+from harness import DEBUG_BUILD, Failed, Processes, environment, expect, run_parts
 
-from approver import Approver  # noqa: E402
-from check import Failed, Processes, environment, expect, run_parts  # noqa: E402
+HERE = Path(__file__).resolve().parent
+PARTS = HERE / "tools"
 
 WITHIN_S = 120
 
@@ -54,17 +51,11 @@ class Check:
         self.pip(PARTS / "requirements.txt")
 
     def npm(self, package: Path, target: str = ".") -> None:
-        (self.root / target).mkdir(exist_ok=True)
-        for name in ("package.json", "package-lock.json"):
-            shutil.copy(package / name, self.root / target / name)
-        self.run("npm", "ci", "--prefix", target, "--prefer-offline", "--no-audit", "--no-fund", "--loglevel=error")
+        install_node(package, self.root / target)
 
     def pip(self, *requirements: Path, target: str = "python") -> None:
-        self.run(
-            sys.executable, "-m", "pip", "install", "--quiet", "--disable-pip-version-check", "--no-input",
-            "--no-deps", "--no-compile", "--require-hashes", "--target", target,
-            *(f"--requirement={file}" for file in requirements),
-        )  # fmt: skip
+        for file in requirements:
+            install_python(file, self.root / target)
 
     def start(self) -> None:
         log = self.root / "up.log"
@@ -177,7 +168,7 @@ class Agent:
 
 def options(description: str | None) -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser(description=(description or "").splitlines()[0])
-    parser.add_argument("--binaries", type=Path, metavar="DIR", default=ROOT / "target" / "debug",
+    parser.add_argument("--binaries", type=Path, metavar="DIR", default=DEBUG_BUILD,
         help="the folder that contains `controlplane` (default: target/debug)")  # fmt: skip
     return parser
 

@@ -18,7 +18,11 @@ import sys
 from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
-ROOT = HERE.parents[2]
+sys.path.append(str(HERE.parent / "check"))
+
+from dependencies import cached, digest  # noqa: E402
+from harness import ROOT, repository_files  # noqa: E402
+
 COPY = ROOT / "target" / "planted"
 PATCH = HERE / "planted" / "mistakes.patch"
 # The list of bugs, as a module of the crate that all other crates depend on.
@@ -31,11 +35,7 @@ class Impossible(Exception):
 
 def sources() -> list[str]:
     """Returns the current list of files that a build needs."""
-    listed = subprocess.run(
-        ["git", "ls-files", "-z", "--cached", "--others", "--exclude-standard"],
-        cwd=ROOT, capture_output=True, text=True, check=True,
-    ).stdout  # fmt: skip
-    return [name for name in listed.split("\0") if name and (ROOT / name).is_file()]
+    return [str(file.relative_to(ROOT)) for file in repository_files()]
 
 
 def copy() -> None:
@@ -94,16 +94,25 @@ def write() -> None:
     shutil.copyfile(COPY / MODULE, BUGS)
 
 
-def cargo(command: str) -> None:
+def cargo(*command: str) -> None:
     # The same packages and features as elsewhere, so that no dependency is built again.
-    build = ["cargo", command, "--workspace", "--bin", "simulation", "--features", "failpoints,simulation/planted"]
+    build = ["cargo", *command, "--quiet", "--workspace", "--bin", "simulation"]
+    build += ["--features", "failpoints,simulation/planted"]
     if subprocess.run([*build, "--target-dir", ROOT / "target"], cwd=COPY, check=False).returncode != 0:
         raise Impossible("the source with the planted bugs does not build")
 
 
+def check() -> None:
+    """Compiles the copy, unless the same bugs have already compiled in the same files."""
+    patched = re.findall(r"^\+\+\+ b/(\S+)", PATCH.read_text(), re.MULTILINE)
+    conditional = [file for file in sorted(HERE.glob("src/**/*.rs")) if "planted" in file.read_text()]
+    inputs = [BUGS, ROOT / "rust-toolchain.toml", *conditional, *(COPY / name for name in patched)]
+    cached("planted", digest(inputs), lambda _: cargo("check"))
+
+
 def search(arguments: list[str]) -> int:
-    cargo("build")
-    return subprocess.run([ROOT / "target" / "debug" / "simulation", "planted", *arguments], check=False).returncode
+    cargo("build", "--profile", "quick")
+    return subprocess.run([ROOT / "target" / "quick" / "simulation", "planted", *arguments], check=False).returncode
 
 
 def main() -> int:
@@ -119,7 +128,7 @@ def main() -> int:
         plant()
         rename()
         if options.check:
-            cargo("check")
+            check()
             return 0
         return search(rest)
     except Impossible as reason:

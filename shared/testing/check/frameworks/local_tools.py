@@ -10,13 +10,11 @@ from pathlib import Path
 from typing import Any
 
 from approver import Approver
-from tools import ROOT, WITHIN_S, Check
-
-# isort: split
-from check import expect
+from harness import ROOT, expect
+from tools import WITHIN_S, Check
 
 EXAMPLES = ROOT / "deploy" / "demo" / "local-tools"
-SDK = ROOT / "deploy" / "sdk"
+SDK = ROOT / "shared" / "sdk"
 PYTHON_FRAMEWORKS = ("openai_agents", "pydantic_ai", "langgraph")
 AGENTS = {
     "vercel-ai": ["node", "typescript/with-vercel-ai.js"],

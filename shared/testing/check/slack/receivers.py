@@ -14,7 +14,7 @@ from urllib.error import HTTPError
 from urllib.parse import urlencode
 from urllib.request import Request, urlopen
 
-from check import Failed
+from harness import Failed
 
 TOKEN = "xoxb-test"
 SECRET = "0123456789abcdef0123456789abcdef"

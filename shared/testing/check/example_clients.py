@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Runs the scripts in this directory, and the commands in the client and adoption guides in shared/docs.
+"""Runs the scripts in deploy/demo/clients, and the commands in the client and adoption guides in shared/docs.
 
 Starts `controlplane up` on free ports in a temporary directory, and installs the scripts' dependencies there at the
 versions and hashes pinned here. The guides' `sh` blocks run in order in one shell. A `text` block lists lines that the
@@ -8,118 +8,41 @@ Stops only the processes that it started. Exit code 0: all checks passed; 1: a c
 """
 
 import argparse
-import contextlib
 import json
-import os
 import re
 import secrets
 import shutil
-import signal
 import subprocess
 import sys
 import tempfile
 import time
 import urllib.error
 import urllib.request
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
-HERE = Path(__file__).resolve().parent
-ROOT = HERE.parents[2]
+from dependencies import install_node, install_python
+from harness import (
+    BINARIES,
+    DEBUG_BUILD,
+    ROOT,
+    WITHIN_S,
+    Failed,
+    Processes,
+    blocks_of,
+    environment,
+    expect,
+    missing_of,
+    node,
+    run_parts,
+)
+
+CLIENTS = ROOT / "deploy" / "demo" / "clients"
 GUIDES = ROOT / "shared" / "docs" / "guides"
 STAGES = [GUIDES / "adoption" / f"{name}.md" for name in ("observe", "advise", "gate", "execute")]
 # The pages in each list run in order in one shell.
 SESSIONS = [[GUIDES / "clients.md"], [GUIDES / "adoption.md", *STAGES]]
-# The timeout for `up`, and for each script and page. It allows for a busy machine.
-WITHIN_S = 60
-NODE_AT_LEAST = 20
-BINARIES = ("controlplane", "intake", "planner", "verifier", "executor", "projector")
-
-
-class Failed(Exception):
-    """A failure with a human-readable message."""
-
-
-def expect(holds: object, what: str, output: str = "") -> None:
-    if not holds:
-        raise Failed(f"{what}\n{output}".rstrip())
-
-
-class Processes:
-    """Runs each process in its own session, so that its children are stopped with it."""
-
-    def __init__(self) -> None:
-        self.started: list[subprocess.Popen[bytes]] = []
-
-    def start(self, command: list[str], log: Path, **options: Any) -> subprocess.Popen[bytes]:
-        with log.open("wb") as out:
-            process = subprocess.Popen(
-                command, stdin=subprocess.DEVNULL, stdout=out, stderr=subprocess.STDOUT, start_new_session=True,
-                **options,
-            )  # fmt: skip
-        self.started.append(process)
-        return process
-
-    def until(self, process: subprocess.Popen[bytes], log: Path, text: str) -> None:
-        deadline = time.monotonic() + WITHIN_S
-        while text not in log.read_text():
-            if process.poll() is not None:
-                self.forget(process)
-                raise Failed(f"{log.stem} exited before it was ready\n{log.read_text()}".rstrip())
-            expect(time.monotonic() < deadline, f"{log.stem} was not ready within {WITHIN_S} s", log.read_text())
-            time.sleep(0.1)
-
-    def wait(self, process: subprocess.Popen[bytes], within_s: float) -> int:
-        """Waits for a process to exit and returns its exit code."""
-        process.wait(within_s)
-        self.forget(process)
-        return process.returncode
-
-    def forget(self, process: subprocess.Popen[bytes]) -> None:
-        """Kills the rest of a process's group and stops tracking the process, because its PID may soon be reused."""
-        with contextlib.suppress(ProcessLookupError):
-            os.killpg(process.pid, signal.SIGKILL)
-        process.wait()
-        self.started.remove(process)
-
-    def close(self) -> None:
-        # The control plane starts first and stops last.
-        for process in reversed(self.started.copy()):
-            process.send_signal(signal.SIGTERM)
-            with contextlib.suppress(subprocess.TimeoutExpired):
-                process.wait(30)
-            self.forget(process)
-
-
-def run_parts(parts: Iterable[tuple[str, Callable[[], bool | None]]], processes: Processes) -> bool:
-    """Runs the parts of a check and prints when each finished. A part that returns False is reported as skipped.
-    Stops all processes afterwards, including on SIGTERM. Returns False if a part fails."""
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
-    began = time.monotonic()
-    try:
-        for name, part in parts:
-            said = "skipped: " if part() is False else ""
-            print(f"{time.monotonic() - began:5.1f} s  {said}{name}", flush=True)
-    except (Failed, OSError, subprocess.TimeoutExpired) as failed:
-        print(f"failed: {failed}", file=sys.stderr)
-        return False
-    finally:
-        processes.close()
-    return True
-
-
-def environment(binaries: Path, root: Path) -> dict[str, str]:
-    """Returns the environment for a check's commands. It uses the check's own binaries and excludes any existing
-    control plane login."""
-    env = {name: value for name, value in os.environ.items() if not name.startswith("CONTROL_PLANE_")}
-    if server := os.environ.get("CONTROL_PLANE_NATS_SERVER"):
-        env["CONTROL_PLANE_NATS_SERVER"] = server
-    return env | {
-        "PATH": f"{binaries}{os.pathsep}{os.environ['PATH']}",
-        "XDG_CONFIG_HOME": str(root / "config"),
-        "PYTHONUNBUFFERED": "1",
-    }
 
 
 class Check:
@@ -167,20 +90,17 @@ class Check:
         }
 
     def install(self) -> None:
-        self.run([
-            sys.executable, "-m", "pip", "install", "--quiet", "--disable-pip-version-check", "--no-input", "--no-deps",
-            "--require-hashes", "--target", str(self.root / "python"), "--requirement", str(HERE / "requirements.txt"),
-        ])  # fmt: skip
+        install_python(CLIENTS / "requirements.txt", self.root / "python")
         self.node = node()
         if self.node:
-            for name in ("package.json", "package-lock.json", *(path.name for path in HERE.glob("*.mjs"))):
-                shutil.copy(HERE / name, self.root / name)
-            self.run(["npm", "ci", "--no-audit", "--no-fund", "--loglevel=error"])
+            install_node(CLIENTS, self.root)
+            for script in CLIENTS.glob("*.mjs"):
+                shutil.copy(script, self.root)
 
     def client(self, name: str, *arguments: str) -> str:
         if name.endswith(".mjs"):
             return self.run(["node", name, *arguments], **self.asks)
-        return self.run([sys.executable, str(HERE / name), *arguments], **self.asks)
+        return self.run([sys.executable, str(CLIENTS / name), *arguments], **self.asks)
 
     def scripts(self, stem: str) -> list[str]:
         return [f"{stem}.py", *([f"{stem}.mjs"] if self.node else [])]
@@ -265,7 +185,7 @@ class Check:
         before = self.submit("Nobody has a playbook for this")
         log = self.root / "planner.log"
         env = self.env | self.asks | {"CONTROL_PLANE_TOKEN": token}
-        planner = self.processes.start([sys.executable, str(HERE / "planner.py")], log, env=env)
+        planner = self.processes.start([sys.executable, str(CLIENTS / "planner.py")], log, env=env)
         self.processes.until(planner, log, "ready")
         for execution in (before, self.submit("Nor for that")):
             told = self.ended(execution)
@@ -297,49 +217,9 @@ class Check:
         expect(code == 0, f"{blocks[min(len(outputs), len(blocks)) - 1][0]} failed", outputs[-1])
 
 
-# A block's location, its commands, and its expected output lines.
-Block = tuple[str, str, list[str]]
-
-
-def blocks_of(page: Path) -> list[Block]:
-    """Returns the page's runnable blocks."""
-    found: list[Block] = []
-    for fence in re.finditer(r"^```(\w+)\n(.*?)^```$", page.read_text(), re.MULTILINE | re.DOTALL):
-        kind, body = fence.groups()
-        if kind == "sh":
-            line = page.read_text()[: fence.start()].count("\n") + 1
-            found.append((f"{page.relative_to(ROOT)}:{line}", body, []))
-        elif kind == "text":
-            found[-1][2].extend(body.splitlines())
-    return found
-
-
-def missing_of(wanted: list[str], output: str) -> str | None:
-    """Returns the first expected line that is missing from the output or out of order, or None."""
-    lines = iter(output.splitlines())
-    for line in wanted:
-        pattern = ".*".join(map(re.escape, line.split("…")))
-        pattern = re.sub(r"(?:\\ )+", r"\\s+", pattern)
-        if not any(re.fullmatch(pattern, printed.rstrip()) for printed in lines):
-            return line
-    return None
-
-
-def node(what: str = "the Node scripts") -> bool:
-    """Returns True if a recent enough version of Node is installed."""
-    if not shutil.which("node") or not shutil.which("npm"):
-        print(f"skipped: {what}, because node or npm is not installed")
-        return False
-    version = subprocess.run(["node", "--version"], capture_output=True, text=True, check=True).stdout
-    if int(version.strip().lstrip("v").split(".")[0]) < NODE_AT_LEAST:
-        print(f"skipped: {what}, because node {version.strip()} is older than {NODE_AT_LEAST}")
-        return False
-    return True
-
-
 def arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
-    parser.add_argument("--binaries", type=Path, metavar="DIR", default=ROOT / "target" / "debug",
+    parser.add_argument("--binaries", type=Path, metavar="DIR", default=DEBUG_BUILD,
         help="directory of the `controlplane` and service binaries (default: target/debug)")  # fmt: skip
     options = parser.parse_args()
     options.binaries = options.binaries.resolve()

@@ -1,0 +1,99 @@
+"""Determines what a change can affect, from its paths."""
+
+import json
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass
+from fnmatch import fnmatchcase
+from pathlib import Path
+
+from dependencies import run
+from harness import ROOT, Failed
+
+# Files that determine how everything is built or checked.
+AFFECT_EVERYTHING = (
+    "Cargo.toml",
+    "rust-toolchain.toml",
+    ".cargo/*",
+    ".ci/*",
+    ".config/*",
+    "deploy/get-*",
+    "shared/testing/ci/*",
+    "shared/testing/check/dependencies.py",
+    "shared/testing/check/harness.py",
+)
+
+
+@dataclass(frozen=True)
+class Crate:
+    name: str
+    directory: str
+    # Workspace crates that its library uses, and those that only its tests use.
+    uses: frozenset[str]
+    tests_use: frozenset[str]
+
+
+@dataclass(frozen=True)
+class Change:
+    paths: tuple[str, ...]
+    # The crates whose compiled code can differ, and those whose tests must run. The second set includes the first.
+    built: frozenset[str]
+    tested: frozenset[str]
+
+    def touches(self, *patterns: str) -> bool:
+        """Returns True if a changed path matches a pattern, in which `*` also matches `/`."""
+        return any(fnmatchcase(path, pattern) for path in self.paths for pattern in patterns)
+
+
+def default_base() -> str:
+    """Returns the commit at which this branch left its upstream, or HEAD if it has none."""
+    try:
+        return run("git", "merge-base", "HEAD", "@{upstream}", cwd=ROOT).strip()
+    except Failed:
+        return "HEAD"
+
+
+def changed_paths(base: str) -> list[str]:
+    """Returns the files that differ from a commit, including uncommitted and new ones."""
+    changed = run("git", "diff", "-z", "--name-only", "--no-renames", base, "--", cwd=ROOT)
+    new = run("git", "ls-files", "-z", "--others", "--exclude-standard", cwd=ROOT)
+    return sorted(set(filter(None, (changed + new).split("\0"))))
+
+
+def workspace_crates() -> list[Crate]:
+    packages = json.loads(run("cargo", "metadata", "--format-version=1", "--no-deps", cwd=ROOT))["packages"]
+    crates = []
+    for package in packages:
+        own = [it for it in package["dependencies"] if "path" in it]
+        directory = Path(package["manifest_path"]).parent.relative_to(ROOT)
+        uses = frozenset(it["name"] for it in own if it["kind"] != "dev")
+        tests_use = frozenset(it["name"] for it in own if it["kind"] == "dev")
+        crates.append(Crate(package["name"], str(directory), uses, tests_use))
+    return crates
+
+
+def analyze(paths: Sequence[str], crates: Sequence[Crate], references: Iterable[tuple[str, str]]) -> Change:
+    """Follows the changed paths to the crates that contain them, refer to them, or depend on such crates.
+
+    `references` pairs a Rust file with a file or directory that it embeds or reads.
+    """
+    sources = set(paths)
+    for source, target in references:
+        if any(path == target or path.startswith(f"{target}/") for path in paths):
+            sources.add(source)
+
+    built: set[str] = set()
+    tested: set[str] = set()
+    for crate in crates:
+        prefix = f"{crate.directory}/"
+        inside = [path.removeprefix(prefix) for path in sources if path.startswith(prefix)]
+        if inside:
+            tested.add(crate.name)
+        if any(not path.startswith("tests/") and not path.endswith(".py") for path in inside):
+            built.add(crate.name)
+    if "Cargo.lock" in paths:
+        built = {crate.name for crate in crates}
+
+    while dependents := {crate.name for crate in crates if crate.uses & built} - built:
+        built |= dependents
+    tested |= built | {crate.name for crate in crates if crate.tests_use & built}
+    return Change(tuple(paths), frozenset(built), frozenset(tested))

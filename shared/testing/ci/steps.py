@@ -1,0 +1,170 @@
+"""Everything that a change must pass, and the changes that can affect each step."""
+
+from collections.abc import Callable
+from dataclasses import dataclass
+
+from changes import Change
+from scheduler import Load, Step
+
+CHECK = "python3 shared/testing/check"
+# Every Cargo command selects the same packages and features. Any difference would compile crates again.
+SELECTION = "--locked --workspace --features failpoints"
+NEXTEST = f'"$({CHECK}/dependencies.py cargo-nextest)" nextest'
+SIMULATION_SEEDS = 2000
+# The number of seeds after a change, unless it touches the pure core or the simulation itself.
+SIMULATION_SEEDS_QUICK = 100
+
+
+@dataclass(frozen=True)
+class Check:
+    step: Step
+    group: str
+    is_affected: Callable[[Change], bool]
+
+
+def paths(*patterns: str) -> Callable[[Change], bool]:
+    return lambda change: change.touches(*patterns)
+
+
+def has_rust(change: Change) -> bool:
+    return bool(change.tested)
+
+
+def has_simulation(change: Change) -> bool:
+    return "simulation" in change.built
+
+
+def preparation() -> list[Step]:
+    """Returns the steps that run only for the checks that need them."""
+    return [
+        Step("restore", "python3 shared/testing/ci/compiled.py restore", Load.LIGHT),
+        Step("build", f"cargo build --quiet {SELECTION} --bins", Load.LIGHT, ("restore",)),
+        Step("broker", "deploy/get-nats-server", Load.LIGHT),
+        Step("postgres", "deploy/get-postgres", Load.LIGHT),
+        # After PostgreSQL, because only one process can use apt at a time.
+        Step("chromium", f"{CHECK}/dependencies.py chromium", Load.LIGHT, after=("postgres",)),
+        Step(
+            "build-tests",
+            # With these two files, nextest does not wait for the lock that the lints hold on the build directory.
+            f"{NEXTEST} list --cargo-quiet {SELECTION} --list-type binaries-only --message-format json"
+            " > target/ci/binaries.json\n"
+            "cargo metadata --locked --format-version=1 --all-features > target/ci/metadata.json",
+            Load.IDLE,
+            ("build",),
+        ),
+    ]
+
+
+def static_checks() -> list[Check]:
+    def check(name: str, command: str, is_affected: Callable[[Change], bool]) -> Check:
+        return Check(Step(name, command, Load.LIGHT), "static", is_affected)
+
+    deny = f'"$({CHECK}/dependencies.py cargo-deny)" --log-level error check --config .config/deny.toml'
+    lints = f"cargo clippy --quiet {SELECTION} --all-targets -- -D warnings"
+    planted = "python3 shared/testing/simulation/planted.py --check"
+    alerts = Step("alerts", f"{CHECK}/alerts.py", Load.LIGHT, after=("postgres", "chromium"))
+    return [
+        check("format", "cargo fmt --all --check", paths("*.rs", ".rustfmt.toml")),
+        check("python", f"{CHECK}/python.py", paths("*.py", "*requirements.txt", ".mypy.ini", ".ruff.toml")),
+        check("runner", "python3 -m unittest discover --start-directory shared/testing/ci", paths()),
+        # Any moved file can break a link.
+        check("links", f"{CHECK}/manual.py links", paths("*")),
+        check("licenses", f"{deny} licenses bans sources", paths("Cargo.lock", "*/Cargo.toml")),
+        Check(alerts, "static", paths("deploy/prometheus/*", "*/check/alerts.py", "*/check/debian.py")),
+        Check(
+            Step("lints", lints, Load.IDLE, ("restore",), after=("build", "build-tests")),
+            "static",
+            lambda change: has_rust(change) or change.touches(".clippy.toml"),
+        ),
+        Check(
+            Step("planted", planted, Load.IDLE, ("restore",), after=("build", "build-tests", "lints")),
+            "static",
+            lambda change: has_simulation(change) or change.touches("*/planted.py"),
+        ),
+    ]
+
+
+def rust_tests(change: Change | None) -> list[Check]:
+    only = "all()" if change is None else " | ".join(f"package(={name})" for name in sorted(change.tested))
+    tests = (
+        "export CONTROL_PLANE_POSTGRES_BIN=$(deploy/get-postgres)\n"
+        "export CONTROL_PLANE_NATS_SERVER=${CONTROL_PLANE_NATS_SERVER:-$(deploy/get-nats-server)}\n"
+        f"{NEXTEST} run --binaries-metadata target/ci/binaries.json --cargo-metadata target/ci/metadata.json"
+        f" --no-tests pass --filterset '{only}'"
+    )
+    listed = f"{CHECK}/tests.py < target/ci/binaries.json"
+    return [
+        Check(Step("nextest", tests, needs=("build-tests", "broker", "postgres")), "tests", has_rust),
+        Check(Step("test-list", listed, Load.LIGHT, ("build-tests",)), "tests", has_rust),
+    ]
+
+
+def simulation(change: Change | None) -> Check:
+    is_thorough = change is None or change.touches("shared/core/*", "shared/testing/simulation/*")
+    seeds = SIMULATION_SEEDS if is_thorough else SIMULATION_SEEDS_QUICK
+    # The tests wait for their build, so that goes first.
+    step = Step("seeds", f"target/debug/simulation --seeds {seeds}", Load.IDLE, ("build",), after=("build-tests",))
+    return Check(step, "simulation", has_simulation)
+
+
+def end_to_end() -> list[Check]:
+    """Returns the checks of the built binary, longest first. Each lists the parts that it exists to check."""
+
+    def check(name: str, command: str, *patterns: str, needs: tuple[str, ...] = ()) -> Check:
+        script = next((word for word in command.split() if word.endswith(".py")), None)
+        own = [f"{script.removesuffix('.py')}*"] if script else []
+        return Check(Step(name, command, needs=("build", "broker", *needs)), "end-to-end", paths(*own, *patterns))
+
+    chaos = ("shared/testing/chaos/*", "shared/runtime/journal/src/*", "shared/runtime/host/src/*")
+    agents = ("services/mcp/src/*", "services/bridge/src/*", "*/check/tools*", "*/check/approver.py", "*/sandbox.py")
+    sdk = "shared/sdk/*"
+    local = "services/local/src/*"
+    examples = "*/check/example_clients.py"
+    return [
+        check("console", f"{CHECK}/console.py", "services/console/*", "shared/sdk/typescript/src/operations.ts",
+              "deploy/production/provider.py", needs=("chromium",)),
+        check("chaos", "python3 shared/testing/chaos/chaos.py --short --seed 1", *chaos, "services/executor/src/*",
+              needs=("postgres",)),
+        check("published", f"{CHECK}/published.py", "schemas/http/*", "schemas/nats/*", "shared/runtime/edge/src/*",
+              "*/check/asyncapi.mjs", "*/check/schemathesis.toml", "*/check/requirements.txt", "*/check/package*.json"),
+        check("frameworks", f"{CHECK}/frameworks.py", *agents, sdk, "deploy/demo/local-tools/*"),
+        check("differential", f"{CHECK}/differential.py", *agents),
+        check("rolling", "python3 shared/testing/chaos/rolling.py", *chaos, "deploy/ingress/*", "*/check/debian.py",
+              "shared/runtime/edge/src/*"),
+        check("skill-projects", f"{CHECK}/skill_projects.py", sdk, examples, "services/local/src/skill_project*"),
+        check("tutorials", f"{CHECK}/manual.py tutorials", "shared/docs/start/*", examples,
+              "services/controlplane/src/*"),
+        check("sdk", "python3 shared/sdk/check.py", sdk, "schemas/http/*", "deploy/sdk",
+              "deploy/demo/clients/desk.json"),
+        check("packages", f"{CHECK}/packages.py wheel archive chart", "deploy/packages/*", "deploy/production/*",
+              local),
+        check("clients", f"{CHECK}/example_clients.py", "deploy/demo/clients/*", "deploy/adoption/*",
+              "shared/docs/guides/adoption*", "shared/docs/guides/clients.md", "services/intake/src/*"),
+        check("processes", f"{CHECK}/example_processes.py", "deploy/demo/processes/*", sdk, examples,
+              "shared/docs/guides/processes.md", "shared/core/compiler/src/*"),
+        check("slack", f"{CHECK}/slack_approvals.py", "*/check/slack/*", "*/check/tools.py", "services/notifier/src/*",
+              "services/intake/src/slack*"),
+        check("hook", f"{CHECK}/hook.py", "*/check/codex/*", "*/check/tools.py", "*/src/commands/hook*"),
+        check("http-api", f"{CHECK}/tools.py", *agents),
+        check("demo", "target/debug/controlplane demo --once --all", "deploy/demo/*", local),
+    ]  # fmt: skip
+
+
+def checks(change: Change | None = None) -> list[Check]:
+    """Returns all checks, in order of priority. A change narrows the tests and the simulation."""
+    return [*static_checks(), *rust_tests(change), simulation(change), *end_to_end()]
+
+
+def plan(selected: list[Check], *, install_ahead: bool) -> list[Step]:
+    """Adds the steps that the selected checks need."""
+    steps = [check.step for check in selected]
+    for step in reversed(preparation()):
+        if any(step.name in other.needs for other in steps):
+            steps.insert(0, step)
+    names = {step.name for step in steps}
+    if install_ahead:
+        steps.append(Step("install", f"{CHECK}/dependencies.py packages", Load.LIGHT))
+    if compiling := tuple(sorted(names & {"build", "build-tests", "lints"})):
+        save = Step("save", "python3 shared/testing/ci/compiled.py save", Load.IDLE, compiling, after=("planted",))
+        steps.append(save)
+    return steps
