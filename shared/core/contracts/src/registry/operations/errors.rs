@@ -68,3 +68,16 @@ pub(super) const ABORT: &[Code] = &[
 
 /// Errors that fail a bulk request as a whole. Each execution also has its own outcome.
 pub(super) const MANY: &[Code] = &[Code::ActorMismatch, Code::InvalidIdempotencyKey];
+
+/// Errors of the operations that report a step's result.
+pub(super) const REPORT: &[Code] = &[
+    Code::ExecutionNotFound,
+    Code::StepNotFound,
+    Code::TokenInvalid,
+    Code::StepNotInFlight,
+    Code::NotRunning,
+    Code::AlreadyReported,
+    Code::ExecutionEnded,
+    Code::ExecutionCorrupt,
+    Code::Erased,
+];
