@@ -6,7 +6,9 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::{canonical::Digest, facts::ApprovalRule, ids::StepId, limit::Tally, task::TaskFacts};
+use crate::{
+    canonical::Digest, facts::approval::ApprovalRule, ids::StepId, limit::Tally, task::TaskFacts,
+};
 
 /// The field of a batch's resolved inputs that lists the inputs of its items.
 pub const ITEMS_FIELD: &str = "items";

@@ -9,8 +9,7 @@ use serde_json::Value;
 use crate::{
     canonical::{Digest, NotCanonical, Version},
     limit::{InputType, Limit},
-    plan::Finding,
-    slack::SlackMaxRisk,
+    plan::{Finding, RiskTier},
     task::TaskSettings,
     time::Timestamp,
     visible::VisibleInput,
@@ -149,5 +148,27 @@ impl Bundle {
 impl Trust {
     pub fn digest(&self) -> Digest {
         crate::facts::facts_digest(self)
+    }
+}
+
+/// The highest risk tier that can be approved in Slack.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum SlackMaxRisk {
+    None,
+    Low,
+    #[default]
+    Medium,
+    High,
+}
+
+impl Bundle {
+    pub fn allows_slack_approval(&self, tier: RiskTier) -> bool {
+        match self.slack_max_risk.unwrap_or_default() {
+            SlackMaxRisk::None => false,
+            SlackMaxRisk::Low => tier <= RiskTier::Low,
+            SlackMaxRisk::Medium => tier <= RiskTier::Medium,
+            SlackMaxRisk::High => tier <= RiskTier::High,
+        }
     }
 }

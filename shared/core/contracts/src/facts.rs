@@ -2,7 +2,9 @@
 //! the decision. They are all that is needed to explain a decision, replay it, or test a new policy against past
 //! executions.
 
-mod approval;
+pub(crate) mod actor;
+pub(crate) mod amount;
+pub(crate) mod approval;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,86 +12,23 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-pub use self::approval::{ApprovalRule, Deputy, DeputyPeriod, Eligible};
+pub use self::{
+    actor::{Actor, ActorType},
+    amount::Amount,
+    approval::{ApprovalRule, Deputy, DeputyPeriod, Eligible},
+};
 use crate::{
     canonical::{self, Digest, Version},
-    ids::{ActionName, Pin, PrincipalId, StepId},
+    ids::{ActionName, Pin, StepId},
     limit::{LimitStanding, LocalTime, Tally, VisibleInputs},
     manifest::{DeclaredRisk, Effect},
     plan::{Mode, RiskTier, Verdict},
-    task::{TaskFacts, TaskScope},
+    task::TaskFacts,
     visible::InputReading,
 };
 
 /// The version of the facts in this build.
 pub const FACTS_VERSION: u32 = 1;
-
-/// The principal that performed an action, with the grants it held at that time.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase")]
-pub struct Actor {
-    #[serde(rename = "type")]
-    pub kind: ActorType,
-    pub id: PrincipalId,
-    pub grants: BTreeSet<String>,
-    /// The principal that acted on behalf of this one using the `act-as` grant, if any.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub via: Option<PrincipalId>,
-    /// Present if `id` or `via` previously belonged to a revoked principal: the catalog sequence at which the name
-    /// was last reassigned. It distinguishes this actor from earlier ones with the same name.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub name_since: Option<u64>,
-    /// Present if the actor used a task token. `id` is then the agent, and `via` is the host that opened the task.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub task: Option<TaskScope>,
-}
-
-impl Actor {
-    /// Returns `id`, and `via` if present.
-    pub fn names(&self) -> impl Iterator<Item = &PrincipalId> {
-        std::iter::once(&self.id).chain(&self.via)
-    }
-
-    /// Returns whether work that `requester` requested belongs to this caller. If one principal acted on behalf of
-    /// another, it belongs to both. It does not belong to a later principal with the same name, or to the token
-    /// of another task.
-    pub fn owns(&self, requester: &Self) -> bool {
-        let task_id = |actor: &Self| actor.task.map(|it| it.id);
-        requester.names().any(|name| *name == self.id)
-            && requester.name_since >= self.name_since
-            && (self.task.is_none() || task_id(self) == task_id(requester))
-    }
-
-    /// Returns the principal that sent the request: `via` if it acted on behalf of another principal, and otherwise
-    /// `id`. The requests of a task are sent by its agent.
-    pub fn acting_principal(&self) -> &PrincipalId {
-        self.via
-            .as_ref()
-            .filter(|_| self.task.is_none())
-            .unwrap_or(&self.id)
-    }
-
-    /// Returns `id` if another principal acted on its behalf.
-    pub fn on_behalf_of(&self) -> Option<&PrincipalId> {
-        self.via.as_ref().map(|_| &self.id)
-    }
-
-    /// Returns whether both actors are the same person, or one is acting on behalf of the other.
-    pub fn shares_principal_with(&self, other: &Self) -> bool {
-        self.names().any(|name| other.names().any(|it| it == name))
-    }
-}
-
-#[derive(
-    Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,
-)]
-#[serde(rename_all = "snake_case")]
-pub enum ActorType {
-    User,
-    Service,
-    /// An AI agent. Agents can never approve.
-    Agent,
-}
 
 /// The facts about a whole plan.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -244,15 +183,6 @@ impl StepFacts {
     pub fn reads_budgets(&self) -> bool {
         !self.limits.is_empty() || self.batch.as_ref().is_some_and(|it| !it.budgets.is_empty())
     }
-}
-
-/// A monetary amount in minor units. For example, 12.50 EUR is 1250.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase")]
-pub struct Amount {
-    pub minor: i64,
-    /// The ISO 4217 currency code.
-    pub currency: String,
 }
 
 /// A risk signal detected in text.

@@ -8,6 +8,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use crate::{
     ids::{PrincipalId, SkillKey, StepId},
     time::Timestamp,
+    truncate,
     wording::sanitize_text,
 };
 
@@ -78,7 +79,7 @@ impl FromStr for HoldScope {
             Some(("skill", key)) => key.parse().ok().map(Self::Skill),
             Some(_) | None => None,
         };
-        scope.ok_or_else(|| InvalidScope(sanitize_text(text).chars().take(64).collect()))
+        scope.ok_or_else(|| InvalidScope(truncate::chars(&sanitize_text(text), 64)))
     }
 }
 

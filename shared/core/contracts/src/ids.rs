@@ -12,7 +12,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use sha1::{Digest as _, Sha1};
 use uuid::Uuid;
 
-use crate::canonical::Digest;
+use crate::{canonical::Digest, truncate};
 
 /// A string that is not a valid identifier of the expected kind.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -237,12 +237,12 @@ text_id! {
 impl Fingerprint {
     /// Returns the first 128 bits of a digest, which is enough to resist a search for a second preimage.
     pub fn of(digest: Digest) -> Self {
-        Self(digest.to_string().chars().take(32).collect())
+        Self(truncate::chars(&digest.to_string(), 32))
     }
 
     /// Returns the first 64 bits of a digest. Use it only where a collision cannot make a value trusted.
     pub fn short(digest: Digest) -> Self {
-        Self(digest.to_string().chars().take(16).collect())
+        Self(truncate::chars(&digest.to_string(), 16))
     }
 }
 

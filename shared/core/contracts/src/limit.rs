@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     canonical::Digest,
-    facts::Amount,
+    facts::amount::Amount,
     ids::{ExecutionId, StepId},
 };
 
@@ -154,19 +154,18 @@ impl Tally {
     #[must_use]
     pub fn plus(&self, other: &Self) -> Self {
         let amount = match (&self.amount, &other.amount) {
-            (Some(sum), Some(more)) => (sum.minor.checked_add(more.minor))
-                .filter(|_| sum.currency == more.currency)
-                .map(|minor| Amount {
-                    minor,
-                    currency: sum.currency.clone(),
-                }),
+            (Some(sum), Some(more)) if sum.currency != more.currency => None,
+            (Some(sum), Some(more)) => sum.minor.checked_add(more.minor).map(|minor| Amount {
+                minor,
+                currency: sum.currency.clone(),
+            }),
             (sum, more) => sum.as_ref().or(more.as_ref()).cloned(),
         };
         let is_sum_unknown = self.amount.is_some() && amount.is_none();
         let unsummed = self.unsummed || other.unsummed || is_sum_unknown;
         Self {
             count: self.count.saturating_add(other.count),
-            amount: amount.filter(|_| !unsummed),
+            amount: if unsummed { None } else { amount },
             unsummed,
         }
     }

@@ -208,11 +208,13 @@ impl SkillManifest {
     pub fn complete_schema() -> Value {
         let mut schema = Self::schema();
         let mut metadata = schemars::schema_for!(SkillMetadata).to_value();
-        if let (Some(all), Some(more)) = (schema.as_object_mut(), metadata.as_object_mut()) {
+        if let Some(all) = schema.as_object_mut()
+            && let Some(more) = metadata.as_object_mut()
+        {
             more.remove("$schema");
             let definitions = all.entry("$defs").or_insert_with(|| json!({}));
-            if let (Value::Object(known), Some(Value::Object(added))) =
-                (definitions, more.remove("$defs"))
+            if let Some(Value::Object(added)) = more.remove("$defs")
+                && let Value::Object(known) = definitions
             {
                 known.extend(added);
             }

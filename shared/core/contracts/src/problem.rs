@@ -7,7 +7,7 @@ use std::{borrow::Cow, fmt, str::FromStr};
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
-use crate::{plan::Finding, position::Positions, registry::grant::Grant};
+use crate::{plan::Finding, position::Positions, registry::grant::Grant, truncate};
 
 pub const MEDIA_TYPE: &str = "application/problem+json";
 
@@ -335,7 +335,7 @@ impl FromStr for Code {
         Self::ALL
             .into_iter()
             .find(|code| code.as_str() == text)
-            .ok_or_else(|| UnknownCode(text.chars().take(64).collect()))
+            .ok_or_else(|| UnknownCode(truncate::chars(text, 64)))
     }
 }
 

@@ -1,13 +1,11 @@
 //! What the notifier, which posts Slack messages, shares with intake, which receives the clicks on their buttons.
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+pub use crate::bundle::SlackMaxRisk;
 use crate::{
-    bundle::Bundle,
     canonical::Digest,
     ids::{BlockId, ExecutionId, StepId, WorkspaceId},
-    plan::RiskTier,
 };
 
 /// The `action_id` of each button.
@@ -27,26 +25,4 @@ pub struct VoteTarget {
     pub block_id: BlockId,
     pub plan_hash: Digest,
     pub inputs_digest: Digest,
-}
-
-/// The highest risk tier that can be approved in Slack.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "snake_case")]
-pub enum SlackMaxRisk {
-    None,
-    Low,
-    #[default]
-    Medium,
-    High,
-}
-
-impl Bundle {
-    pub fn allows_slack_approval(&self, tier: RiskTier) -> bool {
-        match self.slack_max_risk.unwrap_or_default() {
-            SlackMaxRisk::None => false,
-            SlackMaxRisk::Low => tier <= RiskTier::Low,
-            SlackMaxRisk::Medium => tier <= RiskTier::Medium,
-            SlackMaxRisk::High => tier <= RiskTier::High,
-        }
-    }
 }

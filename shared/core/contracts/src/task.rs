@@ -6,9 +6,10 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
+pub use crate::facts::actor::TaskScope;
 use crate::{
     canonical::Digest,
-    facts::{Actor, Amount},
+    facts::{actor::Actor, amount::Amount},
     ids::{ActionName, BlockId, ExecutionId, Fingerprint, Pin, StepId, TaskId, ValueKind},
     time::Timestamp,
     wording::count,
@@ -47,15 +48,6 @@ macro_rules! document {
 }
 
 document! {
-    /// The task that a credential is limited to.
-    #[derive(Copy)]
-    TaskScope {
-        id: TaskId,
-        /// The number of the subtask, starting at 1.
-        #[serde(default, skip_serializing_if = "Option::is_none")]
-        subtask: Option<u32>,
-    }
-
     /// The task settings of a policy bundle.
     #[derive(Default)]
     #[serde(deny_unknown_fields)]

@@ -7,7 +7,7 @@ use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use time::{OffsetDateTime, format_description::well_known::Rfc3339};
 
-use crate::text;
+use crate::{text, truncate};
 
 /// A timestamp, in milliseconds since 1970-01-01T00:00:00Z.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -115,7 +115,7 @@ impl FromStr for Timestamp {
         if let Some(own) = Self::parse_canonical(text) {
             return Ok(own);
         }
-        let invalid = || InvalidTimestamp(text.chars().take(40).collect());
+        let invalid = || InvalidTimestamp(truncate::chars(text, 40));
         let at = OffsetDateTime::parse(text, &Rfc3339).map_err(|_| invalid())?;
         let ms = i64::try_from(at.unix_timestamp_nanos().div_euclid(1_000_000))
             .map_err(|_| invalid())?;

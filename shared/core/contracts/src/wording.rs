@@ -3,7 +3,7 @@
 
 pub use strsim::levenshtein as edit_distance;
 
-use crate::facts::Amount;
+use crate::facts::amount::Amount;
 
 /// The reason with which a restore cancels an unfinished execution.
 pub const CANCELLED_BY_RESTORE: &str = "restored from a backup: its steps may have run since, so check the target system before you resubmit";

@@ -60,7 +60,8 @@ pub fn untag(json: &str) -> Cow<'_, str> {
         let Some((text, after)) = rest.split_once('"') else {
             break;
         };
-        if let Some(number) = digits(text).filter(|_| !after.starts_with(':')) {
+        let is_field_name = after.starts_with(':');
+        if !is_field_name && let Some(number) = digits(text) {
             untagged.extend([before, number]);
             copied = json.len() - after.len();
         }

@@ -10,6 +10,7 @@ use std::{
 use serde_json::ser::{CharEscape, Formatter};
 
 use super::{NotCanonical, Version, format_ecmascript};
+use crate::pointer;
 
 const INTEGER_MAX: i64 = 1 << 53;
 
@@ -92,7 +93,7 @@ impl CanonicalWriter {
                     fields = *first;
                     let key = field.map(|field| self.unquoted_key(field));
                     let key = key.unwrap_or_default();
-                    format!("/{}", key.replace('~', "~0").replace('/', "~1"))
+                    pointer::join("", &key)
                 }
             });
         }

@@ -32,10 +32,10 @@ impl Target {
             let id: TaskId = history.id().parse().ok()?;
             return (!id.is_implicit()).then_some(Self::Task(id));
         }
-        history
-            .execution_id()
-            .filter(|_| history.kind() == AggregateKind::Execution)
-            .map(Self::Execution)
+        if history.kind() != AggregateKind::Execution {
+            return None;
+        }
+        history.execution_id().map(Self::Execution)
     }
 
     pub fn history(self, workspace: &WorkspaceId) -> Option<AggregateId> {

@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, fmt};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{Actor, ActorType};
+use super::actor::{Actor, ActorType};
 use crate::{ids::PrincipalId, time::Timestamp};
 
 /// The approvals that a blocked step needs before it can run.

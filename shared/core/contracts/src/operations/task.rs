@@ -287,7 +287,9 @@ pub enum TaskStatus {
 
 impl TaskOverview {
     pub fn remove_personal_data(&mut self) {
-        (self.request, self.latest_request, self.end_user) = (None, None, None);
+        self.request = None;
+        self.latest_request = None;
+        self.end_user = None;
     }
 }
 

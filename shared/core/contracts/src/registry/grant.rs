@@ -2,7 +2,10 @@
 
 use std::{fmt, str::FromStr};
 
-use crate::facts::{Actor, ActorType};
+use crate::{
+    facts::{Actor, ActorType},
+    truncate,
+};
 
 /// A string that is not a known grant.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -169,6 +172,6 @@ impl FromStr for Grant {
         Self::ALL
             .into_iter()
             .find(|grant| grant.as_str() == text)
-            .ok_or_else(|| UnknownGrant(text.chars().take(64).collect()))
+            .ok_or_else(|| UnknownGrant(truncate::chars(text, 64)))
     }
 }

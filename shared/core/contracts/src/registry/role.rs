@@ -6,7 +6,7 @@ use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
 use super::grant::Grant;
-use crate::facts::ActorType;
+use crate::{facts::ActorType, truncate};
 
 /// A string that is not a known role.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -128,7 +128,7 @@ impl FromStr for Role {
             .into_iter()
             .find(|role| role.as_str() == text)
             .ok_or_else(|| UnknownRole {
-                unknown: text.chars().take(64).collect(),
+                unknown: truncate::chars(text, 64),
             })
     }
 }

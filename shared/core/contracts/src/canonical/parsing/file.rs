@@ -64,8 +64,11 @@ fn from_yaml(text: &str) -> Result<Value, String> {
     // The parser has already rounded these numbers, so look up their original digits in the text.
     let words = text.split(|c: char| !(c.is_ascii_alphanumeric() || ".+-".contains(c)));
     let mut rounded = words.filter(|word| {
-        let number = word.parse::<f64>().ok().filter(|_| word.len() > 15);
-        number.is_some_and(|it| !is_exact(word) && floats.contains(&it.to_bits()))
+        let may_lose_digits = word.len() > 15;
+        may_lose_digits
+            && word
+                .parse::<f64>()
+                .is_ok_and(|it| !is_exact(word) && floats.contains(&it.to_bits()))
     });
     match rounded.next() {
         Some(number) => Err(format!(

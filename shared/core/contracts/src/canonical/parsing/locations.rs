@@ -4,7 +4,7 @@
 use std::{collections::BTreeMap, fmt};
 
 use super::Digits;
-use crate::{canonical::format_ecmascript, plan::Finding};
+use crate::{canonical::format_ecmascript, plan::Finding, pointer, truncate};
 
 /// The maximum number of errors reported. Users are unlikely to fix more than this before retrying.
 const ERRORS_MAX: usize = 100;
@@ -89,7 +89,7 @@ pub(super) fn find_errors(json: &[u8], digits: Digits) -> Vec<ContentError> {
             }
             ScannedKind::Number(text) if !round_trips(text, digits) => {
                 ContentErrorKind::InexactNumber {
-                    number: truncate_number(text),
+                    number: truncate::with_ellipsis(text, QUOTED_CHARS_MAX),
                 }
             }
             ScannedKind::Number(_) | ScannedKind::Other => return,
@@ -294,17 +294,9 @@ impl<'a> JsonScanner<'a> {
     fn within(&mut self, token: &str, then: impl FnOnce(&mut Self)) {
         let length = self.path.len();
         self.path.push('/');
-        self.path
-            .push_str(&token.replace('~', "~0").replace('/', "~1"));
+        self.path.push_str(&pointer::escape(token));
         then(self);
         self.path.truncate(length);
-    }
-}
-
-fn truncate_number(number: &str) -> String {
-    match number.char_indices().nth(QUOTED_CHARS_MAX) {
-        Some((end, _)) => format!("{}…", number.get(..end).unwrap_or_default()),
-        None => number.to_owned(),
     }
 }
 
