@@ -86,13 +86,13 @@ pub(super) fn rewrite_references(value: &mut Value) {
     match value {
         Value::Object(fields) => {
             for (name, field) in fields {
-                let definition = field
-                    .as_str()
-                    .filter(|_| name == "$ref")
-                    .and_then(|text| text.strip_prefix(DEFINITIONS));
-                match definition {
-                    Some(definition) => *field = format!("{COMPONENTS}{definition}").into(),
-                    None => rewrite_references(field),
+                if name == "$ref"
+                    && let Some(reference) = field.as_str()
+                    && let Some(definition) = reference.strip_prefix(DEFINITIONS)
+                {
+                    *field = format!("{COMPONENTS}{definition}").into();
+                } else {
+                    rewrite_references(field);
                 }
             }
         }

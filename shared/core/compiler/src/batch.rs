@@ -3,7 +3,7 @@
 use contracts::{
     batch::{Batch, ITEMS_FIELD, ItemRef, item_id},
     ids::StepId,
-    plan::PlanStep,
+    plan::{Condition, PlanStep},
 };
 use serde_json::Value;
 
@@ -38,13 +38,20 @@ pub fn size_bound(batch: &Batch) -> u32 {
 
 /// Returns whether the step's condition selects items of a batch, instead of applying to the whole step.
 pub fn filters_items(step: &PlanStep) -> bool {
-    let when = step.when.as_ref().filter(|_| step.batch.is_some());
-    when.is_some_and(|it| condition::parse(&it.cel).is_ok_and(|it| it.reads_item))
+    item_filter(step).is_some()
+}
+
+/// Returns the step's condition, if it selects items of a batch.
+fn item_filter(step: &PlanStep) -> Option<&Condition> {
+    step.batch.as_ref()?;
+    let when = step.when.as_ref()?;
+    let reads_item = condition::parse(&when.cel).is_ok_and(|it| it.reads_item);
+    reads_item.then_some(when)
 }
 
 /// Returns the indexes of the items that will run, if they are known before the plan starts.
 pub fn listed_items(rules: Rules, step: &PlanStep) -> Option<Vec<u32>> {
-    let filter = step.when.as_ref().filter(|_| filters_items(step));
+    let filter = item_filter(step);
     let mut budget = condition::Budget::default();
     let mut selected = Vec::new();
     for (index, value) in (0..).zip(step.batch.as_ref()?.items.as_array()?) {
@@ -193,7 +200,7 @@ pub fn resolve<'a>(
     (step, batch): (&PlanStep, &Batch),
     result_of: impl Fn(&StepId) -> Option<StepResult<'a>>,
 ) -> Result<Value, ResolveError> {
-    let filter = step.when.as_ref().filter(|_| filters_items(step));
+    let filter = item_filter(step);
     let mut all = Vec::new();
     let mut bytes = 0;
     let mut memory = 0;

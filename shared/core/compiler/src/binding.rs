@@ -23,7 +23,7 @@ pub mod text;
 
 use std::{collections::BTreeSet, sync::LazyLock};
 
-use contracts::{ids::StepId, plan::PlanStep};
+use contracts::{ids::StepId, plan::PlanStep, pointer::join};
 use serde_json::{Map, Value, json};
 
 use self::text::Template;
@@ -31,7 +31,6 @@ pub use self::{
     resolution::{ResolveError, StepResult, resolve},
     size::{json_size, memory_size},
 };
-use crate::schema::join;
 
 /// A parsed binding.
 #[derive(Debug, Clone, PartialEq)]
@@ -334,11 +333,9 @@ fn read_first(fields: &Map<String, Value>) -> Result<Binding, MalformedBinding> 
         if entry.contains_key("default") && (!is_last || default.is_some()) {
             return Err(invalid());
         }
-        entry.extend(
-            default
-                .filter(|_| is_last)
-                .map(|it| ("default".to_owned(), it.clone())),
-        );
+        if is_last && let Some(default) = default {
+            entry.insert("default".to_owned(), default.clone());
+        }
         references.extend(
             read(BindingForms::All, "$from", &entry)?
                 .references()
@@ -356,7 +353,11 @@ fn read(
     let malformed = |text: String| Err(MalformedBinding(text));
     let is_extended = forms != BindingForms::Legacy;
     let allows_default = is_extended && matches!(key, "$from" | "$item" | "$param");
-    let default = fields.get("default").filter(|_| allows_default);
+    let default = if allows_default {
+        fields.get("default")
+    } else {
+        None
+    };
     if fields.len() > 1 + usize::from(default.is_some()) {
         return malformed(format!(
             "`{key}` cannot be combined with other fields in the same object"
@@ -380,7 +381,10 @@ fn read(
         ));
     }
     let value = fields.get(key);
-    if let ("$literal", true, Some(value)) = (key, is_extended, value) {
+    if key == "$literal"
+        && is_extended
+        && let Some(value) = value
+    {
         return literal(value);
     }
     let Some(Value::String(target)) = value else {

@@ -194,10 +194,16 @@ pub fn compile_with_rules(
     if !findings.is_empty() {
         return Err(compile_error(findings));
     }
-    let mut steps: Vec<PlanStep> = (resolved.iter())
-        .filter_map(|step| plan_step(step, params.as_ref(), rules, workspace, skills))
+    let mut steps: Vec<PlanStep> = resolved
+        .iter()
+        .map(|step| plan_step(step, params.as_ref(), rules, workspace, skills))
         .collect();
     steps.sort_by(|a, b| a.id.cmp(&b.id));
+    // `Plan::step` finds a step by binary search.
+    assert!(
+        steps.is_sorted_by(|a, b| a.id < b.id),
+        "the step IDs of a draft without findings are unique"
+    );
     let pins: BTreeSet<Pin> = steps.iter().map(|step| step.uses.clone()).collect();
     let plan = Plan { steps };
     match rules.canonical().digest(&plan) {
@@ -286,9 +292,11 @@ fn action<'a>(
     };
     let path = format!("{}/uses", step.path);
     let exists = rules.control_flow() || ![DATE_SKILL, FAIL_SKILL].contains(&key.as_str());
-    let found = skills
-        .resolve(workspace, key, version.as_ref())
-        .filter(|_| exists);
+    let found = if exists {
+        skills.resolve(workspace, key, version.as_ref())
+    } else {
+        None
+    };
     let requested = match version {
         Some(version) => format!("{key}@{version}"),
         None => key.to_string(),
@@ -358,17 +366,33 @@ fn check_caller_steps(steps: &[ResolvedStep<'_>], findings: &mut Findings) {
     }
 }
 
+/// Builds a step of the plan. The draft must have no findings.
 fn plan_step(
     resolved: &ResolvedStep<'_>,
     params: Option<&Params<'_>>,
     rules: Rules,
     workspace: &WorkspaceId,
     skills: &dyn Skills,
-) -> Option<PlanStep> {
+) -> PlanStep {
     let step = resolved.step;
-    let (skill, action) = resolved.action?;
-    let current = skills.successor(workspace, &skill.pin, &step.uses.as_ref()?.action);
-    let current = current.filter(|_| rules.inherit_raised_effects());
+    let Some(uses) = &step.uses else {
+        unreachable!("a step without a valid `uses` has a finding")
+    };
+    let Some((skill, action)) = resolved.action else {
+        unreachable!("a step with an unknown action has a finding")
+    };
+    assert!(skill.enabled, "a step with a disabled skill has a finding");
+    let is_batch = step.for_each.is_some() && step.control.max_items.is_some();
+    assert_eq!(
+        is_batch,
+        resolved.batch.is_some(),
+        "a batch with an invalid list has a finding"
+    );
+    let current = if rules.inherit_raised_effects() {
+        skills.successor(workspace, &skill.pin, &uses.action)
+    } else {
+        None
+    };
     // The caller of a failed call has moved on, and it does not deduplicate calls.
     let runs_in_caller = skill.entry_point == EntryPoint::Caller;
     let may_repeat =
@@ -377,19 +401,19 @@ fn plan_step(
     let with = binding::simplify(rules.forms(), &step.with);
     let Dependencies { needs, after } = collect_dependencies(resolved);
     let condition = |text: &String| conditions::build_condition(resolved, text, params, rules);
-    Some(PlanStep {
+    PlanStep {
         id: step.id.clone(),
         uses: skill.pin.clone(),
-        action: step.uses.as_ref()?.action.clone(),
+        action: uses.action.clone(),
         needs: needs.into_iter().collect(),
         after: after.into_iter().collect(),
-        when: step.when.as_ref().and_then(condition),
-        poll: step.control.poll.as_ref().and_then(|it| {
-            Some(Box::new(Poll {
-                until: condition(&it.until)?,
+        when: step.when.as_ref().map(condition),
+        poll: step.control.poll.as_ref().map(|it| {
+            Box::new(Poll {
+                until: condition(&it.until),
                 interval_ms: it.interval_ms,
                 max_polls: it.max_polls,
-            }))
+            })
         }),
         continues_on_failure: step.control.continues_on_failure,
         batch: resolved.batch.clone(),
@@ -404,7 +428,7 @@ fn plan_step(
         timeout_ms: timeout_ms(step, &with, skill, action),
         with,
         ask_before_repeat: rules.confirm_before_repeat() && !is_repeatable,
-    })
+    }
 }
 
 /// Caps a retry policy at the limits for drafts. A manifest installed by an earlier release may exceed them.

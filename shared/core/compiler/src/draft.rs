@@ -8,10 +8,12 @@ use std::{collections::BTreeMap, rc::Rc};
 use contracts::{
     ids::{ActionName, SkillKey, SkillVersion, StepId},
     plan::{Finding, RetryPolicy},
+    pointer::join,
+    truncate,
 };
 use serde_json::{Map, Value};
 
-use crate::{rules::Rules, schema::join};
+use crate::rules::Rules;
 
 /// Maximum number of steps in a plan. The verdicts and policy facts of all steps must fit in a single event.
 pub const STEPS_MAX: usize = 256;
@@ -105,9 +107,9 @@ impl Findings {
             return;
         }
         self.0.push(Finding {
-            path: truncate_text(path.into()),
+            path: truncate::with_ellipsis(&path.into(), TEXT_CHARS_MAX),
             code: code.to_owned(),
-            message: truncate_text(message.into()),
+            message: truncate::with_ellipsis(&message.into(), TEXT_CHARS_MAX),
         });
     }
 
@@ -120,13 +122,6 @@ impl Findings {
         self.0.sort();
         self.0.dedup();
         self.0
-    }
-}
-
-fn truncate_text(text: String) -> String {
-    match text.char_indices().nth(TEXT_CHARS_MAX) {
-        Some((end, _)) => format!("{}…", text.get(..end).unwrap_or_default()),
-        None => text,
     }
 }
 
@@ -202,9 +197,13 @@ pub(crate) fn read_with_rules(
         let Some(step) = read_step(rules, &format!("/steps/{index}"), fields, findings) else {
             continue;
         };
-        let fields = fields.as_object().filter(|_| rules.conditions());
-        let compensation_step =
-            fields.and_then(|fields| compensation::read(&step, fields, findings));
+        let compensation_step = if rules.conditions()
+            && let Some(fields) = fields.as_object()
+        {
+            compensation::read(&step, fields, findings)
+        } else {
+            None
+        };
         read.push(step);
         read.extend(compensation_step);
     }

@@ -6,16 +6,14 @@ use contracts::{
         locations::{ContentError, ContentErrorKind},
     },
     plan::Finding,
+    pointer::join,
     problem::{Code, Problem},
 };
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
 use serde_path_to_error::{Path, Segment};
 
-use crate::schema::{
-    self,
-    findings::{FINDINGS_MAX, INVALID_VALUE, finding, validate_document},
-};
+use crate::schema::findings::{FINDINGS_MAX, INVALID_VALUE, finding, validate_document};
 
 /// Parses a JSON object other than the input of an API operation, such as a token. Decimals are rounded to doubles.
 pub fn parse(bytes: &[u8]) -> Result<Map<String, Value>, Problem> {
@@ -108,8 +106,8 @@ pub fn one_finding(path: &str, code: &str, message: String) -> Problem {
 pub fn pointer(path: &Path) -> String {
     path.iter()
         .fold(String::new(), |pointer, segment| match segment {
-            Segment::Seq { index } => schema::join(&pointer, &index.to_string()),
-            Segment::Map { key } | Segment::Enum { variant: key } => schema::join(&pointer, key),
+            Segment::Seq { index } => join(&pointer, &index.to_string()),
+            Segment::Map { key } | Segment::Enum { variant: key } => join(&pointer, key),
             Segment::Unknown => pointer,
         })
 }

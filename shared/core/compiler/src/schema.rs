@@ -19,7 +19,7 @@ use std::{
     rc::Rc,
 };
 
-use contracts::canonical::decimal;
+use contracts::{canonical::decimal, truncate};
 use jsonschema::{PatternOptions, Validator};
 use serde_json::Value;
 
@@ -109,10 +109,11 @@ pub fn check_with_dialect(
          {PATTERNS_BYTES_MAX} bytes in one schema, and {remaining_bytes} bytes remain of the manifest's limit"
     );
     for pattern_bytes in PATTERN_BYTES {
-        let Some(left) = remaining_bytes
-            .checked_sub(patterns * pattern_bytes)
-            .filter(|_| patterns * pattern_bytes <= PATTERNS_BYTES_MAX)
-        else {
+        let needed_bytes = patterns * pattern_bytes;
+        if needed_bytes > PATTERNS_BYTES_MAX {
+            break;
+        }
+        let Some(left) = remaining_bytes.checked_sub(needed_bytes) else {
             break;
         };
         let compiled = match dialect {
@@ -143,7 +144,7 @@ fn compile(schema: &Value, pattern_bytes: usize) -> Result<Validator, InvalidSch
     jsonschema::options()
         .with_pattern_options(PatternOptions::regex().size_limit(pattern_bytes))
         .build(schema)
-        .map_err(|error| InvalidSchema(error.to_string().chars().take(300).collect()))
+        .map_err(|error| InvalidSchema(truncate::chars(&error.to_string(), 300)))
 }
 
 /// Compiles a schema whose patterns use lookaround. Matching backtracks at most `backtrack_limit` times.
@@ -158,7 +159,7 @@ fn compile_backtracking(
     jsonschema::options()
         .with_pattern_options(patterns)
         .build(&references::with_encoded_references(schema))
-        .map_err(|error| InvalidSchema(error.to_string().chars().take(300).collect()))
+        .map_err(|error| InvalidSchema(truncate::chars(&error.to_string(), 300)))
 }
 
 /// Returns the schema violations in `instance`, sorted.
@@ -253,7 +254,7 @@ fn cached_validator(schema: &Value, instance: &Value) -> Result<Rc<Validator>, I
 /// `additionalProperties` and `items`.
 pub fn subschema_at<'a>(schema: &'a Value, pointer: &str) -> SchemaLookup<'a> {
     let mut schema = schema;
-    for token in tokens(pointer) {
+    for token in contracts::pointer::tokens(pointer) {
         match child_schema(schema, &token) {
             SchemaLookup::Found(next) => schema = next,
             undescribed @ (SchemaLookup::Open | SchemaLookup::Absent) => return undescribed,
@@ -332,12 +333,16 @@ pub fn with_defaults(schema: &Value, value: &Value) -> Value {
 }
 
 fn fill(schema: &Value, value: &mut Value) {
-    let properties = schema.get("properties").and_then(Value::as_object);
-    let (Some(properties), Value::Object(fields)) = (properties, value) else {
+    let Some(properties) = schema.get("properties").and_then(Value::as_object) else {
+        return;
+    };
+    let Value::Object(fields) = value else {
         return;
     };
     for (name, property) in properties {
-        if let (None, Some(default)) = (fields.get(name), property.get("default")) {
+        if !fields.contains_key(name)
+            && let Some(default) = property.get("default")
+        {
             fields.insert(name.clone(), default.clone());
         }
         if let Some(field) = fields.get_mut(name) {

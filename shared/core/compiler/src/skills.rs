@@ -9,6 +9,7 @@ use contracts::{
     manifest::{ActionDefinition, CALLER_ENTRY_POINT, ManifestSignature, SkillMetadata},
     operations::action::ActionSummary,
     time::Timestamp,
+    truncate,
 };
 
 #[derive(Debug, Clone, PartialEq)]
@@ -136,7 +137,7 @@ impl FromStr for EntryPoint {
             Some(("builtin", "wait")) => Ok(Self::Builtin(Builtin::Wait)),
             Some(("builtin", "signal")) => Ok(Self::Builtin(Builtin::Signal)),
             None if text == CALLER_ENTRY_POINT => Ok(Self::Caller),
-            _ => Err(InvalidEntryPoint(text.chars().take(64).collect())),
+            _ => Err(InvalidEntryPoint(truncate::chars(text, 64))),
         }
     }
 }

@@ -65,6 +65,10 @@ impl Budget {
         }
         self.recent.push_back(event);
         self.version += 1;
+        assert!(
+            self.recent.len() <= RECENT_MAX,
+            "only the latest events are kept"
+        );
     }
 
     pub const fn version(&self) -> u64 {
@@ -105,12 +109,18 @@ impl Budget {
         }
         let (reserved, imported) = self.reserved_and_imported();
         let change = BudgetChange::Reserved(reservation.clone());
-        Some(self.update(
+        let event = self.update(
             label,
             change,
             (reserved.plus(&reservation.share), imported),
             now,
-        ))
+        );
+        assert!(
+            self.find(reservation)
+                .is_some_and(|(version, _)| version == self.version),
+            "a repeated decision finds the reservation, so that it is counted once"
+        );
+        Some(event)
     }
 
     /// Releases a reservation. Returns `None` if it is not among the recent events or was already released.
@@ -123,12 +133,17 @@ impl Budget {
         self.find(reservation)?;
         let (reserved, imported) = self.reserved_and_imported();
         let change = BudgetChange::Released(reservation.clone());
-        Some(self.update(
+        let event = self.update(
             label,
             change,
             (reserved.minus(&reservation.share), imported),
             now,
-        ))
+        );
+        assert!(
+            self.find(reservation).is_none(),
+            "a reservation is released at most once"
+        );
+        Some(event)
     }
 
     /// Imports a total that an earlier release stored outside the log. That total may still grow during a rolling

@@ -237,7 +237,9 @@ impl Catalogue {
                     .place(workspace, event);
             }
             Event::HoldLifted(event) => {
-                if let (HoldScope::Actor(id), Some(number)) = (&event.scope, event.revocation) {
+                if let HoldScope::Actor(id) = &event.scope
+                    && let Some(number) = event.revocation
+                {
                     Arc::make_mut(&mut self.principals).lift_hold(workspace, id, number);
                 } else {
                     self.holds.entry(workspace.clone()).or_default().lift(event);
@@ -367,7 +369,11 @@ impl Catalogue {
     }
 
     fn applicable_holds(&self, workspace: &WorkspaceId) -> impl Iterator<Item = &ActiveHolds> {
-        let own = self.holds.get(workspace).filter(|_| !workspace.is_global());
+        let own = if workspace.is_global() {
+            None
+        } else {
+            self.holds.get(workspace)
+        };
         self.holds.get(WorkspaceId::GLOBAL).into_iter().chain(own)
     }
 

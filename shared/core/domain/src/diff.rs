@@ -1,6 +1,6 @@
 //! The differences between two JSON documents.
 
-use compiler::schema::join;
+use contracts::pointer::join;
 use serde_json::Value;
 
 /// A value that differs between the documents. A side is `None` if that document lacks the value.

@@ -39,7 +39,10 @@ impl Holds {
         if let Event::HoldPlaced(event) = &recorded.event {
             self.active = Some(build_hold(recorded.subject.aggregate.workspace(), event));
         } else if let Event::HoldLifted(event) = &recorded.event {
-            self.active = self.active.filter(|_| event.revocation.is_some());
+            // Lifting the hold of a revocation leaves an operator's hold in place.
+            if event.revocation.is_none() {
+                self.active = None;
+            }
             self.lifted = Some(Arc::clone(event));
         }
         self.head = Some(recorded.head());

@@ -118,7 +118,10 @@ impl PrincipalHistory {
 
     /// Returns the principal that currently has this ID.
     pub fn active(&self) -> Option<&Account> {
-        self.latest.as_ref().filter(|_| self.revoked.is_none())
+        if self.revoked.is_some() {
+            return None;
+        }
+        self.latest.as_ref()
     }
 
     pub fn is_token_blocked(&self, hash: &Digest) -> bool {

@@ -155,11 +155,11 @@ pub fn record(known: &ExecutionState) -> ExecutionRecord {
         caller_disconnected_at: known.caller_disconnected_at(),
         collected_at: known.collected_at(),
         due_at: due_at(known),
-        stopping: known
-            .stop
-            .as_ref()
-            .filter(|_| !known.is_finished())
-            .map(failure_from_stop),
+        stopping: if known.is_finished() {
+            None
+        } else {
+            known.stop.as_ref().map(failure_from_stop)
+        },
         may_retry: may_retry(known),
         failure: failure(known),
         warnings: compiled

@@ -21,7 +21,7 @@ use contracts::{
 use crate::{
     catalogue::Catalogue,
     execution::{
-        ExecutionState, Run, StepState,
+        ExecutionState, StepState,
         attempt_outcome::{ABANDONED, CALL_LOST},
         steps::is_wait_only,
     },
@@ -107,6 +107,11 @@ impl Slots {
             since: now,
             until: None,
         }));
+        // A lowered limit can leave more holders than slots, but then nobody is added.
+        assert!(
+            chosen.is_empty() || self.holders.len() <= limit.max as usize,
+            "a reservation never exceeds the limit"
+        );
         chosen
     }
 
@@ -137,6 +142,10 @@ impl Slots {
                 since: now,
                 until: None,
             });
+            assert!(
+                self.holders.len() <= limit.max as usize,
+                "a claim never exceeds the limit"
+            );
         }
         is_free
     }
@@ -195,14 +204,18 @@ pub fn release_of(
 /// its step is queued. Without this, the step would lose its turn each time that it is evaluated again, or is offered to
 /// its caller.
 pub fn awaits_verdict(known: &ExecutionState, of: &str, catalogue: &Catalogue) -> bool {
-    let run = known.run().filter(|_| !known.is_finished());
-    let mut steps = run.into_iter().flat_map(Run::steps_with_state);
-    steps.any(|(planned, step)| {
+    if known.is_finished() {
+        return false;
+    }
+    let Some(run) = known.run() else {
+        return false;
+    };
+    run.steps_with_state().any(|(planned, step)| {
         let is_offered = step
             .open_offer()
             .is_some_and(|it| it.offered.turn_until.is_some());
-        let is_paused = known.run().is_some_and(|run| run.paused);
-        (matches!(step.state, StepState::Proposed { .. }) || (is_offered && !is_paused))
+
+        (matches!(step.state, StepState::Proposed { .. }) || (is_offered && !run.paused))
             && known.may_progress(step)
             && limit_of(known, planned, catalogue).is_some_and(|limit| limit.of == of)
     })

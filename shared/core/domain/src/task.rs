@@ -140,8 +140,10 @@ impl Task {
             }
             Event::TaskResultRecorded(event) => {
                 self.unresolved.remove(&event.call);
-                let call = self.awaited.get(&event.call).filter(|_| event.is_unpaid);
-                if let Some(payment) = call.and_then(|it| it.payment.clone()) {
+                if event.is_unpaid
+                    && let Some(call) = self.awaited.get(&event.call)
+                    && let Some(payment) = call.payment.clone()
+                {
                     self.payments.remove(&(payment, event.call));
                 }
                 self.add_result(event.call, &event.values);
@@ -217,6 +219,10 @@ impl Task {
         if self.awaited.len() > RECENT_MAX {
             self.awaited.pop_first();
         }
+        assert!(
+            self.recent.len() <= RECENT_MAX && self.awaited.len() <= RECENT_MAX,
+            "a task keeps only its latest calls"
+        );
     }
 
     /// Remembers the values in the result of the awaited call with this number.
@@ -270,6 +276,10 @@ fn remember<'a>(
             known.insert(value.clone(), Arc::clone(source));
         }
     }
+    assert!(
+        known.len() <= max,
+        "a task remembers a bounded number of values"
+    );
 }
 
 fn declarations(steps: &[DeclaredStep]) -> Vec<Declaration> {

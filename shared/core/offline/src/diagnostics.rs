@@ -4,6 +4,7 @@
 use contracts::{
     bundle::{Bundle, BundleFinding},
     operations::policy_check::LocatedFinding,
+    pointer,
 };
 use policy::engine::Engine;
 
@@ -52,10 +53,7 @@ pub fn omissions(bundle: &Bundle, engine: Option<&Engine>) -> Vec<String> {
 
 /// Returns an error with its location, and the text of its line.
 pub fn locate<'a>(bundle: &'a Bundle, found: &BundleFinding) -> (LocatedFinding, Option<&'a str>) {
-    let file = found
-        .path
-        .strip_prefix("/policies/")
-        .map(|it| it.replace("~1", "/").replace("~0", "~"));
+    let file = found.path.strip_prefix("/policies/").map(pointer::unescape);
     let line = found
         .message
         .strip_prefix("line ")
@@ -67,9 +65,11 @@ pub fn locate<'a>(bundle: &'a Bundle, found: &BundleFinding) -> (LocatedFinding,
             .lines()
             .nth(line?.checked_sub(1)? as usize)
     });
-    let hint = source
-        .filter(|_| found.code == "POLICY_SYNTAX")
-        .map(|it| hint(&found.message, it).to_owned());
+    let hint = if found.code == "POLICY_SYNTAX" {
+        source.map(|it| hint(&found.message, it).to_owned())
+    } else {
+        None
+    };
     let BundleFinding {
         path,
         code,

@@ -137,7 +137,10 @@ impl<'a> DryRun<'a> {
         if events.is_empty() {
             events = self.drive(state);
         }
-        let (Stage::Running(run), true) = (&known.stage, events.is_empty()) else {
+        if !events.is_empty() {
+            return Ok(events);
+        }
+        let Stage::Running(run) = &known.stage else {
             return Ok(events);
         };
         let mut wait_ends = Vec::new();
@@ -217,9 +220,11 @@ impl<'a> DryRun<'a> {
             ))));
         }
         let Some(sample) = request.output_of(step) else {
-            let echo = known
-                .effective(&step.id)
-                .filter(|_| step.uses.key.as_str() == "core.echo");
+            let echo = if step.uses.key.as_str() == "core.echo" {
+                known.effective(&step.id)
+            } else {
+                None
+            };
             let output = echo
                 .and_then(|it| it.inputs().ok())
                 .or_else(|| (!is_read).then(|| json!({})));

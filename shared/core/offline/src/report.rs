@@ -95,7 +95,9 @@ impl StepReport {
     }
 
     fn set_verdict(&mut self, verdict: &StepVerdict, provisional: bool) {
-        (self.verdict, self.risk, self.provisional) = (verdict.verdict, verdict.tier, provisional);
+        self.verdict = verdict.verdict;
+        self.risk = verdict.tier;
+        self.provisional = provisional;
         self.rules.clone_from(&verdict.policy_ids);
         self.reasons.clone_from(&verdict.reasons);
         self.approval.clone_from(&verdict.approval);
@@ -179,7 +181,8 @@ impl Report {
                     .iter_mut()
                     .filter(|step| *step.compensates.as_ref().unwrap_or(&step.id) == it.step_id)
                 {
-                    (step.skipped, step.provisional) = (true, false);
+                    step.skipped = true;
+                    step.provisional = false;
                 }
             }
             Event::ExecutionFailed(it) if it.error_code != FailureCode::PolicyBlocked => {

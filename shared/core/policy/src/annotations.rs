@@ -121,7 +121,8 @@ impl Annotations {
                 }),
             }
         }
-        if let (Some(quorum), Some(approvers)) = (parsed.quorum, &parsed.approvers)
+        if let Some(quorum) = parsed.quorum
+            && let Some(approvers) = &parsed.approvers
             && !can_reach_quorum(quorum, approvers)
         {
             errors.push(BundleError::QuorumUnreachable {

@@ -1,6 +1,6 @@
 //! Bundle validation errors. All of them are reported at once.
 
-use contracts::bundle::BundleFinding;
+use contracts::{bundle::BundleFinding, pointer};
 
 /// A bundle validation error. Each variant's doc comment states the rule that was violated.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -213,5 +213,5 @@ impl BundleError {
 
 /// Returns the JSON pointer to a policy file.
 pub(crate) fn policy_path(file: &str) -> String {
-    format!("/policies/{}", file.replace('~', "~0").replace('/', "~1"))
+    pointer::join("/policies", file)
 }

@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use cedar_policy::{Authorizer, Context, Decision, Effect, PolicySet};
 use contracts::{
-    bundle::{Bundle, BundleFinding},
     facts::{Amount, Eligible, Facts, StepFacts, TextSignal},
     ids::{ActionName, SkillKey},
     limit::{InputType, Limit},
@@ -17,11 +16,11 @@ use skills::entry_point::is_reserved;
 use crate::{
     annotations::Annotations,
     approval::APPROVE_GRANT,
+    cedar_values::RequestBuildError,
     dependencies::{self, InputFact},
     limits::context::BundleFacts,
-    load,
     overlay::Overlay,
-    request::{CedarAction, InputContext, PreparedRequest, RequestBuildError, Vocabulary},
+    request::{CedarAction, InputContext, PreparedRequest, Vocabulary},
     slices::Slices,
     verdict_cache::VerdictCache,
 };
@@ -111,11 +110,6 @@ struct AuthorizationResult {
 }
 
 impl Engine {
-    /// Validates and loads a bundle. All errors are reported at once.
-    pub fn load(bundle: &Bundle) -> Result<Self, Vec<BundleFinding>> {
-        load::build_engine(bundle)
-    }
-
     /// Returns the IDs of the bundle's policies.
     pub fn policy_ids(&self) -> impl Iterator<Item = &String> {
         self.policies.keys()
@@ -128,6 +122,24 @@ impl Engine {
 
     pub const fn overlay(&self) -> &Overlay {
         &self.overlay
+    }
+
+    pub(crate) fn bundle_facts<'a>(&'a self, step: &'a StepFacts) -> BundleFacts<'a> {
+        let inputs = self.inputs.keys();
+        let inputs = inputs.filter_map(|name| Some((name.as_str(), self.input(name, step)?)));
+        let limits = self.covering_limits(step);
+        let limits = limits.filter_map(|(name, _)| Some((name.as_str(), step.limits.get(name)?)));
+        BundleFacts {
+            inputs: inputs.collect(),
+            visible: BTreeMap::new(),
+            time: step.time,
+            limits: limits.collect(),
+            task: if self.uses_task {
+                step.task.as_deref().map(|task| (step, task))
+            } else {
+                None
+            },
+        }
     }
 
     /// Returns the names under `context.inputs`, whether manifests or the bundle make them visible.

@@ -98,9 +98,11 @@ pub fn explain_step(
         .collect();
     let mut causes = tier::causes_from_facts(plan_facts, step);
     // The facts of a whole batch contain no budget usage.
-    let unknown_totals = engine
-        .filter(|_| step.batch.is_none())
-        .map(|engine| engine.undeterminable_totals(step));
+    let unknown_totals = if step.batch.is_none() {
+        engine.map(|engine| engine.undeterminable_totals(step))
+    } else {
+        None
+    };
     causes.extend(tier::cause_from_limits(&unknown_totals.unwrap_or_default()));
     for PolicyExplanation { id, policy } in &policies {
         let declared_risk = policy.as_ref().and_then(|policy| policy.annotations.risk);

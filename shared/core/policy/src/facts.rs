@@ -26,6 +26,7 @@ use contracts::{
     limit::{InputValue, Tally, VisibleInputs},
     manifest::{ActionDefinition, AmountPointer},
     plan::{Plan, PlanStep},
+    pointer::{join, unescape},
 };
 use domain::catalogue::Catalogue;
 use serde_json::Value;
@@ -226,9 +227,13 @@ fn step_facts(
             pin: Box::new(step.uses.clone()),
             action: step.action.clone(),
         })?;
-    let current = catalogue.successor(workspace, &step.uses, &step.action);
-    let current = current.filter(|_| rules.inherit_raised_effects());
-    let current = current.unwrap_or(action);
+    let current = if rules.inherit_raised_effects() {
+        catalogue
+            .successor(workspace, &step.uses, &step.action)
+            .unwrap_or(action)
+    } else {
+        action
+    };
     let mut labels = action.labels.clone();
     let current_labels = current.labels.iter();
     labels.extend(
@@ -327,7 +332,7 @@ fn has_lookalike(inputs: &Value, pointer: &str) -> bool {
     pointer.match_indices('/').any(|(at, _)| {
         let (parent, rest) = pointer.split_at(at);
         let name = rest.split('/').nth(1).unwrap_or_default();
-        let name = name.replace("~1", "/").replace("~0", "~");
+        let name = unescape(name);
         let siblings = inputs.pointer(parent).and_then(Value::as_object);
         let mut siblings = siblings.into_iter().flat_map(|fields| fields.keys());
         siblings.any(|other| is_lookalike(other, &name))
@@ -370,8 +375,7 @@ fn referenced_secrets(document: &Value) -> BTreeSet<(String, String)> {
                     found.insert((path.clone(), name.to_string()));
                 }
                 for (name, field) in fields {
-                    let name = name.replace('~', "~0").replace('/', "~1");
-                    rest.push((format!("{path}/{name}"), field));
+                    rest.push((join(&path, name), field));
                 }
             }
             Value::Array(items) => {

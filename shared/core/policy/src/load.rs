@@ -6,7 +6,10 @@ use cedar_policy::{
     CedarSchemaError, Entities, Policy, PolicyId, PolicySet, Schema, SchemaError, ValidationError,
     ValidationMode, Validator,
 };
-use contracts::bundle::{Bundle, BundleFinding};
+use contracts::{
+    bundle::{Bundle, BundleFinding},
+    pointer,
+};
 use miette::Diagnostic;
 
 use crate::{
@@ -45,7 +48,14 @@ struct LocatedPolicy<'b> {
     annotations: Annotations,
 }
 
-pub fn build_engine(bundle: &Bundle) -> Result<Engine, Vec<BundleFinding>> {
+impl Engine {
+    /// Validates and loads a bundle. All errors are reported at once.
+    pub fn load(bundle: &Bundle) -> Result<Self, Vec<BundleFinding>> {
+        build_engine(bundle)
+    }
+}
+
+fn build_engine(bundle: &Bundle) -> Result<Engine, Vec<BundleFinding>> {
     // Do not examine an oversized bundle any further.
     if let Some(finding) = check_size(bundle) {
         return Err(vec![finding]);
@@ -70,8 +80,9 @@ pub fn build_engine(bundle: &Bundle) -> Result<Engine, Vec<BundleFinding>> {
         .collect();
     let limits = bundle.limits.keys().filter(|name| is_identifier(name));
     findings.extend(check::unused_limit_findings(limits, reads.iter()));
-    let (Some(schema), true) = (schema, findings.is_empty()) else {
-        return Err(sort_findings(findings));
+    let schema = match schema {
+        Some(schema) if findings.is_empty() => schema,
+        Some(_) | None => return Err(sort_findings(findings)),
     };
     let found = found.into_iter().zip(reads).collect();
     assemble(bundle, found, &schema).map_err(|error| vec![error.finding_at("/schema")])
@@ -92,7 +103,7 @@ fn check_size(bundle: &Bundle) -> Option<BundleFinding> {
 fn check_thresholds(bundle: &Bundle) -> Vec<BundleFinding> {
     let mut findings = Vec::new();
     for (name, value) in &bundle.thresholds {
-        let path = format!("/thresholds/{}", name.replace('~', "~0").replace('/', "~1"));
+        let path = pointer::join("/thresholds", name);
         if !is_identifier(name) {
             let name = name.clone();
             findings.push(BundleError::ThresholdName { name }.finding_at(&*path));

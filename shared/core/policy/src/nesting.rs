@@ -95,7 +95,8 @@ fn measure(
         rest = after;
         match c {
             ';' => {
-                (ifs, operators) = (0, 0);
+                ifs = 0;
+                operators = 0;
                 size.statements += 1;
             }
             ',' => size.commas += 1,

@@ -77,18 +77,25 @@ fn sample_bundle_facts<'a>(
         };
         (name.as_str(), value)
     };
-    let inputs = bundle.inputs.iter().filter(|_| full).map(input);
-    let limits = bundle.limits.keys().filter(|_| full);
-    let visible = bundle.visible.iter().filter(|_| full);
-    BundleFacts {
-        inputs: inputs.collect(),
-        visible: visible
-            .map(|(name, it)| (name.as_str(), overlay::context::sample(it.kind)))
-            .collect(),
+    let mut facts = BundleFacts {
+        inputs: BTreeMap::new(),
+        visible: BTreeMap::new(),
         time: optional.time.then_some(time),
-        limits: limits.map(|name| (name.as_str(), STANDING)).collect(),
+        limits: BTreeMap::new(),
         task: None,
+    };
+    if full {
+        facts.inputs.extend(bundle.inputs.iter().map(input));
+        for (name, visible) in &bundle.visible {
+            facts
+                .visible
+                .insert(name.as_str(), overlay::context::sample(visible.kind));
+        }
+        for name in bundle.limits.keys() {
+            facts.limits.insert(name.as_str(), STANDING);
+        }
     }
+    facts
 }
 
 /// Context attributes that the schema of an older bundle may lack.
@@ -114,7 +121,7 @@ fn probe_with(
         for full in [false, true] {
             let (facts, step) =
                 sample(kind, full, &pin).map_err(|error| incompatible_schema(&error))?;
-            let sum = Some(&sample_amount).filter(|_| full && optional.plan_amount);
+            let sum = (full && optional.plan_amount).then_some(&sample_amount);
             let bundle_facts = sample_bundle_facts(bundle, optional, full);
             let thresholds = &bundle.thresholds;
             let prepared = vocabulary

@@ -12,30 +12,16 @@ use contracts::{
     manifest::{DeclaredRisk, Effect},
 };
 
-use crate::limits::context::BundleFacts;
+use crate::{
+    cedar_values::{RequestBuildError, amount, pair, record, string_value},
+    limits::context::BundleFacts,
+};
 
 /// The two Cedar actions that are evaluated for every step.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum CedarAction {
     RunAutonomous,
     RunAssisted,
-}
-
-/// An error building a request, because the facts and the bundle's schema do not match.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("cannot build the policy request: {0}")]
-pub struct RequestBuildError(String);
-
-impl RequestBuildError {
-    pub fn new(error: &dyn std::error::Error) -> Self {
-        let mut message = error.to_string();
-        let mut source = error.source();
-        while let Some(error) = source {
-            message = format!("{message}: {error}");
-            source = error.source();
-        }
-        Self(message)
-    }
 }
 
 /// The type and action names used in requests, parsed once.
@@ -152,8 +138,10 @@ impl Vocabulary {
         let skill = Entity::with_uid(uid(&self.skill, step.uses.key.as_str()));
         // When Cedar is given a schema, it adds the action entities itself. Add them here only if there is no
         // schema.
-        let actions = self.actions.iter().filter(|_| schema.is_none()).cloned();
-        let entities = [requester, skill_action, skill].into_iter().chain(actions);
+        let mut entities = vec![requester, skill_action, skill];
+        if schema.is_none() {
+            entities.extend(self.actions.iter().cloned());
+        }
         let entities = Entities::from_entities(entities, schema)
             .map_err(|error| RequestBuildError::new(&error))?;
         let thresholds = thresholds
@@ -280,33 +268,12 @@ fn entity(
         .map_err(|error| RequestBuildError::new(&error))
 }
 
-pub(crate) fn pair(name: &str, value: Value) -> (String, Value) {
-    (name.to_owned(), value)
-}
-
-pub(crate) fn string_value(text: &str) -> Value {
-    Value::new_string(text.to_owned())
-}
-
 fn string_set(texts: &BTreeSet<String>) -> Value {
     Value::new_set(texts.iter().map(|item| string_value(item)))
 }
 
 fn entity_value(kind: &EntityTypeName, id: &str) -> Value {
     Value::new_entity_uid(uid(kind, id))
-}
-
-pub(crate) fn record(
-    fields: impl IntoIterator<Item = (String, Value)>,
-) -> Result<Value, RequestBuildError> {
-    Value::new_record(fields).map_err(|error| RequestBuildError::new(&error))
-}
-
-pub(crate) fn amount(minor: i64, currency: &str) -> Result<Value, RequestBuildError> {
-    record([
-        pair("minor", Value::new_long(minor)),
-        pair("currency", string_value(currency)),
-    ])
 }
 
 fn flow(flow: PlanFlow) -> Result<Value, RequestBuildError> {

@@ -15,7 +15,11 @@ mod vocabulary;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use contracts::facts::{Sighting, TextSignal};
+use contracts::{
+    facts::{Sighting, TextSignal},
+    pointer::escape,
+    truncate,
+};
 use serde_json::Value;
 
 use phrases::PHRASES;
@@ -181,7 +185,7 @@ impl<'a> PathArena<'a> {
             match segment {
                 PathSegment::Root => break,
                 PathSegment::Field(name) => {
-                    segments.push(name.replace('~', "~0").replace('/', "~1"));
+                    segments.push(escape(name));
                 }
                 PathSegment::Item(index) => segments.push(index.to_string()),
             }
@@ -191,11 +195,7 @@ impl<'a> PathArena<'a> {
         for segment in segments.iter().rev() {
             pointer.extend(["/", segment]);
             if pointer.chars().count() > POINTER_CHARS_MAX {
-                return pointer
-                    .chars()
-                    .take(POINTER_CHARS_MAX)
-                    .chain(['…'])
-                    .collect();
+                return truncate::with_ellipsis(&pointer, POINTER_CHARS_MAX);
             }
         }
         pointer

@@ -8,7 +8,10 @@ use cedar_policy::{
 };
 use contracts::ids::{ActionName, SkillKey};
 
-use crate::request::{CedarAction, RequestBuildError, Vocabulary, resource_id};
+use crate::{
+    cedar_values::RequestBuildError,
+    request::{CedarAction, Vocabulary, resource_id},
+};
 
 /// The policy slices for one Cedar action.
 #[derive(Debug)]

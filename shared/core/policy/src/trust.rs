@@ -49,7 +49,8 @@ fn check_key_ids_and_periods(trust: &Trust) -> Vec<BundleFinding> {
                 findings
                     .push(BundleError::KeyIdMalformed { max }.finding_at(format!("{path}/keyId")));
             }
-            if let (Some(from), Some(until)) = (key.not_before, key.not_after)
+            if let Some(from) = key.not_before
+                && let Some(until) = key.not_after
                 && until < from
             {
                 findings.push(BundleError::KeyNeverTrusted.finding_at(format!("{path}/notAfter")));

@@ -7,6 +7,7 @@ mod order;
 use contracts::{
     canonical::{Digest, Version, format_ecmascript},
     manifest::SkillManifest,
+    pointer,
 };
 use serde_json::{Map, Number, Value};
 
@@ -131,7 +132,7 @@ fn write_object(
 fn with_path_token<T>(path: &mut String, token: &str, then: impl FnOnce(&mut String) -> T) -> T {
     let length = path.len();
     path.push('/');
-    path.push_str(&token.replace('~', "~0").replace('/', "~1"));
+    path.push_str(&pointer::escape(token));
     let result = then(path);
     path.truncate(length);
     result

@@ -4,6 +4,7 @@ use base64::{Engine as _, engine::general_purpose::STANDARD};
 use contracts::{
     manifest::{ManifestSignature, SkillManifest},
     time::Timestamp,
+    truncate,
 };
 use ed25519_dalek::{Signer, SigningKey};
 
@@ -53,7 +54,7 @@ pub fn sign(
 /// Parses the public key of a signature, without checking whether it is trusted.
 pub(crate) fn key_of(signature: &ManifestSignature) -> Result<PublicKey, ManifestError> {
     let stated = Algorithm::named(&signature.algorithm)
-        .ok_or_else(|| ManifestError::Algorithm(signature.algorithm.chars().take(40).collect()))?;
+        .ok_or_else(|| ManifestError::Algorithm(truncate::chars(&signature.algorithm, 40)))?;
     let key =
         key::public_key_from_text(&signature.public_key).map_err(ManifestError::SignatureKey)?;
     if key.algorithm() != stated {

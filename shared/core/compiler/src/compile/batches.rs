@@ -198,8 +198,9 @@ fn has_acceptable_size(step: &DraftStep, batch: &Batch, findings: &mut Findings)
         .flat_map(|it| &it.binding)
         .flat_map(Binding::references)
     {
-        if let (ReferenceTarget::Item(pointer), Some(items), true) =
-            (&reference.target, batch.items.as_array(), bytes <= limit)
+        if bytes <= limit
+            && let ReferenceTarget::Item(pointer) = &reference.target
+            && let Some(items) = batch.items.as_array()
         {
             bytes += items
                 .iter()

@@ -115,15 +115,17 @@ pub(super) fn build_condition(
     text: &str,
     params: Option<&Params<'_>>,
     rules: Rules,
-) -> Option<Condition> {
-    let parsed = condition::parse(text).ok()?;
+) -> Condition {
+    let Ok(parsed) = condition::parse(text) else {
+        unreachable!("a malformed condition has a finding")
+    };
     let mut read = Map::new();
     for name in &parsed.params {
         if let Some(value) = params.and_then(|params| params.values.get(name)) {
             read.insert(name.clone(), value.clone());
         }
     }
-    Some(Condition {
+    Condition {
         cel: text.to_owned(),
         engine: rules.condition_engine(),
         params: read,
@@ -131,5 +133,5 @@ pub(super) fn build_condition(
         item: (resolved.step.item.as_ref())
             .filter(|item| parsed.reads_item && !item.value.is_null())
             .map(|item| item.value.clone()),
-    })
+    }
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use contracts::canonical::Version;
+use contracts::{canonical::Version, pointer::join};
 use serde_json::Value;
 
 use super::{ResolvedStep, references};
@@ -142,12 +142,12 @@ fn check_numbers(value: &Value, path: &str, findings: &mut Findings) {
         }
         Value::Array(items) => {
             for (index, item) in items.iter().enumerate() {
-                check_numbers(item, &schema::join(path, &index.to_string()), findings);
+                check_numbers(item, &join(path, &index.to_string()), findings);
             }
         }
         Value::Object(fields) => {
             for (key, item) in fields {
-                check_numbers(item, &schema::join(path, key), findings);
+                check_numbers(item, &join(path, key), findings);
             }
         }
         Value::Null | Value::Bool(_) | Value::String(_) => {}

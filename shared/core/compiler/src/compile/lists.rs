@@ -49,7 +49,9 @@ pub(super) fn expand(
             if let Some(items) = lists.get(compensated_id).cloned() {
                 lists.insert(step.id.clone(), items);
             }
-        } else if let (Some(list), None) = (&step.for_each, step.control.max_items) {
+        } else if let Some(list) = &step.for_each
+            && step.control.max_items.is_none()
+        {
             let path = format!("{}/forEach", step.path);
             match items(forms, list) {
                 Ok(items) => {
@@ -215,7 +217,11 @@ impl Expansion<'_> {
             .compensated
             .take()
             .map(|(_, compensated_id)| compensated_id);
-        let mut for_each = step.for_each.clone().filter(|_| item.is_none());
+        let mut for_each = if item.is_none() {
+            step.for_each.clone()
+        } else {
+            None
+        };
         if let Some(list) = &mut for_each
             && let Some(source) = crate::batch::source(&list.items)
         {

@@ -1,10 +1,10 @@
 //! Type-checks a condition at compile time against the schemas of the values that it reads.
 
-use contracts::ids::StepId;
+use contracts::{ids::StepId, pointer::join};
 use serde_json::Value;
 
 use super::syntax::{ComprehensionKind, Expression, Function, Literal, Operation, ParsedCondition};
-use crate::schema::{self, SchemaLookup, join};
+use crate::schema::{self, SchemaLookup};
 
 /// Maximum number of field names listed in one finding.
 const NAMES_MAX: usize = 20;
@@ -334,8 +334,10 @@ impl<'s, F: Fn(&StepId) -> Option<&'s Value>> TypeChecker<'s, F> {
 }
 
 fn item_of(list: TypeInfo<'_>) -> TypeInfo<'_> {
-    let items = list.schema.filter(|_| list.kinds == TypeSet::LIST);
-    match items.and_then(|schema| schema.get("items")) {
+    if list.kinds != TypeSet::LIST {
+        return TypeInfo::ANY;
+    }
+    match list.schema.and_then(|schema| schema.get("items")) {
         Some(items) => TypeInfo::of_schema(items),
         None => TypeInfo::ANY,
     }

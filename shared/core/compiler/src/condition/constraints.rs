@@ -68,7 +68,10 @@ impl Constraint {
             (Operand::Bool(own), Operand::Bool(other)) => Some(own.cmp(other)),
             (own, other) => (own == other).then_some(Ordering::Equal),
         };
-        match order.filter(|_| self.subject == other.subject) {
+        if self.subject != other.subject {
+            return false;
+        }
+        match order {
             Some(Ordering::Equal) => self.accepted & other.accepted == 0,
             Some(Ordering::Less) => self.accepted & GREATER == 0 && other.accepted & LESS == 0,
             Some(Ordering::Greater) => other.contradicts(self),

@@ -325,16 +325,23 @@ impl<'e, 'a: 'e, F: Fn(&StepId) -> Option<StepResult<'a>>> Evaluator<'e, F> {
 
     fn is_equal(&mut self, left: &Val<'_>, right: &Val<'_>) -> Result<bool> {
         self.charge(1)?;
-        if let (Some(left), Some(right)) = (left.text(), right.text()) {
+        if let Some(left) = left.text()
+            && let Some(right) = right.text()
+        {
             self.charge_string(left)?;
             return Ok(left == right);
         }
-        if let (Some(length), Some(other)) = (left.length(), right.length()) {
+        if let Some(length) = left.length()
+            && let Some(other) = right.length()
+        {
             if length != other {
                 return Ok(false);
             }
             for index in 0..length {
-                let (Some(left), Some(right)) = (left.item(index), right.item(index)) else {
+                let Some(left) = left.item(index) else {
+                    return Ok(false);
+                };
+                let Some(right) = right.item(index) else {
                     return Ok(false);
                 };
                 if !self.is_equal(&left, &right)? {
@@ -371,10 +378,14 @@ impl<'e, 'a: 'e, F: Fn(&StepId) -> Option<StepResult<'a>>> Evaluator<'e, F> {
 
     fn compare(&mut self, order: Comparison, left: &Val<'_>, right: &Val<'_>) -> Result<bool> {
         check_exact([left, right])?;
-        let found = if let (Some(left), Some(right)) = (left.text(), right.text()) {
+        let found = if let Some(left) = left.text()
+            && let Some(right) = right.text()
+        {
             self.charge_string(left)?;
             left.cmp(right)
-        } else if let (Val::Bool(left), Val::Bool(right)) = (left, right) {
+        } else if let Val::Bool(left) = left
+            && let Val::Bool(right) = right
+        {
             left.cmp(right)
         } else if let Some(found) = compare(left, right) {
             found
@@ -398,7 +409,10 @@ impl<'e, 'a: 'e, F: Fn(&StepId) -> Option<StepResult<'a>>> Evaluator<'e, F> {
         right: &Val<'_>,
     ) -> Result<Val<'e>> {
         check_exact([left, right])?;
-        if let (Operation::Add, Some(left), Some(right)) = (operation, left.text(), right.text()) {
+        if matches!(operation, Operation::Add)
+            && let Some(left) = left.text()
+            && let Some(right) = right.text()
+        {
             self.charge(left.len() + right.len())?;
             return Ok(Val::Concatenated(Rc::from(format!("{left}{right}"))));
         }
@@ -476,10 +490,12 @@ impl<'e, 'a: 'e, F: Fn(&StepId) -> Option<StepResult<'a>>> Evaluator<'e, F> {
                 Ok(float)
             }
             (function, [of, part]) => {
-                let (Some(of), Some(part)) = (of.text(), part.text()) else {
-                    let of = of.kind();
-                    let part = part.kind();
-                    return invalid(format!("cannot search for {part} in {of}"));
+                let mismatch = || format!("cannot search for {} in {}", part.kind(), of.kind());
+                let Some(of) = of.text() else {
+                    return invalid(mismatch());
+                };
+                let Some(part) = part.text() else {
+                    return invalid(mismatch());
                 };
                 Ok(Val::Bool(match function {
                     Function::StartsWith => of.starts_with(part),

@@ -29,7 +29,8 @@ pub(super) fn calculate<'e>(
     right: &Val<'_>,
     engine: u32,
 ) -> Result<Val<'e>, String> {
-    if let (Val::Integer(of, one), Val::Integer(by, other)) = (left, right)
+    if let Val::Integer(of, one) = left
+        && let Val::Integer(by, other) = right
         && !uses_floating_point(operation, left, right, engine)
     {
         let kind = match (one, other) {
@@ -39,11 +40,13 @@ pub(super) fn calculate<'e>(
         };
         return check_range(calculate_integer(operation, *of, *by)?, kind, engine);
     }
-    let (Some(of), Some(by)) = (float(left), float(right)) else {
+    let mismatch = || {
         let left = left.kind();
         let right = right.kind();
-        return Err(format!("cannot perform arithmetic on {left} and {right}"));
+        format!("cannot perform arithmetic on {left} and {right}")
     };
+    let of = float(left).ok_or_else(mismatch)?;
+    let by = float(right).ok_or_else(mismatch)?;
     check_finite(match operation {
         Operation::Add => of + by,
         Operation::Subtract => of - by,

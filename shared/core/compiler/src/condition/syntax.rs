@@ -268,17 +268,25 @@ impl Converter {
         let name = call.func_name.as_str();
         let target = call.target.as_deref();
         let args = call.args.as_slice();
-        if let (operators::CONDITIONAL, [condition, yes, no]) = (name, args) {
+        if name == operators::CONDITIONAL
+            && let [condition, yes, no] = args
+        {
             return Ok(Expression::If(Box::new([
                 self.expression(condition, depth)?,
                 self.expression(yes, depth)?,
                 self.expression(no, depth)?,
             ])));
         }
-        if let (Some(kind), Some(list), [item, body]) = (comprehension_kind(name), target, args) {
+        if let Some(kind) = comprehension_kind(name)
+            && let Some(list) = target
+            && let [item, body] = args
+        {
             return self.comprehension(kind, list, item, body, depth);
         }
-        if let ("has", None, [of]) = (name, target, args) {
+        if name == "has"
+            && target.is_none()
+            && let [of] = args
+        {
             let parsed = match match_field_access(of) {
                 Some((of, name)) => self.field(of, name, depth)?,
                 None => self.expression(of, depth)?,

@@ -1,9 +1,9 @@
 //! Parses a step's `compensate` field into a separate step, which runs only during a rollback.
 
+use contracts::pointer::join;
 use serde_json::{Map, Value};
 
 use super::{DraftStep, Findings, read_retry, read_timeout, read_uses, read_with};
-use crate::schema::join;
 
 const COMPENSATION_FIELDS: [&str; 4] = ["uses", "with", "retry", "timeoutMs"];
 

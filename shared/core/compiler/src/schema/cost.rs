@@ -7,6 +7,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
+use contracts::truncate;
 use serde_json::{Map, Value};
 
 use super::{SchemaDialect, references::References};
@@ -150,7 +151,7 @@ impl<'s> SchemaGraph<'s> {
                 .and_then(|pointer| self.root.pointer(pointer)),
         };
         found.ok_or_else(|| {
-            let reference: String = reference.chars().take(100).collect();
+            let reference = truncate::chars(reference, 100);
             format!("cannot resolve the reference `{reference}`: use `#/` followed by a path within this schema")
         })
     }

@@ -1,9 +1,9 @@
 //! Validates a document against its published schema and describes each error.
 
-use contracts::{ids::ExecutionId, plan::Finding, time::Timestamp};
+use contracts::{ids::ExecutionId, plan::Finding, pointer::join, time::Timestamp, truncate};
 use serde_json::{Map, Value};
 
-use super::{SchemaViolation, join};
+use super::SchemaViolation;
 
 pub const MISSING_MEMBER: &str = "MISSING_MEMBER";
 pub const UNKNOWN_MEMBER: &str = "UNKNOWN_MEMBER";
@@ -50,7 +50,9 @@ fn explain_violation(schema: &Value, input: &Value, violation: SchemaViolation) 
         ("oneOf", Some(subschema), Some(found)) if !variants(subschema).is_empty() => {
             let variants = variants(subschema);
             let mut present = variants.iter().filter(|(tag, _)| found.get(tag).is_some());
-            if let (Some((_, variant)), None) = (present.next(), present.next()) {
+            if let Some((_, variant)) = present.next()
+                && present.next().is_none()
+            {
                 return validate_subschema(variant, schema, found, &violation.path);
             }
             let tags: Vec<_> = variants.iter().map(|(tag, _)| *tag).collect();
@@ -109,7 +111,9 @@ fn accepted_strings(choice: &Value) -> impl Iterator<Item = &str> {
 
 fn with_definitions(subschema: &Value, root: &Value) -> Value {
     let mut standalone = subschema.clone();
-    if let (Some(fields), Some(definitions)) = (standalone.as_object_mut(), root.get("$defs")) {
+    if let Some(fields) = standalone.as_object_mut()
+        && let Some(definitions) = root.get("$defs")
+    {
         fields.insert("$defs".to_owned(), definitions.clone());
     }
     standalone
@@ -153,7 +157,7 @@ fn field_findings(
 
 /// Returns the subschema of `root` for a path in the input, following references.
 fn find_subschema<'a>(root: &'a Value, pointer: &str) -> Option<&'a Value> {
-    super::tokens(pointer)
+    contracts::pointer::tokens(pointer)
         .try_fold(root, |schema, token| {
             let schema = resolve_references(root, schema)?;
             let field = schema.get("properties").and_then(|all| all.get(&token));
@@ -209,20 +213,16 @@ fn check_formats(schema: &Value, input: &Value) -> Vec<Finding> {
     findings
 }
 
+#[expect(
+    clippy::needless_pass_by_value,
+    reason = "callers build both strings for the finding"
+)]
 pub fn finding(path: String, code: &str, message: String) -> Finding {
     Finding {
-        path: truncate_text(path),
+        path: truncate::with_ellipsis(&path, FINDING_CHARS_MAX),
         code: code.to_owned(),
-        message: truncate_text(message),
+        message: truncate::with_ellipsis(&message, FINDING_CHARS_MAX),
     }
-}
-
-fn truncate_text(mut text: String) -> String {
-    if let Some((end, _)) = text.char_indices().nth(FINDING_CHARS_MAX) {
-        text.truncate(end);
-        text.push('…');
-    }
-    text
 }
 
 /// Returns the error message for an unknown field name.

@@ -4,6 +4,7 @@
 //! These patterns require backtracking, which can be very slow. Two limits prevent that: each iteration of a
 //! repeated group may inspect only a few characters, and the backtracking limit depends on the amount of text.
 
+use contracts::truncate;
 use fancy_regex::Expr;
 use serde_json::{Map, Value};
 
@@ -44,7 +45,7 @@ fn pattern_needs_backtracking(pattern: &str) -> Result<bool, String> {
         return Ok(false);
     };
     let info = analyze(&tree.expr).map_err(|reason| {
-        let pattern: String = pattern.chars().take(100).collect();
+        let pattern = truncate::chars(pattern, 100);
         format!("the pattern `{pattern}` {reason}")
     })?;
     Ok(info.has_lookaround)

@@ -1,10 +1,8 @@
 //! Finds misspelled fields in a new or edited value. A schema that allows additional fields accepts them, and the
 //! tool then ignores them: `dryrun` instead of `dryRun` turns a preview into a real change.
 
-use contracts::wording::edit_distance;
+use contracts::{pointer::join, wording::edit_distance};
 use serde_json::{Map, Value};
-
-use super::join;
 
 /// Maximum number of name comparisons for one value.
 const COMPARISONS_MAX: usize = 10_000;

@@ -3,6 +3,7 @@
 
 use std::{borrow::Cow, collections::HashMap, ptr::from_ref};
 
+use contracts::truncate;
 use percent_encoding::{AsciiSet, CONTROLS, percent_decode_str, utf8_percent_encode};
 use serde_json::Value;
 
@@ -132,7 +133,7 @@ fn check_unique(name: &str, other: Option<&Value>, part: &Value) -> Result<(), S
     if other.is_none_or(|other| other == part) {
         return Ok(());
     }
-    let name: String = name.chars().take(100).collect();
+    let name = truncate::chars(name, 100);
     Err(format!("two different subschemas are named `{name}`"))
 }
 
@@ -155,8 +156,8 @@ fn has_unencoded_references(schema: &Value) -> bool {
     match schema {
         Value::Array(parts) => parts.iter().any(has_unencoded_references),
         Value::Object(fields) => fields.iter().any(|(name, part)| {
-            let reference = part.as_str().filter(|_| name == "$ref");
-            reference.is_some_and(needs_encoding)
+            let is_unencoded = name == "$ref" && part.as_str().is_some_and(needs_encoding);
+            is_unencoded
                 || !DATA_KEYWORDS.contains(&name.as_str()) && has_unencoded_references(part)
         }),
         Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => false,

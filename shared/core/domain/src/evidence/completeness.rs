@@ -80,8 +80,10 @@ impl EvidencePart {
                 (owner == workspace || owner.is_global()).then_some(Self::Catalogue)
             }
             AggregateKind::Principal => {
-                let id = aggregate.id().parse().ok().filter(|_| owner == workspace);
-                id.map(Self::Principal)
+                if owner != workspace {
+                    return None;
+                }
+                aggregate.id().parse().ok().map(Self::Principal)
             }
             // Exclude budget, task and schedule events, because they reference other executions.
             AggregateKind::Budget | AggregateKind::Task | AggregateKind::Schedule => None,

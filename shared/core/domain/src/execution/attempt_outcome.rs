@@ -14,6 +14,7 @@ use contracts::{
     plan::{Finding, PlanStep, RetryPolicy},
     size::RESULT_BYTES_MAX,
     time::Timestamp,
+    truncate,
 };
 use serde_json::Value;
 
@@ -190,7 +191,7 @@ pub fn worker_error_code(code: &str) -> &str {
 const OUTPUT_INVALID: &str = "OUTPUT_INVALID";
 
 fn truncate_message(message: &str) -> String {
-    message.chars().take(MESSAGE_CHARS_MAX).collect()
+    truncate::chars(message, MESSAGE_CHARS_MAX)
 }
 
 /// Maximum stored length of a failure's code and message, in characters.
@@ -323,9 +324,10 @@ pub fn finish_attempt(
         | Stage::Verified(_)
         | Stage::Rejected { .. } => return Err(DiscardReason::NeverStarted),
     };
-    let (Some(plan_step), Some(current)) =
-        (run.evaluated.compiled.plan.step(step), run.steps.get(step))
-    else {
+    let Some(plan_step) = run.evaluated.compiled.plan.step(step) else {
+        return Err(DiscardReason::NeverStarted);
+    };
+    let Some(current) = run.steps.get(step) else {
         return Err(DiscardReason::NeverStarted);
     };
     let is_reported = current

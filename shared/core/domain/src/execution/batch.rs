@@ -77,6 +77,15 @@ impl BatchState {
         );
     }
 
+    /// Lets the window admit items, from the next [`window::advance`] on.
+    pub(super) fn start(&mut self) {
+        assert!(
+            self.next == 0 && self.window.is_empty(),
+            "no item runs before its batch starts"
+        );
+        self.has_started = true;
+    }
+
     /// Returns whether the list has this item, and it was neither skipped nor dropped.
     pub fn includes(&self, index: u32) -> bool {
         Some(index) < self.size
@@ -224,7 +233,9 @@ impl Run {
     /// Removes an item from its batch.
     pub(super) fn drop_item(&mut self, item: &ItemRef, dropped: DroppedItem) {
         if let Some(step) = self.steps.get_mut(&dropped.step_id) {
-            (step.is_rejected, step.continued, step.report) = (true, None, None);
+            step.is_rejected = true;
+            step.continued = None;
+            step.report = None;
             step.state = StepState::Skipped {
                 reason: Arc::from(format!("dropped by `{}`: {}", dropped.by, dropped.reason)),
             };
@@ -244,9 +255,10 @@ impl Run {
 
     /// Returns the step and the state of the batch that `step` is an item of. A compensation is not an item.
     pub(super) fn batch_of(&self, step: &PlanStep) -> Option<(&Step, &BatchState)> {
-        let parent = self
-            .steps
-            .get(&step.item.as_ref().filter(|_| step.undoes.is_none())?.batch)?;
+        if step.undoes.is_some() {
+            return None;
+        }
+        let parent = self.steps.get(&step.item.as_ref()?.batch)?;
         Some((parent, parent.batch.as_ref()?))
     }
 

@@ -96,7 +96,11 @@ impl<'a> EffectiveStep<'a> {
         let is_as_planned =
             !self.planned.has_bindings() && self.state.is_none_or(|it| it.corrected.is_none());
         let Some(evaluation) = self.state.and_then(|it| it.evaluation.as_ref()) else {
-            return self.planned_facts().filter(|_| is_as_planned);
+            return if is_as_planned {
+                self.planned_facts()
+            } else {
+                None
+            };
         };
         let is_current = is_as_planned
             || self

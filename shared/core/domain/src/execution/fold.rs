@@ -2,6 +2,7 @@
 //! which state.
 //!
 //! * `legal`: shared legality checks
+//! * [`invariants`]: what holds after every event
 //! * [`planning`]: drafts, plans and plan verdicts
 //! * [`steps`]: the steps of a run
 //! * [`failures`]: whether a failed step stops the run
@@ -13,6 +14,7 @@
 mod batches;
 mod failures;
 mod interventions;
+mod invariants;
 mod legal;
 mod offers;
 mod planning;
@@ -104,16 +106,25 @@ fn apply_next(mut known: Box<ExecutionState>, recorded: &RecordedEvent) -> Execu
     if recorded.version() != expected {
         return corrupt(recorded, format!("expected version {expected}"));
     }
-    match apply(&mut known, recorded) {
-        Ok(()) => {
-            super::batch::window::advance(&mut known);
-            known.head = recorded.head();
-            let position = recorded.event.catalogue_position().unwrap_or(0);
-            known.catalogue = known.catalogue.max(position);
-            Execution::Valid(known)
-        }
-        Err(reason) => corrupt(recorded, reason),
+    let was_finished = known.is_finished();
+    if let Err(reason) = apply(&mut known, recorded) {
+        return corrupt(recorded, reason);
     }
+    if let Err(reason) = super::batch::window::advance(&mut known) {
+        return corrupt(recorded, reason);
+    }
+    known.head = recorded.head();
+    let position = recorded.event.catalogue_position().unwrap_or(0);
+    known.catalogue = known.catalogue.max(position);
+    if was_finished && !known.is_finished() {
+        assert_eq!(
+            recorded.event.name(),
+            EventName::RetryRequested,
+            "only a retry resumes a finished execution"
+        );
+    }
+    invariants::check(&known);
+    Execution::Valid(known)
 }
 
 fn corrupt(recorded: &RecordedEvent, reason: impl Into<String>) -> Execution {
@@ -187,6 +198,10 @@ fn apply(known: &mut ExecutionState, recorded: &RecordedEvent) -> FoldResult {
             }
             known.comments.push_back(Arc::clone(event));
             known.comment_count += 1;
+            assert!(
+                known.comments.len() <= COMMENTS_MAX,
+                "only the latest comments are kept"
+            );
             Ok(())
         }
         Event::CallerReported(event) => caller_reported(known, event),

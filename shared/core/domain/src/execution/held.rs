@@ -23,13 +23,13 @@ impl ExecutionState {
         catalogue: &'c Catalogue,
         skill: &Pin,
     ) -> Option<&'c Arc<Hold>> {
-        let drafter = self
-            .drafted_by
-            .as_ref()
-            .filter(|_| self.rules.hold_drafted_plans());
-        catalogue
-            .covering_hold(&self.workspace, self.requester(), skill)
-            .or_else(|| catalogue.placed_hold(&self.workspace, drafter?, skill))
+        if let Some(hold) = catalogue.covering_hold(&self.workspace, self.requester(), skill) {
+            return Some(hold);
+        }
+        if !self.rules.hold_drafted_plans() {
+            return None;
+        }
+        catalogue.placed_hold(&self.workspace, self.drafted_by.as_ref()?, skill)
     }
 }
 

@@ -6,6 +6,7 @@ use contracts::{
     ids::StepId,
     operations::approval::{ChangeKind, FieldChange, InputChange},
     time::Timestamp,
+    truncate,
 };
 use serde_json::Value;
 
@@ -83,8 +84,8 @@ fn truncated(value: &Value) -> Value {
     let text = value
         .as_str()
         .map_or_else(|| value.to_string(), str::to_owned);
-    match text.char_indices().nth(VALUE_CHARS_MAX) {
-        Some((end, _)) => Value::String(format!("{}…", text.get(..end).unwrap_or_default())),
-        None => value.clone(),
+    if text.chars().nth(VALUE_CHARS_MAX).is_none() {
+        return value.clone();
     }
+    Value::String(truncate::with_ellipsis(&text, VALUE_CHARS_MAX))
 }

@@ -3,6 +3,7 @@
 //!
 //! * `submission`: submitting an intent
 //! * `caller`: duplicate requests, and whether the requester is still waiting
+//! * `requester`: whether a request comes from the execution's requester
 //! * `calls`: claiming a step that runs in its caller, and whether the caller may run it
 //! * `control`: cancelling an execution, and pausing, resuming and retrying a run
 //! * `corrections`: changing the inputs of steps, and rerunning them
@@ -22,6 +23,7 @@ mod drafts;
 mod messages;
 mod rejection;
 mod reports;
+mod requester;
 mod resolutions;
 mod submission;
 mod votes;
@@ -42,8 +44,7 @@ pub(crate) use self::submission::derive_uuid;
 pub use self::{
     batches::drop_failed_items,
     caller::{
-        JOIN_WINDOW_MS, check_requester, is_joinable, overlapped_call, repeated_call,
-        repetition_id, report_caller,
+        JOIN_WINDOW_MS, is_joinable, overlapped_call, repeated_call, repetition_id, report_caller,
     },
     calls::{CLAIM_MS, CallProgress, call_progress, caller_step, claim},
     control::{
@@ -55,6 +56,7 @@ pub use self::{
     messages::{comment, signal},
     rejection::{Decision, Rejection},
     reports::{Report, ReportedFailure, report},
+    requester::check_requester,
     resolutions::{ResolutionRequest, check_stays_stopped, resolve, resume_after_resolution},
     submission::{Submission, SubmissionEndpoint, intent_id, keyed_id, request_id, submit},
     votes::{Ballot, approve, reject, standing_options},

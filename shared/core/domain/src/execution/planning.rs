@@ -172,6 +172,10 @@ fn format_reasons(findings: &[Finding]) -> Vec<String> {
 }
 
 fn request_draft(known: &ExecutionState, attempt: u32, now: Timestamp) -> Event {
+    assert!(
+        attempt <= DRAFTS_MAX,
+        "no draft is requested after the last one was rejected"
+    );
     DraftRequested {
         execution_id: known.id,
         attempt,

@@ -99,7 +99,10 @@ impl Reservations {
     }
 
     fn release(&mut self) {
-        self.released = self.current.take().map(|verdict| (self.number, verdict));
+        let Some(verdict) = self.current.take() else {
+            unreachable!("only a current reservation is released")
+        };
+        self.released = Some((self.number, verdict));
         self.consume();
     }
 }

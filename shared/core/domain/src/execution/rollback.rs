@@ -39,7 +39,10 @@ impl ExecutionState {
 
     /// Returns whether resolving an unknown outcome could resume the plan of a stopping execution.
     pub(crate) fn may_resume_stopping(&self, rules: Rules) -> bool {
-        let (Stage::Running(run), Some(stop)) = (&self.stage, &self.stop) else {
+        let Stage::Running(run) = &self.stage else {
+            return false;
+        };
+        let Some(stop) = &self.stop else {
             return false;
         };
         let has_unknown_outcome = run.steps.values().any(|it| !it.unknown_outcomes.is_empty());
@@ -104,10 +107,11 @@ impl Run {
     pub(super) fn compensation_approval_cause(&self, step: &PlanStep) -> Option<String> {
         let id = step.undoes.as_ref()?;
         let compensated_step = self.steps.get(id)?;
-        let earlier_effect = compensated_step
-            .earlier_effects
-            .last()
-            .filter(|_| compensated_step.has_only_earlier_effects());
+        let earlier_effect = if compensated_step.has_only_earlier_effects() {
+            compensated_step.earlier_effects.last()
+        } else {
+            None
+        };
         let applied =
             |it: &&StepCorrected| earlier_effect.is_none_or(|effect| it.corrected_at <= effect.at);
         let corrected = self.own_or_upstream_correction(id).filter(applied).map(|it| {

@@ -112,6 +112,10 @@ fn handle_expired_deadline(
 }
 
 fn start(known: &ExecutionState, verified: &VerifiedPlan, context: &Context<'_>) -> Vec<Event> {
+    assert!(
+        known.stop.is_none(),
+        "no run starts while the execution is stopping"
+    );
     if verified.evaluated.verdict.verdict == Verdict::Blocked {
         // Nothing to start: the verifier will reject the blocked plan.
         return Vec::new();
@@ -172,6 +176,10 @@ pub(crate) fn start_deadline(verified: &VerifiedPlan) -> Timestamp {
 /// so it is returned alone. Events that start a step, propose it or request its approval are independent and are
 /// returned together.
 fn drive_running(known: &ExecutionState, run: &Run, context: &Context<'_>) -> Vec<Event> {
+    assert!(
+        known.stop.is_none(),
+        "only compensations run while the execution is stopping"
+    );
     if run.is_done() {
         let run_id = run.id(known.id);
         let succeeded = CompletionOutcome::Succeeded;
@@ -223,6 +231,10 @@ fn drive_running(known: &ExecutionState, run: &Run, context: &Context<'_>) -> Ve
     }
     // Do not let the batch exceed the execution's event limit, at which the run stops.
     let remaining_events = known.events_max().saturating_sub(known.head.version);
+    assert!(
+        remaining_events > 0,
+        "a run at the event limit is stopped instead of driven"
+    );
     events.truncate(usize::try_from(remaining_events).unwrap_or(usize::MAX));
     events
 }
@@ -245,6 +257,10 @@ fn completed(
 
 /// Starts stopping the execution, or fails it immediately if no step is running or needs compensation.
 fn stop(known: &ExecutionState, reason: StopReason, context: &Context<'_>) -> Event {
+    assert!(
+        known.stop.is_none(),
+        "the first reason to stop is never replaced"
+    );
     let run = active_run(known);
     let StopReason { stop, read } = reason;
     if run.is_some_and(|run| run.in_flight() || run.next_compensation().is_some()) {
@@ -285,6 +301,7 @@ fn failed(
     read: Option<&CatalogueReadSet>,
     context: &Context<'_>,
 ) -> Event {
+    assert!(!known.is_finished(), "a finished execution cannot fail");
     ExecutionFailed {
         execution_id: known.id,
         run_id: active_run(known).map(|run| run.id(known.id)),

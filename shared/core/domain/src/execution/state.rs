@@ -116,8 +116,8 @@ impl ExecutionState {
     /// Returns when the requester disconnected, if it has not reconnected and the execution is unfinished.
     pub fn caller_disconnected_at(&self) -> Option<Timestamp> {
         match self.caller {
-            Caller::Disconnected { at } => Some(at).filter(|_| !self.is_finished()),
-            Caller::Waiting | Caller::Collected { .. } => None,
+            Caller::Disconnected { at } if !self.is_finished() => Some(at),
+            Caller::Disconnected { .. } | Caller::Waiting | Caller::Collected { .. } => None,
         }
     }
 
@@ -271,7 +271,10 @@ impl VerifiedPlan {
     /// Returns the run that is being retried.
     pub(super) fn last_run(&self) -> Option<Run> {
         self.retried.as_ref()?;
-        let next = self.run(self.start?);
+        let Some(mode) = self.start else {
+            unreachable!("a retry keeps the mode of the failed run")
+        };
+        let next = self.run(mode);
         Some(Run {
             number: next.number - 1,
             ..next

@@ -396,17 +396,26 @@ impl Step {
 
     /// Returns the hold that blocks the step.
     pub fn awaited_hold(&self) -> Option<&Arc<Hold>> {
-        self.held.as_ref().filter(|_| self.is_waiting_to_start())
+        if !self.is_waiting_to_start() {
+            return None;
+        }
+        self.held.as_ref()
     }
 
     /// Returns the concurrency limit that the step is waiting for.
     pub fn awaited_slot(&self) -> Option<&Queued> {
-        self.queued.as_ref().filter(|_| self.is_waiting_to_start())
+        if !self.is_waiting_to_start() {
+            return None;
+        }
+        self.queued.as_ref()
     }
 
     /// Returns the offer that the step's caller can claim.
     pub fn open_offer(&self) -> Option<&Offer> {
-        self.offer.as_ref().filter(|_| self.is_waiting_to_start())
+        if !self.is_waiting_to_start() {
+            return None;
+        }
+        self.offer.as_ref()
     }
 
     /// Returns whether the step is waiting for a hold or a slot, in which case its own retry time has passed.
@@ -416,7 +425,8 @@ impl Step {
 
     /// Forgets the hold or limit that the step was waiting for.
     pub(super) fn clear_delay(&mut self) {
-        (self.held, self.queued) = (None, None);
+        self.held = None;
+        self.queued = None;
     }
 
     /// Returns whether the step is waiting for its first or next attempt, and not for a verdict.

@@ -38,7 +38,7 @@ use contracts::{
     facts::ApprovalRule,
     hold::Hold,
     ids::{BlockId, ExecutionId, StepId, uuid_v5},
-    plan::PlanStep,
+    plan::{PlanStep, Verdict},
 };
 use serde_json::Value;
 
@@ -62,7 +62,7 @@ pub use self::{
 use super::{
     attempt_outcome::{self, Failure, Outcome},
     context::{CatalogueReadSet, Context, StopReason},
-    state::{ExecutionState, Run},
+    state::{ExecutionState, Run, Stage},
     step::{Block, Step, StepState},
 };
 
@@ -93,6 +93,15 @@ pub(super) fn next_transition(
     state: &Step,
     context: &Context<'_>,
 ) -> Transition {
+    assert!(
+        matches!(known.stage, Stage::Running(_)),
+        "only the steps of an active run make progress"
+    );
+    assert_eq!(
+        step.undoes.is_some(),
+        known.stop.is_some(),
+        "compensations run during a rollback, and no other step does"
+    );
     if state.report.is_some()
         && let Some(event) = finish_from_report(known, run, step, context)
     {
@@ -240,8 +249,12 @@ fn try_start(
         });
     };
     // Skip validation for corrected inputs, which were validated when they were submitted.
-    if let Some(reason) = validate_inputs(step, skill, &inputs)
-        .filter(|_| state.corrected.is_none())
+    let invalid_inputs = if state.corrected.is_none() {
+        validate_inputs(step, skill, &inputs)
+    } else {
+        None
+    };
+    if let Some(reason) = invalid_inputs
         .or_else(|| offering::check_caller(known, step, context))
         .or_else(|| waiting::check_date(step, &inputs, context.now))
     {
@@ -338,6 +351,10 @@ fn request_approval(
     read: &CatalogueReadSet,
     context: &Context<'_>,
 ) -> Transition {
+    assert!(
+        state.open_block().is_none(),
+        "a step has at most one open approval request"
+    );
     let request = StepBlocked {
         execution_id: known.id,
         run_id: run.id(known.id),
@@ -363,10 +380,13 @@ fn request_approval(
 /// See [`permission::Basis::facts_changed_at`].
 fn facts_changed_at(known: &ExecutionState, step: &PlanStep, context: &Context<'_>) -> Option<u64> {
     let catalogue = context.catalogue;
-    let reclassified_at = catalogue.reclassified_at(&known.workspace, &step.uses, &step.action);
+
     let principals = catalogue.principals();
     let demoted_at = principals.demoted_at(&known.workspace, known.requester());
-    let reclassified_at = reclassified_at.filter(|_| known.rules.inherit_raised_effects());
+    if !known.rules.inherit_raised_effects() {
+        return demoted_at;
+    }
+    let reclassified_at = catalogue.reclassified_at(&known.workspace, &step.uses, &step.action);
     reclassified_at.max(demoted_at)
 }
 
@@ -430,7 +450,39 @@ fn started(
     read: &CatalogueReadSet,
     context: &Context<'_>,
 ) -> Event {
+    assert!(
+        state.is_waiting_to_start(),
+        "a step that is running or has finished does not start"
+    );
+    assert!(
+        state.open_block().is_none(),
+        "no step starts while approvers vote on it"
+    );
+    assert!(
+        run.verdict(&step.id)
+            .is_some_and(|it| it.verdict != Verdict::Blocked),
+        "a step starts only under a verdict that does not block it"
+    );
+    assert!(
+        step.batch.is_none(),
+        "a batch makes calls only through its items"
+    );
+    if step.undoes.is_none() {
+        assert!(!run.paused, "only compensations start in a paused run");
+        assert!(
+            is_ready(run, step),
+            "a step starts only after its dependencies have finished"
+        );
+        assert!(
+            !run.waits_for_batch(step),
+            "an item starts only among the first `maxParallel` unfinished ones"
+        );
+    }
     let claim = state.offer.as_ref().and_then(|it| it.claim.as_ref());
+    assert!(
+        claim.is_some() || !step.runs_in_caller,
+        "a step that runs in its caller starts only once it is claimed"
+    );
     let attempt = state.attempts + 1;
     StepStarted {
         execution_id: known.id,

@@ -102,8 +102,10 @@ pub fn executor_timers(state: &Execution, catalogue: &Catalogue) -> Vec<Wait> {
     if known.is_finished() {
         return Vec::new();
     }
-    let until = deadline(state).filter(|_| known.stop.is_none());
-    let mut waits: Vec<Wait> = until.into_iter().collect();
+    let mut waits: Vec<Wait> = Vec::new();
+    if known.stop.is_none() {
+        waits.extend(deadline(state));
+    }
     match &known.stage {
         Stage::Verified(verified) if known.stop.is_none() => {
             let is_manual = verified.mode(&known.intent).is_none()
@@ -135,11 +137,11 @@ pub fn executor_timers(state: &Execution, catalogue: &Catalogue) -> Vec<Wait> {
 /// other processes.
 fn run_timers(known: &ExecutionState, run: &Run, catalogue: &Catalogue) -> Vec<Wait> {
     let reports = run.steps_with_state().filter_map(|(planned, step)| {
+        if !planned.runs_in_caller {
+            return None;
+        }
         Some(Wait {
-            due: step
-                .attempt()
-                .filter(|_| planned.runs_in_caller)?
-                .timeout_at,
+            due: step.attempt()?.timeout_at,
             kind: WaitKind::Report(planned.id.clone()),
         })
     });
@@ -273,7 +275,10 @@ pub fn remote_attempts(state: &Execution, owner: Incarnation) -> Vec<RemoteAttem
     };
     run.steps_with_state()
         .filter_map(|(step, state)| {
-            let attempt = state.attempt().filter(|_| !steps::needs_no_call(step))?;
+            let attempt = state.attempt()?;
+            if steps::needs_no_call(step) {
+                return None;
+            }
             let due = attempt.timeout_at.plus_ms(OWNER_GRACE_MS);
             (attempt.owner != owner).then(|| RemoteAttempt {
                 step: step.id.clone(),

@@ -83,8 +83,8 @@ impl Directory {
     /// Applies an event of a principal's aggregate.
     pub fn apply(&mut self, sequence: u64, recorded: &RecordedEvent) {
         let aggregate = &recorded.subject.aggregate;
-        let (workspace, Ok(id)) = (aggregate.workspace(), aggregate.id().parse::<PrincipalId>())
-        else {
+        let workspace = aggregate.workspace();
+        let Ok(id) = aggregate.id().parse::<PrincipalId>() else {
             return;
         };
         let entries = self.entries.entry(workspace.clone()).or_default();
@@ -92,8 +92,8 @@ impl Directory {
         for hash in entry.api_tokens() {
             self.api_tokens.remove(hash);
         }
-        if let (Event::PrincipalChanged(event), Some(account)) =
-            (&recorded.event, entry.history.active())
+        if let Event::PrincipalChanged(event) = &recorded.event
+            && let Some(account) = entry.history.active()
             && !account
                 .permissions
                 .effective_grants
@@ -206,8 +206,9 @@ impl Directory {
     /// Returns the catalog sequence of the last change to the actor's permissions, if it has lost a grant.
     pub fn demoted_at(&self, workspace: &WorkspaceId, actor: &Actor) -> Option<u64> {
         let changes = self.entries_of(workspace, actor);
-        let last = changes.filter_map(|entry| entry.changed_at).max();
-        last.filter(|_| !self.lost_grants(workspace, actor).is_empty())
+        let last = changes.filter_map(|entry| entry.changed_at).max()?;
+        let has_lost_grants = !self.lost_grants(workspace, actor).is_empty();
+        has_lost_grants.then_some(last)
     }
 
     fn entries_of<'a>(

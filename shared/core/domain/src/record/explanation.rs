@@ -193,7 +193,11 @@ fn explain_hold(record: &ExecutionRecord, HeldSteps { hold, steps }: &HeldSteps)
         reason_text.map_or_else(String::new, |reason_text| format!(": {reason_text}"));
     let explained = Explained {
         since: Some(at),
-        step_id: steps.first().filter(|_| steps.len() == 1).cloned(),
+        step_id: if steps.len() == 1 {
+            steps.first().cloned()
+        } else {
+            None
+        },
         ..build_explanation(
             Standing::Held,
             format!("{description} has been on hold since {at}, placed by `{by}`{reason_text}."),

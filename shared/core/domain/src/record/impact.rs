@@ -34,9 +34,11 @@ pub fn of(execution: &ExecutionState, step: &PlanStep) -> ApprovalImpact {
                 && it.item.is_none()
                 && it.needs.iter().chain(&it.after).any(|id| *id == step.id)
         });
-    let stopped_run = execution
-        .run()
-        .filter(|_| on_rejection == RejectionEffect::StopsExecution);
+    let stopped_run = if on_rejection == RejectionEffect::StopsExecution {
+        execution.run()
+    } else {
+        None
+    };
     let compensations = stopped_run.into_iter().flat_map(|run| {
         // The compensations of a batch's items exist only once the rollback reaches them.
         let has_completed_items = |id| {

@@ -132,10 +132,11 @@ impl Progress {
 
     /// Adds the progress of each step to the record.
     pub fn annotate(&self, record: &mut ExecutionRecord) {
-        record.paused = self
-            .paused
-            .clone()
-            .filter(|_| record.status == Status::Paused);
+        record.paused = if record.status == Status::Paused {
+            self.paused.clone()
+        } else {
+            None
+        };
         for step in record.steps.iter_mut().flatten() {
             step.order = self
                 .steps
@@ -144,18 +145,17 @@ impl Progress {
             let Some(timeline) = self.steps.get(&step.id) else {
                 continue;
             };
-            let earlier = timeline.earlier.as_deref();
-            let timeline = earlier
-                .filter(|_| step.status == StepStatus::Failed)
-                .unwrap_or(timeline);
+            let has_failed = step.status == StepStatus::Failed;
+            let timeline = match timeline.earlier.as_deref() {
+                Some(earlier) if has_failed => earlier,
+                Some(_) | None => timeline,
+            };
 
             step.needs = Some(timeline.needs.clone());
             step.blocked_at = timeline.blocked_at;
             step.started_at = timeline.started_at;
             // A step that was never approved has no end event, so use the time at which the execution stopped.
-            let failed_at = self
-                .stopped_at
-                .filter(|_| step.status == StepStatus::Failed);
+            let failed_at = if has_failed { self.stopped_at } else { None };
             step.ended_at = timeline.ended_at.or(failed_at);
             step.votes = (!timeline.votes.is_empty()).then(|| timeline.votes.clone());
         }
@@ -169,7 +169,8 @@ impl Progress {
 
     fn finish(&mut self, id: &StepId, at: Timestamp) {
         if let Some(step) = self.steps.get_mut(id) {
-            (step.ended_at, step.is_finished) = (Some(at), true);
+            step.ended_at = Some(at);
+            step.is_finished = true;
         }
     }
 
@@ -189,7 +190,8 @@ impl Progress {
         for step in self.steps.values_mut().filter(|step| !step.is_finished) {
             let mut last = std::mem::take(step);
             last.ended_at = last.ended_at.or(stopped_at);
-            (step.order, step.needs) = (last.order, last.needs.clone());
+            step.order = last.order;
+            step.needs.clone_from(&last.needs);
             step.earlier = last.earlier.take().or_else(|| Some(Box::new(last)));
         }
     }

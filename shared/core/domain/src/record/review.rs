@@ -121,8 +121,10 @@ pub fn approval(known: &ExecutionState, block: &Block) -> OpenApproval {
 /// Returns when votes are no longer accepted: at the approval's expiry, or at the intent's deadline if that is earlier.
 /// The deadline does not apply to a rollback.
 pub fn approval_ends_at(known: &ExecutionState, blocked: &StepBlocked) -> Timestamp {
-    let deadline = known.deadline_at.filter(|_| known.stop.is_none());
-    deadline.map_or(blocked.expires_at, |it| it.min(blocked.expires_at))
+    match known.deadline_at {
+        Some(deadline) if known.stop.is_none() => deadline.min(blocked.expires_at),
+        Some(_) | None => blocked.expires_at,
+    }
 }
 
 pub(super) fn batch_progress(known: &ExecutionState, step: &Step) -> Option<BatchProgress> {
@@ -134,9 +136,7 @@ pub(super) fn batch_progress(known: &ExecutionState, step: &Step) -> Option<Batc
         .items(steps)
         .filter(|(id, it)| super::step::is_unfinished_failure(known, id, it));
     let stopped = u32::try_from(stopped.count()).ok()?;
-    (progress.failed, progress.remaining) = (
-        progress.failed + stopped,
-        progress.remaining.saturating_sub(stopped),
-    );
+    progress.failed += stopped;
+    progress.remaining = progress.remaining.saturating_sub(stopped);
     Some(progress)
 }

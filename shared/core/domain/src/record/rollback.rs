@@ -34,7 +34,10 @@ pub(super) fn steps_without_compensation(known: &ExecutionState) -> Option<Vec<S
 
 /// Returns the unfinished compensations of a failed execution.
 pub(super) fn unfinished_compensations(known: &ExecutionState) -> Option<Vec<StepId>> {
-    let run = known.run().filter(|_| known.is_finished())?;
+    if !known.is_finished() {
+        return None;
+    }
+    let run = known.run()?;
     let steps: Vec<StepId> = run.unfinished_compensations().cloned().collect();
     (!steps.is_empty()).then_some(steps)
 }
@@ -63,9 +66,10 @@ pub(super) fn describe_failed_compensation(known: &ExecutionState) -> Option<Str
                 step.failure_or_skip_reason()?
             ));
         }
-        let reason = step
-            .failure_or_skip_reason()
-            .filter(|_| !compensated.unknown_outcomes.is_empty())?;
+        if compensated.unknown_outcomes.is_empty() {
+            return None;
+        }
+        let reason = step.failure_or_skip_reason()?;
         Some(format!(
             "step `{id}` may have taken effect and was not compensated: {reason}"
         ))

@@ -92,13 +92,7 @@ pub(super) fn summarize_step(known: &ExecutionState, plan_step: &PlanStep) -> St
     summary.corrected = step.corrected.as_deref().map(summarize_correction);
     summary.earlier_effects = Some(step.earlier_effects.clone()).filter(|it| !it.is_empty());
     summary.inputs_digest = inputs_digest(step);
-    let is_paused = known.stop.is_none() && known.run().is_some_and(|run| run.paused);
-    let is_active = !known.is_finished() && !is_paused && known.may_progress(step);
-    summary.queued = step.awaited_slot().filter(|_| is_active).cloned();
-    if let Some(offer) = step.open_offer().filter(|_| is_active) {
-        summary.awaits_caller = Some(true);
-        summary.due_at = Some(offer.offered.expires_at);
-    }
+    add_delay(known, step, &mut summary);
     summary.approval =
         review::block_awaiting_votes(known, step).map(|block| approval(known, block));
     match &step.state {
@@ -203,7 +197,10 @@ fn add_batch(known: &ExecutionState, step: &Step, summary: &mut StepSummary) {
         summary.status = StepStatus::Completed;
     }
     summary.batch = review::batch_progress(known, step);
-    let Some(progress) = summary.batch.as_ref().filter(|_| step.is_started_batch()) else {
+    if !step.is_started_batch() {
+        return;
+    }
+    let Some(progress) = &summary.batch else {
         return;
     };
     let is_read = known
@@ -328,5 +325,18 @@ fn summarize_correction(correction: &StepCorrected) -> Corrected {
         by: correction.by.acting_principal().clone(),
         at: correction.corrected_at,
         reason: correction.reason.clone(),
+    }
+}
+
+/// Adds the slot or the caller that a step waits for, unless it could not start anyway.
+fn add_delay(known: &ExecutionState, step: &Step, summary: &mut StepSummary) {
+    let is_paused = known.stop.is_none() && known.run().is_some_and(|run| run.paused);
+    if known.is_finished() || is_paused || !known.may_progress(step) {
+        return;
+    }
+    summary.queued = step.awaited_slot().cloned();
+    if let Some(offer) = step.open_offer() {
+        summary.awaits_caller = Some(true);
+        summary.due_at = Some(offer.offered.expires_at);
     }
 }

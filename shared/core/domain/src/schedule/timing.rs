@@ -16,6 +16,7 @@ use contracts::{
     events::intake::ScheduleCreated,
     schedule::{CRON_CHARS_MAX, TIME_ZONE_CHARS_MAX},
     time::Timestamp,
+    truncate,
     wording::{edit_distance, sanitize_text},
 };
 use croner::{
@@ -118,10 +119,7 @@ pub fn zone(name: &str) -> Result<TimeZone, UnknownZone> {
     found
         .filter(|zone| zone.iana_name().is_some())
         .ok_or_else(|| UnknownZone {
-            given: sanitize_text(name)
-                .chars()
-                .take(TIME_ZONE_CHARS_MAX)
-                .collect(),
+            given: truncate::chars(&sanitize_text(name), TIME_ZONE_CHARS_MAX),
             nearest: is_short.then(|| nearest(name)).flatten(),
         })
 }

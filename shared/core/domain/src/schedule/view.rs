@@ -17,7 +17,11 @@ pub fn summary(
     disabled: Option<&ScheduleDisabled>,
     now: Timestamp,
 ) -> ScheduleSummary {
-    let timing = Timing::of(created).ok().filter(|_| disabled.is_none());
+    let timing = if disabled.is_none() {
+        Timing::of(created).ok()
+    } else {
+        None
+    };
     let next = timing.map(|timing| timing.times(now).take(UPCOMING_TIMES).collect());
     ScheduleSummary {
         schedule_id: created.schedule_id.clone(),

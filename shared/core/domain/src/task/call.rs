@@ -132,7 +132,10 @@ impl Call {
     }
 
     fn payment(&self) -> Option<&Fingerprint> {
-        self.identity.as_ref().filter(|_| self.moves_money)
+        if !self.moves_money {
+            return None;
+        }
+        self.identity.as_ref()
     }
 
     fn action_name(&self) -> String {
@@ -204,40 +207,46 @@ impl Task {
             .flatten()
             .min_by_key(|it| it.outcome.was_only_stopped());
         let may_cover = !has_ended && repeats.is_none() && !self.identities.is_full();
-        let standing = self.standing_approval(call, now);
+        let mut declared = None;
+        let mut standing = None;
+        let mut standing_end = None;
+        if may_cover {
+            declared = self.declared_step(call);
+            standing = self.standing_approval(call, now).cloned();
+            if standing.is_none() {
+                standing_end = self.standing_end(call, now);
+            }
+        }
         let mut reads = self.remembered_reads(call, now);
         reads.retain(|it| !(call.is_literal && it.first.execution_id == call.execution_id));
+        let opened = self.access.opened.as_ref();
+        let expires_at = if call.runs_in_caller {
+            opened.map(|it| it.expires_at)
+        } else {
+            None
+        };
+        let identity = if call.key.is_some() && !call.is_read {
+            call.identity.clone()
+        } else {
+            None
+        };
         let origins = call.sensitive.as_ref();
         TaskFacts {
             id: call.task_id,
             version: self.version(),
-            end_user: self
-                .access
-                .opened
-                .as_ref()
-                .and_then(|it| it.end_user.clone()),
+            end_user: opened.and_then(|it| it.end_user.clone()),
             reads,
-            expires_at: self
-                .access
-                .opened
-                .as_ref()
-                .filter(|_| call.runs_in_caller)
-                .map(|it| it.expires_at),
+            expires_at,
             has_ended,
             repeats,
-            identity: call
-                .identity
-                .clone()
-                .filter(|_| call.key.is_some() && !call.is_read),
+            identity,
             identical,
-            standing_end: self
-                .standing_end(call, now)
-                .filter(|_| may_cover && standing.is_none()),
+            standing_end,
             has_declaration: self.declared.is_some(),
-            declared: self.declared_step(call).filter(|_| may_cover),
+            declared,
             origins: origins.map(|values| values.iter().map(|it| self.origin(it)).collect()),
             trusted_outputs: call.trusted_outputs.clone(),
-            standing: standing.filter(|_| may_cover).cloned(),
+            standing,
             call: None,
         }
     }
@@ -251,10 +260,10 @@ impl Task {
         granted: Option<&StandingApproval>,
         now: Timestamp,
     ) -> Option<Recording> {
-        let key = call
-            .key
-            .clone()
-            .filter(|_| must_record(call, facts, granted))?;
+        let key = call.key.clone()?;
+        if !must_record(call, facts, granted) {
+            return None;
+        }
         let standing = facts.standing.as_ref().map(|it| it.id);
         let granted = granted.filter(|new| self.summary.approvals.iter().all(|it| it.id != new.id));
         let earlier = self.earlier_record(call).filter(|it| {
@@ -266,7 +275,9 @@ impl Task {
                 && (it.identity.is_none() || self.identities.contains(call))
                 && call.payment().is_none_or(|it| self.first_payer(it).is_some())
         });
-        if let (Some(earlier), None) = (earlier, granted) {
+        if granted.is_none()
+            && let Some(earlier) = earlier
+        {
             let number = earlier.call.number;
             return Some(Recording {
                 number,
@@ -286,7 +297,8 @@ impl Task {
         let at = recorded.recorded_at;
         let mut event =
             self.call_event(call, recorded.key.clone(), &self.assess(call, at), None, at);
-        (event.declared, event.standing) = (recorded.declared, recorded.standing);
+        event.declared = recorded.declared;
+        event.standing = recorded.standing;
         event
             .summary
             .approvals
@@ -310,6 +322,17 @@ impl Task {
         } else {
             Some(BTreeSet::new())
         };
+        let identity = if !call.is_repeatable || self.identities.has_step(call) {
+            call.identity.clone()
+        } else {
+            None
+        };
+        let has_identical_steps = self.identities.others(call).next().is_some();
+        let clears = if has_identical_steps {
+            call.identity.clone()
+        } else {
+            None
+        };
         TaskCallRecorded {
             task_id: call.task_id,
             summary: TaskSummary {
@@ -325,14 +348,8 @@ impl Task {
             declared: facts.declared,
             standing: facts.standing.as_ref().map(|it| it.id),
             payment: call.payment().cloned(),
-            identity: call
-                .identity
-                .clone()
-                .filter(|_| !call.is_repeatable || self.identities.has_step(call)),
-            clears: call
-                .identity
-                .clone()
-                .filter(|_| self.identities.others(call).next().is_some()),
+            identity,
+            clears,
             trusted_outputs: supplied
                 .as_ref()
                 .map(|_| call.trusted_outputs.clone())

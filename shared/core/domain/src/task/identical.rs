@@ -146,10 +146,10 @@ impl IdentityIndex {
     /// Returns the identical step that was allowed after this step's plan was submitted. The step's inputs may have been
     /// unknown at that time.
     fn allowed_since(&self, call: &Call) -> Option<RepeatedCall> {
-        let submitted = self
-            .submitted_after
-            .get(&call.execution_id)
-            .filter(|_| !call.is_repeatable)?;
+        if call.is_repeatable {
+            return None;
+        }
+        let submitted = self.submitted_after.get(&call.execution_id)?;
         let mut latest = self.allowed.get(call.identity.as_ref()?)?.iter();
         let (execution, _) = latest
             .find(|(execution, number)| *execution != call.execution_id && number > submitted)?;
@@ -166,12 +166,11 @@ pub fn known_repetition(known: &ExecutionState, id: &StepId) -> Option<RepeatedC
         if state.generation > 0 || state.unknown_effects > 0 || state.was_retried_unresolved {
             return Some(RepeatedCall::new(known.id, RepeatedOutcome::Retried));
         }
-        let facts = step.facts().or_else(|| step.planned_facts());
-        facts
-            .filter(|_| state.corrected.is_none())?
-            .task
-            .as_ref()?
-            .repeats
+        if state.corrected.is_some() {
+            return None;
+        }
+        let facts = step.facts().or_else(|| step.planned_facts())?;
+        facts.task.as_ref()?.repeats
     });
     let mut found = own.or(known.intent.repeats)?;
     // The rejection of an identical plan was not a decision on each of its items.

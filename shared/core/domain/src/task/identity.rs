@@ -28,12 +28,15 @@ pub fn of(
             targets.push((&value.at, input.clone()));
         }
     }
-    Fingerprint::of(
-        match amount.filter(|_| step.moves_money() && !targets.is_empty()) {
-            Some(amount) => facts_digest(&(action, amount, targets)),
-            None => facts_digest(&(action, inputs)),
-        },
-    )
+    let digest = if step.moves_money()
+        && !targets.is_empty()
+        && let Some(amount) = amount
+    {
+        facts_digest(&(action, amount, targets))
+    } else {
+        facts_digest(&(action, inputs))
+    };
+    Fingerprint::of(digest)
 }
 
 /// Removes the fields that are null or have their default value. References in the schema are not followed.

@@ -41,14 +41,18 @@ impl Task {
             };
         }
         let in_field = self.ignored.get(&exact);
+        // All values that consist of punctuation have the same loose form.
+        let mentioned = if text.contains(char::is_alphanumeric) {
+            self.mentioned.get(&loose)
+        } else {
+            None
+        };
         let first = in_field
             .into_iter()
-            // All values that consist of punctuation have the same loose form.
-.chain(self.mentioned.get(&loose).filter(|_| text.contains(char::is_alphanumeric)))
+            .chain(mentioned)
             .min_by_key(|it| it.number);
-        let planted = in_field
-            .filter(|_| first == in_field)
-            .map(|_| IgnoredSource::TrustedField);
+        let is_planted = in_field.is_some() && first == in_field;
+        let planted = is_planted.then_some(IgnoredSource::TrustedField);
         InputOrigin {
             origin: first.map_or(Origin::Unknown, |_| Origin::Untrusted),
             call: first.map(|it| TaskCall::clone(it)),

@@ -1,6 +1,6 @@
 //! Finds a sensitive value in a message of the user.
 
-use contracts::ids::ValueKind;
+use contracts::{ids::ValueKind, truncate};
 
 use super::{
     values::normalize,
@@ -84,7 +84,7 @@ fn split_quoted(text: &str) -> Option<(&str, &str, &str)> {
         previous
             .is_none_or(|it| it.is_whitespace() || is_opening(it))
             .then_some(())?;
-        let near = rest.get(..rest.floor_char_boundary(PATH_BYTES_MAX))?;
+        let near = truncate::bytes(rest, PATH_BYTES_MAX);
         let (quoted, after) = rest.split_at(near.find([*closing, '\n'])?);
         let after = after.strip_prefix(*closing)?;
         let is_end = after

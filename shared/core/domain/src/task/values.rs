@@ -9,7 +9,9 @@ use contracts::{
     canonical::{Digest, decimal},
     facts::value_digest,
     ids::{Fingerprint, ValueKind},
+    pointer::tokens,
     task::{FieldKinds, ResultValues, TrustedValue},
+    truncate,
 };
 use serde_json::Value;
 
@@ -101,10 +103,7 @@ pub fn supplied(inputs: &Value) -> Option<BTreeSet<Fingerprint>> {
 pub fn of_result(output: &Value, trusted_outputs: &FieldKinds, is_untrusted: bool) -> ResultValues {
     let mut values = ResultValues::default();
     for (pointer, kind) in trusted_outputs {
-        let segments = pointer.split('/').skip(1);
-        let segments: Vec<_> = segments
-            .map(|it| it.replace("~1", "/").replace("~0", "~"))
-            .collect();
+        let segments: Vec<_> = tokens(pointer).collect();
         visit_pointer(output, &segments, &mut |text| {
             if values.trusted.len() < TRUSTED_MAX {
                 let exact = exact(kind, text);
@@ -116,9 +115,7 @@ pub fn of_result(output: &Value, trusted_outputs: &FieldKinds, is_untrusted: boo
     if is_untrusted {
         let mut remaining = SEARCHED_BYTES_MAX;
         visit_scalars(output, true, &mut |text| {
-            let searched = text
-                .get(..text.floor_char_boundary(remaining))
-                .unwrap_or_default();
+            let searched = truncate::bytes(text, remaining);
             remaining -= searched.len();
             let accounts = ibans(searched);
             // Addresses come first, so that the numbers in a long text do not displace them.

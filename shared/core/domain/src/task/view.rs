@@ -26,9 +26,10 @@ pub fn record(
 ) -> TaskRecord {
     let opened = task.access.opened.as_ref();
     let is_full = payloads == Payloads::Full;
+    let disclosed = if is_full { opened } else { None };
     let declared_use = |it: &Declaration| DeclaredUse {
         step: DeclaredStep {
-            with: it.step.with.clone().filter(|_| is_full),
+            with: if is_full { it.step.with.clone() } else { None },
             ..it.step.clone()
         },
         used: u32::try_from(it.used_by.len()).unwrap_or(u32::MAX),
@@ -44,12 +45,10 @@ pub fn record(
         standing_approvals: active.cloned().collect(),
         host_id: opened.map(|it| it.by.id.clone()),
         agent_id: opened.map(|it| it.agent_id.clone()),
-        request: opened.filter(|_| is_full).map(|it| it.request.clone()),
+        request: disclosed.map(|it| it.request.clone()),
         later_requests: (is_full && !task.continued.is_empty())
             .then(|| task.requests().skip(1).cloned().collect()),
-        end_user: opened
-            .filter(|_| is_full)
-            .and_then(|it| it.end_user.clone()),
+        end_user: disclosed.and_then(|it| it.end_user.clone()),
         token_revoked: None,
         opened_at: opened.map(|it| it.opened_at),
         expires_at: opened.map(|it| it.expires_at),
@@ -73,9 +72,11 @@ pub fn execution(
         let effective = known.effective(&step.id);
         let facts = effective.and_then(|it| it.facts().or_else(|| it.planned_facts()));
         let task = facts.and_then(|it| it.task.as_ref());
-        let inputs = effective
-            .filter(|_| payloads == Payloads::Full)
-            .and_then(|it| it.inputs().ok());
+        let inputs = if payloads == Payloads::Full {
+            effective.and_then(|it| it.inputs().ok())
+        } else {
+            None
+        };
         let mut reasons = step.reasons.unwrap_or_default();
         reasons.extend(effective.and_then(describe_correction));
         let block = effective.and_then(|it| it.state?.block.as_ref());
@@ -112,9 +113,11 @@ pub fn execution(
 fn describe_correction(step: EffectiveStep<'_>) -> Option<String> {
     let author = &step.state?.corrected.as_ref()?.by.id;
     // The origin of a value from another step is not known when the plan is evaluated.
-    let planned = step
-        .planned_facts()
-        .filter(|_| !step.planned.has_bindings());
+    let planned = if step.planned.has_bindings() {
+        None
+    } else {
+        step.planned_facts()
+    };
     let origins = planned.and_then(|it| it.task.as_ref()?.origins.as_ref());
     let untrusted = origins
         .into_iter()

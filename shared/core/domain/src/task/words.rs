@@ -103,7 +103,10 @@ pub(super) fn ibans(text: &str) -> Vec<String> {
 fn is_iban(number: &str) -> bool {
     let mut rotated = number.chars().skip(4).chain(number.chars().take(4));
     let add = |remainder: u32, c: char| {
-        let value = c.to_digit(36).filter(|_| !c.is_ascii_lowercase())?;
+        if c.is_ascii_lowercase() {
+            return None;
+        }
+        let value = c.to_digit(36)?;
         Some((remainder * if value < 10 { 10 } else { 100 } + value) % 97)
     };
     (15..=34).contains(&number.len()) && rotated.try_fold(0, add) == Some(1)

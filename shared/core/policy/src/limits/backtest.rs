@@ -106,7 +106,9 @@ pub fn simulate_usage(
             let recorded = recorded.filter(|it| {
                 it.window == counter.window && it.source.is_none_or(|it| it.id == counter.digest)
             });
-            if let Some(recorded) = recorded.filter(|_| unchanged.contains(&counter.digest)) {
+            if let Some(recorded) = recorded
+                && unchanged.contains(&counter.digest)
+            {
                 facts.limits.insert(counter.name.clone(), recorded.clone());
             }
         }

@@ -6,6 +6,7 @@ use contracts::{
     bundle::{Bundle, BundleFinding},
     ids::{ActionName, SkillKey},
     limit::InputType,
+    pointer, truncate,
 };
 
 use super::{BUILT_IN_KEYS, window};
@@ -47,7 +48,7 @@ pub(crate) fn findings(
     if let Some(name) = &bundle.time_zone
         && window::find_zone(name).is_none()
     {
-        let name = name.chars().take(64).collect();
+        let name = truncate::chars(name, 64);
         add(BundleError::TimeZone { name }, "/timeZone".to_owned());
     }
     for name in bundle.inputs.keys() {
@@ -78,7 +79,7 @@ pub(crate) fn findings(
         }
         for (index, of) in limit.of.iter().enumerate() {
             if !is_skill_or_action(of) {
-                let of = of.chars().take(200).collect();
+                let of = truncate::chars(of, 200);
                 add(
                     BundleError::LimitScopeInvalid { of },
                     format!("{path}/of/{index}"),
@@ -88,7 +89,7 @@ pub(crate) fn findings(
         for (index, by) in limit.by.iter().enumerate() {
             let is_built_in = BUILT_IN_KEYS.contains(&by.as_str());
             if !is_built_in && !bundle.inputs.contains_key(by) && !bundle.visible.contains_key(by) {
-                let by = by.chars().take(200).collect();
+                let by = truncate::chars(by, 200);
                 add(
                     BundleError::LimitKeyInvalid { by },
                     format!("{path}/by/{index}"),
@@ -125,8 +126,7 @@ pub(crate) fn unused_limit_findings<'a>(
 }
 
 pub(crate) fn json_pointer(field: &str, name: &str) -> String {
-    let name = name.replace('~', "~0").replace('/', "~1");
-    format!("/{field}/{name}")
+    pointer::join(&format!("/{field}"), name)
 }
 
 pub(crate) fn is_skill_or_action(text: &str) -> bool {
@@ -141,7 +141,7 @@ pub(crate) fn is_skill_or_action(text: &str) -> bool {
 pub fn concurrency_findings(bundle: &Bundle) -> Vec<BundleFinding> {
     let check = |(of, max): (&String, &u32)| {
         let error = if !is_skill_or_action(of) {
-            let of = of.chars().take(200).collect();
+            let of = truncate::chars(of, 200);
             BundleError::LimitScopeInvalid { of }
         } else if !(1..=contracts::concurrency::CALLS_MAX).contains(max) {
             BundleError::ConcurrencyRange { max: *max }

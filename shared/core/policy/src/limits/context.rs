@@ -11,9 +11,8 @@ use contracts::{
 };
 
 use crate::{
-    engine::Engine,
+    cedar_values::{RequestBuildError, amount, pair, record, string_value},
     overlay::context::cedar_value,
-    request::{RequestBuildError, amount, pair, record, string_value},
 };
 
 /// The bundle-specific facts of a step, in addition to those that every bundle sees.
@@ -25,26 +24,6 @@ pub(crate) struct BundleFacts<'a> {
     pub time: Option<LocalTime>,
     pub limits: BTreeMap<&'a str, &'a LimitStanding>,
     pub task: Option<(&'a StepFacts, &'a TaskFacts)>,
-}
-
-impl Engine {
-    pub(crate) fn bundle_facts<'a>(&'a self, step: &'a StepFacts) -> BundleFacts<'a> {
-        let inputs = self.inputs.keys();
-        let inputs = inputs.filter_map(|name| Some((name.as_str(), self.input(name, step)?)));
-        let limits = self.covering_limits(step);
-        let limits = limits.filter_map(|(name, _)| Some((name.as_str(), step.limits.get(name)?)));
-        BundleFacts {
-            inputs: inputs.collect(),
-            visible: BTreeMap::new(),
-            time: step.time,
-            limits: limits.collect(),
-            task: step
-                .task
-                .as_deref()
-                .filter(|_| self.uses_task)
-                .map(|task| (step, task)),
-        }
-    }
 }
 
 impl BundleFacts<'_> {

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use contracts::{
     bundle::{Bundle, BundleFinding},
+    truncate,
     visible::{ValueType, VisibleInput},
 };
 use skills::verify::is_json_pointer;
@@ -47,7 +48,7 @@ pub(crate) fn findings(bundle: &Bundle) -> Vec<BundleFinding> {
 fn input_error(bundle: &Bundle, name: &str, input: &VisibleInput) -> Option<BundleError> {
     let base = input.base.as_deref();
     let problem = if !is_identifier(name) || BUILT_IN_KEYS.contains(&name) {
-        let name = name.chars().take(ENTRY_BYTES_MAX).collect();
+        let name = truncate::chars(name, ENTRY_BYTES_MAX);
         return Some(BundleError::InputName { name });
     } else if bundle.inputs.contains_key(name) {
         "the name is also declared in `inputs`: remove it there"
@@ -66,7 +67,7 @@ fn input_error(bundle: &Bundle, name: &str, input: &VisibleInput) -> Option<Bund
 pub(crate) fn pointer_error(pointer: &str) -> Option<BundleError> {
     let is_valid = is_json_pointer(pointer) && (1..=ENTRY_BYTES_MAX).contains(&pointer.len());
     (!is_valid).then(|| BundleError::Pointer {
-        pointer: pointer.chars().take(ENTRY_BYTES_MAX).collect(),
+        pointer: truncate::chars(pointer, ENTRY_BYTES_MAX),
     })
 }
 
@@ -86,7 +87,7 @@ pub(crate) fn entry_findings(
 ) -> Vec<BundleFinding> {
     let check = |(of, entries): (&String, &BTreeSet<String>)| {
         let error = if !is_skill_or_action(of) {
-            let of = of.chars().take(ENTRY_BYTES_MAX).collect();
+            let of = truncate::chars(of, ENTRY_BYTES_MAX);
             BundleError::LimitScopeInvalid { of }
         } else if entries.len() > ENTRIES_MAX {
             let what = "entries for one skill or action";

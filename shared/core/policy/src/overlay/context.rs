@@ -7,7 +7,7 @@ use contracts::visible::{NormalizedValue, ValueType};
 use url::Url;
 
 use super::url::is_ip_address;
-use crate::request::{RequestBuildError, pair, record, string_value};
+use crate::cedar_values::{RequestBuildError, pair, record, string_value};
 
 pub(crate) const fn cedar_type(kind: ValueType) -> &'static str {
     match kind {
@@ -89,7 +89,10 @@ fn url_fields(url: &Url) -> Vec<(String, Value)> {
 
 /// Returns a host and all of its parent domains.
 fn domains(host: &str) -> Value {
-    let dots = host.match_indices('.').filter(|_| !is_ip_address(host));
+    if is_ip_address(host) {
+        return strings(once(host));
+    }
+    let dots = host.match_indices('.');
     strings(dots.filter_map(|(at, _)| host.get(at + 1..)).chain([host]))
 }
 

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use contracts::{
     canonical::decimal,
+    pointer::unescape,
     visible::{
         InputReading, LocatedValue, NormalizedValue, UnreadableValue, ValueType, VisibleInput,
     },
@@ -226,8 +227,4 @@ impl Reader<'_> {
         let is_at_limit = self.reading.values.len() == VALUES_MAX || self.bytes > BYTES_MAX;
         self.is_pending || (is_at_limit && self.reading.unreadable.is_some())
     }
-}
-
-fn unescape(segment: &str) -> String {
-    segment.replace("~1", "/").replace("~0", "~")
 }

@@ -9,9 +9,9 @@ use contracts::{
 };
 
 use crate::{
+    cedar_values::RequestBuildError,
     dependencies::InputFact,
     engine::{Engine, Ruling},
-    request::RequestBuildError,
 };
 
 /// The maximum number of values that a reason lists.
@@ -74,10 +74,12 @@ impl Engine {
         let input = self.overlay.visible.get(name);
         // Many ordinary scripts cannot be analyzed in full, so an approver may decide on them.
         let is_command = input.is_some_and(|it| it.kind == ValueType::Command);
-        let dependent = self
-            .find_dependent_policy(&fact, step, ruling)
-            .filter(|_| !is_command)
-            .map(str::to_owned);
+        let dependent = if is_command {
+            None
+        } else {
+            self.find_dependent_policy(&fact, step, ruling)
+                .map(str::to_owned)
+        };
         let at = &unreadable.at;
         let cause = &unreadable.cause;
         let (verdict, reason) = match &dependent {

@@ -13,6 +13,7 @@
 //!
 //! INVARIANT: the descriptions are stored in the facts of a verdict, so rewording them would break replay.
 
+use contracts::truncate;
 use unicode_security::{MixedScript, skeleton};
 
 use super::fold::is_invisible;
@@ -97,13 +98,18 @@ fn find_invisible_between_letters(text: &str) -> Option<String> {
             continue;
         }
         let is_letter = is_latin_greek_or_cyrillic(c);
-        if let Some(between) = pending.take().filter(|_| is_letter) {
+        if let Some(between) = pending.take()
+            && is_letter
+        {
             count += 1;
             first.get_or_insert(between);
         }
         after_letter = is_letter;
     }
-    first.filter(|_| count >= BETWEEN_LETTERS_MIN).map(|first| {
+    if count < BETWEEN_LETTERS_MIN {
+        return None;
+    }
+    first.map(|first| {
         format!(
             "{} and others, between the letters of words",
             format_code_point(first)
@@ -204,7 +210,7 @@ fn find_homoglyph_word(text: &str) -> Option<String> {
         let is_homoglyph = word.chars().count() >= HOMOGLYPH_CHARS_MIN
             && !word.is_single_script()
             && word.chars().all(|c| c.is_ascii() || looks_like_ascii(c));
-        let description: String = word.chars().take(DISPLAY_CHARS_MAX).collect();
+        let description = truncate::chars(word, DISPLAY_CHARS_MAX);
         is_homoglyph.then(|| format!("{} in {description}", format_code_point(foreign)))
     })
 }

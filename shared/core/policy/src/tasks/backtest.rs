@@ -67,9 +67,10 @@ impl Engine {
 }
 
 fn planned_call(scope: Scope<'_>, step: EffectiveStep<'_>) -> Option<PastCall> {
-    let facts = step
-        .planned_facts()
-        .filter(|_| step.planned.item.is_none())?;
+    if step.planned.item.is_some() {
+        return None;
+    }
+    let facts = step.planned_facts()?;
     let inputs = binding::resolve_constants(BindingForms::All, &step.planned.with);
     Some(PastCall {
         call: scope.call(step.planned, &relabeled(scope, facts), &inputs, None),
@@ -90,7 +91,11 @@ fn evaluated_call(scope: Scope<'_>, step: EffectiveStep<'_>) -> Option<PastCall>
         None,
     );
     let is_untrusted = call.labels.contains(&DataLabel::Untrusted);
-    let output = state.output().filter(|_| state.resolved.is_none());
+    let output = if state.resolved.is_none() {
+        state.output()
+    } else {
+        None
+    };
     let values = output.map(|it| values::of_result(it, &call.trusted_outputs, is_untrusted));
     Some(PastCall {
         call,
@@ -208,7 +213,10 @@ impl Restated<'_> {
         let event = self.task.awaited().find(|it| it.call.number == number)?;
         let step = self.steps.get(&(event.call.execution_id, &event.step_id))?;
         let is_own = step.recorded.as_ref()?.call == Some(number);
-        let (at, mut values) = step.result.clone().filter(|_| is_own)?;
+        if !is_own {
+            return None;
+        }
+        let (at, mut values) = step.result.clone()?;
         if event.trusted_outputs.is_empty() {
             values.trusted.clear();
         }

@@ -269,7 +269,11 @@ fn sensitive_values(marks: BTreeSet<Mark<'_>>, inputs: &Value) -> Vec<SensitiveV
                         .map(|link| value(&located.at, Some(link))),
                 );
             } else if !text.is_empty() {
-                let address = bare_address(&text).filter(|_| kind.base() == "recipient");
+                let address = if kind.base() == "recipient" {
+                    bare_address(&text)
+                } else {
+                    None
+                };
                 found.push(value(&located.at, address.or(Some(&text))));
             }
         }

@@ -9,9 +9,9 @@ use contracts::{
 };
 
 use crate::{
+    cedar_values::{RequestBuildError, pair, record, string_value},
     engine::Engine,
     flow,
-    request::{RequestBuildError, pair, record, string_value},
 };
 
 /// The maximum number of values whose origin a verdict explains.
@@ -19,9 +19,11 @@ const EXPLAINED_MAX: usize = 3;
 
 /// Returns whether a step repeats a payment of an opened task, or an in-process call with an unknown outcome.
 fn may_duplicate(step: &StepFacts, task: &TaskFacts) -> bool {
+    if task.id.is_implicit() {
+        return false;
+    }
     let runs_in_caller = task.expires_at.is_some();
-    let repeated = task.repeats.filter(|_| !task.id.is_implicit());
-    repeated.is_some_and(|it| {
+    task.repeats.is_some_and(|it| {
         (step.moves_money() && it.outcome != RepeatedOutcome::Unresolved)
             || (runs_in_caller && it.outcome == RepeatedOutcome::Unknown)
     })

@@ -16,10 +16,10 @@ pub(crate) fn granted(
     verdict: &StepVerdict,
     catalogue: &Catalogue,
 ) -> Option<StandingApproval> {
-    let rule = verdict
-        .approval
-        .as_ref()
-        .filter(|_| verdict.tier < RiskTier::High && !verdict.excludes_standing)?;
+    if verdict.tier >= RiskTier::High || verdict.excludes_standing {
+        return None;
+    }
+    let rule = verdict.approval.as_ref()?;
     let votes = block.votes.values();
     let requests: Option<Vec<&StandingRequest>> =
         votes.clone().map(|it| it.standing.as_ref()).collect();

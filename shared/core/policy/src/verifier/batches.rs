@@ -69,9 +69,12 @@ impl BatchEvaluation<'_> {
         let budgets = self.read_budgets(&items, recorded, ledger)?;
         let total = total_of(&items);
         let mut amounts = Vec::new();
-        for (index, item) in items.iter().filter(|_| total.amount.is_some()) {
-            amounts.resize(*index as usize, 0);
-            amounts.push(item.amount.as_ref().map_or(0, |it| it.minor));
+        if total.amount.is_some() {
+            for (index, item) in &items {
+                // The items that will not run leave gaps, which count as 0.
+                amounts.resize(*index as usize, 0);
+                amounts.push(item.amount.as_ref().map_or(0, |it| it.minor));
+            }
         }
         let mut facts = StepFacts {
             inputs_known: true,
@@ -110,7 +113,8 @@ impl BatchEvaluation<'_> {
         if verdict.verdict == Verdict::Assist {
             verdict.reasons.splice(..0, batch.task_warnings(id));
         }
-        (facts.task, facts.batch) = (None, Some(Box::new(batch)));
+        facts.task = None;
+        facts.batch = Some(Box::new(batch));
         Some((facts, verdict))
     }
 

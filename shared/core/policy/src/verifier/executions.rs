@@ -110,7 +110,10 @@ impl PolicyEvaluator {
             verification::pending_task(state),
             VerifierTask::Plan(_) | VerifierTask::Steps(_)
         );
-        let known = state.valid_state().filter(|_| is_due)?;
+        if !is_due {
+            return None;
+        }
+        let known = state.valid_state()?;
         self.active_engine(&known.workspace, catalogue)?
             .task_of(known, catalogue)
     }
@@ -138,6 +141,10 @@ impl PolicyEvaluator {
         };
         let events =
             self.verdict_events(state, catalogue, now, RecordedVerdict::Absent, &mut ledgers);
+        assert!(
+            events.len() <= VERDICTS_PER_DECISION_MAX,
+            "a decision has a bounded number of verdicts"
+        );
         let missing_steps = ledgers.task.missing;
         if !missing_steps.is_empty() {
             return Ok(Decision {
@@ -376,7 +383,9 @@ impl EvaluationContext<'_> {
             None => facts,
         };
         let actor = &evaluated.verdict.facts.actor;
-        let step = known.effective(proposed.step)?;
+        let Some(step) = known.effective(proposed.step) else {
+            unreachable!("a step with facts is in the plan")
+        };
         let mut facts = match (&engine, record) {
             (Some(engine), Some(event)) => {
                 ledger::with_recorded_totals(engine, facts, &event.facts)
@@ -457,10 +466,13 @@ impl EvaluationContext<'_> {
         let authorizer = proposed.authorizer(&verdict, rules);
         match (call.zip(facts.task.as_deref_mut()), authorizer) {
             (Some((call, task)), Some(authorizer)) => {
-                let block = step.state.and_then(|it| it.block.as_ref());
-                let block = block.filter(|_| authorizer == Authorizer::Approvers);
-                let granted = block
-                    .and_then(|it| standing::granted((&call, task), it, &verdict, self.catalogue));
+                let granted = if authorizer == Authorizer::Approvers
+                    && let Some(block) = step.state.and_then(|it| it.block.as_ref())
+                {
+                    standing::granted((&call, task), block, &verdict, self.catalogue)
+                } else {
+                    None
+                };
                 ledger.record(call, (task, recorded), granted, self.now);
             }
             (Some((call, task)), None) => {

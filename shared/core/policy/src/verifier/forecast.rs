@@ -36,7 +36,11 @@ impl Forecast {
     ) -> StepFacts {
         let usages = engine.counters(actor, &step, now).map(|(counter, _)| {
             let total = self.0.get(&counter.digest);
-            let known = step.limits.get(&counter.name).filter(|_| total.is_none());
+            let known = if total.is_none() {
+                step.limits.get(&counter.name)
+            } else {
+                None
+            };
             let usage = known.cloned().unwrap_or_else(|| LimitStanding {
                 window: counter.window,
                 tally: total.cloned().unwrap_or_default().plus(&step.share()),
@@ -61,10 +65,8 @@ impl Forecast {
         authorizer: Authorizer,
     ) {
         for (counter, limit) in engine.counters(actor, step, now) {
-            if let Some(usage) = step
-                .limits
-                .get(&counter.name)
-                .filter(|_| counts_toward(limit, authorizer))
+            if counts_toward(limit, authorizer)
+                && let Some(usage) = step.limits.get(&counter.name)
             {
                 // Recorded totals may arrive out of order, so keep the one with the highest count.
                 let total = self.0.entry(counter.digest).or_default();

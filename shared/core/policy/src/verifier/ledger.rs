@@ -61,8 +61,13 @@ pub(crate) fn with_recorded_totals(
             .covering_limits(&step)
             .any(|(covering, _)| covering == name)
     });
+    let time = if engine.reads_time(&step) {
+        recorded.time
+    } else {
+        None
+    };
     StepFacts {
-        time: recorded.time.filter(|_| engine.reads_time(&step)),
+        time,
         limits,
         ..step
     }
@@ -168,9 +173,10 @@ impl Ledger {
             })
             .collect();
         for (counter, counts) in counters {
-            let budget = self.budgets.get_mut(&counter.digest);
-            let Some(budget) = budget.filter(|_| reserved_by_verdict(step, &counter).is_none())
-            else {
+            if reserved_by_verdict(step, &counter).is_some() {
+                continue;
+            }
+            let Some(budget) = self.budgets.get_mut(&counter.digest) else {
                 continue;
             };
             let update = if counts {
@@ -182,7 +188,10 @@ impl Ledger {
                 .limits
                 .get_mut(&counter.name)
                 .and_then(|it| it.source.as_mut());
-            if let Some(source) = source.filter(|_| counts && update.is_some()) {
+            if counts
+                && update.is_some()
+                && let Some(source) = source
+            {
                 source.version = budget.version();
             }
             self.updates

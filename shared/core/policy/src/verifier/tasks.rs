@@ -76,7 +76,8 @@ impl<'a> TaskLedger<'a> {
             (None, Some(facts)) => facts,
             (None, None) => Box::new(Task::default().assess(call, now)),
         };
-        (facts.id, facts.call) = (call.task_id, None);
+        facts.id = call.task_id;
+        facts.call = None;
         facts.trusted_outputs.clone_from(&call.trusted_outputs);
         let workspace = &scope.execution.workspace;
         facts

@@ -133,8 +133,8 @@ fn differ_in_ideographs(left: &str, right: &str) -> bool {
     let right: String = right.nfkd().collect();
     let mut left = left.as_str();
     let mut right = right.as_str();
-    while let (Some((before, ideograph, rest)), Some((other_before, other, other_rest))) =
-        (split_at_ideograph(left), split_at_ideograph(right))
+    while let Some((before, ideograph, rest)) = split_at_ideograph(left)
+        && let Some((other_before, other, other_rest)) = split_at_ideograph(right)
     {
         let same = PRIMARY_COLLATOR
             .as_ref()
@@ -145,7 +145,8 @@ fn differ_in_ideographs(left: &str, right: &str) -> bool {
         if ideograph != other {
             return true;
         }
-        (left, right) = (rest, other_rest);
+        left = rest;
+        right = other_rest;
     }
     false
 }

@@ -1,6 +1,7 @@
 //! Decodes the text form of a public key into bytes.
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
+use contracts::truncate;
 
 use super::InvalidPublicKey;
 
@@ -33,7 +34,7 @@ fn pem_body(rest: &str) -> Result<String, InvalidPublicKey> {
         return Err(InvalidPublicKey::Private);
     }
     if label != LABEL {
-        return Err(InvalidPublicKey::Label(label.chars().take(40).collect()));
+        return Err(InvalidPublicKey::Label(truncate::chars(label, 40)));
     }
     let body = rest
         .strip_suffix("-----END PUBLIC KEY-----")

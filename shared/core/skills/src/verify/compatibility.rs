@@ -5,6 +5,7 @@ use contracts::{
     canonical,
     events::RULES_VERSION,
     manifest::{CONTRACTS_SPEC_VERSION, CONTROL_PLANE_VERSION, SkillManifest, VersionRange},
+    truncate,
 };
 use semver::Version;
 
@@ -84,7 +85,7 @@ pub(super) fn ranges(manifest: &SkillManifest, errors: &mut Vec<ManifestError>) 
         {
             errors.push(ManifestError::Version {
                 member: field,
-                version: version.chars().take(64).collect(),
+                version: truncate::chars(version, 64),
             });
         }
     }
@@ -158,9 +159,10 @@ pub(super) fn capabilities(
         });
         if !offered {
             let at = version.map_or_else(String::new, |version| format!("@{version}"));
-            errors.push(ManifestError::Capability(
-                format!("{}{at}", needed.key).chars().take(200).collect(),
-            ));
+            errors.push(ManifestError::Capability(truncate::chars(
+                &format!("{}{at}", needed.key),
+                200,
+            )));
         }
     }
 }

@@ -3,7 +3,10 @@
 use std::collections::BTreeSet;
 
 use compiler::schema::{self, SchemaDialect};
-use contracts::manifest::{ActionDefinition, AmountPointer, ArtifactFile, Playbook, SkillManifest};
+use contracts::{
+    manifest::{ActionDefinition, AmountPointer, ArtifactFile, Playbook, SkillManifest},
+    truncate,
+};
 use serde_json::Value;
 
 use super::{Request, Runtime};
@@ -28,9 +31,10 @@ const PHRASE_CHARS_MIN: usize = 3;
 
 pub(super) fn schema_version(manifest: &SkillManifest, errors: &mut Vec<ManifestError>) {
     if manifest.schema_version != SCHEMA_VERSION {
-        errors.push(ManifestError::SchemaVersion(
-            manifest.schema_version.chars().take(40).collect(),
-        ));
+        errors.push(ManifestError::SchemaVersion(truncate::chars(
+            &manifest.schema_version,
+            40,
+        )));
     }
 }
 
@@ -44,7 +48,7 @@ pub(super) fn identity(request: &Request<'_>, errors: &mut Vec<ManifestError>) {
             errors.push(ManifestError::RequestMismatch {
                 member: field,
                 asked: asked.to_owned(),
-                found: found.chars().take(200).collect(),
+                found: truncate::chars(found, 200),
             });
         }
     }
@@ -77,7 +81,7 @@ pub(super) fn artifact(manifest: &SkillManifest, errors: &mut Vec<ManifestError>
     for file in manifest.artifact.files.given().into_iter().flatten() {
         if let Some(problem) = file_problem(file, &mut seen) {
             errors.push(ManifestError::ArtifactFile {
-                path: file.path.chars().take(200).collect(),
+                path: truncate::chars(&file.path, 200),
                 problem,
             });
         }
@@ -102,8 +106,8 @@ pub(super) fn artifact_digest(request: &Request<'_>, errors: &mut Vec<ManifestEr
     let signed = &request.manifest.artifact.digest;
     if request.artifact_digest != signed {
         errors.push(ManifestError::ArtifactDigest {
-            found: request.artifact_digest.chars().take(200).collect(),
-            signed: signed.chars().take(200).collect(),
+            found: truncate::chars(request.artifact_digest, 200),
+            signed: truncate::chars(signed, 200),
         });
     }
 }
@@ -120,9 +124,10 @@ pub(super) fn metadata(
     errors: &mut Vec<ManifestError>,
 ) {
     match manifest.skill_metadata() {
-        Err(error) => errors.push(ManifestError::Metadata(
-            error.to_string().chars().take(300).collect(),
-        )),
+        Err(error) => errors.push(ManifestError::Metadata(truncate::chars(
+            &error.to_string(),
+            300,
+        ))),
         Ok(metadata) => {
             let mut limits = SchemaLimits {
                 dialect: runtime.dialect,
@@ -285,7 +290,7 @@ fn json_pointer(path: String, pointer: &str, errors: &mut Vec<ManifestError>) {
     if !is_json_pointer(pointer) {
         errors.push(ManifestError::Pointer {
             path,
-            pointer: pointer.chars().take(200).collect(),
+            pointer: truncate::chars(pointer, 200),
         });
     }
 }
@@ -304,7 +309,7 @@ fn text(field: &str, value: &str, errors: &mut Vec<ManifestError>) {
     let allowed = |c: char| !c.is_whitespace() && !c.is_control();
     if value.is_empty() || value.chars().count() > TEXT_CHARS_MAX || !value.chars().all(allowed) {
         errors.push(ManifestError::InvalidString {
-            member: field.chars().take(200).collect(),
+            member: truncate::chars(field, 200),
             max: TEXT_CHARS_MAX,
         });
     }

@@ -4,6 +4,7 @@ use contracts::{
     bundle::{Trust, TrustedKey, TrustedPublisher},
     manifest::{ManifestSignature, SkillManifest},
     time::Timestamp,
+    truncate,
 };
 
 use crate::{
@@ -79,7 +80,7 @@ impl<'a> Origin<'a> {
     /// Checks the publisher, the signing key and the provenance. Does not verify the signature itself.
     pub fn trust_errors(&self, trust: &Trust, now: Timestamp) -> Vec<ManifestError> {
         let Some(trusted) = find_publisher(self.publisher, trust) else {
-            let id = self.publisher.chars().take(200).collect();
+            let id = truncate::chars(self.publisher, 200);
             return vec![ManifestError::UntrustedPublisher(id)];
         };
         let mut errors = Vec::new();
@@ -94,7 +95,7 @@ impl<'a> Origin<'a> {
             && !prefixes.any(|prefix| self.provenance.starts_with(prefix.as_str()))
         {
             errors.push(ManifestError::Provenance {
-                provenance: self.provenance.chars().take(200).collect(),
+                provenance: truncate::chars(self.provenance, 200),
                 publisher: trusted.id.clone(),
             });
         }
@@ -136,11 +137,12 @@ fn key(
             not_after,
         });
     }
-    if let (Some(stated), Some(trusted)) = (&signature.key_id, &key.key_id)
+    if let Some(stated) = &signature.key_id
+        && let Some(trusted) = &key.key_id
         && stated != trusted
     {
         errors.push(ManifestError::KeyIdMismatch {
-            stated: stated.chars().take(200).collect(),
+            stated: truncate::chars(stated, 200),
             trusted: trusted.clone(),
         });
     }

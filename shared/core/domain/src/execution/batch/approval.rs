@@ -78,10 +78,11 @@ impl ExecutionState {
     /// Returns the step whose approval request a rejection of `id` responds to. For an item without its own request,
     /// that is the batch.
     pub(in crate::execution) fn rejection_target(&self, id: &StepId) -> StepId {
-        let item = self
-            .item_ref(id)
-            .filter(|_| self.step(id).and_then(Step::open_block).is_none());
-        item.map_or_else(|| id.clone(), |it| it.batch)
+        let has_own_request = self.step(id).and_then(Step::open_block).is_some();
+        if !has_own_request && let Some(item) = self.item_ref(id) {
+            return item.batch;
+        }
+        id.clone()
     }
 
     /// Returns whether an item can be dropped: it is part of the list, and cannot have taken effect.

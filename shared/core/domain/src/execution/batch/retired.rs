@@ -41,13 +41,13 @@ impl RetiredItems {
     }
 
     pub fn insert(&mut self, index: u32, item: RetiredItem) {
+        assert!(self.get(index).is_none(), "an item is retired at most once");
+        let Some((_, own)) = item.first() else {
+            unreachable!("an item has its own step")
+        };
         self.len += 1;
         self.memory_size += memory_size(&item);
-        insert(
-            &mut self.by_version,
-            item.first().map_or(0, |it| it.1.finished_version),
-            index,
-        );
+        insert(&mut self.by_version, own.finished_version, index);
         insert(&mut self.by_index, index.into(), item);
     }
 
@@ -64,8 +64,12 @@ impl RetiredItems {
     /// Removes the item that finished last.
     pub fn pop(&mut self) -> Option<(u32, RetiredItem)> {
         let version = self.last_version()?;
-        let index = remove(&mut self.by_version, version)?;
-        let item = remove(&mut self.by_index, index.into())?;
+        let Some(index) = remove(&mut self.by_version, version) else {
+            unreachable!("the last version has an item")
+        };
+        let Some(item) = remove(&mut self.by_index, index.into()) else {
+            unreachable!("an item that is listed by version is stored by index")
+        };
         self.len -= 1;
         self.memory_size -= memory_size(&item);
         Some((index, item))

@@ -2,14 +2,14 @@
 //!
 //! The window changes the run's copy of the plan, which then no longer matches the plan's hash.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{collections::BTreeMap, convert::Infallible, sync::Arc};
 
 use compiler::{
     batch::{item_step, list},
     draft::control::FAILURES_MAX,
 };
 use contracts::{
-    batch::{ItemRef, item_id},
+    batch::{Batch, ItemRef, item_id},
     events::planner::PlanCompiled,
     ids::StepId,
     plan::PlanStep,
@@ -31,30 +31,34 @@ struct Window<'a> {
     steps: &'a mut BTreeMap<StepId, Step>,
 }
 
-/// Updates the window of each batch after an event.
-pub(in crate::execution) fn advance(known: &mut ExecutionState) {
+/// Updates the window of each batch after an event. Fails if the history's plan or list contradicts the batch that it
+/// started. The services never write such a history, so it is corrupt.
+pub(in crate::execution) fn advance(known: &mut ExecutionState) -> Result<(), String> {
     let is_stopped = known.stop.is_some() || matches!(known.stage, Stage::Failed { .. });
     for_each(known, |window| {
         if is_stopped {
-            window.roll_back();
-        } else {
-            window.admit();
-            window.retire_completed();
+            return window.roll_back();
         }
-    });
+        window.admit()?;
+        window.retire_completed()
+    })
 }
 
 pub(super) fn restore_all(known: &mut ExecutionState) {
-    for_each(known, |window| {
+    let Ok(()) = for_each::<Infallible>(known, |window| {
         let batch = &mut *window.batch;
         let all: Vec<_> =
             std::iter::from_fn(|| batch.completed.pop().or_else(|| batch.compensated.pop()))
                 .collect();
         window.add(all);
+        Ok(())
     });
 }
 
-fn for_each(known: &mut ExecutionState, update: impl Fn(&mut Window<'_>)) {
+fn for_each<E>(
+    known: &mut ExecutionState,
+    update: impl Fn(&mut Window<'_>) -> Result<(), E>,
+) -> Result<(), E> {
     let (compiled, steps) = match &mut known.stage {
         Stage::Running(run) | Stage::Failed { run: Some(run), .. } => {
             (&mut run.evaluated.compiled, &mut run.steps)
@@ -69,9 +73,10 @@ fn for_each(known: &mut ExecutionState, update: impl Fn(&mut Window<'_>)) {
         | Stage::Compiled { .. }
         | Stage::Verified(_)
         | Stage::Rejected { .. }
-        | Stage::Failed { run: None, .. } => return,
+        | Stage::Failed { run: None, .. } => return Ok(()),
     };
     for id in &known.batches {
+        // Take the batch out of its step, so that the window can change both it and the other steps.
         let Some(mut batch) = steps
             .get_mut(id)
             .and_then(|it| it.batch.take_if(|it| it.has_started))
@@ -83,11 +88,12 @@ fn for_each(known: &mut ExecutionState, update: impl Fn(&mut Window<'_>)) {
             batch: &mut batch,
             compiled,
             steps,
-        });
+        })?;
         if let Some(step) = steps.get_mut(id) {
             step.batch = Some(batch);
         }
     }
+    Ok(())
 }
 
 impl Window<'_> {
@@ -108,47 +114,75 @@ impl Window<'_> {
             .find(|it| it.undoes.as_ref() == Some(self.id))
     }
 
+    /// Returns the batch's step in the plan, with its list and bounds.
+    fn template(&self) -> Result<(&PlanStep, &Batch), String> {
+        if let Some(template) = self.compiled.plan.step(self.id)
+            && let Some(bounds) = &template.batch
+        {
+            return Ok((template, bounds));
+        }
+        Err(format!("the plan has no batch `{}`", self.id))
+    }
+
     /// Adds items until `maxParallel` of them are unfinished.
-    fn admit(&mut self) {
-        let bounds = self
-            .compiled
-            .plan
-            .step(self.id)
-            .and_then(|it| it.batch.as_ref());
-        let max_parallel = bounds.map_or(0, |it| it.max_parallel as usize);
+    fn admit(&mut self) -> Result<(), String> {
+        let (_, bounds) = self.template()?;
+        let max_parallel = bounds.max_parallel as usize;
+        let Some(size) = self.batch.size else {
+            unreachable!("a batch starts only once its list is known")
+        };
         let mut unfinished = self.select(|it| it.output().is_none() && !it.is_failed_or_skipped());
         let mut added = Vec::new();
-        while unfinished.len() < max_parallel && Some(self.batch.next) < self.batch.size {
+        while unfinished.len() < max_parallel && self.batch.next < size {
             let index = self.batch.next;
             if self.batch.includes(index) {
-                added.extend(self.derive(index).map(|it| (index, it)));
+                added.push((index, self.derive(index)?));
                 unfinished.push(index);
             }
             self.batch.next += 1;
         }
+        assert!(
+            added.is_empty() || unfinished.len() <= max_parallel,
+            "a new item never takes the window beyond `maxParallel`"
+        );
         self.add(added);
+        // A retry can reset more items than may run at once, so the others wait for their turn.
         self.batch.active = unfinished.into_iter().take(max_parallel).collect();
+        assert!(
+            self.batch
+                .active
+                .iter()
+                .all(|it| self.batch.window.contains_key(it)),
+            "every active item is a step of the run"
+        );
+        Ok(())
     }
 
-    fn derive(&self, index: u32) -> Option<RetiredItem> {
-        let template = self.compiled.plan.step(self.id)?;
-        let bounds = template.batch.as_ref()?;
+    /// Builds the step of an item, followed by its compensation if the batch has one.
+    fn derive(&self, index: u32) -> Result<RetiredItem, String> {
+        let (template, bounds) = self.template()?;
         let item = ItemRef {
             batch: self.id.clone(),
             index,
         };
-        let value = list(bounds, |id| self.steps.get(id)?.result())
-            .ok()?
-            .get(index as usize)?;
-        let steps = [template]
-            .into_iter()
-            .chain(self.compensation())
-            .map(|template| {
-                let planned = item_step(template, bounds, &item, value)?;
-                let state = Step::pending(&planned);
-                Some((planned, state))
-            });
-        steps.collect()
+        let invalid =
+            |cause: &str| format!("cannot derive item {index} of batch `{}`: {cause}", self.id);
+        let values =
+            list(bounds, |id| self.steps.get(id)?.result()).map_err(|cause| invalid(&cause))?;
+        let Some(value) = values.get(index as usize) else {
+            return Err(invalid(
+                "the list is shorter than the one that was evaluated",
+            ));
+        };
+        let mut steps = Vec::new();
+        for template in [template].into_iter().chain(self.compensation()) {
+            let Some(planned) = item_step(template, bounds, &item, value) else {
+                return Err(invalid("its step ID is too long"));
+            };
+            let state = Step::pending(&planned);
+            steps.push((planned, state));
+        }
+        Ok(steps.into())
     }
 
     fn add(&mut self, items: Vec<(u32, RetiredItem)>) {
@@ -157,9 +191,15 @@ impl Window<'_> {
         }
         let plan = &mut Arc::make_mut(self.compiled).plan;
         for (index, item) in items {
-            self.batch
-                .window
-                .extend(item.first().map(|it| (index, it.0.id.clone())));
+            let Some((own, _)) = item.first() else {
+                unreachable!("an item has its own step")
+            };
+            let earlier = self.batch.window.insert(index, own.id.clone());
+            assert!(earlier.is_none(), "an item is in the window at most once");
+            assert!(
+                self.batch.retired(index).is_none(),
+                "an item in the window is not retired"
+            );
             for (planned, state) in item.iter().cloned() {
                 self.steps.insert(planned.id.clone(), state);
                 plan.steps.push(planned);
@@ -168,44 +208,48 @@ impl Window<'_> {
         plan.steps.sort_by(|a, b| a.id.cmp(&b.id));
     }
 
-    fn remove(&mut self, index: u32) -> RetiredItem {
+    /// Takes an item and its compensation out of the run.
+    fn remove(&mut self, index: u32) -> Result<RetiredItem, String> {
+        let Some(own) = self.batch.window.remove(&index) else {
+            unreachable!("only an item in the window is retired")
+        };
         let compensation = self.compensation().and_then(|it| item_id(&it.id, index));
-        let ids: Vec<_> = self
-            .batch
-            .window
-            .remove(&index)
-            .into_iter()
-            .chain(compensation)
-            .collect();
         let planned = &mut Arc::make_mut(self.compiled).plan.steps;
-        let removed = ids.iter().filter_map(|id| {
-            let position = planned.binary_search_by(|it| it.id.cmp(id)).ok()?;
-            Some((planned.remove(position), self.steps.remove(id)?))
-        });
-        removed.collect()
+        let mut removed = Vec::new();
+        for id in [own].into_iter().chain(compensation) {
+            // A step is missing only if a forged plan gave its ID to another item, which has been retired.
+            let missing = || format!("the run has no step `{id}` for batch `{}`", self.id);
+            let position = planned
+                .binary_search_by(|it| it.id.cmp(&id))
+                .map_err(|_| missing())?;
+            let state = self.steps.remove(&id).ok_or_else(missing)?;
+            removed.push((planned.remove(position), state));
+        }
+        Ok(removed.into())
     }
 
     /// Retires the completed items with the lowest indexes. Corrected and repeated items stay, because they change the plan's total.
-    fn retire_completed(&mut self) {
+    fn retire_completed(&mut self) -> Result<(), String> {
         let completed = self.select(|it| it.output().is_some() && it.runs_as_planned());
         for index in completed.into_iter().rev().skip(FINISHED_KEPT) {
-            let item = self.remove(index);
+            let item = self.remove(index)?;
             self.batch.completed.insert(index, item);
         }
+        Ok(())
     }
 
     /// Retires compensated items, and restores the next item to compensate. Failed compensations stay in the window, so
     /// no more items are restored after [`FAILURES_MAX`] of them, until they are retried or resolved.
-    fn roll_back(&mut self) {
+    fn roll_back(&mut self) -> Result<(), String> {
         let Some(template) = self.compensation().map(|it| it.id.clone()) else {
-            return;
+            return Ok(());
         };
         for index in self
             .select(|it| it.compensated)
             .into_iter()
             .skip(FINISHED_KEPT)
         {
-            let item = self.remove(index);
+            let item = self.remove(index)?;
             self.batch.compensated.insert(index, item);
         }
         let mut failed = 0;
@@ -224,9 +268,11 @@ impl Window<'_> {
                 );
             }
         }
+        // Items are compensated in reverse order of completion, so a retired one returns when it is the latest.
         if failed < FAILURES_MAX && self.batch.completed.last_version() > latest {
             let next = self.batch.completed.pop();
             self.add(Vec::from_iter(next));
         }
+        Ok(())
     }
 }

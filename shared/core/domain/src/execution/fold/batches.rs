@@ -31,13 +31,12 @@ pub(super) fn started(known: &mut ExecutionState, event: &BatchStarted) -> FoldR
         .as_ref()
         .is_some_and(|it| it.event.inputs_digest == event.inputs_digest);
     let is_waiting = is_evaluated && step.is_waiting_to_start() && step.open_block().is_none();
-    let batch = step
-        .batch
-        .as_mut()
-        .filter(|it| is_waiting && !it.has_started && it.size == Some(event.items));
-    batch
-        .ok_or("no batch with this list is waiting to start")?
-        .has_started = true;
+    match &mut step.batch {
+        Some(batch) if is_waiting && !batch.has_started && batch.size == Some(event.items) => {
+            batch.start();
+        }
+        Some(_) | None => return Err("no batch with this list is waiting to start".to_owned()),
+    }
     step.clear_delay();
     Ok(())
 }
@@ -50,7 +49,10 @@ pub(super) fn finished(known: &mut ExecutionState, event: &BatchFinished) -> Fol
         .as_ref()
         .filter(|it| it.has_started && it.is_drained() && step.state == StepState::Pending);
     let batch = batch.ok_or("the step is not a running batch whose items have all finished")?;
-    let items = || (0..batch.size.unwrap_or(0)).map(|index| batch.item(index, &run.steps));
+    let Some(size) = batch.size else {
+        unreachable!("a batch starts only once its list is known")
+    };
+    let items = || (0..size).map(|index| batch.item(index, &run.steps));
     // A principal that changed an item has also influenced the steps that read the batch.
     for influence in items().flatten().flat_map(|it| &it.influences) {
         if step
@@ -80,7 +82,9 @@ pub(super) fn finished(known: &mut ExecutionState, event: &BatchFinished) -> Fol
         }
     };
     let failed: Vec<_> = batch.failed(&run.steps).map(|it| it.0.clone()).collect();
-    if let Some(batch) = step.batch.as_mut().filter(|_| !failed.is_empty()) {
+    if !failed.is_empty()
+        && let Some(batch) = &mut step.batch
+    {
         batch.partial_output = Some(output);
     }
     run.steps.insert(event.step_id.clone(), step);

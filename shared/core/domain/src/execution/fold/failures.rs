@@ -58,14 +58,14 @@ pub(super) fn confirm(run: &mut Run, id: &StepId) -> bool {
     {
         return true;
     }
-    let step = run
-        .steps
-        .get_mut(id)
-        .filter(|_| planned.is_some_and(|it| it.continues_on_failure));
-    step.is_some_and(|step| {
-        mark_continued(step);
-        step.continued.is_some()
-    })
+    if !planned.is_some_and(|it| it.continues_on_failure) {
+        return false;
+    }
+    let Some(step) = run.steps.get_mut(id) else {
+        return false;
+    };
+    mark_continued(step);
+    step.continued.is_some()
 }
 
 /// Makes a failure the step's result.

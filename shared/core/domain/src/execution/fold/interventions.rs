@@ -84,7 +84,10 @@ pub(super) fn resolved(known: &mut ExecutionState, event: &Arc<StepResolved>) ->
 
 /// Abandons the rollback and resumes the run, if no failed step remains and nothing has been compensated yet.
 fn resume_unless_compensated(known: &mut ExecutionState) {
-    let (Stage::Running(run), Some(stop)) = (&mut known.stage, &known.stop) else {
+    let Stage::Running(run) = &mut known.stage else {
+        return;
+    };
+    let Some(stop) = &known.stop else {
         return;
     };
     let has_failed = |(planned, step): (_, &Step)| {
@@ -132,10 +135,9 @@ pub(super) fn corrected(known: &mut ExecutionState, event: &Arc<StepCorrected>) 
     if !is_pending || (!has_failed && step.open_block().is_none()) {
         return Err("the step cannot be corrected in its current state".to_owned());
     }
-    if let Some(block) = step
-        .block
-        .take()
-        .filter(|_| rules.keep_approval_after_correction())
+    let withdrawn = step.block.take();
+    if rules.keep_approval_after_correction()
+        && let Some(block) = withdrawn
     {
         step.retained_approval = Some(block.opened.approval.clone());
     }
@@ -162,10 +164,13 @@ pub(super) fn reopened(known: &mut ExecutionState, event: &StepReopened) -> Fold
         return batches::reopen(last_run(known, event.run_id)?, &event.step_id);
     }
     let effect = known.effective(&event.step_id).and_then(|step| {
-        let is_write = step
+        let is_read = step
             .planned_facts()
-            .is_none_or(|it| it.effect != Effect::Read);
-        let at = step.state?.completed_at.filter(|_| is_write)?;
+            .is_some_and(|it| it.effect == Effect::Read);
+        if is_read {
+            return None;
+        }
+        let at = step.state?.completed_at?;
         Some(step.effect(AlikeStatus::Completed, at))
     });
     let outputs = last_outputs(known);
@@ -176,11 +181,11 @@ pub(super) fn reopened(known: &mut ExecutionState, event: &StepReopened) -> Fold
     // `block` is cleared below. Keep its approval requirement, so that the step still requires approval after a
     // later correction.
     let rules = Rules::recorded(event.rules);
-    let approved = step
-        .block
-        .as_ref()
-        .filter(|_| rules.keep_approval_after_correction());
-    let kept_approval = approved.map(|it| it.opened.approval.clone());
+    let kept_approval = if rules.keep_approval_after_correction() {
+        step.block.as_ref().map(|it| it.opened.approval.clone())
+    } else {
+        None
+    };
     if step.output().is_some() && rules.finish_rollbacks() {
         step.earlier_outputs = Some(Arc::new(outputs));
         step.earlier_finished_version = step.finished_version;
@@ -300,7 +305,8 @@ pub(super) fn retry_requested(
     if !event.compensations.is_empty() {
         let stop = stop.clone();
         let run = resumed_rollback(run, event)?;
-        (known.stop, known.stage) = (Some(stop), Stage::Running(run));
+        known.stop = Some(stop);
+        known.stage = Stage::Running(run);
         return Ok(());
     }
     if !stop.code.may_retry() {
@@ -317,36 +323,26 @@ pub(super) fn retry_requested(
         if Rules::recorded(event.rules).finish_rollbacks() {
             keep_denied_approval(&mut step);
         }
-        let step = if (step.result().is_some() && step.compensates.is_none())
-            || failures::stays_failed(run, id, event.run_id)
-        {
-            step
-        } else {
+        let is_confirmed = event.confirmed.contains(id);
+        let has_result = step.result().is_some() && step.compensates.is_none();
+        if !has_result && !failures::stays_failed(run, id, event.run_id) {
             if is_from_agent {
                 discard_batch_votes(&mut step);
             }
-            reset_for_retry(&step, event.confirmed.contains(id), keeps_reports)
-        };
-        let is_second_effect =
-            event.confirmed.contains(id) && is_repeated_by_worker(run, id, event);
-        let step = if is_second_effect {
-            count_additional_effect(step)
-        } else {
-            step
-        };
-        let resolved_during = None;
-        let is_denied = run.is_denied_item(id);
+            step = reset_for_retry(&step, is_confirmed, keeps_reports);
+        }
+        if is_confirmed && is_repeated_by_worker(run, id, event) {
+            step = count_additional_effect(step);
+        }
         // The votes on a batch cover one effect of each item.
-        let repeated_rule = item_approval_rule(run, id).filter(|_| event.confirmed.contains(id));
-        (
-            id.clone(),
-            Step {
-                resolved_during,
-                retained_approval: step.retained_approval.clone().or(repeated_rule),
-                evaluation: step.evaluation.clone().filter(|_| !is_denied),
-                ..step
-            },
-        )
+        if is_confirmed && step.retained_approval.is_none() {
+            step.retained_approval = item_approval_rule(run, id);
+        }
+        if run.is_denied_item(id) {
+            step.evaluation = None;
+        }
+        step.resolved_during = None;
+        (id.clone(), step)
     });
     known.stage = Stage::Verified(VerifiedPlan {
         evaluated: run.evaluated.clone(),
@@ -382,11 +378,10 @@ fn resumed_rollback(last: &Run, event: &RetryRequested) -> FoldResult<Run> {
         ..last.clone()
     };
     for id in &event.compensations {
-        let step = run
-            .steps
-            .get_mut(id)
-            .filter(|_| last.is_unfinished_compensation(id));
-        let step = step.ok_or_else(|| format!("`{id}` is not an unfinished compensation"))?;
+        let step = match run.steps.get_mut(id) {
+            Some(step) if last.is_unfinished_compensation(id) => step,
+            Some(_) | None => return Err(format!("`{id}` is not an unfinished compensation")),
+        };
         keep_denied_approval(step);
         *step = reset_for_retry(step, event.confirmed.contains(id), true);
         step.needs_verdict = true;
@@ -400,9 +395,10 @@ fn resumed_rollback(last: &Run, event: &RetryRequested) -> FoldResult<Run> {
 /// Ensures that a compensation step that was rejected, or whose approval expired, requires approval whenever it is
 /// retried.
 fn keep_denied_approval(step: &mut Step) {
-    let denied = step.block.as_ref().filter(|it| !it.has_quorum());
-    if let Some(block) =
-        denied.filter(|_| step.compensates.is_some() && step.is_failed_or_skipped())
+    if step.compensates.is_some()
+        && step.is_failed_or_skipped()
+        && let Some(block) = &step.block
+        && !block.has_quorum()
     {
         step.retained_approval = Some(block.opened.approval.clone());
     }
@@ -440,7 +436,7 @@ fn reset_for_retry(step: &Step, is_repeated: bool, keeps_reports: bool) -> Step 
     // Since the votes, another call of the task may have done the same work.
     let keeps_votes = !is_repeated && task.is_none_or(|it| it.id.is_implicit());
     let mut batch = step.batch.clone();
-    if let Some(batch) = batch.as_mut().filter(|_| !keeps_votes) {
+    if !keeps_votes && let Some(batch) = &mut batch {
         batch.earlier_approvals.clear();
     }
     Step {

@@ -97,7 +97,8 @@ pub(super) fn held(known: &mut ExecutionState, event: &ExecutionHeld) -> FoldRes
             match step.state {
                 StepState::Pending | StepState::RetryWait { .. } if step.open_block().is_none() => {
                     step.held = Some(Arc::clone(&hold));
-                    (step.queued, step.offer) = (None, None);
+                    step.queued = None;
+                    step.offer = None;
                     step.needs_verdict |= step.relies_on_task();
                 }
                 _ => return Err("the step is not waiting to start".to_owned()),
@@ -112,7 +113,8 @@ pub(super) fn queued(known: &mut ExecutionState, event: &StepQueued) -> FoldResu
     if !step.is_waiting_to_start() || step.open_block().is_some() {
         return Err("the step is not waiting to start".to_owned());
     }
-    (step.held, step.offer) = (None, None);
+    step.held = None;
+    step.offer = None;
     step.queued = Some(Queued {
         limit: event.limit.clone(),
         since: event.queued_at,
@@ -206,6 +208,10 @@ pub(super) fn started(
         _ => return Err("the step is not waiting to start".to_owned()),
     }
     if let StepState::Started(abandoned) = &step.state {
+        assert_eq!(
+            abandoned.number, step.attempts,
+            "only the latest attempt can be running"
+        );
         // This attempt takes over from one that another process abandoned, so the outcome of the abandoned call is
         // unknown.
         let unknown_outcome = UnknownOutcome {
@@ -217,10 +223,12 @@ pub(super) fn started(
             .insert(abandoned.number, unknown_outcome);
     }
     step.clear_delay();
-    (step.offer, step.was_reported) = (None, false);
+    step.offer = None;
+    step.was_reported = false;
     step.attempts = event.attempt;
     step.reservations.record_attempt();
-    step.tokens.insert(event.attempt, event.token_hash);
+    let earlier_token = step.tokens.insert(event.attempt, event.token_hash);
+    assert!(earlier_token.is_none(), "attempt numbers are never reused");
     if !event.takeover {
         // Drop any report for an earlier attempt, since it did not finish the step.
         step.report = None;
@@ -251,6 +259,10 @@ pub(super) fn accepted(known: &mut ExecutionState, event: &StepAccepted) -> Fold
     let StepState::Started(attempt) = &step.state else {
         return Err("the step is not running".to_owned());
     };
+    assert_eq!(
+        attempt.number, step.attempts,
+        "only the latest attempt can be running"
+    );
     if attempt.number != event.attempt {
         return Err(format!("expected the current attempt {}", attempt.number));
     }
@@ -298,6 +310,10 @@ pub(super) fn completed(known: &mut ExecutionState, event: &StepCompleted) -> Fo
     let supplier = output_supplier(known, event);
     let is_finished = known.is_finished();
     let step = step_of_last_run(known, event.run_id, &event.step_id)?;
+    assert!(
+        step.reopened_after <= step.attempts,
+        "a step is reopened only after attempts that it made"
+    );
     let is_late = !step.in_flight();
     if event.attempt <= step.reopened_after || event.attempt > step.attempts {
         return Err(format!("attempt {} was never started", event.attempt));
@@ -442,7 +458,8 @@ pub(super) fn failed(known: &mut ExecutionState, event: &Arc<StepFailed>) -> Fol
         step.unknown_outcomes.insert(event.attempt, unknown_outcome);
     }
     if event.polled.is_some() {
-        (step.polls, step.tries) = (step.polls + 1, 0);
+        step.polls += 1;
+        step.tries = 0;
         step.unknown_outcomes.clear();
     }
     if let Some(at) = event.next_attempt_at {

@@ -17,7 +17,10 @@ pub fn drop_failed_items(
     mut events: Vec<Event>,
     items: &[StepId],
 ) -> Decision {
-    let (Some(Event::RetryRequested(retry)), Some(run)) = (events.last_mut(), known.run()) else {
+    let Some(run) = known.run() else {
+        return Ok(events);
+    };
+    let Some(Event::RetryRequested(retry)) = events.last_mut() else {
         return Ok(events);
     };
     for id in BTreeSet::from_iter(items) {

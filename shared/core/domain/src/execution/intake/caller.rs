@@ -21,7 +21,8 @@ use uuid::Uuid;
 
 use super::{
     calls::is_settled_with_caller,
-    rejection::{Decision, Rejection, check_open},
+    rejection::{Decision, check_open},
+    requester::check_requester,
     submission::derive_uuid,
 };
 use crate::{
@@ -106,28 +107,13 @@ pub fn repeated_call(known: &ExecutionState) -> Option<RepeatedCall> {
         // An attempt that expired or was denied changes nothing.
         let mut steps = known.steps().into_iter().flatten();
         let has_run = steps.any(|(_, step)| step.may_have_taken_effect());
-        return known.intent.repeats.filter(|_| !has_run);
+        return if has_run { None } else { known.intent.repeats };
     };
     Some(RepeatedCall {
         execution_id: known.id,
         outcome,
         is_plan: known.compiled().is_some_and(|it| it.plan.steps.len() > 1),
     })
-}
-
-/// Rejects anyone but the principal and the task that requested the execution.
-pub fn check_requester(known: &ExecutionState, by: &Actor) -> Result<(), Rejection> {
-    let requester = known.requester();
-    let task_id = |actor: &Actor| actor.task.map(|it| it.id);
-    if by.acting_principal() != requester.acting_principal()
-        || by.name_since > requester.name_since
-        || task_id(by) != task_id(requester)
-    {
-        return Err(Rejection::NotRequester(
-            requester.acting_principal().clone(),
-        ));
-    }
-    Ok(())
 }
 
 /// Records whether the requester is waiting, has disconnected or has collected the result. A report that changes

@@ -8,7 +8,7 @@ use contracts::{
     time::Timestamp,
 };
 
-use super::{caller::check_requester, rejection::Decision};
+use super::{rejection::Decision, requester::check_requester};
 use crate::{
     execution::{state::ExecutionState, step::Step},
     record,
@@ -67,9 +67,11 @@ pub fn call_progress(known: &ExecutionState, token_hash: Digest, now: Timestamp)
     if known.is_finished() {
         return CallProgress::Finished;
     }
-    let offer = step
-        .filter(|_| known.stop.is_none())
-        .and_then(|it| it.offer.as_ref());
+    let offer = if known.stop.is_none() {
+        step.and_then(|it| it.offer.as_ref())
+    } else {
+        None
+    };
     match offer.and_then(|it| it.valid_claim(now)) {
         Some(claim) if claim.token_hash == token_hash => CallProgress::Claimed(claim.expires_at),
         Some(_) => CallProgress::Processing,
@@ -84,10 +86,10 @@ pub fn call_progress(known: &ExecutionState, token_hash: Digest, now: Timestamp)
 /// the caller saw the offer.
 pub fn claim(known: &ExecutionState, token_hash: Digest, by: &Actor, now: Timestamp) -> Decision {
     check_requester(known, by)?;
-    let is_claimable = call_progress(known, token_hash, now) == CallProgress::Claimable;
-    let step = caller_step(known)
-        .zip(known.run_id())
-        .filter(|_| is_claimable);
+    if call_progress(known, token_hash, now) != CallProgress::Claimable {
+        return Ok(Vec::new());
+    }
+    let step = caller_step(known).zip(known.run_id());
     let event = step.map(|((planned, _), run_id)| StepClaimed {
         execution_id: known.id,
         run_id,

@@ -226,7 +226,11 @@ pub fn retry_from(
                 Some(last) => confirmed_steps(known, last, confirm, &compensations)?,
                 None => Vec::new(),
             };
-            let failed_step = stop.step.as_ref().filter(|_| resumes_plan);
+            let failed_step = if resumes_plan {
+                stop.step.as_ref()
+            } else {
+                None
+            };
             Ok(vec![
                 RetryRequested {
                     execution_id: known.id,
@@ -257,26 +261,27 @@ pub fn retried_compensations(known: &ExecutionState, from: Option<&StepId>) -> V
     else {
         return Vec::new();
     };
+    if !known.rules.finish_rollbacks() {
+        return Vec::new();
+    }
     let can_resume = stop.code.may_retry() && !run.has_compensated();
     let unfinished = run.unfinished_compensations();
     let wanted = unfinished.filter(|id| from.map_or(!can_resume, |from| from == *id));
-    wanted
-        .filter(|_| known.rules.finish_rollbacks())
-        .cloned()
-        .collect()
+    wanted.cloned().collect()
 }
 
 /// Returns the steps that prevent a failed run from resuming: those with an unknown outcome and no resolution.
 pub fn unresolved_steps(known: &ExecutionState, run: RunId) -> Vec<StepId> {
-    let last = known.run().filter(|last| last.id(known.id) == run);
-    let has_ended = matches!(known.stage, Stage::Failed { .. });
+    if !matches!(known.stage, Stage::Failed { .. }) {
+        return Vec::new();
+    }
+    let Some(last) = known.run().filter(|last| last.id(known.id) == run) else {
+        return Vec::new();
+    };
     let compensations = retried_compensations(known, None);
-    match last
-        .filter(|_| has_ended)
-        .map(|last| confirmed_steps(known, last, &[], &compensations))
-    {
-        Some(Err(Rejection::OutcomeUnknown(unconfirmed))) => unconfirmed,
-        Some(Ok(_) | Err(_)) | None => Vec::new(),
+    match confirmed_steps(known, last, &[], &compensations) {
+        Err(Rejection::OutcomeUnknown(unconfirmed)) => unconfirmed,
+        Ok(_) | Err(_) => Vec::new(),
     }
 }
 

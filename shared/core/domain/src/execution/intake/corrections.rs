@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use compiler::{
     binding::{self, Binding, LocatedBinding},
     compile,
-    schema::{findings::INVALID_VALUE, join, misspelled, omitted_defaults},
+    schema::{findings::INVALID_VALUE, misspelled, omitted_defaults},
 };
 use contracts::{
     event::Event,
@@ -16,6 +16,7 @@ use contracts::{
     facts::{Actor, value_digest},
     ids::{RunId, StepId},
     plan::{Finding, PlanStep},
+    pointer::join,
     time::Timestamp,
 };
 use serde_json::Value;
@@ -129,12 +130,12 @@ pub fn retry_with_changes(
         let state = run.steps.get(id);
         let is_finished = if compensations.is_empty() {
             // Reopening a batch reopens its failed items.
-            let batch = step
-                .item
-                .as_ref()
-                .filter(|_| state.is_some_and(|it| it.continued.is_some()));
-            state.is_some_and(|state| state.result().is_some())
-                && !rerun.contains(batch.map_or(id, |it| &it.batch))
+            let has_continued = state.is_some_and(|it| it.continued.is_some());
+            let reopened_with = match &step.item {
+                Some(item) if has_continued => &item.batch,
+                Some(_) | None => id,
+            };
+            state.is_some_and(|state| state.result().is_some()) && !rerun.contains(reopened_with)
         } else {
             !compensations.contains(id)
         };
@@ -307,7 +308,9 @@ fn validate_inputs(
                     format!("is missing: specify it, even to use its default, {default}"),
                 )
             }));
-            if let Some(current) = current.filter(|_| known.rules.reject_misspelled_corrections()) {
+            if known.rules.reject_misspelled_corrections()
+                && let Some(current) = current
+            {
                 let typos = misspelled::fields(&action.input, &current, inputs).into_iter();
                 findings.extend(typos.map(|(path, name)| {
                     finding(&path, format!("unknown field: did you mean `{name}`?"))

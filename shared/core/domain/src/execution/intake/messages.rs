@@ -40,8 +40,8 @@ pub fn signal(
         };
     }
     check_open(known)?;
-    if let Some(expected) =
-        expected_signals(known).filter(|_| known.rules.reject_unawaited_signals())
+    if known.rules.reject_unawaited_signals()
+        && let Some(expected) = expected_signals(known)
         && !expected.contains(name)
     {
         return Err(Rejection::SignalNotAwaited {

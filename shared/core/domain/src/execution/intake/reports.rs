@@ -118,10 +118,11 @@ pub fn report(known: &ExecutionState, report: &Report, now: Timestamp) -> Decisi
 impl Report {
     /// Returns the attempt of a write that an operator resolved as not done, if this is the report of its success.
     pub fn contradicted_attempt(&self, known: &ExecutionState) -> Option<u32> {
-        let is_write = !known.evaluated_plan()?.verdict.facts.is_read(&self.step);
-        let step = known
-            .step(&self.step)
-            .filter(|_| is_write && self.result.is_ok())?;
+        let is_read = known.evaluated_plan()?.verdict.facts.is_read(&self.step);
+        if is_read || self.result.is_err() {
+            return None;
+        }
+        let step = known.step(&self.step)?;
         attempt_of(step, self)
             .ok()
             .filter(|it| step.not_done_attempts.contains(it))

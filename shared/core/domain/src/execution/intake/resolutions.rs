@@ -79,8 +79,8 @@ pub fn resolve(
         };
     }
     let checked = known.check_resolution(&request.step, request.resolution, known.rules);
-    if let (Some(named), Stage::Failed { run: Some(run), .. } | Stage::Running(run)) =
-        (request.run, &known.stage)
+    if let Some(named) = request.run
+        && let Stage::Failed { run: Some(run), .. } | Stage::Running(run) = &known.stage
         && (known.is_finished() || checked.is_ok())
     {
         let last = run.id(known.id);

@@ -76,7 +76,9 @@ impl Submission {
             "mode": self.mode,
             "deadlineAt": self.deadline_at,
         });
-        if let (Some(task), Some(fields)) = (self.actor.task, content.as_object_mut()) {
+        if let Some(task) = self.actor.task
+            && let Some(fields) = content.as_object_mut()
+        {
             fields.insert("task".to_owned(), task.id.to_string().into());
         }
         contracts::facts::facts_digest(&content)

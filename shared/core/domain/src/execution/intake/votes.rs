@@ -73,8 +73,8 @@ pub fn approve(
     if ballot.plan_hash.is_none() && block.opened.approval.plan_hash_required {
         return Err(Rejection::PlanHashRequired);
     }
-    if let Some(obstacle) =
-        standing_obstacle(known, run, block).filter(|_| ballot.standing.is_some())
+    if ballot.standing.is_some()
+        && let Some(obstacle) = standing_obstacle(known, run, block)
     {
         return Err(Rejection::StandingNotPossible(obstacle.to_owned()));
     }

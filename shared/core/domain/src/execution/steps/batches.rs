@@ -97,18 +97,19 @@ pub(super) fn finish(
         } else {
             ""
         };
-        let message = format!(
-            "{note}when batch `{}` ended, {}",
-            step.id,
-            batch.describe_failures(&run.steps)?
-        );
+        let Some(failures) = batch.describe_failures(&run.steps) else {
+            unreachable!("a drained batch with a failed item can describe it")
+        };
+        let message = format!("{note}when batch `{}` ended, {failures}", step.id);
         return Some(Transition::Stop(StopReason::of_step(
             FailureCode::StepFailed,
             &step.id,
             message,
         )));
     }
-    let progress = batch.progress(&run.steps)?;
+    let Some(progress) = batch.progress(&run.steps) else {
+        unreachable!("the list of a drained batch is known")
+    };
     let event = BatchFinished {
         execution_id: known.id,
         run_id: run.id(known.id),

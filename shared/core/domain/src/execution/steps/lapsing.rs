@@ -35,9 +35,13 @@ pub(super) fn lapse_event(
         .approval_requests()
         .find_map(|it| Some((it, lapsed_vote(known, it, context.catalogue)?)))?;
     let by = &block.votes.get(voter)?.by;
-    let approver = by
-        .on_behalf_of()
-        .filter(|_| has_approver_changed(known, by, cause, context.catalogue));
+    let approver = if let Some(approver) = by.on_behalf_of()
+        && has_approver_changed(known, by, cause, context.catalogue)
+    {
+        Some(approver)
+    } else {
+        None
+    };
     let event = VoteLapsed {
         execution_id: known.id,
         run_id: run.id(known.id),
@@ -91,7 +95,11 @@ pub fn unused_votes<'a>(
     known: &'a ExecutionState,
     voter: &'a PrincipalId,
 ) -> impl Iterator<Item = &'a StepId> {
-    let steps = known.steps().filter(|_| !known.is_finished());
+    let steps = if known.is_finished() {
+        None
+    } else {
+        known.steps()
+    };
     steps.into_iter().flatten().filter_map(move |(id, step)| {
         let is_waiting =
             step.is_waiting_to_start() || matches!(step.state, StepState::Proposed { .. });

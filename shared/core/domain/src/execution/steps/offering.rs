@@ -95,8 +95,10 @@ pub(super) fn check_caller(
 /// Returns the time at which an open offer next needs a decision.
 pub(in crate::execution) fn offer_due_at(run: &Run, state: &Step) -> Option<Timestamp> {
     let offer = state.open_offer()?;
-    let turn_until = offer.offered.turn_until.filter(|_| !run.paused);
-    let due = turn_until.unwrap_or(offer.offered.expires_at);
+    let due = match offer.offered.turn_until {
+        Some(until) if !run.paused => until,
+        Some(_) | None => offer.offered.expires_at,
+    };
     Some(
         offer
             .claim

@@ -59,7 +59,10 @@ pub(super) fn skip_reason(
     if misses_all_branches(run, step) {
         return Ok(Some("none of the steps in `$first` completed".to_owned()));
     }
-    let Some(when) = step.when.as_ref().filter(|_| !batch::filters_items(step)) else {
+    if batch::filters_items(step) {
+        return Ok(None);
+    }
+    let Some(when) = &step.when else {
         return Ok(None);
     };
     match condition::evaluate_with_rules(rules, when, |id| run.step_result(id)) {

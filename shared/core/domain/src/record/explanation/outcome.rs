@@ -371,9 +371,9 @@ pub(super) fn explain_unfinished_compensation(
     step: &StepSummary,
 ) -> Option<Explained> {
     let mut unfinished = record.unfinished_compensations.iter().flatten();
-    let compensated_id = step.undoes.as_ref();
-    let compensated_id = compensated_id.filter(|_| unfinished.any(|id| *id == step.id))?;
-    if step.may_have_been_done.is_some() {
+    let compensated_id = step.undoes.as_ref()?;
+    let is_unfinished = unfinished.any(|id| *id == step.id);
+    if !is_unfinished || step.may_have_been_done.is_some() {
         return None;
     }
     let causes = [&step.skipped_because, &step.error_message, &step.error_code];

@@ -3,6 +3,7 @@
 //! That grammar is made for editors, and accepts some text that Bash reads differently. The result is therefore
 //! complete only if each word is one literal word, and nothing but spaces lies between the tokens.
 
+use contracts::truncate;
 use tree_sitter::{Node, Parser};
 
 use super::{Script, word};
@@ -106,7 +107,7 @@ impl Walk<'_> {
             if let Some(literal) = word::literal(source) {
                 words.push(literal);
             } else {
-                words.push(source.chars().take(EXPANSION_CHARS_MAX).collect());
+                words.push(truncate::chars(source, EXPANSION_CHARS_MAX));
                 self.script
                     .mark_incomplete("it contains a variable, a substitution or a brace expansion");
                 nested.extend(children(child));
@@ -126,7 +127,8 @@ impl Walk<'_> {
 
     fn add_token(&mut self, node: Node<'_>, is_word: bool) {
         self.check_gap(node.start_byte(), is_word);
-        (self.end, self.follows_word) = (node.end_byte(), is_word);
+        self.end = node.end_byte();
+        self.follows_word = is_word;
     }
 
     /// Checks the text before the token at `start`. Two words without a space between them are one word to Bash.

@@ -43,7 +43,8 @@ impl Group {
         };
         group.items.push(index);
         if verdict.verdict != Verdict::Blocked && verdict.reasons != group.verdict.reasons {
-            (group.verdict, group.example) = (verdict, index);
+            group.verdict = verdict;
+            group.example = index;
         }
     }
 

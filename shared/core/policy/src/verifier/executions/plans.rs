@@ -70,12 +70,11 @@ impl EvaluationContext<'_> {
                 uses.add(&task);
                 ledger.cite(call.clone(), &task, None, self.now);
                 calls.push(call);
-                let listed = planned
-                    .batch
-                    .as_ref()
-                    .filter(|_| record.is_none() && !scope.task_id.is_implicit());
-                if let Some(Ok(inputs)) =
-                    listed.map(|it| batch::resolve(self.execution.rules, (planned, it), |_| None))
+                if record.is_none()
+                    && !scope.task_id.is_implicit()
+                    && let Some(listed) = &planned.batch
+                    && let Ok(inputs) =
+                        batch::resolve(self.execution.rules, (planned, listed), |_| None)
                 {
                     calls.extend(scope.item_calls(planned, step, &inputs));
                 }
@@ -178,6 +177,19 @@ impl EvaluationContext<'_> {
             facts: as_recorded(result.facts),
             ..result
         };
+        for planned in &compiled.plan.steps {
+            let Some(step) = result.steps.get(&planned.id) else {
+                unreachable!("every step of a plan gets a verdict")
+            };
+            assert!(
+                step.verdict <= result.verdict,
+                "a plan's verdict is as strict as that of each step"
+            );
+        }
+        assert!(
+            intact || result.verdict == Verdict::Blocked,
+            "a plan that does not match its hash is blocked"
+        );
         verification::plan_verified(known, compiled, result, &basis, now)
     }
 }
