@@ -1,9 +1,13 @@
 //! The in-flight attempts of this process and their outcomes.
 
-use std::collections::{HashMap, VecDeque};
+use std::{
+    collections::{HashMap, VecDeque},
+    sync::Arc,
+};
 
-use contracts::ids::StepId;
+use contracts::{ids::StepId, subject::AggregateId};
 use domain::execution::attempt_outcome::Outcome;
+use host::{incident, invariant::Violation};
 use telemetry::trace::event_span::Parent;
 use tokio::task::{Id, JoinError, JoinSet};
 use tracing::Instrument as _;
@@ -24,7 +28,7 @@ pub struct FinishedAttempt {
 /// drop.
 #[derive(Default)]
 pub struct Calls {
-    running: JoinSet<CallResult>,
+    running: JoinSet<Result<CallResult, Violation>>,
     attempts: HashMap<Id, (StepId, u32)>,
     /// Outcomes that have not been stored yet, oldest first.
     finished: VecDeque<FinishedAttempt>,
@@ -37,7 +41,10 @@ impl Calls {
     pub fn start(&mut self, call: Call) {
         let attempt = (call.started.step_id.clone(), call.started.attempt);
         self.mark_in_flight(&attempt.0, attempt.1);
-        let task = self.running.spawn(call.run().in_current_span());
+        let host = Arc::clone(&call.host);
+        let aggregate = AggregateId::execution(call.workspace.clone(), call.started.execution_id);
+        let running = async move { incident::guard(&host, &aggregate, call.run()).await };
+        let task = self.running.spawn(running.in_current_span());
         self.attempts.insert(task.id(), attempt);
     }
 
@@ -80,15 +87,14 @@ impl Calls {
         }
     }
 
-    fn collect(&mut self, joined: Result<(Id, CallResult), JoinError>) {
+    fn collect(&mut self, joined: Result<(Id, Result<CallResult, Violation>), JoinError>) {
+        let lost = || dispatch::lost_outcome("the call ended without a response");
         let (id, outcome, span) = match joined {
-            Ok((id, CallResult { outcome, span })) => (id, outcome, Some(span)),
-            Err(error) => (
-                error.id(),
-                dispatch::lost_outcome("the call ended without a response"),
-                None,
-            ),
+            Ok((id, Ok(CallResult { outcome, span }))) => (id, outcome, Some(span)),
+            Ok((id, Err(_))) => (id, lost(), None),
+            Err(error) => (error.id(), lost(), None),
         };
+        // An abandoned call has no entry.
         if let Some((step, attempt)) = self.attempts.remove(&id) {
             self.finished.push_back(FinishedAttempt {
                 step,
@@ -119,11 +125,13 @@ impl Calls {
 
     /// Removes the outcome last returned by [`Self::to_store`], after it has been stored or rejected.
     pub fn mark_stored(&mut self) {
-        if let Some(finished) = self.finished.pop_front()
-            && let Some(numbers) = self.in_flight.get_mut(&finished.step)
-        {
-            numbers.retain(|number| *number != finished.attempt);
-        }
+        let Some(finished) = self.finished.pop_front() else {
+            unreachable!("an outcome stays queued until it is marked as stored");
+        };
+        let Some(numbers) = self.in_flight.get_mut(&finished.step) else {
+            unreachable!("every queued outcome is indexed by its step");
+        };
+        numbers.retain(|number| *number != finished.attempt);
     }
 
     /// Aborts all calls and discards their outcomes, which can no longer be stored.

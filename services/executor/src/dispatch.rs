@@ -106,7 +106,10 @@ impl Call {
     }
 
     fn record_span(&self, outcome: &Outcome, began: Timestamp, ended: Timestamp) {
-        let (Some(tracer), Some(context)) = (&self.host.tracer, self.context()) else {
+        let Some(tracer) = &self.host.tracer else {
+            return;
+        };
+        let Some(context) = self.context() else {
             return;
         };
         let pin = &self.started.pin;

@@ -35,8 +35,12 @@ use contracts::{
 };
 use domain::execution::{Execution, attempt_outcome, steps};
 use host::{
-    aggregate::Aggregate as _, catalogue::ConfirmedCatalogue, failpoint, process::Host,
-    processing_error::ProcessingError, tracked::Tracked,
+    aggregate::Aggregate as _,
+    catalogue::ConfirmedCatalogue,
+    failpoint,
+    process::Host,
+    processing_error::{ProcessingError, poison_on_panic},
+    tracked::Tracked,
 };
 use journal::append::BATCH_EVENTS_MAX;
 use telemetry::{logging, metrics::decisions::Outcome, trace::event_span::Parent};
@@ -52,8 +56,8 @@ use self::{
 };
 use crate::{
     calls::{Calls, FinishedAttempt},
-    fleet::{Fleet, WakeDelivery},
-    held::{CausingWake, Deliveries, is_stale},
+    held::{CausingWake, Deliveries, WakeDelivery, is_stale},
+    slots::SlotStore,
     turns::WriterTurns,
 };
 
@@ -81,18 +85,21 @@ const RESUME_WITHIN_MS: u64 = 5_000;
 /// because otherwise its outcome would be unknown.
 const APPEND_GRACE_PERIOD: Duration = Duration::from_secs(1);
 
+/// Drives an execution until shutdown, or until it is idle and `retire` confirms that no delivery is queued.
 pub async fn run(
-    fleet: Arc<Fleet>,
-    aggregate: AggregateId,
+    host: &Arc<Host>,
+    slots: &SlotStore,
+    aggregate: &AggregateId,
     mut wakes: mpsc::Receiver<WakeDelivery>,
     held: Deliveries,
     turns: WriterTurns,
-) {
+    retire: impl Fn(&mpsc::Receiver<WakeDelivery>) -> bool,
+) -> ExitReason {
     let mut driver = Driver {
-        host: fleet.host(),
-        slots: &fleet.slots,
+        host,
+        slots,
         capacity: capacity::Capacity::default(),
-        execution: Tracked::unloaded(fleet.host()),
+        execution: Tracked::unloaded(host),
         speculative_state: None,
         aggregate: aggregate.clone(),
         held,
@@ -103,40 +110,31 @@ pub async fn run(
         armed: BTreeMap::new(),
         awaits_change_since: None,
         has_stored_outcome: false,
-        token_secret: fleet.host().ambient.random_bytes(),
+        token_secret: host.ambient.random_bytes(),
         wake_kind: "timer",
         is_traced: false,
     };
-    let _driven = fleet.host().metrics.executor.track_execution();
+    let _driven = host.metrics.executor.track_execution();
     loop {
-        match driver.run_until_idle(&mut wakes).await {
-            Ok(ExitReason::Idle) => {
-                driver.held.acknowledge().await;
-                driver.await_next_item(&mut wakes).await;
-            }
-            Ok(ExitReason::ShuttingDown) => {
-                driver.finish().await;
-                return fleet.remove_driver(&aggregate);
-            }
+        match poison_on_panic(driver.drive(&mut wakes)).await {
+            Ok(ExitReason::Idle) => {}
+            Ok(ExitReason::ShuttingDown) => return ExitReason::ShuttingDown,
             Err(error) => driver.handle_failure(error).await,
         }
-        if driver.calls.is_idle()
-            && driver.held.is_empty()
-            && fleet.remove_if_idle(&aggregate, &wakes)
-        {
-            return;
+        if driver.calls.is_idle() && driver.held.is_empty() && retire(&wakes) {
+            return ExitReason::Idle;
         }
     }
 }
 
-enum ExitReason {
+pub enum ExitReason {
     Idle,
     ShuttingDown,
 }
 
 struct Driver<'a> {
     host: &'a Arc<Host>,
-    slots: &'a crate::slots::SlotStore,
+    slots: &'a SlotStore,
     capacity: capacity::Capacity,
     aggregate: AggregateId,
     execution: Tracked<Execution>,
@@ -167,6 +165,26 @@ struct Driver<'a> {
 }
 
 impl Driver<'_> {
+    /// Drives the execution until it is idle or handed over. Every fold and decision of the driver runs in here.
+    async fn drive(
+        &mut self,
+        wakes: &mut mpsc::Receiver<WakeDelivery>,
+    ) -> Result<ExitReason, ProcessingError> {
+        let reason = self.run_until_idle(wakes).await?;
+        match reason {
+            ExitReason::Idle => {
+                assert!(
+                    self.calls.is_idle(),
+                    "deliveries are acknowledged only after every outcome is stored"
+                );
+                self.held.acknowledge().await;
+                self.await_next_item(wakes).await;
+            }
+            ExitReason::ShuttingDown => self.finish().await,
+        }
+        Ok(reason)
+    }
+
     async fn run_until_idle(
         &mut self,
         wakes: &mut mpsc::Receiver<WakeDelivery>,
@@ -401,6 +419,7 @@ impl Driver<'_> {
         let facts = self.facts().await?;
         let now = self.decision_timestamp();
         let state = &self.execution.state;
+        failpoint::violate(self.host.service, &self.aggregate);
         let events = self.decision_context().decide(state, &facts.catalogue, now);
         if events.is_empty() {
             return Ok(false);
@@ -411,7 +430,10 @@ impl Driver<'_> {
         let needs_slot = |event| capacity::needed_slot(state, event, &facts.catalogue).is_some();
         let is_limited = events.first().is_some_and(needs_slot);
         if self.host.journal.supports_batches() && is_fresh(&facts) && !is_wide && !is_limited {
-            if let (Some(cause), Some(first)) = (self.held.cause(), events.into_iter().next()) {
+            let Some(first) = events.into_iter().next() else {
+                unreachable!("an empty decision has already returned");
+            };
+            if let Some(cause) = self.held.cause() {
                 let first = (first, cause.parent);
                 let stored = self.store_batch(first, cause, &facts, now).await?;
                 self.send_started(stored, cause, &facts).await?;
@@ -530,6 +552,12 @@ impl Driver<'_> {
         let Some(last) = stored.pop() else {
             return Ok(());
         };
+        assert!(
+            !stored
+                .iter()
+                .any(|it| matches!(it.event, Event::StepStarted(_))),
+            "a batch ends with its first start event, whose effect is sent next"
+        );
         let event_id = last.id();
         if let Event::StepStarted(started) = last.event {
             failpoint::reach("after-started-stored");

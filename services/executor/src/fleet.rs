@@ -3,7 +3,6 @@
 
 use std::{
     collections::BTreeMap,
-    panic::AssertUnwindSafe,
     sync::{Arc, Mutex, MutexGuard, PoisonError},
     time::Duration,
 };
@@ -12,16 +11,15 @@ use contracts::{
     ids::WorkspaceId,
     subject::{AggregateId, AggregateKind},
 };
-use futures::FutureExt as _;
 use host::{
-    engine,
+    engine, invariant,
     process::Host,
-    processing_error::{self, ProcessingError},
+    processing_error::{self, ProcessingError, poison_on_panic},
     wake::Wake,
 };
 use journal::{
     Unavailable,
-    delivery::{ConsumerSpec, Delivery, Handle, Message, Purpose},
+    delivery::{ConsumerSpec, Delivery, Message, Purpose},
     turn::Turns,
 };
 use telemetry::{logging, metrics::consumption::Consumer};
@@ -34,8 +32,8 @@ use tokio_util::sync::CancellationToken;
 use tracing::Instrument as _;
 
 use crate::{
-    driver::{self, effect_grace_period},
-    held::{Deliveries, is_stale},
+    driver::{self, ExitReason, effect_grace_period},
+    held::{Deliveries, WakeDelivery, is_stale},
     lifting,
     slots::{self, SlotStore},
     turns::WriterTurns,
@@ -56,15 +54,6 @@ const WAKES_MAX: usize = 64;
 /// The redelivery delay for a message that exceeded a capacity limit.
 const AT_CAPACITY_RETRY_AFTER: Duration = Duration::from_millis(250);
 
-/// A `Wake` and its delivery metadata.
-pub struct WakeDelivery {
-    pub wake: Wake,
-    /// The number of deliveries so far, including this one.
-    pub delivered: u64,
-    pub received: Instant,
-    pub handle: Handle,
-}
-
 /// A running driver.
 struct DriverHandle {
     wakes: mpsc::Sender<WakeDelivery>,
@@ -73,9 +62,9 @@ struct DriverHandle {
 }
 
 /// The running drivers, keyed by execution.
-pub struct Fleet {
+struct Fleet {
     host: Arc<Host>,
-    pub slots: SlotStore,
+    slots: SlotStore,
     drivers: Mutex<BTreeMap<AggregateId, DriverHandle>>,
     /// Notified when a driver exits.
     driver_exited: Notify,
@@ -249,14 +238,16 @@ impl Fleet {
         let span = logging::message_span(&delivery.message);
         let waking = async move {
             let workspace = wake.aggregate.workspace();
-            let outcome = if let Some(limit) = wake.timer.as_deref().and_then(slots::limit_of_timer)
-            {
-                fleet.slots.inspect(&host, workspace, limit).await
-            } else if wake.aggregate.kind() == AggregateKind::Principal {
-                voters::wake_all(&host, &delivery, workspace).await
-            } else {
-                lifting::wake_all(&host, &delivery).await
-            };
+            let outcome = poison_on_panic(async {
+                if let Some(limit) = wake.timer.as_deref().and_then(slots::limit_of_timer) {
+                    fleet.slots.inspect(&host, workspace, limit).await
+                } else if wake.aggregate.kind() == AggregateKind::Principal {
+                    voters::wake_all(&host, &delivery, workspace).await
+                } else {
+                    lifting::wake_all(&host, &delivery).await
+                }
+            })
+            .await;
             processing_error::settle_delivery(&host, &delivery, outcome).await;
         };
         tokio::spawn(waking.instrument(span));
@@ -283,8 +274,8 @@ impl Fleet {
             return Err(AtCapacity);
         }
         let (wakes, receiver) = mpsc::channel(WAKES_MAX);
-        // The channel is new and empty, so this cannot fail.
-        let _ = wakes.try_send(wake_delivery);
+        let sent = wakes.try_send(wake_delivery);
+        assert!(sent.is_ok(), "a new channel has room for a delivery");
         let held = Deliveries::default();
         let turns = WriterTurns::default();
         let handle = DriverHandle {
@@ -296,9 +287,22 @@ impl Fleet {
         let fleet = Arc::clone(self);
         let span = logging::aggregate_span(&aggregate, None);
         let driven = async move {
-            let driving = driver::run(Arc::clone(&fleet), aggregate, receiver, held, turns);
-            if AssertUnwindSafe(driving).catch_unwind().await.is_err() {
-                fleet.host.fail("a driver panicked".to_owned());
+            let retire =
+                |wakes: &mpsc::Receiver<WakeDelivery>| fleet.remove_if_idle(&aggregate, wakes);
+            let driving = driver::run(
+                &fleet.host,
+                &fleet.slots,
+                &aggregate,
+                receiver,
+                held,
+                turns,
+                retire,
+            );
+            match invariant::contain_async(driving).await {
+                Ok(ExitReason::Idle) => {}
+                Ok(ExitReason::ShuttingDown) => fleet.remove_driver(&aggregate),
+                // The driver contains the panics of its execution, so this one occurred while it handled a failure.
+                Err(violation) => fleet.host.fail(format!("a driver panicked: {violation}")),
             }
         };
         tokio::spawn(driven.instrument(span));
@@ -307,7 +311,7 @@ impl Fleet {
 
     /// Removes a driver unless a delivery has been queued for it in the meantime. The check holds the same lock as
     /// `route_to_driver`, so no delivery is lost.
-    pub fn remove_if_idle(
+    fn remove_if_idle(
         &self,
         aggregate: &AggregateId,
         wakes: &mpsc::Receiver<WakeDelivery>,
@@ -323,7 +327,7 @@ impl Fleet {
     }
 
     /// Removes a stopped driver, even if deliveries are still queued for it.
-    pub fn remove_driver(&self, aggregate: &AggregateId) {
+    fn remove_driver(&self, aggregate: &AggregateId) {
         self.drivers().remove(aggregate);
         self.driver_exited.notify_waiters();
     }
@@ -338,10 +342,6 @@ impl Fleet {
             }
             ended.await;
         }
-    }
-
-    pub fn host(&self) -> &Arc<Host> {
-        &self.host
     }
 
     fn drivers(&self) -> MutexGuard<'_, BTreeMap<AggregateId, DriverHandle>> {

@@ -14,6 +14,15 @@ use journal::{Unavailable, delivery::Handle, format_error_chain};
 use telemetry::trace::event_span::Parent;
 use tokio::time::Instant;
 
+/// A `Wake` and its delivery metadata.
+pub struct WakeDelivery {
+    pub wake: Wake,
+    /// The number of deliveries so far, including this one.
+    pub delivered: u64,
+    pub received: Instant,
+    pub handle: Handle,
+}
+
 /// The `Wake` (a delivered event or timer) that new events record as their cause.
 #[derive(Debug, Clone, Copy)]
 pub struct CausingWake {

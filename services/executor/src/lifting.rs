@@ -22,7 +22,7 @@ use domain::{
     hold::Holds,
 };
 use futures::future::join_all;
-use host::{aggregate, failpoint, process::Host, processing_error::ProcessingError};
+use host::{aggregate, failpoint, incident, process::Host, processing_error::ProcessingError};
 use journal::{
     delivery::{Delivery, Message},
     timer::Timer,
@@ -183,9 +183,11 @@ async fn oldest_first(
     for batch in executions.chunks(READ_CONCURRENCY) {
         by_submission_time.extend(
             join_all(batch.iter().map(|id| async move {
-                let execution = aggregate::load::<Execution>(host.journal.as_ref(), id, 0)
-                    .await
-                    .ok();
+                let loading = aggregate::load::<Execution>(host.journal.as_ref(), id, 0);
+                let execution = match incident::guard(host, id, loading).await {
+                    Ok(Ok(execution)) => Some(execution),
+                    Ok(Err(_)) | Err(_) => None,
+                };
                 let state = execution.as_ref().and_then(Execution::valid_state);
                 let call = state.filter(|state| is_agent_call(state) && !state.is_finished());
                 let agent = call.map(|state| state.intent.actor.id.clone());

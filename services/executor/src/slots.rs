@@ -4,8 +4,9 @@
 //! An executor that finds a free slot reserves it for the first queued execution, and fires its timer.
 //!
 //! While a limit has a queue, it also has one timer of its own. That timer applies changes to the limit, frees the slots
-//! of calls that got no response, and repairs what a crash or a corrupt execution has left behind.
+//! of calls that got no response, and repairs what a crash, or a corrupt or halted execution, has left behind.
 
+use compiler::compile::TIMEOUT_MS_DEFAULT;
 use contracts::{
     concurrency::{CALLS_MAX, ConcurrencyLimit, SlotCall, SlotHolder},
     event::Service,
@@ -15,15 +16,15 @@ use contracts::{
 };
 use domain::{
     catalogue::Catalogue,
-    execution::Execution,
+    execution::{Execution, ExecutionState},
     slots::{self, Release, Slots},
 };
 use host::{
     aggregate,
     aggregate_cache::AggregateCache,
-    failpoint,
+    failpoint, incident,
     process::Host,
-    processing_error::ProcessingError,
+    processing_error::{ProcessingError, poison_on_panic},
     write::{WriteError, Writer},
 };
 use journal::{history::LoadError, timer::Timer};
@@ -215,7 +216,7 @@ impl SlotStore {
         workspace: &WorkspaceId,
         name: &str,
     ) -> Result<(), ProcessingError> {
-        let repaired = self.repair(host, workspace, name).await;
+        let repaired = poison_on_panic(self.repair(host, workspace, name)).await;
         if repaired.is_err() {
             // A postponed delivery loses its key, so it would not continue the inspection.
             let of = Limit::current(workspace, name, &Catalogue::empty());
@@ -234,7 +235,14 @@ impl SlotStore {
         let of = Limit::current(workspace, name, &catalogue);
         let mut abandoned = Vec::new();
         for holder in self.read(host, &of).await?.holders {
-            if let Some(release) = overdue_release(host, &of, &holder, &catalogue).await? {
+            // One holder's violated invariant must not stop the inspection, on which the whole queue depends.
+            let execution = of.execution(holder.execution_id);
+            let checking = overdue_release(host, &of, &holder, &catalogue);
+            let release = match incident::guard(host, &execution, checking).await {
+                Ok(release) => release?,
+                Err(_) => Some(halted_release(host, &holder, None)),
+            };
+            if let Some(release) = release {
                 abandoned.push((holder, release));
             }
         }
@@ -284,13 +292,35 @@ async fn overdue_release(
             return Err(error.into());
         }
     };
-    Ok(match (execution.valid_state(), &holder.call) {
-        (None, _) => Some(Release::Now),
-        (Some(_), None) => None,
+    let Some(state) = execution.valid_state() else {
+        return Ok(Some(Release::Now));
+    };
+    if let Some(call) = &holder.call {
+        if let Some(release) = slots::release_of(call, state, catalogue) {
+            return Ok(Some(release));
+        }
         // After a power failure, an execution can finish without ever reaching the version of its claim.
-        (Some(state), Some(call)) => slots::release_of(call, state, catalogue)
-            .or_else(|| state.is_finished().then_some(Release::Now)),
-    })
+        if state.is_finished() {
+            return Ok(Some(Release::Now));
+        }
+    }
+    // Most slots are released within one interval, so only older ones are worth another read.
+    let is_old = host.now().since_ms(holder.since) > INSPECTION_INTERVAL_MS;
+    if is_old && holder.until.is_none() && incident::is_halted(host, &aggregate).await? {
+        return Ok(Some(halted_release(host, holder, Some(state))));
+    }
+    Ok(None)
+}
+
+/// Returns the release of a slot whose execution has violated an invariant, and so may never release it. The tool may
+/// still be working on a call, which therefore keeps its slot for one more timeout.
+fn halted_release(host: &Host, holder: &SlotHolder, state: Option<&ExecutionState>) -> Release {
+    let Some(call) = &holder.call else {
+        return Release::Now;
+    };
+    let step = state.and_then(|state| state.compiled()?.plan.step(&call.step_id));
+    let timeout_ms = step.map_or(0, |step| step.timeout_ms);
+    Release::At(host.now().plus_ms(timeout_ms.max(TIMEOUT_MS_DEFAULT)))
 }
 
 fn unreadable(error: LoadError) -> ProcessingError {

@@ -29,13 +29,13 @@ use tokio::time::Instant;
 use tracing::Instrument as _;
 
 use crate::{
-    Intake,
     call::Call,
     caller_step,
     command_response::{created, execution_path, respond_ok},
     correct, erasure, event, execution, hold, incident, intent, many, message, notice, plan,
-    policy, principal, quota, repeat, resolve, retention, run, schedule, size, skill, step, task,
-    workspace,
+    policy, principal, quota, repeat, resolve, retention, run, schedule, size, skill,
+    state::Intake,
+    step, task, workspace,
 };
 
 pub(crate) fn routes(intake: Arc<Intake>) -> Router {
@@ -125,7 +125,8 @@ async fn handle_request(
         if let Some(execution) = execution_id {
             logging::record_execution(&execution.to_string());
         }
-        let result = dispatch_command(&call, operation, input).await;
+        let command = dispatch_command(&call, operation, input);
+        let result = call.contain(execution_id, command).await;
         if let Err(problem) = &result {
             // The detail of an invalid-input error quotes the input, which must not be logged.
             let is_quoting = problem.code == Code::InvalidInput;

@@ -14,9 +14,17 @@ use contracts::{
 };
 use domain::{catalogue::Catalogue, execution::Execution};
 use edge::access;
+use host::{
+    incident::{self, Incident},
+    invariant,
+};
 use tokio::time::Instant;
 
-use crate::{Intake, error_response::catalogue_error, quota::NewExecution};
+use crate::{
+    error_response::{catalogue_error, violation_error},
+    quota::NewExecution,
+    state::Intake,
+};
 
 /// The caller of a command and the request metadata that accompanies its input.
 pub(crate) struct Call<'a> {
@@ -33,6 +41,28 @@ pub(crate) struct Call<'a> {
 }
 
 impl Call<'_> {
+    /// Runs the command. A panic raises an incident, about `execution` if the request specifies one, and fails only
+    /// this request.
+    pub fn contain<T>(
+        &self,
+        execution: Option<ExecutionId>,
+        command: impl Future<Output = Result<T, Problem>>,
+    ) -> impl Future<Output = Result<T, Problem>> {
+        let command = invariant::contain_async(command);
+        async move {
+            let violation = match command.await {
+                Ok(result) => return result,
+                Err(violation) => violation,
+            };
+            let workspace = &self.principal.workspace;
+            let operation = self.operation.entry().key;
+            let incident =
+                Incident::of_violation_in_request(workspace, operation, execution, &violation);
+            incident::raise_or_log(&self.intake.host, &incident).await;
+            Err(violation_error())
+        }
+    }
+
     /// Returns the actor of a command. The input may specify another principal if the caller is allowed to act for
     /// others.
     pub fn resolve_actor(&self, named: Option<&PrincipalId>) -> Result<Actor, Problem> {

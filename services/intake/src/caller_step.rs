@@ -170,7 +170,8 @@ impl Authorization<'_> {
                 claim,
             )
             .await?;
-        (self.history, self.has_claimed) = (committed.history, true);
+        self.history = committed.history;
+        self.has_claimed = true;
         Ok(())
     }
 

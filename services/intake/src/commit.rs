@@ -4,6 +4,8 @@
 //! Rejections and duplicate requests append nothing, so they are decided against the leader's state: see
 //! [`host::tracked`].
 //!
+//! A panic in a fold or a decision raises an incident for the aggregate, and fails only the requests for it.
+//!
 //! An execution's driver may write continuously. A request that loses a race against the driver asks it to pause (a
 //! `TurnRequest`), so that a cancellation is decided within a few rounds, however fast the steps are.
 
@@ -18,6 +20,7 @@ use host::{
     aggregate::Aggregate,
     failpoint,
     health::UnreadyReason,
+    incident,
     processing_error::report_newer,
     turn::TurnRequest,
     write::{self, WriteError, Writer},
@@ -29,7 +32,7 @@ use journal::{
 };
 use telemetry::{logging, metrics::decisions::Outcome, trace::event_span::Parent};
 
-use crate::{Intake, call::Call, error_response, history::History, queue::QueueSlot};
+use crate::{call::Call, error_response, history::History, queue::QueueSlot, state::Intake};
 
 /// The maximum number of decision rounds when other processes keep writing first. An execution's driver pauses on
 /// request and writes at most once between two pauses, so reaching this limit indicates a failure, not ordinary
@@ -195,7 +198,10 @@ impl Intake {
         aggregate: &AggregateId,
         read: ReadConsistency,
     ) -> Result<History<A>, Problem> {
-        let loaded = History::load(&self.host, aggregate, read).await;
+        let loading = History::load(&self.host, aggregate, read);
+        let Ok(loaded) = incident::guard(&self.host, aggregate, loading).await else {
+            return Err(error_response::violation_error());
+        };
         loaded.map_err(|error| self.handle_load_error(&error))
     }
 
@@ -256,13 +262,17 @@ impl Intake {
         D: Fn(&History<A>, Timestamp) -> Decision,
     {
         let confirmed = slot.has_waited;
-        if confirmed {
-            self.catch_up(&mut guess, aggregate).await?;
-        }
         let mut turn = TurnRequest::new(&self.host, aggregate);
-        let result = self
-            .decide_in_turn(guess, confirmed, &mut turn, lineage, decide)
-            .await;
+        let deciding = async {
+            if confirmed {
+                self.catch_up(&mut guess, aggregate).await?;
+            }
+            self.decide_in_turn(guess, confirmed, &mut turn, lineage, decide)
+                .await
+        };
+        // A panic drops the history, so the next request in the queue loads its own.
+        let result = incident::guard(&self.host, aggregate, deciding).await;
+        let result = result.unwrap_or_else(|_| Err(error_response::violation_error()));
         turn.finish().await;
         if let Ok(committed) = &result {
             let is_long = aggregate.execution_id().is_some()
@@ -288,6 +298,7 @@ impl Intake {
         let mut history = guess;
         for _ in 0..ROUNDS_MAX {
             let now = history.tracked().decision_timestamp(self.host.now(), None);
+            failpoint::violate(self.host.service, aggregate);
             match decide(&history, now) {
                 Ok(events) if !events.is_empty() => {
                     if self

@@ -81,6 +81,18 @@ fn problem_with_code(code: &str, detail: String) -> Problem {
     }
 }
 
+const VIOLATION_DETAIL: &str = "an internal invariant was violated, and the request may have been applied: ask an \
+                                operator to run `controlplane incident list`";
+
+/// Returns the error for a request that panicked. Only the incident reports the location.
+pub(crate) fn violation_error() -> Problem {
+    Problem::new(Code::Internal, VIOLATION_DETAIL)
+}
+
+pub(crate) fn is_violation(problem: &Problem) -> bool {
+    problem.code == Code::Internal && problem.detail == VIOLATION_DETAIL
+}
+
 pub(crate) fn load_error(error: &LoadError) -> Problem {
     match error {
         LoadError::Unavailable(error) => unavailable(error),

@@ -31,11 +31,11 @@ use tokio::time::Instant;
 use tracing::Instrument as _;
 
 use crate::{
-    Intake,
     call::Call,
     cloud_event::{self, TRACEPARENT, TRACESTATE},
     command_response::created,
     intent::{self, ScopedIdempotencyKey, Submitted},
+    state::Intake,
 };
 
 /// The number of events in a batch that are stored concurrently.
@@ -131,7 +131,8 @@ pub(crate) async fn submit(
         .map_err(|problem| prefix_finding_paths("/data", problem))?;
     let submitting = async {
         logging::record_trace(call.traceparent());
-        intent::submit(&call, input, Some(idempotency_key)).await
+        let command = intent::submit(&call, input, Some(idempotency_key));
+        call.contain(None, command).await
     };
     let submitted = submitting.instrument(logging::operation_span(OPERATION.entry().key));
     let submitted = submitted.await;

@@ -39,8 +39,9 @@ use telemetry::{
 use tokio::{sync::Semaphore, task::JoinSet, time::sleep};
 
 use crate::{
-    Intake, cloud_event,
+    cloud_event,
     event::{self, RequestTrace},
+    state::Intake,
 };
 
 /// The number of messages processed concurrently, in total and per workspace. The same per-workspace limit applies
@@ -137,7 +138,9 @@ impl HeldMessages {
     /// Returns the delivery with its pending count replaced by the total for all workspaces.
     fn with_total_pending(&self, workspace: &WorkspaceId, delivery: Delivery) -> Delivery {
         let mut held = self.lock();
-        if let (Some(own), Some(pending)) = (held.get_mut(workspace), delivery.pending) {
+        if let Some(own) = held.get_mut(workspace)
+            && let Some(pending) = delivery.pending
+        {
             own.pending = pending;
         }
         let pending = held.values().map(|held| held.pending).sum();

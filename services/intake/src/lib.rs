@@ -8,6 +8,7 @@
 //! produces the result, intake appends the request and watches the aggregate until the outcome is stored.
 //!
 //! * [`api`]: converts HTTP requests to commands
+//! * [`state`]: the state that all commands share; [`repetitions`]: its cache of repeated requests
 //! * [`call`], [`command_response`]: the request context and the response of a command
 //! * [`quota`]: backlog and rate quotas for workspaces and principals
 //! * `size`: which parts of a request may be large
@@ -50,6 +51,7 @@ mod principal;
 mod queue;
 mod quota;
 mod repeat;
+mod repetitions;
 mod resolve;
 mod retention;
 mod run;
@@ -57,6 +59,7 @@ mod schedule;
 mod size;
 mod skill;
 mod slack;
+mod state;
 mod step;
 mod task;
 mod workspace;
@@ -75,25 +78,13 @@ use edge::{
     serve::Work,
 };
 use host::process::Host;
-use tokio::sync::Semaphore;
 
-use crate::{queue::Queue, quota::Quotas};
+use crate::{quota::Quotas, state::Intake};
 
 pub use self::slack::check_file as check_slack_file;
 
 /// How long a command waits for a result from another service before reporting it as pending.
 pub const OUTCOME_TIMEOUT: Duration = Duration::from_secs(10);
-
-/// The maximum number of outcomes awaited concurrently, limited because each needs a consumer on the broker.
-/// Additional requests wait for a free slot, up to the outcome timeout.
-const WAITS_MAX: usize = 256;
-
-/// Like [`WAITS_MAX`], for callers that wait for approvers. Their waits are long, and must not delay other requests.
-const LONG_WAITS_MAX: usize = 512;
-
-/// The maximum number of submissions that wait for their result. Further ones respond at once, and their clients use
-/// the projector's feed, which needs no consumer on the broker and no request slot.
-const RESULT_WAITS_MAX: usize = 32;
 
 /// Starts intake.
 pub async fn start(host: Arc<Host>, config: Config) -> anyhow::Result<Work> {
@@ -150,40 +141,4 @@ pub fn with_schedules(
         instrument_routes(api::routes(Arc::clone(&intake)), &intake.host),
         schedule::runs::submit_all(intake),
     )
-}
-
-/// State shared by all commands.
-struct Intake {
-    host: Arc<Host>,
-    authenticator: Arc<Authenticator>,
-    outcome_timeout: Duration,
-    waits: Semaphore,
-    long_waits: Semaphore,
-    result_waits: Semaphore,
-    quotas: Quotas,
-    queue: Queue,
-    repetitions: repeat::Repetitions,
-    principals_file: principal::file::Recorder,
-}
-
-impl Intake {
-    fn new(
-        host: Arc<Host>,
-        authenticator: Arc<Authenticator>,
-        outcome_timeout: Duration,
-        quotas: Quotas,
-    ) -> Arc<Self> {
-        Arc::new(Self {
-            quotas,
-            queue: Queue::default(),
-            repetitions: repeat::Repetitions::default(),
-            principals_file: principal::file::Recorder::default(),
-            host,
-            authenticator,
-            outcome_timeout,
-            waits: Semaphore::new(WAITS_MAX),
-            long_waits: Semaphore::new(LONG_WAITS_MAX),
-            result_waits: Semaphore::new(RESULT_WAITS_MAX),
-        })
-    }
 }

@@ -166,7 +166,9 @@ async fn check_other_administrator(call: &Call<'_>) -> Result<(), Problem> {
     let entries = catalogue
         .principals()
         .in_workspace(&call.principal.workspace);
-    let mut others = entries.filter_map(|(id, it)| it.history.active().filter(|_| id != own));
+    let mut others = entries
+        .filter(|(id, _)| *id != own)
+        .filter_map(|(_, it)| it.history.active());
     let grant = Grant::PrincipalManage.as_str();
     if others.any(|it| it.permissions.effective_grants.contains(grant)) {
         return Ok(());

@@ -91,7 +91,10 @@ impl QueueSlot<'_> {
         /// in this `QueueSlot`.
         const OWN: usize = 3;
         let others = self.lock.as_ref().map_or(0, Arc::strong_count);
-        if let Some(handoff) = self.guard.as_mut().filter(|_| others > OWN) {
+        if others > OWN {
+            let Some(handoff) = self.guard.as_mut() else {
+                unreachable!("a slot holds its lock until it is dropped");
+            };
             **handoff = Some(Box::new(state.clone()));
         } else if is_costly {
             let mut kept = self.queue.kept();

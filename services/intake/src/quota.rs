@@ -2,6 +2,7 @@
 //! retry it. All counts belong to this process.
 //!
 //! * [`file`]: the configured quotas
+//! * [`key`]: whose quota a request counts against
 //! * [`rate`]: request-rate quotas
 //! * [`pacing`]: slows a flooding workspace while another one is active
 //! * [`backlog`]: limits on the executions that are waiting to start
@@ -9,25 +10,19 @@
 
 mod backlog;
 mod file;
+mod key;
 mod ledger;
 mod pacing;
 mod rate;
 
 use std::{
-    fmt,
     path::PathBuf,
     sync::{Mutex, MutexGuard, PoisonError},
     time::Duration,
 };
 
 use auth::principals::Principal;
-use contracts::{
-    ids::{PrincipalId, WorkspaceId},
-    plan::Start,
-    problem::{Code, Problem},
-    registry::OperationName,
-    subject::AggregateId,
-};
+use contracts::{plan::Start, problem::Problem, registry::OperationName, subject::AggregateId};
 use edge::http::admission::Lane;
 use host::process::Host;
 use serde_json::{Map, Value};
@@ -36,6 +31,7 @@ use tokio::time::{Instant, sleep_until};
 use self::{
     backlog::Backlog,
     file::{Applicable, QuotaFile},
+    key::Key,
     pacing::Pacer,
     rate::Rates,
 };
@@ -196,44 +192,7 @@ fn approximate_bytes(value: &Value) -> usize {
     content + 4
 }
 
-/// The principal that work is counted against: the owner of the credential, even if it acts for someone else.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-struct Key {
-    workspace: WorkspaceId,
-    principal: PrincipalId,
-}
-
-impl Key {
-    fn of(caller: &Principal) -> Self {
-        Self {
-            workspace: caller.workspace.clone(),
-            principal: caller.actor.id.clone(),
-        }
-    }
-}
-
-impl fmt::Display for Key {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "`{}` in workspace `{}`", self.principal, self.workspace)
-    }
-}
-
-/// Returns the error for an exceeded quota. It states the delay, because the users of the CLI and of MCP clients do not
-/// see `Retry-After`.
-fn exceeded(violation: &str) -> Problem {
-    let detail = format!("{violation}: retry in one second");
-    Problem::new(Code::RateLimited, detail)
-}
-
 fn lock<T>(counters: &Mutex<T>) -> MutexGuard<'_, T> {
     // A panic cannot leave the counters partially updated.
     counters.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
-#[cfg(test)]
-fn key(workspace: &str, principal: &str) -> Key {
-    Key {
-        workspace: workspace.parse().unwrap(),
-        principal: principal.parse().unwrap(),
-    }
 }

@@ -5,11 +5,6 @@
 //! is derived from its number. The latest one can therefore be found from the log alone, and every replica finds
 //! the same one.
 
-use std::{
-    collections::HashMap,
-    sync::{Mutex, MutexGuard, PoisonError},
-};
-
 use contracts::{
     ids::ExecutionId,
     operations::{
@@ -38,37 +33,9 @@ use crate::{
     intent::{self, Submitted},
 };
 
-/// The maximum number of entries in the `Repetitions` cache. On a miss, finding the latest execution takes a number
-/// of lookups that is logarithmic in the number of repetitions.
-const CACHED_MAX: usize = 10_000;
-
 /// The maximum number of retries when concurrent identical requests keep creating the next execution first and this
 /// request cannot join it.
 const ROUNDS_MAX: usize = 1000;
-
-/// A cache of the latest repetition number for each distinct request, keyed by the ID of the request's first
-/// execution.
-#[derive(Default)]
-pub(crate) struct Repetitions(Mutex<HashMap<ExecutionId, u64>>);
-
-impl Repetitions {
-    fn latest(&self, first: ExecutionId) -> u64 {
-        self.numbers().get(&first).copied().unwrap_or(0)
-    }
-
-    fn remember(&self, first: ExecutionId, number: u64) {
-        let mut numbers = self.numbers();
-        if numbers.len() >= CACHED_MAX {
-            numbers.clear();
-        }
-        numbers.insert(first, number);
-    }
-
-    fn numbers(&self) -> MutexGuard<'_, HashMap<ExecutionId, u64>> {
-        // A panic cannot leave an entry partially written.
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-}
 
 /// Joins the execution of the latest identical request if allowed, and otherwise starts a new one.
 pub(crate) async fn submit(

@@ -57,7 +57,8 @@ pub(crate) async fn create(call: &Call<'_>, input: CreateInput) -> Result<Create
     let committed = call
         .commit::<Schedule, _>(&aggregate, |history, now| {
             let limit = disabling.owner_limit(call.actor());
-            if let (Some(caller), Some(last)) = (limit, &history.state().last)
+            if let Some(caller) = limit
+                && let Some(last) = &history.state().last
                 && !caller.owns(&last.created.by)
             {
                 if replaces {

@@ -1,9 +1,10 @@
 //! Size limits for large requests. Only manifests and step inputs and outputs may exceed the standard request
 //! limits, so the cost of compiling and evaluating a plan stays bounded.
 
-use compiler::{binding::json_size, input::one_finding, schema::join};
+use compiler::{binding::json_size, input::one_finding};
 use contracts::{
     canonical::{decimal, parsing::Reader},
+    pointer,
     problem::{Code, Problem},
     registry::OperationName,
     size::INPUT_BYTES_MAX,
@@ -29,7 +30,11 @@ pub(crate) fn check(operation: OperationName, request: &Map<String, Value>) -> R
         (request.iter()).find(|(name, value)| *name != "output" && is_number(value))
     {
         let message = "this field does not accept a number with so many digits".to_owned();
-        return Err(one_finding(&join("", name), "NUMBER_NOT_EXACT", message));
+        return Err(one_finding(
+            &pointer::join("", name),
+            "NUMBER_NOT_EXACT",
+            message,
+        ));
     }
     let mut measure = RequestSize {
         has_bindings: matches!(

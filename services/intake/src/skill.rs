@@ -119,7 +119,7 @@ fn within_manifest(findings: Vec<Finding>) -> Vec<Finding> {
 async fn run_blocking<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
 ) -> Result<T, Problem> {
-    let done = tokio::task::spawn_blocking(work).await;
+    let done = host::invariant::run_blocking(work).await;
     done.map_err(|error| {
         tracing::error!(%error, "manifest validation did not complete");
         Problem::of(Code::Internal)

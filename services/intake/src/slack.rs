@@ -43,7 +43,9 @@ use serde_json::{Value, json};
 use tokio::{sync::Semaphore, time::Instant};
 
 use self::settings::{Settings, User};
-use crate::{Intake, api::dispatch_command, call::Call, execution::commit_on_existing, quota};
+use crate::{
+    api::dispatch_command, call::Call, execution::commit_on_existing, quota, state::Intake,
+};
 
 const PATH: &str = "/v1/slack/interactions";
 
@@ -137,7 +139,8 @@ async fn receive(
                 has_own_span: true,
                 received: Instant::now(),
             };
-            Box::pin(vote(&call, &click, &target)).await
+            let command = vote(&call, &click, &target);
+            call.contain(Some(target.execution_id), command).await
         }
         Err(problem) => Err(problem),
     };

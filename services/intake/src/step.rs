@@ -14,6 +14,7 @@ use contracts::{
     operations::step::{ReportInput, ReportOutput},
     plan::Finding,
     problem::{Code, Problem},
+    truncate,
 };
 use domain::{
     execution::{
@@ -120,8 +121,12 @@ pub(crate) fn parse_result(input: ReportInput) -> Result<Result<Value, ReportedF
             let why = "not allowed for a failed step";
             reject_field(input.output.is_some(), "/output", why);
             Err(ReportedFailure {
-                code: input.error_code.map(|code| truncate(&code, CODE_CHARS_MAX)),
-                message: input.error.map(|error| truncate(&error, MESSAGE_CHARS_MAX)),
+                code: input
+                    .error_code
+                    .map(|code| truncate::chars(&code, CODE_CHARS_MAX)),
+                message: input
+                    .error
+                    .map(|error| truncate::chars(&error, MESSAGE_CHARS_MAX)),
                 retryable: input.retryable.unwrap_or(false),
                 may_have_been_done: false,
             })
@@ -132,8 +137,4 @@ pub(crate) fn parse_result(input: ReportInput) -> Result<Result<Value, ReportedF
     } else {
         Err(invalid(findings))
     }
-}
-
-fn truncate(text: &str, chars_max: usize) -> String {
-    text.chars().take(chars_max).collect()
 }

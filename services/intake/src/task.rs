@@ -104,10 +104,10 @@ pub(crate) async fn open_subtask(
     let task = aggregate(call, task_id);
     let history: History<Task> = call.intake.load(&task, ReadConsistency::Confirmed).await?;
     let access = &history.state().access;
-    let own_agent = access
-        .agent()
-        .filter(|_| access.is_host(call.actor()))
-        .ok_or_else(not_found)?;
+    if !access.is_host(call.actor()) {
+        return Err(not_found());
+    }
+    let own_agent = access.agent().ok_or_else(not_found)?;
     let agent = find_agent(call, input.agent_id.as_ref().unwrap_or(&own_agent.id)).await?;
     let token = new_token(call, task_id);
     let open = |history: &History<Task>, now| {

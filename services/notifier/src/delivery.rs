@@ -72,9 +72,12 @@ impl Outbox {
             now,
         };
         let notice = notice::compose(&sources, self.console.as_ref());
-        let Some(notice) = notice.filter(|_| is_wanted(notices, message, known)) else {
-            self.count(host, name, NoticeOutcome::Outdated);
-            return Ok(());
+        let notice = match notice {
+            Some(notice) if is_wanted(notices, message, known) => notice,
+            Some(_) | None => {
+                self.count(host, name, NoticeOutcome::Outdated);
+                return Ok(());
+            }
         };
         let notice = Notice {
             id: notice::id(event, message.trigger, name.as_str()),
@@ -82,7 +85,9 @@ impl Outbox {
         };
         let previous = notices.and_then(|notices| notices.destinations.get(name));
         let sent = send(known, &notice, Some(message), now).await;
-        if let (Ok(Some(posted)), Some(_)) = (&sent, &notice.card) {
+        if let Ok(Some(posted)) = &sent
+            && notice.card.is_some()
+        {
             slack_updates::follow(host, &sources, message, posted).await?;
         }
         let Err(error) = sent else {

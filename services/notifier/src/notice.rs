@@ -319,11 +319,7 @@ pub fn id(event: &RecordedEvent, trigger: Trigger, destination: &str) -> Uuid {
 }
 
 pub(crate) fn truncate(text: &str) -> String {
-    let mut result: String = text.chars().take(REASON_CHARS_MAX).collect();
-    if result.len() < text.len() {
-        result.push('…');
-    }
-    sanitize_text(&result)
+    sanitize_text(&contracts::truncate::with_ellipsis(text, REASON_CHARS_MAX))
 }
 
 /// Formats a timestamp for display, such as `2026-03-01 14:05 UTC`.

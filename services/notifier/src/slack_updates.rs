@@ -82,8 +82,10 @@ pub async fn follow(
     sent: &QueuedMessage,
     posted: &PostedMessage,
 ) -> Result<(), ProcessingError> {
-    let (Event::StepBlocked(blocked), Some(last)) = (&sources.event.event, sources.history.last())
-    else {
+    let Event::StepBlocked(blocked) = &sources.event.event else {
+        return Ok(());
+    };
+    let Some(last) = sources.history.last() else {
         return Ok(());
     };
     let message = &QueuedMessage {

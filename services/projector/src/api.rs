@@ -28,51 +28,32 @@ use contracts::{
     problem::{Code, Problem},
     registry::{FeedName, Kind, Operation, OperationName, RESOURCES},
 };
-use domain::evidence::checkpoint::CheckpointSigner;
 use edge::http::{
     HttpRejection, PREFIX,
-    admission::{Authenticator, Caller},
+    admission::Caller,
     api_documents, fallback, input,
     instrumentation::{ExecutionTrace, instrument_routes},
     operation,
 };
-use host::process::Host;
+use host::{
+    incident::{self, Incident},
+    invariant,
+};
 use journal::format_error_chain;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value, json};
 use telemetry::logging;
 use tracing::Instrument as _;
 
+pub use crate::query_context::Api;
 use crate::{
-    database::{
-        messages::MessageError,
-        read::{ReadError, Reader},
-    },
-    feed::{self, Feeds},
-    limiter::{Limits, QueryLimiter},
+    database::{messages::MessageError, read::ReadError},
+    feed,
+    limiter::Limits,
     ownership,
-    query::{
-        self,
-        policy::{engines::Engines, simulation},
-    },
+    query::{self, policy::simulation},
     query_response::{RequestHead, respond_with_etag},
-    read_position::ReadPosition,
-    workers::Workers,
 };
-
-/// The state shared by all queries.
-pub struct Api {
-    pub host: Arc<Host>,
-    pub authenticator: Arc<Authenticator>,
-    pub reader: Reader,
-    pub read_position: ReadPosition,
-    pub feeds: Arc<Feeds>,
-    pub engines: Engines,
-    pub workers: Workers,
-    /// The signer of the log's checkpoints, if one is configured.
-    pub signer: Option<CheckpointSigner>,
-    pub limiter: QueryLimiter,
-}
 
 /// The limits on concurrent queries. A history can be several hundred megabytes, and a list may scan every
 /// execution. One principal can use at most half of the database readers, so that the rest remain available to
@@ -194,7 +175,20 @@ async fn run_query_in_span(
         if let Some(execution) = execution_id {
             logging::record_execution(&execution.to_string());
         }
-        dispatch_query(api, principal, name, input, request).await
+        let query = dispatch_query(api, principal, name, input, request);
+        let violation = match invariant::contain_async(query).await {
+            Ok(result) => return result,
+            Err(violation) => violation,
+        };
+        let workspace = &principal.workspace;
+        let incident = Incident::of_violation_in_request(
+            workspace,
+            name.entry().key,
+            execution_id,
+            &violation,
+        );
+        incident::raise_or_log(&api.host, &incident).await;
+        Err(Problem::of(Code::Internal).into())
     };
     let result = query_future.instrument(logging::operation_span(name.entry().key));
     let mut response = result

@@ -28,7 +28,7 @@ use edge::http::{HttpRejection, fallback};
 use flate2::{Compression, read::GzEncoder};
 use rust_embed::{Embed, EmbeddedFile};
 
-use crate::{api::method_not_allowed, lock, query_response::matches_etag};
+use crate::{api::method_not_allowed, mutex::lock, query_response::matches_etag};
 
 const DOCUMENT: &str = "index.html";
 

@@ -1,7 +1,7 @@
 //! Excerpts of inputs for lists. An excerpt includes as many fields as its size limit allows, and truncates long
 //! strings.
 
-use contracts::canonical::decimal;
+use contracts::{canonical::decimal, truncate};
 use serde_json::{Map, Value};
 
 /// The approximate maximum total size of all strings.
@@ -37,9 +37,11 @@ impl Excerpt {
             }
             Value::String(text) => {
                 // A number that is too long to show in full loses its tag and is truncated like a string.
-                let number = decimal::digits(text).filter(|_| text.len() > CHARS_MAX);
-                let text = number.unwrap_or(text);
-                let mut short: String = text.chars().take(CHARS_MAX).collect();
+                let text = match decimal::digits(text) {
+                    Some(digits) if text.len() > CHARS_MAX => digits,
+                    Some(_) | None => text,
+                };
+                let mut short = truncate::chars(text, CHARS_MAX);
                 if short.len() < text.len() {
                     short.push('…');
                     self.is_truncated = true;

@@ -12,7 +12,7 @@ use contracts::{
 use journal::{permissions::inbox_prefix, request::Requests};
 use tokio::sync::Mutex;
 
-use crate::{api::Api, database::read::events::EventFilter};
+use crate::{database::read::events::EventFilter, query_context::Api};
 
 /// Marks a planner as connected until it is dropped.
 pub struct Registration {

@@ -90,7 +90,8 @@ impl Feeds {
             let should_yield =
                 sent_bytes + bytes > YIELD_AFTER_BYTES || count >= YIELD_AFTER_EVENTS;
             if sent_bytes > 0 && should_yield {
-                (sent_bytes, count) = (0, 0);
+                sent_bytes = 0;
+                count = 0;
                 tokio::task::yield_now().await;
             }
             sent_bytes += bytes;
@@ -119,12 +120,14 @@ fn message(
     let message = Event::default().id(reached.to_string());
     match cloud_event_json(position, recorded, payloads) {
         Ok(mut event) => {
-            if let (Some(secrets), Some(serde_json::Value::Object(data))) =
-                (secrets, event.get_mut("data"))
+            if let Some(secrets) = secrets
+                && let Some(serde_json::Value::Object(data)) = event.get_mut("data")
             {
                 secrets.mask_fields(data);
             }
-            if let (Some(fields), Some(status)) = (event.as_object_mut(), status) {
+            if let Some(fields) = event.as_object_mut()
+                && let Some(status) = status
+            {
                 fields.insert(Feed::STATUS.to_owned(), status.as_str().into());
             }
             message.data(decimal::untag(&event.to_string()))

@@ -1,6 +1,8 @@
 //! Checks the integrity of a history, event by event as it is read.
 
 use contracts::{
+    event::Event,
+    facts::Actor,
     record::{Head, RecordedEvent},
     time::Timestamp,
 };
@@ -90,4 +92,12 @@ pub fn intact_prefix(stored: &[Raw]) -> (Vec<RecordedEvent>, Option<HistoryBreak
         }
     }
     (events, None)
+}
+
+/// Returns the requester of an execution, which is recorded in its first event.
+pub fn requester(events: &[RecordedEvent]) -> Option<&Actor> {
+    let Event::IntentReceived(intent) = &events.first()?.event else {
+        return None;
+    };
+    Some(&intent.actor)
 }

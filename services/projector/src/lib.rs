@@ -14,10 +14,10 @@
 //! * [`store`]: broker storage usage
 //! * [`ownership`], [`payload_access`]: which executions and payloads a caller can see
 //! * `secrets`: loads the secrets that views mask
-//! * [`limiter`]: concurrency limits
+//! * [`limiter`]: concurrency limits; `mutex`: locks that ignore poisoning
 //! * [`workers`]: whether a worker is connected for a skill
 //! * `external_planners`: whether an external planner is connected
-//! * [`api`], [`query`], [`log`], [`query_response`]: HTTP queries
+//! * [`api`], [`query`], [`log`], [`query_response`]: HTTP queries; `query_context`: their shared state
 //! * [`console`]: the web console's files
 //! * [`feed`]: live feeds of executions, workspaces and approvals
 
@@ -35,10 +35,12 @@ pub mod limiter;
 pub mod log;
 mod measures;
 mod mixed_batch;
+mod mutex;
 mod ownership;
 pub mod payload_access;
 pub mod projection;
 pub mod query;
+mod query_context;
 pub mod query_response;
 pub mod read_position;
 mod search_terms;
@@ -46,7 +48,7 @@ mod secrets;
 mod store;
 pub mod workers;
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use anyhow::Context as _;
 use contracts::{event::Service, registry::Kind};
@@ -63,12 +65,12 @@ use edge::{
 use host::process::Host;
 
 use crate::{
-    api::Api,
     database::{Database, read::Reader},
     feed::Feeds,
     limiter::QueryLimiter,
     projection::Projection,
     query::policy::engines::Engines,
+    query_context::Api,
     read_position::{ReadPosition, Waiters},
     workers::Workers,
 };
@@ -150,9 +152,4 @@ pub async fn start(host: Arc<Host>, config: Config) -> anyhow::Result<Work> {
             Ok(())
         }),
     })
-}
-
-/// Locks `mutex`, ignoring poisoning. Use it only for data that a panic cannot leave in an inconsistent state.
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -13,13 +13,13 @@ use contracts::{
     ids::{PrincipalId, WorkspaceId},
     problem::{Code, Problem},
 };
+use host::invariant;
 use tokio::{
     sync::{OwnedSemaphorePermit, Semaphore},
-    task::spawn_blocking,
     time::timeout,
 };
 
-use crate::lock;
+use crate::mutex::lock;
 
 /// How long a query waits for a slot. Most queries take milliseconds.
 const ACQUIRE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -63,7 +63,7 @@ impl QueryPermit {
         self,
         work: impl FnOnce() -> T + Send + 'static,
     ) -> Result<(T, Self), Problem> {
-        let task = spawn_blocking(move || (work(), self));
+        let task = invariant::run_blocking(move || (work(), self));
         task.await.map_err(|error| {
             tracing::error!(%error, "query task failed");
             Problem::of(Code::Internal)

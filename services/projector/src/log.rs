@@ -23,7 +23,7 @@ use journal::{
 };
 use tokio::time::Instant;
 
-use crate::{api::Api, limiter::QueryPermit};
+use crate::{limiter::QueryPermit, query_context::Api};
 
 /// All events of an execution, and the log position they reflect.
 pub struct History {

@@ -147,9 +147,9 @@ impl Measures {
         // A worker's result, a late report and an operator's resolution can each complete a step.
         let is_done =
             matches!(event, Event::StepCompleted(_)) || step.and_then(Step::output).is_some();
-        if let Some((id, payment)) = id
-            .filter(|_| is_done)
-            .and_then(|id| self.started.remove_entry(id))
+        if is_done
+            && let Some(id) = id
+            && let Some((id, payment)) = self.started.remove_entry(id)
         {
             add(&mut self.sums, payment.0.clone(), payment.1);
             self.completed.insert(id, payment);

@@ -11,7 +11,7 @@ use contracts::{
 };
 use edge::access;
 
-use crate::{api::Api, log, query::trace};
+use crate::{log, query_context::Api};
 
 /// Returns the caller if `operation` shows it only its own work.
 pub fn limit(principal: &Principal, operation: OperationName) -> Option<&Actor> {
@@ -46,7 +46,7 @@ pub async fn require(
     } else {
         // The read model does not have the execution yet.
         let history = log::execution(api, principal, id, None).await?;
-        trace::requester(&history.events).cloned()
+        crate::history::requester(&history.events).cloned()
     };
     if requester.as_ref().is_some_and(|it| owner.owns(it)) {
         return Ok(());

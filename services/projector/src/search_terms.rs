@@ -2,7 +2,9 @@
 
 use std::{collections::BTreeSet, mem};
 
-use contracts::{canonical::decimal, event::Event, facts::StepFacts, wording::format_money};
+use contracts::{
+    canonical::decimal, event::Event, facts::StepFacts, truncate, wording::format_money,
+};
 use domain::record::impact::item_amounts;
 use masking::Secrets;
 use serde_json::{Value, json};
@@ -130,9 +132,7 @@ fn leading_words(text: &str) -> &str {
     if text.len() <= VALUE_BYTES_MAX {
         return text;
     }
-    let start = text
-        .get(..text.floor_char_boundary(VALUE_BYTES_MAX))
-        .unwrap_or_default();
+    let start = truncate::bytes(text, VALUE_BYTES_MAX);
     start.rsplit_once(char::is_whitespace).unwrap_or_default().0
 }
 

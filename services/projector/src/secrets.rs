@@ -18,13 +18,12 @@ use serde::{Serialize, de::DeserializeOwned};
 use tokio::time::Instant;
 
 use crate::{
-    api::Api,
     database::{
         messages,
         read::{ReadError, Reader},
     },
     log,
-    query::trace,
+    query_context::Api,
 };
 
 /// Returns the latest catalog sequence that any of the events was based on.
@@ -68,7 +67,7 @@ pub async fn of_history(api: &Api, events: &[RecordedEvent]) -> Result<Secrets, 
             &api.host,
             &api.reader,
             first.subject.aggregate.workspace(),
-            task_of(trace::requester(events)),
+            task_of(crate::history::requester(events)),
             &mut secrets,
         )
         .await?;

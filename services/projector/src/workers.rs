@@ -11,7 +11,7 @@ use journal::{
 };
 use tokio::time::Instant;
 
-use crate::lock;
+use crate::mutex::lock;
 
 /// The delay before querying an unresponsive broker again. Without it, every list request would wait for the
 /// broker.

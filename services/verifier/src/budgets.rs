@@ -21,7 +21,7 @@ use domain::{
 use futures::future::{try_join, try_join_all};
 use host::{
     aggregate_cache::AggregateCache,
-    failpoint,
+    failpoint, invariant,
     process::Host,
     processing_error::ProcessingError,
     tracked::Tracked,
@@ -106,15 +106,12 @@ impl BudgetEvaluator {
         let state = state.clone();
         let task = task.clone();
         let inspected = inspected.clone();
-        let evaluation = tokio::task::spawn_blocking(move || {
+        let evaluation = invariant::run_blocking(move || {
             evaluator.decide_execution(&state, &catalogue, now, (&budgets, &task, &inspected))
         });
         evaluation
             .await
-            .map_err(|error| match error.try_into_panic() {
-                Ok(panic) => std::panic::resume_unwind(panic),
-                Err(error) => ProcessingError::Transient(error.to_string()),
-            })
+            .map_err(|error| ProcessingError::Transient(error.to_string()))
     }
 
     /// Decides, and stores the budget events of the decision.
@@ -126,12 +123,13 @@ impl BudgetEvaluator {
         now: Timestamp,
     ) -> Result<Decision, ProcessingError> {
         let evaluate = |budgets| self.evaluate((state, task, inspected), catalogue, now, budgets);
-        let (MissingBudgets(counters), execution) =
-            match (evaluate(Budgets::new()).await?, state.valid_state()) {
-                (Ok(decision), _) => return Ok(decision),
-                (Err(_), None) => return Ok(Decision::default()),
-                (Err(missing), Some(execution)) => (missing, execution),
-            };
+        let counters = match evaluate(Budgets::new()).await? {
+            Ok(decision) => return Ok(decision),
+            Err(MissingBudgets(counters)) => counters,
+        };
+        let Some(execution) = state.valid_state() else {
+            return Ok(Decision::default());
+        };
         let mut locked = self.lock(host, &execution.workspace, &counters).await;
         let may_reserve = execution.steps().is_some();
         for _ in 0..ATTEMPTS_MAX {

@@ -1,6 +1,7 @@
 //! Progress reports for callers who are watching the execution. They are not stored and may be lost.
 
 use async_nats::Client;
+use contracts::truncate;
 use serde_json::json;
 
 use crate::Call;
@@ -29,7 +30,7 @@ impl Progress {
         total: Option<f64>,
         message: Option<String>,
     ) {
-        let message = message.map(|it| it.chars().take(MESSAGE_CHARS_MAX).collect::<String>());
+        let message = message.map(|it| truncate::chars(&it, MESSAGE_CHARS_MAX));
         let report = json!({
             "executionId": call.execution_id, "stepId": call.step_id,
             "progress": done, "total": total, "message": message,

@@ -418,7 +418,7 @@ where
     };
     tracing::info!(action, key, attempt, code, "answered");
     let encoded = answer(&channel, reply_to, response, accepts).await;
-    encoded.filter(|_| !is_failure)
+    if is_failure { None } else { encoded }
 }
 
 async fn answer(

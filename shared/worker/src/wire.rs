@@ -257,9 +257,13 @@ impl Response {
         let is_error = matches!(self.reply, Reply::Error(_));
         let body = Body {
             reply: &self.reply,
-            native: self.native.as_ref().filter(|_| is_output || is_error),
+            native: if is_output || is_error {
+                self.native.as_ref()
+            } else {
+                None
+            },
             keep_invalid_output: self.keep_invalid_output && is_output,
-            unavailable: self.unavailable.filter(|_| is_error),
+            unavailable: if is_error { self.unavailable } else { None },
         };
         serde_json::to_vec(&body).map(|json| decimal::untag_bytes(json).into())
     }

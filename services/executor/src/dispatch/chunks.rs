@@ -90,8 +90,8 @@ impl Transfer<'_> {
             }
             let is_last = end == length;
             if is_last {
-                (chunk.timeout, chunk.dedicated_connection) =
-                    (remaining, call.dedicated_connection);
+                chunk.timeout = remaining;
+                chunk.dedicated_connection = call.dedicated_connection;
             }
             reply = match self.journal.request(chunk).await {
                 Ok(reply) => reply,

@@ -47,7 +47,10 @@ impl Call {
         let aggregate = AggregateId::execution(self.workspace.clone(), self.started.execution_id);
         let execution = aggregate::load_confirmed(self.host.journal.as_ref(), &aggregate).await;
         let catalogue = self.host.catalogue.catalogue_since(Instant::now()).await;
-        let (Ok(Execution::Valid(state)), Ok(catalogue)) = (execution, catalogue) else {
+        let Ok(Execution::Valid(state)) = execution else {
+            return false;
+        };
+        let Ok(catalogue) = catalogue else {
             return false;
         };
         let step = state

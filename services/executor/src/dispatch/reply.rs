@@ -5,6 +5,7 @@ use contracts::{
     canonical::{decimal, parsing::Reader},
     events::executor::{EffectOutcome, Unavailable},
     size::RESULT_BYTES_MAX,
+    truncate,
 };
 use domain::execution::attempt_outcome::{
     ACCEPTED_MS_DEFAULT, CODE_CHARS_MAX, Failure, MESSAGE_CHARS_MAX, WorkerSuccess,
@@ -96,15 +97,17 @@ fn failure(error: WorkerError, native: Option<Value>, unavailable: Option<Unavai
     if (error.message.iter().chain([&error.code])).any(|text| decimal::digits(text).is_some()) {
         return invalid("the `code` and `message` of an error must be strings");
     }
-    let unavailable = unavailable.filter(|_| !error.may_have_been_done);
+    // A tool that may have done the work was not unavailable.
+    let unavailable = if error.may_have_been_done {
+        None
+    } else {
+        unavailable
+    };
     Failure {
-        code: worker_error_code(&error.code)
-            .chars()
-            .take(CODE_CHARS_MAX)
-            .collect(),
+        code: truncate::chars(worker_error_code(&error.code), CODE_CHARS_MAX),
         message: error
             .message
-            .map(|text| text.chars().take(MESSAGE_CHARS_MAX).collect()),
+            .map(|text| truncate::chars(&text, MESSAGE_CHARS_MAX)),
         retryable: error.retryable,
         // A worker error means that the effect did not happen, unless the worker reports that the outcome is
         // unknown.

@@ -6,7 +6,7 @@ use domain::execution::{ExecutionState, Step};
 use tokio::{sync::mpsc, time::timeout};
 
 use super::Driver;
-use crate::fleet::WakeDelivery;
+use crate::held::WakeDelivery;
 
 /// How long an idle driver keeps the state of an execution with a batch, instead of reloading its history later.
 const KEEP_STATE_FOR: Duration = Duration::from_secs(30);

@@ -36,7 +36,10 @@ pub(super) fn needed_slot<'e>(
     let Event::StepStarted(started) = event else {
         return None;
     };
-    let known = state.valid_state().filter(|_| !started.takeover)?;
+    if started.takeover {
+        return None;
+    }
+    let known = state.valid_state()?;
     let step = known.compiled()?.plan.step(&started.step_id)?;
     Some((&started.step_id, slots::limit_of(known, step, catalogue)?))
 }
@@ -62,10 +65,11 @@ impl Driver<'_> {
         catalogue: &Catalogue,
     ) -> Result<bool, ProcessingError> {
         let state = &self.execution.state;
-        let (Some((step, limit)), Some(known)) =
-            (needed_slot(state, event, catalogue), state.valid_state())
-        else {
+        let Some((step, limit)) = needed_slot(state, event, catalogue) else {
             return Ok(true);
+        };
+        let Some(known) = state.valid_state() else {
+            unreachable!("only a valid execution needs a slot");
         };
         let call = SlotCall {
             step_id: step.clone(),
@@ -131,9 +135,9 @@ fn release_own_call(
     known: &ExecutionState,
     catalogue: &Catalogue,
 ) -> Option<Release> {
-    let call = holder
-        .call
-        .as_ref()
-        .filter(|_| holder.execution_id == known.id)?;
+    if holder.execution_id != known.id {
+        return None;
+    }
+    let call = holder.call.as_ref()?;
     slots::release_of(call, known, catalogue)
 }

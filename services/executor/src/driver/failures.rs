@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use host::{
     incident::Incident,
+    invariant,
     processing_error::{self, ErrorAction, ProcessingError, RETRY_AFTER},
 };
 
@@ -14,8 +15,14 @@ impl Driver<'_> {
     /// is reported and the messages are postponed, or acknowledged if an incident was raised.
     pub(super) async fn handle_failure(&mut self, error: ProcessingError) {
         self.execution.invalidate();
-        if matches!(error, ProcessingError::Poison { .. }) {
-            self.calls.abandon();
+        if let ProcessingError::Poison { code, .. } = &error {
+            self.speculative_state = None;
+            // The history is intact after a violated invariant, so calls in flight may finish. Once the deliveries
+            // are acknowledged, the driver decides nothing and only stores outcomes. If that panics too, it gives up.
+            let may_store_outcomes = *code == invariant::CODE && !self.held.is_empty();
+            if !may_store_outcomes {
+                self.calls.abandon();
+            }
         }
         let aggregate = &self.aggregate;
         let wake = self.held.cause().map(|lead| lead.wake);

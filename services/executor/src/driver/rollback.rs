@@ -20,7 +20,10 @@ pub(super) async fn report_failure(
     aggregate: &AggregateId,
     state: &ExecutionState,
 ) -> Result<(), ProcessingError> {
-    let Some(run) = state.run().filter(|_| state.is_finished()) else {
+    if !state.is_finished() {
+        return Ok(());
+    }
+    let Some(run) = state.run() else {
         return Ok(());
     };
     let mut failures = run.failed_compensations();

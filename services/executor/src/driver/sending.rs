@@ -160,11 +160,15 @@ impl Driver<'_> {
 
     fn effect(&self, start: Start, catalogue: &Arc<Catalogue>) -> Effect {
         let Start { started, event_id } = start;
-        let state = self.execution.state.valid_state();
-        let run = state.and_then(|state| state.run());
-        let step = run.and_then(|run| run.evaluated.compiled.plan.step(&started.step_id));
-        let (Some(state), Some(run), Some(step)) = (state, run, step) else {
-            return Effect::Undispatchable("the step is not in the plan");
+        let unplanned = Effect::Undispatchable("the step is not in the plan");
+        let Some(state) = self.execution.state.valid_state() else {
+            return unplanned;
+        };
+        let Some(run) = state.run() else {
+            return unplanned;
+        };
+        let Some(step) = run.evaluated.compiled.plan.step(&started.step_id) else {
+            return unplanned;
         };
         let skill = catalogue.skill(&state.workspace, &step.uses);
         if step.runs_in_caller || skill.is_some_and(|skill| skill.entry_point.is_wait_only()) {

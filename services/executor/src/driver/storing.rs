@@ -98,10 +98,10 @@ impl Driver<'_> {
         let mut state = cached.unwrap_or_else(|| current.clone());
         let mut sealed = Vec::new();
         let context = self.decision_context();
-        let mut next = Some(event);
-        while let Some((event, parent)) = next {
-            let is_start = matches!(event, Event::StepStarted(_));
-            let event = writer.seal(&state, event, parent)?;
+        let (mut next, mut parent) = event;
+        loop {
+            let is_start = matches!(next, Event::StepStarted(_));
+            let event = writer.seal(&state, next, parent)?;
             state = state.evolve(&event.recorded);
             sealed.push(event);
             if is_start {
@@ -110,14 +110,17 @@ impl Driver<'_> {
             }
             // Take only the first decided event. The next iteration decides the others again.
             let due = context.decide(&state, &facts.catalogue, now);
-            next = due
-                .into_iter()
-                .next()
-                .filter(|_| sealed.len() < BATCH_EVENTS_MAX)
-                .filter(|event| {
-                    super::capacity::needed_slot(&state, event, &facts.catalogue).is_none()
-                })
-                .map(|event| (event, causing_wake.parent));
+            let Some(first) = due.into_iter().next() else {
+                break;
+            };
+            // A start that needs a slot is stored separately, after its claim.
+            if sealed.len() >= BATCH_EVENTS_MAX
+                || super::capacity::needed_slot(&state, &first, &facts.catalogue).is_some()
+            {
+                break;
+            }
+            next = first;
+            parent = causing_wake.parent;
         }
         let is_small = sealed.iter().all(|it| it.bytes() <= DUPLICATED_BYTES_MAX);
         self.speculative_state = is_small.then_some(state);

@@ -52,7 +52,8 @@ pub(crate) async fn submit_and_wait(
     let Some(known) = history.state().valid_state() else {
         return Ok(submitted);
     };
-    (output.status, output.position) = (known.status(), Some(history.position()));
+    output.status = known.status();
+    output.position = Some(history.position());
     if known.is_finished()
         && call.actor().owns(known.requester())
         && (call.received.elapsed() < RECHECK_AFTER || call.is_still_authenticated().await)

@@ -12,16 +12,13 @@ use contracts::{
     subject::AggregateId,
 };
 use domain::principal::{PrincipalHistory, directory::Directory, file};
-use tokio::{sync::Mutex, time::sleep};
+use host::incident;
+use tokio::time::sleep;
 
-use crate::Intake;
+use crate::{error_response::violation_error, state::Intake};
 
 /// How often an idle process checks the file. File notifications are unreliable for mounted secrets.
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
-
-/// The version of the file that this process last recorded.
-#[derive(Default)]
-pub(crate) struct Recorder(Mutex<Option<Arc<Declarations>>>);
 
 /// Records changes to the file until shutdown.
 pub(crate) async fn record_changes(intake: Arc<Intake>) -> anyhow::Result<()> {
@@ -29,7 +26,9 @@ pub(crate) async fn record_changes(intake: Arc<Intake>) -> anyhow::Result<()> {
     let recording = async {
         loop {
             let outcome = record(&intake, true).await;
-            if let (Err(problem), false) = (&outcome, has_failed) {
+            if let Err(problem) = &outcome
+                && !has_failed
+            {
                 tracing::warn!(
                     reason = problem.detail,
                     "cannot record the principals file; retrying"
@@ -45,7 +44,7 @@ pub(crate) async fn record_changes(intake: Arc<Intake>) -> anyhow::Result<()> {
 
 /// Records the file unless it is already recorded. `is_urgent` checks it for changes now.
 pub(crate) async fn record(intake: &Intake, is_urgent: bool) -> Result<(), Problem> {
-    let mut recorded = intake.principals_file.0.lock().await;
+    let mut recorded = intake.recorded_principals.lock().await;
     let Some(declared) = intake.authenticator.principals().declarations(is_urgent) else {
         return Ok(());
     };
@@ -69,8 +68,12 @@ pub(crate) async fn record(intake: &Intake, is_urgent: bool) -> Result<(), Probl
             );
         }
         let known = entry.map_or(&never_added, |entry| &entry.history);
-        if !file::record(known, id, declaration, intake.host.now()).is_empty() {
-            let aggregate = AggregateId::principal(workspace.clone(), id);
+        let aggregate = AggregateId::principal(workspace.clone(), id);
+        let deciding = async { file::record(known, id, declaration, intake.host.now()) };
+        let Ok(events) = incident::guard(&intake.host, &aggregate, deciding).await else {
+            return Err(violation_error());
+        };
+        if !events.is_empty() {
             let committing = intake.commit::<PrincipalHistory, _>(&aggregate, |history, now| {
                 Ok(file::record(history.state(), id, declaration, now))
             });

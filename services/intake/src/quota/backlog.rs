@@ -14,8 +14,9 @@ use journal::{Journal, format_error_chain};
 use tokio::time::{Instant, timeout};
 
 use super::{
-    Key, NewExecution, exceeded,
+    NewExecution,
     file::Applicable,
+    key::{Key, exceeded},
     ledger::{Entry, Ledger},
     lock,
 };

@@ -11,7 +11,7 @@ use auth::watched::Watched;
 use contracts::ids::{PrincipalId, WorkspaceId};
 use serde::Deserialize;
 
-use super::Key;
+use super::key::Key;
 
 /// The default flood rate. It takes about a seventh of two cores, which leaves other workspaces nearly idle services.
 const FLOOD_RATE_DEFAULT: u32 = 50;

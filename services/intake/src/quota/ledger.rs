@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 use contracts::{ids::WorkspaceId, plan::Start, subject::AggregateId};
 
-use super::Key;
+use super::key::Key;
 
 #[derive(Default)]
 pub(super) struct Ledger {

@@ -15,7 +15,7 @@ use contracts::{
 };
 use tokio::time::Instant;
 
-use super::{Key, exceeded};
+use super::key::{Key, exceeded};
 
 /// A workspace is flooding once it is this far ahead of its flood rate. It remains so for as long again after it stops,
 /// so that a client that pauses for `Retry-After` does not earn a new burst.
@@ -157,7 +157,7 @@ impl Activity {
 
 #[cfg(test)]
 mod tests {
-    use super::{super::key, *};
+    use super::{super::key::key, *};
 
     struct Clocked {
         pacer: Pacer,

@@ -5,7 +5,10 @@ use std::{collections::BTreeMap, num::NonZeroU32, time::Duration};
 use contracts::{ids::WorkspaceId, problem::Problem};
 use tokio::time::Instant;
 
-use super::{Key, exceeded, file::Applicable};
+use super::{
+    file::Applicable,
+    key::{Key, exceeded},
+};
 
 /// How much of its quota a caller may use at once. A principal that uses little of its workspace's quota may take the
 /// workspace to twice this amount, so that a busy colleague cannot shut it out.
@@ -83,7 +86,7 @@ fn error(who: &str, rate: NonZeroU32) -> Problem {
 
 #[cfg(test)]
 mod tests {
-    use super::{super::key, *};
+    use super::{super::key::key, *};
 
     fn quotas(workspace: u32, principal: u32) -> Applicable {
         let mut quotas = Applicable::default();

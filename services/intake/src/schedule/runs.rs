@@ -42,8 +42,13 @@ use telemetry::logging;
 use tokio::time::{Instant, sleep};
 
 use crate::{
-    Intake, call::Call, error_response::IntoProblem, event::is_transient, history::History, intent,
+    call::Call,
+    error_response::{IntoProblem, is_violation},
+    event::is_transient,
+    history::History,
+    intent,
     quota::NewExecution,
+    state::Intake,
 };
 
 /// The incident codes for schedules.
@@ -274,6 +279,8 @@ impl Runs {
         };
         match submitted {
             Ok(after) => Ok(EventId::of(after.unwrap_or(id).uuid())),
+            // The run has its own incident, and retrying it would delay every later run.
+            Err(problem) if is_violation(&problem) => Ok(wake.id),
             Err(problem) if is_transient(&problem) => {
                 Err(ProcessingError::Transient(problem.detail))
             }
@@ -292,13 +299,15 @@ async fn load_earlier_run(
     id: ExecutionId,
 ) -> Result<Execution, ProcessingError> {
     let aggregate = AggregateId::execution(sibling.workspace().clone(), id);
-    match load_confirmed::<Execution>(host.journal.as_ref(), &aggregate).await {
-        Ok(state) => Ok(state),
+    let loading = load_confirmed::<Execution>(host.journal.as_ref(), &aggregate);
+    match incident::guard(host, &aggregate, loading).await {
+        Ok(Ok(state)) => Ok(state),
         // An unusable execution makes no further progress, so it does not count as active.
-        Err(LoadError::Corrupt { .. } | LoadError::Unreadable { .. } | LoadError::Erased(_)) => {
-            Ok(Execution::NeverReceived)
-        }
-        Err(error) => Err(error.into()),
+        Err(_)
+        | Ok(Err(
+            LoadError::Corrupt { .. } | LoadError::Unreadable { .. } | LoadError::Erased(_),
+        )) => Ok(Execution::NeverReceived),
+        Ok(Err(error)) => Err(error.into()),
     }
 }
 
@@ -350,7 +359,8 @@ impl Run<'_> {
         let of = |state: &Execution| state.valid_state()?.intent.schedule.as_ref()?.after;
         // The last run of a replaced schedule may itself have been skipped.
         if let Some(after) = of(&state) {
-            (id, state) = (after, self.load_earlier(after).await?);
+            id = after;
+            state = self.load_earlier(after).await?;
         }
         Ok(run::is_in_flight(&state).then_some(id))
     }

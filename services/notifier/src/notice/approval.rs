@@ -195,7 +195,8 @@ fn title(trigger: Trigger, description: &str, missing: &str) -> String {
 fn without_values(mut change: InputChange) -> InputChange {
     change.reason = None;
     for field in change.fields.iter_mut().flatten() {
-        (field.before, field.after) = (None, None);
+        field.before = None;
+        field.after = None;
     }
     change
 }

@@ -1,7 +1,10 @@
 //! Lays out a notification in Slack's Block Kit. Everything from users and tools is `plain_text`, in which Slack
 //! interprets no mentions, links or formatting.
 
-use contracts::slack::{APPROVE_ACTION, NOTE_FIELD, REJECT_ACTION};
+use contracts::{
+    slack::{APPROVE_ACTION, NOTE_FIELD, REJECT_ACTION},
+    truncate,
+};
 use serde_json::{Value, json};
 
 use super::slack::{escape, neutralize_markup};
@@ -84,8 +87,7 @@ fn plain(text: &str) -> Value {
 fn limited(text: &str, limit: usize) -> Value {
     let mut text = escape(text);
     if text.len() > limit {
-        text.truncate(text.floor_char_boundary(limit - 1));
-        text.push('…');
+        text = format!("{}…", truncate::bytes(&text, limit - 1));
     }
     json!({ "type": "plain_text", "text": text, "emoji": false })
 }

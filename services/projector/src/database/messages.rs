@@ -117,7 +117,9 @@ pub fn load_gradually(
     let mut bytes = 0;
     for reference in references {
         bytes += reference.bytes;
-        if let Some(batch) = batches.last_mut().filter(|_| bytes <= BATCH_BYTES) {
+        if bytes <= BATCH_BYTES
+            && let Some(batch) = batches.last_mut()
+        {
             batch.push(reference);
         } else {
             bytes = reference.bytes;

@@ -86,6 +86,13 @@ pub struct Page<T> {
     pub position: Positions,
 }
 
+impl<T> Page<T> {
+    /// Returns the item after which the next page begins, or `None` if this is the last page.
+    pub fn continues_after(&self) -> Option<&T> {
+        if self.more { self.items.last() } else { None }
+    }
+}
+
 impl Reader {
     pub fn new(pool: SqlitePool, log: Arc<dyn Journal>) -> Self {
         Self {

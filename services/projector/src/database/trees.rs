@@ -26,7 +26,8 @@ pub(super) async fn grow(
     loop {
         let below = height;
         height += STORED_LEVEL_STEP;
-        (from, to) = (from >> STORED_LEVEL_STEP, to >> STORED_LEVEL_STEP);
+        from >>= STORED_LEVEL_STEP;
+        to >>= STORED_LEVEL_STEP;
         if from == to {
             return Ok(());
         }
@@ -82,7 +83,10 @@ async fn compute_node_hash(
     let first = node.number * count;
     let hashes = load_hashes(connection, stream, below, first..first + count).await?;
     let is_complete = u64::try_from(hashes.len()).is_ok_and(|found| found == count);
-    Ok(tree::hash_subtree(hashes).filter(|_| is_complete))
+    if !is_complete {
+        return Ok(None);
+    }
+    Ok(tree::hash_subtree(hashes))
 }
 
 async fn load_hashes(

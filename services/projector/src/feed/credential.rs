@@ -13,7 +13,7 @@ use axum::http::{
 use edge::http::admission::Authenticator;
 use tokio::time::Instant;
 
-use crate::{api::Api, lock};
+use crate::{mutex::lock, query_context::Api};
 
 /// The interval between checks on an idle feed. Such a feed ends at most this long after its credential is revoked.
 pub const CHECK_EVERY: Duration = Duration::from_secs(5);

@@ -40,10 +40,10 @@ use super::{
     watch::{FellBehind, NewEvent, Watch},
 };
 use crate::{
-    api::Api,
     database::read::Reader,
     log,
     payload_access::{PayloadAccess, Target},
+    query_context::Api,
     read_position::ReadPosition,
     secrets,
 };
@@ -313,7 +313,10 @@ impl Feed {
     /// Returns the execution's status after each of these events. The result is empty if the read model is lagging,
     /// so that the events are not delayed.
     async fn statuses(&self, events: &[(Position, RecordedEvent)]) -> Vec<Status> {
-        let (Some((_, first)), Some((last, _))) = (events.first(), events.last()) else {
+        let Some((_, first)) = events.first() else {
+            return Vec::new();
+        };
+        let Some((last, _)) = events.last() else {
             return Vec::new();
         };
         let last = Positions::from(*last);
@@ -378,7 +381,9 @@ impl Feed {
     }
 
     fn render_progress(&self, mut report: StepProgress) -> Option<Message> {
-        if let (Some(secrets), Some(text)) = (self.secrets(), &mut report.message) {
+        if let Some(secrets) = self.secrets()
+            && let Some(text) = &mut report.message
+        {
             secrets.mask_text(text);
         }
         Message::default().event(SSE_EVENT).json_data(report).ok()

@@ -9,7 +9,7 @@ use std::{
 use tokio::{task::AbortHandle, time::sleep};
 
 use super::{slots::PagePermit, watch::FellBehind};
-use crate::lock;
+use crate::mutex::lock;
 
 /// The time limit for a client to consume a whole page. A connection that reads nothing can stay open for this
 /// long, while an active client consumes a page in milliseconds. Without the limit, a stalled client would hold

@@ -16,11 +16,13 @@ use contracts::{
     facts::Actor,
     ids::ExecutionId,
     plan::{Finding, Status},
+    pointer,
     position::Positions,
     problem::{Code, Problem},
     record::RecordedEvent,
     registry::{Feed, Grant, ParameterLocation},
     subject::{AggregateKind, ROOT},
+    truncate,
 };
 use edge::http::single_header;
 use serde_json::Value;
@@ -66,7 +68,7 @@ impl FeedParameters {
     }
 
     fn add_finding(&mut self, name: &str, code: &str, message: &str) {
-        let path = compiler::schema::join("", name);
+        let path = pointer::join("", name);
         self.findings.push(finding(path, code, message.to_owned()));
     }
 
@@ -143,7 +145,7 @@ impl FeedParameters {
         for name in &type_names {
             let found = matching_events(name);
             if found.is_empty() {
-                let shown: String = name.chars().take(100).collect();
+                let shown = truncate::chars(name, 100);
                 let message = format!("unknown event `{shown}`");
                 self.add_finding("type", INVALID_VALUE, &message);
             }
@@ -163,7 +165,7 @@ impl FeedParameters {
             {
                 statuses.insert(status);
             } else {
-                let shown: String = status_name.chars().take(100).collect();
+                let shown = truncate::chars(status_name, 100);
                 let message = format!("unknown execution status `{shown}`");
                 self.add_finding("status", INVALID_VALUE, &message);
             }

@@ -18,7 +18,7 @@ use tokio::sync::broadcast::{
     error::{RecvError, TryRecvError},
 };
 
-use crate::lock;
+use crate::mutex::lock;
 
 /// The number of recent reports to keep. A step can start before its caller has opened the feed, so a new client
 /// first receives its execution's recent reports.

@@ -13,8 +13,8 @@ use host::process::Host;
 use masking::{SecretCollector, Secrets};
 
 use crate::{
-    api::Api,
     database::{read::Reader, rows::StateAfterEvent},
+    query_context::Api,
     secrets,
 };
 

@@ -17,7 +17,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use crate::{
     limiter::{permit, shared_semaphore},
-    lock,
+    mutex::lock,
 };
 
 /// The maximum number of open feeds across all callers.

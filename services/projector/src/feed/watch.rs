@@ -20,7 +20,7 @@ use contracts::{
 };
 use tokio::sync::Notify;
 
-use crate::{database::rows::StateAfterEvent, lock};
+use crate::{database::rows::StateAfterEvent, mutex::lock};
 
 /// The maximum number of events queued for one client, which is more than one batch can contain.
 const QUEUED_EVENTS_MAX: usize = 1024;

@@ -41,7 +41,6 @@ use super::{
     watch::{FellBehind, Watch},
 };
 use crate::{
-    api::Api,
     database::{
         read::{
             ReadError, Reader,
@@ -51,6 +50,7 @@ use crate::{
     },
     external_planners, log,
     payload_access::{PayloadAccess, Target},
+    query_context::Api,
 };
 
 /// A filter that selects which workspace events a feed sends.
@@ -372,7 +372,9 @@ impl Feed {
         } else {
             None
         };
-        if let (Some(request), Some(read)) = (&self.request, read) {
+        if let Some(request) = &self.request
+            && let Some(read) = read
+        {
             request.record(read);
         }
     }

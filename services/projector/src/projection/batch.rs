@@ -1,13 +1,16 @@
 //! A batch of events: the changes derived from it, and the transaction that stores them.
+//!
+//! If an aggregate violates an invariant, its events are still stored, but the rows derived from them stay as they
+//! were. Resolving the incident derives the rows of an execution again.
 
 use std::{
-    collections::{BTreeSet, HashMap},
+    collections::{BTreeMap, BTreeSet, HashMap},
     mem,
     sync::Arc,
 };
 
 use contracts::{
-    event::Event,
+    event::{Event, Service},
     ids::WorkspaceId,
     manifest::Effect,
     operations::intent::MCP_CHANNEL,
@@ -23,7 +26,12 @@ use domain::{
     skill::Skill,
 };
 use futures::{StreamExt as _, TryStreamExt as _};
-use host::incident::Incident;
+use host::{
+    failpoint,
+    incident::Incident,
+    invariant::{self, Violation, contain, contain_async},
+    process::Host,
+};
 use journal::{Journal, history::HistoryError, stored::Entry};
 use masking::Secrets;
 
@@ -78,6 +86,7 @@ impl Model {
             versions: BTreeSet::new(),
             incidents: Vec::new(),
             reported: Vec::new(),
+            violations: Violations::new(),
         };
         for entry in entries {
             ordinal += 1;
@@ -88,7 +97,9 @@ impl Model {
                 return Ok(None);
             }
         }
-        let states = batch.store(&self.reached, &reached).await?;
+        let Some(states) = batch.store(&self.host, &self.reached, &reached).await? else {
+            return Ok(None);
+        };
         self.reached = reached;
         self.ordinal = ordinal;
         Ok(Some(states))
@@ -116,7 +127,11 @@ struct Batch<'w, 'e> {
     incidents: Vec<Incident>,
     /// Incident events from the log, which are written to the `incidents` table.
     reported: Vec<&'e RecordedEvent>,
+    violations: Violations,
 }
+
+/// The aggregates whose rows a batch leaves unchanged, each with the invariant that it violated.
+type Violations = BTreeMap<AggregateId, Violation>;
 
 impl<'e> Batch<'_, 'e> {
     async fn apply(&mut self, entry: &'e Entry, ordinal: i64) -> Result<(), WriteError> {
@@ -139,13 +154,36 @@ impl<'e> Batch<'_, 'e> {
                 self.incidents
                     .push(incidents::unreadable_incident(&entry.raw.subject, error));
                 if let Some(subject) = &row.subject {
-                    self.apply_unreadable(&subject.aggregate).await?;
+                    let aggregate = &subject.aggregate;
+                    let applied = contain_async(self.apply_unreadable(aggregate)).await;
+                    note_violation(&mut self.violations, aggregate, applied)?;
                 }
                 self.events.push(row);
                 return Ok(());
             }
         };
         self.events.push(row);
+        let aggregate = &recorded.subject.aggregate;
+        if !self.violations.contains_key(aggregate) {
+            let applied = contain_async(self.apply_readable(entry, recorded)).await;
+            note_violation(&mut self.violations, aggregate, applied)?;
+        }
+        if aggregate.kind() == AggregateKind::Execution
+            && self.violations.contains_key(aggregate)
+            && let Some(row) = self.events.last_mut()
+        {
+            // Without a state, readers must assume that the event contains secrets.
+            row.execution_state = Some(StateAfterEvent::corrupt());
+            row.adds_secrets = true;
+        }
+        Ok(())
+    }
+
+    async fn apply_readable(
+        &mut self,
+        entry: &Entry,
+        recorded: &'e RecordedEvent,
+    ) -> Result<(), WriteError> {
         let aggregate = &recorded.subject.aggregate;
         match aggregate.kind() {
             AggregateKind::Execution => {
@@ -193,9 +231,8 @@ impl<'e> Batch<'_, 'e> {
         recorded: &RecordedEvent,
     ) -> Result<(), WriteError> {
         let catalogue = self.catalogue;
-        let Some(fold) = self.fold_of(&recorded.subject.aggregate).await? else {
-            return Ok(());
-        };
+        let fold = self.fold_of(&recorded.subject.aggregate).await?;
+        failpoint::violate(Service::Projector, &recorded.subject.aggregate);
         let bytes = entry.raw.payload.len();
         fold.bytes += bytes;
         fold.retained_bytes += retained_size(&recorded.event, bytes);
@@ -208,13 +245,20 @@ impl<'e> Batch<'_, 'e> {
         let adds_secrets = fold.derive(recorded, catalogue);
         let state_after = state_after_event(fold)?;
         let is_approval_event = APPROVAL_EVENTS.contains(&recorded.event.name());
-        let requester = fold.requester.as_ref().filter(|_| is_approval_event);
-        let requester = requester.map(|requester| Arc::clone(&requester.json));
-        if let Some(row) = self.events.last_mut() {
-            row.requester = requester.filter(|_| state_after.as_ref().is_some_and(has_requester));
-            row.execution_state = state_after;
-            row.adds_secrets = adds_secrets;
-        }
+        let requester = match &fold.requester {
+            Some(requester)
+                if is_approval_event && state_after.as_ref().is_some_and(has_requester) =>
+            {
+                Some(Arc::clone(&requester.json))
+            }
+            Some(_) | None => None,
+        };
+        let Some(row) = self.events.last_mut() else {
+            unreachable!("an event has its row before it is folded");
+        };
+        row.requester = requester;
+        row.execution_state = state_after;
+        row.adds_secrets = adds_secrets;
         if let Some(broken) = broken {
             self.incidents
                 .push(incidents::break_incident(recorded, &broken));
@@ -224,11 +268,7 @@ impl<'e> Batch<'_, 'e> {
 
     async fn apply_unreadable(&mut self, aggregate: &AggregateId) -> Result<(), WriteError> {
         match aggregate.kind() {
-            AggregateKind::Execution => {
-                if let Some(fold) = self.fold_of(aggregate).await? {
-                    fold.state = FoldState::Corrupt;
-                }
-            }
+            AggregateKind::Execution => self.fold_of(aggregate).await?.state = FoldState::Corrupt,
             AggregateKind::Skill | AggregateKind::Policy | AggregateKind::Schedule => {
                 self.others.insert(aggregate.clone());
             }
@@ -242,7 +282,7 @@ impl<'e> Batch<'_, 'e> {
     }
 
     /// Returns the fold up to the preceding event, from this batch, the cache, or the stored events.
-    async fn fold_of(&mut self, aggregate: &AggregateId) -> Result<Option<&mut Fold>, WriteError> {
+    async fn fold_of(&mut self, aggregate: &AggregateId) -> Result<&mut Fold, WriteError> {
         let index = if let Some(index) = self.indexes.get(aggregate) {
             *index
         } else {
@@ -256,25 +296,17 @@ impl<'e> Batch<'_, 'e> {
             self.executions.push((aggregate.clone(), fold));
             index
         };
-        Ok(self.executions.get_mut(index).map(|(_, fold)| fold))
+        let Some((_, fold)) = self.executions.get_mut(index) else {
+            unreachable!("every index refers to a fold of this batch");
+        };
+        Ok(fold)
     }
 
     async fn stored_fold(&mut self, aggregate: &AggregateId) -> Result<Fold, WriteError> {
-        let mut fold = Fold::empty();
-        let mut stored = messages::load_gradually(self.log, self.write.events_of(aggregate).await?);
-        while let Some(raw) = stored.try_next().await? {
-            fold.bytes += raw.payload.len();
-            if let (FoldState::Intact(state), Ok(recorded)) = (
-                mem::replace(&mut fold.state, FoldState::Corrupt),
-                raw.decode(),
-            ) {
-                fold.retained_bytes += retained_size(&recorded.event, raw.payload.len());
-                fold.state = apply_event(state, &recorded).0;
-                fold.derive(&recorded, self.catalogue);
-            }
-        }
+        let mut fold = self.refold(aggregate).await?;
         // Discard the changes from replaying stored events, because their rows are already written.
-        let _ = (fold.effects.take_changes(), fold.search_terms.take_change());
+        let _ = fold.effects.take_changes();
+        let _ = fold.search_terms.take_change();
         if let Some(row) = row(&fold, self.catalogue) {
             fold.waiting = !row.approvals.is_empty();
             fold.skills = row.skills();
@@ -282,11 +314,57 @@ impl<'e> Batch<'_, 'e> {
         Ok(fold)
     }
 
+    /// Folds the stored events of an execution.
+    async fn refold(&mut self, aggregate: &AggregateId) -> Result<Fold, WriteError> {
+        let mut fold = Fold::empty();
+        let events = self.write.events_of(aggregate).await?;
+        fold.sequence = events.last().map_or(0, |it| it.position.sequence);
+        let mut stored = messages::load_gradually(self.log, events);
+        while let Some(raw) = stored.try_next().await? {
+            fold.bytes += raw.payload.len();
+            if let FoldState::Intact(state) = mem::replace(&mut fold.state, FoldState::Corrupt)
+                && let Ok(recorded) = raw.decode()
+            {
+                fold.retained_bytes += retained_size(&recorded.event, raw.payload.len());
+                fold.state = apply_event(state, &recorded).0;
+                fold.derive(&recorded, self.catalogue);
+            }
+        }
+        Ok(fold)
+    }
+
+    /// Replaces the fold of an execution with one for which no rows count as written. The events of this batch must
+    /// already be stored.
+    async fn derive_again(&mut self, aggregate: &AggregateId) -> Result<(), WriteError> {
+        let _ = self.folds.take(aggregate);
+        self.executions.retain(|(id, _)| id != aggregate);
+        let mut fold = self.refold(aggregate).await?;
+        // The stored approvals and skills are unknown, so both are replaced.
+        fold.waiting = true;
+        self.write.delete_execution_skills(aggregate).await?;
+        self.executions.push((aggregate.clone(), fold));
+        Ok(())
+    }
+
+    /// Writes the rows and commits. Returns `None` if the service is stopping.
     async fn store(
-        self,
+        mut self,
+        host: &Host,
         before: &Positions,
         reached: &Positions,
-    ) -> Result<Vec<Option<StateAfterEvent>>, WriteError> {
+    ) -> Result<Option<Vec<Option<StateAfterEvent>>>, WriteError> {
+        self.write.events(&self.events).await?;
+        self.write.trees(before, reached).await?;
+        let resumed: BTreeSet<AggregateId> = self
+            .reported
+            .iter()
+            .copied()
+            .filter_map(resumed_execution)
+            .collect();
+        for aggregate in &resumed {
+            let derived = contain_async(self.derive_again(aggregate)).await;
+            note_violation(&mut self.violations, aggregate, derived)?;
+        }
         let Self {
             mut write,
             log,
@@ -296,27 +374,62 @@ impl<'e> Batch<'_, 'e> {
             mut executions,
             others,
             reported,
+            mut violations,
             ..
         } = self;
-        write.events(&events).await?;
-        write.trees(before, reached).await?;
+        executions.retain(|(aggregate, _)| !violations.contains_key(aggregate));
         // Sort the rows, so that adjacent database rows are written consecutively.
         executions.sort_unstable_by(|(one, _), (other, _)| one.cmp(other));
-        execution_rows(&mut write, log, catalogue, &mut executions).await?;
+        execution_rows(&mut write, log, catalogue, &mut executions, &mut violations).await?;
         for aggregate in &others {
-            other_rows(&mut write, log, aggregate).await?;
+            let written = contain_async(other_rows(&mut write, log, aggregate)).await;
+            note_violation(&mut violations, aggregate, written)?;
         }
         for recorded in reported {
             write.incident(recorded).await?;
         }
+        for (aggregate, violation) in &violations {
+            let incident = Incident::of_violation(aggregate, violation);
+            if let StoreOutcome::Stopped = incidents::raise(host, &incident).await {
+                return Ok(None);
+            }
+        }
         write.commit().await?;
         for (aggregate, fold) in executions {
-            if fold.state.valid_state().is_some_and(expects_events) {
+            let is_needed = contain(|| fold.state.valid_state().is_some_and(expects_events));
+            if is_needed == Ok(true) && !violations.contains_key(&aggregate) {
                 folds.insert(aggregate, fold);
             }
         }
-        Ok(events.into_iter().map(|row| row.execution_state).collect())
+        Ok(Some(
+            events.into_iter().map(|row| row.execution_state).collect(),
+        ))
     }
+}
+
+/// Returns the result of contained work on an aggregate. A violation is recorded, and does not fail the batch.
+fn note_violation(
+    violations: &mut Violations,
+    aggregate: &AggregateId,
+    contained: Result<Result<(), WriteError>, Violation>,
+) -> Result<(), WriteError> {
+    contained.unwrap_or_else(|violation| {
+        violations.insert(aggregate.clone(), violation);
+        Ok(())
+    })
+}
+
+/// Returns the execution whose violated invariant an event resolves.
+fn resumed_execution(recorded: &RecordedEvent) -> Option<AggregateId> {
+    let Event::IncidentResolved(resolved) = &recorded.event else {
+        return None;
+    };
+    if resolved.code != invariant::CODE {
+        return None;
+    }
+    let incidents = &recorded.subject.aggregate;
+    let id = incidents.execution_id()?;
+    Some(AggregateId::execution(incidents.workspace().clone(), id))
 }
 
 /// Returns whether more events are likely, so that the fold is worth keeping. An MCP client collects the result of a write
@@ -395,6 +508,7 @@ async fn execution_rows(
     log: &dyn Journal,
     catalogue: &Catalogue,
     touched: &mut [(AggregateId, Fold)],
+    violations: &mut Violations,
 ) -> Result<(), WriteError> {
     let mut rows = Vec::with_capacity(touched.len());
     let mut votes_changed = Vec::new();
@@ -402,55 +516,61 @@ async fn execution_rows(
     let mut effects = Vec::new();
     let mut search_rows = Vec::new();
     for (aggregate, fold) in touched {
-        let (row, is_intact) = match &fold.state {
-            FoldState::Intact(_) => (row(fold, catalogue), true),
-            FoldState::Corrupt => (
-                corrupt_execution_row(
-                    log,
-                    write.events_of(aggregate).await?,
-                    &fold.collector.secrets,
-                    catalogue,
-                )
-                .await?,
-                false,
-            ),
-        };
-        let Some(mut row) = row else {
-            continue;
-        };
-        if !is_intact {
-            fold.effects.close_all(row.record.updated_at);
-            write.delete_record(aggregate).await?;
-        }
-        if let Some(head) = fold.head_if_long() {
-            fold.progress.annotate(&mut row.record);
-            write
-                .record(aggregate, head, fold.sequence, &row.record)
-                .await?;
-        }
-        for (step, effect) in fold.effects.take_changes() {
-            match effect {
-                Some(effect) => effects.push((&*aggregate, step, effect)),
-                None => write.delete_effect(aggregate, &step).await?,
+        let aggregate = &*aggregate;
+        let collecting = async {
+            let (row, is_intact) = match &fold.state {
+                FoldState::Intact(_) => (row(fold, catalogue), true),
+                FoldState::Corrupt => (
+                    corrupt_execution_row(
+                        log,
+                        write.events_of(aggregate).await?,
+                        &fold.collector.secrets,
+                        catalogue,
+                    )
+                    .await?,
+                    false,
+                ),
+            };
+            let Some(mut row) = row else {
+                return Ok(());
+            };
+            if !is_intact {
+                fold.effects.close_all(row.record.updated_at);
+                write.delete_record(aggregate).await?;
             }
-        }
-        let waiting = !row.approvals.is_empty();
-        if waiting || fold.waiting {
-            votes_changed.push(rows.len());
-        }
-        fold.waiting = waiting;
-        let used = row.skills();
-        if used != fold.skills {
-            // The stored skills of a corrupt history are unknown, so always remove them.
-            if !fold.skills.is_empty() || !is_intact {
-                write.delete_execution_skills(aggregate).await?;
+            if let Some(head) = fold.head_if_long() {
+                fold.progress.annotate(&mut row.record);
+                write
+                    .record(aggregate, head, fold.sequence, &row.record)
+                    .await?;
             }
-            skills.extend(used.iter().map(|skill| (&*aggregate, skill.clone())));
-        }
-        fold.skills = used;
-        row.measures = fold.measures.by_name(row.record.mode);
-        search_rows.extend(fold.search_terms.take_change().map(|it| (&*aggregate, it)));
-        rows.push(row);
+            for (step, effect) in fold.effects.take_changes() {
+                match effect {
+                    Some(effect) => effects.push((aggregate, step, effect)),
+                    None => write.delete_effect(aggregate, &step).await?,
+                }
+            }
+            let waiting = !row.approvals.is_empty();
+            if waiting || fold.waiting {
+                votes_changed.push(rows.len());
+            }
+            fold.waiting = waiting;
+            let used = row.skills();
+            if used != fold.skills {
+                // The stored skills of a corrupt history are unknown, so always remove them.
+                if !fold.skills.is_empty() || !is_intact {
+                    write.delete_execution_skills(aggregate).await?;
+                }
+                skills.extend(used.iter().map(|skill| (aggregate, skill.clone())));
+            }
+            fold.skills = used;
+            row.measures = fold.measures.by_name(row.record.mode);
+            search_rows.extend(fold.search_terms.take_change().map(|it| (aggregate, it)));
+            rows.push(row);
+            Ok::<(), WriteError>(())
+        };
+        let collected = contain_async(collecting).await;
+        note_violation(violations, aggregate, collected)?;
     }
     write.executions(&rows).await?;
     write.execution_skills(&skills).await?;

@@ -14,7 +14,7 @@ use journal::{
 };
 
 use super::{Findings, cursor::ListId};
-use crate::api::Api;
+use crate::query_context::Api;
 
 /// The number of records that one page covers if a time filter may omit some of them.
 const SCAN_MAX: usize = 1_000;

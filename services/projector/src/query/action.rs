@@ -20,7 +20,7 @@ use futures::future::join_all;
 use policy::usable::ActionFilter;
 
 use super::{Findings, cursor::ListId};
-use crate::{api::Api, log, ownership};
+use crate::{log, ownership, query_context::Api};
 
 /// An action of an installed skill.
 struct AvailableAction<'c> {
@@ -72,7 +72,7 @@ pub async fn list(
     let limit = usize::try_from(limit).unwrap_or(usize::MAX);
     let more = found.len() > limit;
     found.truncate(limit);
-    let last = found.last().filter(|_| more);
+    let last = if more { found.last() } else { None };
     let next_cursor =
         last.map(|last| list_id.cursor_after(&format!("{} {}", last.skill.pin.key, last.name)));
     let connected = check_workers(api, workspace, &found).await;

@@ -17,9 +17,9 @@ use domain::catalogue::Catalogue;
 
 use super::{Findings, cursor::ListId, policy::outlines::BundleOutline, quorum::Approvers};
 use crate::{
-    api::Api,
     database::read::approvals::{ApprovalCursor, ApprovalFilter, PendingApproval},
     payload_access::{PayloadAccess, Target},
+    query_context::Api,
     secrets,
 };
 
@@ -54,7 +54,7 @@ pub async fn list(
         .approvals(&approval_filter, after.as_ref(), limit)
         .await?;
     mask_task_secrets(api, principal, &mut page.items).await?;
-    let last = page.items.last().filter(|_| page.more);
+    let last = page.continues_after();
     let access = PayloadAccess::of(principal);
     let target = input.execution_id.map_or(Target::Any, Target::Execution);
     // The list must stay available while the broker is not, so the catalog is not confirmed.
@@ -102,18 +102,26 @@ pub async fn list(
 }
 
 fn budget_impact(bundle: &BundleOutline, item: &PendingApproval) -> Vec<BudgetUsage> {
-    let (Some(facts), summary) = (&item.budget_facts, &item.summary) else {
+    let Some(facts) = &item.budget_facts else {
         return Vec::new();
     };
+    let summary = &item.summary;
     let thresholds = &bundle.thresholds;
-    let (Some(batch), Some(engine), Some(requester)) =
-        (&summary.approval.batch, &bundle.engine, &item.requester)
-    else {
-        return facts
+    let current_usage = || {
+        facts
             .limits
             .iter()
             .map(|(name, it)| thresholds.usage(name, &it.window, &it.tally))
-            .collect();
+            .collect()
+    };
+    let Some(batch) = &summary.approval.batch else {
+        return current_usage();
+    };
+    let Some(engine) = &bundle.engine else {
+        return current_usage();
+    };
+    let Some(requester) = &item.requester else {
+        return current_usage();
     };
     let added = Tally {
         count: batch.remaining,
@@ -220,13 +228,15 @@ fn redact_for_caller(
         summary.inputs_are_cut = None;
         summary.inputs_are_masked = None;
         if let Some(impact) = &mut summary.impact {
-            (impact.origins, impact.item_amounts) = (None, None);
+            impact.origins = None;
+            impact.item_amounts = None;
         }
         if let Some(options) = &mut summary.standing {
             options.vary.clear();
         }
         for change in summary.changes.iter_mut().flatten() {
-            (change.fields, change.has_more_fields) = (None, None);
+            change.fields = None;
+            change.has_more_fields = None;
         }
     }
     summary

@@ -28,7 +28,7 @@ use erasure::{
 };
 
 use self::search::Place;
-use crate::{api::Api, log};
+use crate::{log, query_context::Api};
 
 pub async fn preview(
     api: &Api,

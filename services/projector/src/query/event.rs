@@ -14,15 +14,16 @@ use contracts::{
     position::{Position, Positions, StreamId},
     problem::Problem,
     registry::Grant,
+    truncate,
 };
 use domain::evidence::tree;
 use edge::access;
 
 use super::Findings;
 use crate::{
-    api::Api,
     database::read::stored::{SequenceRange, StoredFilter, StoredRow},
     log,
+    query_context::Api,
 };
 
 /// The size of the events in a page. A page always has room for one event, however large. Smaller events fit in one
@@ -102,7 +103,7 @@ fn parse_types(names: &[String], findings: &mut Findings) -> Vec<EventName> {
     let parse = |(index, name): (usize, &String)| {
         let parsed = EventName::parse(name);
         if parsed.is_none() {
-            let name: String = name.chars().take(64).collect();
+            let name = truncate::chars(name, 64);
             let message =
                 format!("unknown event `{name}`: use a name such as `execution.approved`");
             findings.add(&format!("/types/{index}"), INVALID_VALUE, message);

@@ -22,9 +22,9 @@ use domain::evidence::{
 use edge::{access, config::Checkpoints};
 
 use crate::{
-    api::Api,
     database::read::evidence::{EvidenceEvent, LogSnapshot},
     log,
+    query_context::Api,
 };
 
 /// The maximum size of the events in one response. It is enough for a step with the largest inputs and the largest

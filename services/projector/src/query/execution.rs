@@ -20,15 +20,15 @@ use domain::{
     record::{self, explanation, progress::Progress},
 };
 
-use super::{Findings, cursor::ListId, trace};
+use super::{Findings, cursor::ListId};
 use crate::{
-    api::Api,
     database::read::executions::{ExecutionCursor, ExecutionFilter, PageStart, TimeRange},
     database::read::search::Search,
     log,
     measures::Measure,
     ownership,
     payload_access::{PayloadAccess, Target},
+    query_context::Api,
     secrets,
 };
 
@@ -81,7 +81,7 @@ async fn read(
     let history = log::execution(api, principal, input.execution_id, at_least).await?;
     let position = history.position.clone();
     if input.include_payloads == Some(true) {
-        let requester = trace::requester(&history.events);
+        let requester = crate::history::requester(&history.events);
         PayloadAccess::of(principal).read(requester, Target::Execution(input.execution_id))?;
         // A corrupt history has no values to show.
         if let Some(known) = Execution::fold(&history.events).valid_state() {
@@ -197,7 +197,7 @@ pub async fn list(
         // A match reveals an input value.
         PayloadAccess::of(principal).note_read(None, Target::Any);
     }
-    let last = page.items.last().filter(|_| page.more);
+    let last = page.continues_after();
     let last = last.and_then(|last| key(last, execution_filter.sort));
     let is_visible = |id: &&str| {
         execution_filter

@@ -13,7 +13,7 @@ use host::health::UnreadyReason;
 use journal::{Unavailable, format_error_chain, health::HealthError, presence::Presence};
 use tokio::time::Instant;
 
-use crate::api::Api;
+use crate::query_context::Api;
 
 pub async fn get(api: &Api, principal: &Principal, input: GetInput) -> Result<GetOutput, Problem> {
     api.read_position.wait_for(input.at_least.as_ref()).await?;

@@ -9,7 +9,7 @@ use contracts::{
     problem::Problem,
 };
 
-use crate::{api::Api, log};
+use crate::{log, query_context::Api};
 
 /// Returns the active holds, after confirming with the catalog stream's leader that the catalog is current.
 /// The hold of a revoked principal is listed only while it covers an unfinished execution.

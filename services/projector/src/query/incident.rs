@@ -14,8 +14,8 @@ use contracts::{
 
 use super::{Findings, cursor::ListId};
 use crate::{
-    api::Api,
     database::read::incidents::{IncidentCursor, IncidentFilter},
+    query_context::Api,
 };
 
 pub async fn list(
@@ -41,7 +41,7 @@ pub async fn list(
         .reader
         .incidents(&incident_filter, after.as_ref(), limit)
         .await?;
-    let last = page.items.last().filter(|_| page.more);
+    let last = page.continues_after();
     Ok(ListOutput {
         next_cursor: last.map(|last| list_id.cursor_after(&key(last))),
         items: page.items,

@@ -6,7 +6,7 @@ use contracts::{
     problem::Problem,
 };
 
-use crate::{api::Api, log};
+use crate::{log, query_context::Api};
 
 /// Returns the notification rules and their destinations, after confirming with the catalog stream's leader that
 /// the catalog is current.

@@ -21,10 +21,10 @@ use domain::{catalogue::Catalogue, schedule::timing};
 use policy::limits::{thresholds::Thresholds, window};
 
 use crate::{
-    api::Api,
     database::read::overview::{BudgetRow, Sums},
     log,
     measures::{self, DECISION_BOUNDS_MS, Measure},
+    query_context::Api,
 };
 
 const DEFAULT_PERIODS: u32 = 7;
@@ -197,7 +197,11 @@ async fn budgets(
             by: limit.by.iter().cloned().collect(),
             from: window::start_at(&zone, limit.per, now),
             segment: Measure::Budget(name.clone()).to_string(),
-            actor_id: row.requester.filter(|_| limit.by.contains("actor")),
+            actor_id: if limit.by.contains("actor") {
+                row.requester
+            } else {
+                None
+            },
             execution_id: row.execution,
         }));
     }

@@ -21,6 +21,7 @@ mod past_steps;
 mod reevaluate;
 pub mod simulation;
 mod task_facts;
+mod usage_cache;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -45,9 +46,9 @@ use serde_json::{Map, Value};
 
 use self::{engines::Bundle, reevaluate::Basis};
 use crate::{
-    api::Api,
     log::{self, History},
     payload_access::{PayloadAccess, Target},
+    query_context::Api,
     secrets,
 };
 
@@ -191,9 +192,10 @@ fn evaluated_at(
     verdict_time: Timestamp,
     started_at: Option<Timestamp>,
 ) -> Timestamp {
-    started_at
-        .filter(|_| !facts.are_time_dependent())
-        .unwrap_or(verdict_time)
+    if facts.are_time_dependent() {
+        return verdict_time;
+    }
+    started_at.unwrap_or(verdict_time)
 }
 
 /// Returns the time each step first started since the plan was verified.

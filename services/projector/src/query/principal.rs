@@ -20,13 +20,13 @@ use journal::history::ReadConsistency;
 
 use super::{Findings, cursor::ListId, quorum::Approvers};
 use crate::{
-    api::Api,
     database::read::{
         approvals::PendingApproval,
         executions::{ExecutionFilter, PageStart},
         schedules::ScheduleFilter,
     },
     log,
+    query_context::Api,
 };
 
 pub async fn get(api: &Api, principal: &Principal, input: GetInput) -> Result<GetOutput, Problem> {
@@ -170,7 +170,8 @@ pub async fn list(
         .by_ref()
         .take(usize::try_from(limit).unwrap_or(usize::MAX));
     let items: Vec<_> = page.map(|(id, entry)| entry.history.summary(id)).collect();
-    let last = items.last().filter(|_| following.next().is_some());
+    let has_more = following.next().is_some();
+    let last = if has_more { items.last() } else { None };
     Ok(ListOutput {
         next_cursor: last.map(|last| list_id.cursor_after(last.id.as_str())),
         items,

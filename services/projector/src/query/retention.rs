@@ -10,7 +10,7 @@ use contracts::{
 use domain::retention::Retention;
 use host::aggregate::load_confirmed;
 
-use crate::{api::Api, log};
+use crate::{log, query_context::Api};
 
 pub async fn get(
     api: &Api,

@@ -13,10 +13,10 @@ use masking::SecretCollector;
 
 use super::{Findings, cursor::ListId};
 use crate::{
-    api::Api,
     database::read::schedules::{ScheduleFilter, StoredSchedule},
     ownership,
     payload_access::{PayloadAccess, Target},
+    query_context::Api,
     secrets,
 };
 
@@ -44,7 +44,7 @@ pub async fn list(
         .reader
         .schedules(&schedule_filter, after.as_ref(), limit)
         .await?;
-    let last = page.items.last().filter(|_| page.more);
+    let last = page.continues_after();
     let next_cursor = last.map(|last| list_id.cursor_after(last.created.schedule_id.as_str()));
     let access = (input.include_payloads == Some(true)).then(|| PayloadAccess::of(principal));
     let now = api.host.now();
@@ -62,7 +62,8 @@ pub async fn list(
             secrets::mask(&collector.secrets, &mut summary)?;
         }
         if is_revoked {
-            (summary.owner_revoked, summary.next) = (Some(true), Vec::new());
+            summary.owner_revoked = Some(true);
+            summary.next = Vec::new();
         }
         Ok(summary)
     });
@@ -89,7 +90,8 @@ fn build_summary(
     shown.last_run = last_run;
     if let Some(access) = access {
         access.read(Some(&created.by), Target::Schedule(&created.schedule_id))?;
-        (shown.draft, shown.metadata) = (created.draft, created.metadata);
+        shown.draft = created.draft;
+        shown.metadata = created.metadata;
     }
     Ok(shown)
 }

@@ -26,9 +26,9 @@ use skills::verify::Request;
 
 use super::{Findings, cursor::ListId};
 use crate::{
-    api::Api,
     database::read::catalogue::ListedSkill,
     log::{self, load_error},
+    query_context::Api,
 };
 
 /// Lists the skills that the workspace may use: its own, shared and built-in skills. They are ordered by key, then
@@ -66,7 +66,8 @@ pub async fn list(
     let limit = usize::try_from(limit).unwrap_or(usize::MAX);
     let mut following = skills.into_iter().skip(offset);
     let items: Vec<_> = following.by_ref().take(limit).collect();
-    let last = items.last().filter(|_| following.next().is_some());
+    let has_more = following.next().is_some();
+    let last = if has_more { items.last() } else { None };
     // The list comes from the read model, so it remains available when the log is not.
     let catalogue = log::catalogue(&api.host).await.ok();
     let untrusted = catalogue.as_ref().map(|catalogue| {

@@ -30,10 +30,10 @@ use super::{
     execution::{key_of, parse_cursor},
 };
 use crate::{
-    api::Api,
     database::read::executions::{ExecutionCursor, ExecutionFilter, PageStart},
     log, ownership,
     payload_access::{PayloadAccess, Target},
+    query_context::Api,
     secrets,
 };
 
@@ -91,7 +91,7 @@ pub async fn get(api: &Api, principal: &Principal, input: GetInput) -> Result<Ge
     record.token_revoked = agent
         .is_some_and(|it| catalogue.principals().is_revoked(workspace, &it))
         .then_some(true);
-    let page_end = page.items.last().filter(|_| page.more).and_then(|it| {
+    let page_end = page.continues_after().and_then(|it| {
         Some(ExecutionCursor {
             at: it.created_at?,
             id: it.execution_id,

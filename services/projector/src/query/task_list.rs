@@ -12,10 +12,10 @@ use contracts::{
 
 use super::{Findings, cursor::ListId};
 use crate::{
-    api::Api,
     database::read::tasks::{ListedTask, TaskFilter},
     ownership,
     payload_access::{PayloadAccess, Target},
+    query_context::Api,
     secrets,
 };
 
@@ -51,7 +51,7 @@ pub async fn list(
             overview,
         )?;
     }
-    let last = page.items.last().filter(|_| page.more);
+    let last = page.continues_after();
     Ok(ListOutput {
         next_cursor: last.map(|it| list_id.cursor_after(&key(&it.overview))),
         items: page
@@ -85,11 +85,7 @@ pub async fn standing_approvals(
         .reader
         .standing_approvals(&principal.workspace, api.host.now(), after, limit)
         .await?;
-    let last = page
-        .items
-        .last()
-        .filter(|_| page.more)
-        .map(|it| &it.approval);
+    let last = page.continues_after().map(|it| &it.approval);
     Ok(ApprovalListOutput {
         next_cursor: last
             .map(|it| list_id.cursor_after(&format!("{} {}", it.expires_at.as_millis(), it.id))),

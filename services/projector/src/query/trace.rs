@@ -5,7 +5,6 @@ use std::slice;
 use auth::principals::Principal;
 use compiler::{input::one_finding, schema::findings::INVALID_VALUE};
 use contracts::{
-    event::Event,
     facts::Actor,
     operations::{
         bounds::LIMIT_MAX,
@@ -21,10 +20,11 @@ use domain::trace::{Payloads, entries};
 use masking::Secrets;
 
 use crate::{
-    api::Api,
     database::read::traces::TraceFilter,
+    history::requester,
     log, ownership,
     payload_access::{PayloadAccess, Target},
+    query_context::Api,
     secrets,
 };
 
@@ -146,7 +146,7 @@ fn entry(event: &RecordedEvent, status: Status, payloads: Payloads) -> Option<Tr
 }
 
 fn next_after(entries: &[TraceEntry], more: bool) -> Option<u64> {
-    entries.last().filter(|_| more)?.version
+    if more { entries.last()?.version } else { None }
 }
 
 fn payloads(
@@ -159,12 +159,4 @@ fn payloads(
     }
     PayloadAccess::of(principal).read(requester, Target::Execution(input.execution_id))?;
     Ok(Payloads::Full)
-}
-
-/// Returns the requester of an execution, which is recorded in its first event.
-pub fn requester(events: &[RecordedEvent]) -> Option<&Actor> {
-    let Event::IntentReceived(intent) = &events.first()?.event else {
-        return None;
-    };
-    Some(&intent.actor)
 }

@@ -10,7 +10,7 @@ use contracts::{
 use domain::workspace::summary;
 
 use super::{Findings, cursor::ListId};
-use crate::{api::Api, log};
+use crate::{log, query_context::Api};
 
 pub async fn list(
     api: &Api,
@@ -31,7 +31,8 @@ pub async fn list(
         .by_ref()
         .take(usize::try_from(limit).unwrap_or(usize::MAX));
     let items: Vec<_> = page.map(|name| summary(&catalogue, name)).collect();
-    let last = items.last().filter(|_| following.next().is_some());
+    let has_more = following.next().is_some();
+    let last = if has_more { items.last() } else { None };
     Ok(ListOutput {
         next_cursor: last.map(|last| list_id.cursor_after(last.name.as_str())),
         items,

@@ -13,7 +13,7 @@ use domain::{
     retention::Retention,
     task::{Task, implicit_id},
 };
-use host::aggregate::check_rules_version;
+use host::{aggregate::check_rules_version, invariant};
 use journal::{
     Journal,
     history::{LoadError, ReadConsistency},
@@ -48,9 +48,15 @@ impl Assessor<'_> {
         };
         let mut assessed = Vec::new();
         for member in members {
-            assessed.push(match &shared {
-                Some(obstacle) => Err(obstacle.clone()),
-                None => self.history(member, includes_unresolved).await?,
+            if let Some(obstacle) = &shared {
+                assessed.push(Err(obstacle.clone()));
+                continue;
+            }
+            let assessing = self.history(member, includes_unresolved);
+            assessed.push(match invariant::contain_async(assessing).await {
+                Ok(assessment) => assessment?,
+                // A history that violates an invariant cannot be shown to be finished. Replay reports the cause.
+                Err(_) => Err(Obstacle::Corrupt),
             });
         }
         if let Some((&blocked, _)) = members.iter().zip(&assessed).find(|it| it.1.is_err()) {
@@ -113,8 +119,10 @@ impl Assessor<'_> {
         events: &[RecordedEvent],
     ) -> Result<Option<Obstacle>, LoadError> {
         let is_standing = |it: &RecordedEvent| matches!(&it.event, Event::ExecutionApproved(vote) if vote.standing.is_some());
-        let first = events.first().filter(|_| events.iter().any(is_standing));
-        let Some(Event::IntentReceived(intent)) = first.map(|it| &it.event) else {
+        if !events.iter().any(is_standing) {
+            return Ok(None);
+        }
+        let Some(Event::IntentReceived(intent)) = events.first().map(|it| &it.event) else {
             return Ok(None);
         };
         let id = implicit_id(

@@ -102,7 +102,9 @@ impl Selection {
             .filter(|it| self.includes(it.workspace()))
             .map(AggregateId::id)
             .collect();
-        if let Some(workspace) = self.workspace.as_ref().filter(|_| ids.is_empty()) {
+        if ids.is_empty()
+            && let Some(workspace) = &self.workspace
+        {
             return unknown(format!("workspace `{workspace}`"));
         }
         if let Some(id) = self.except.iter().find(|it| !ids.contains(it.as_str())) {

@@ -1,9 +1,9 @@
 //! An in-memory copy of the catalog, built from the catalog stream. Before every decision that uses the copy, it is
 //! confirmed: brought up to the last sequence that the stream leader reports.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
-use contracts::position::StreamId;
+use contracts::{position::StreamId, subject::AggregateId};
 use domain::catalogue::Catalogue;
 use journal::format_error_chain;
 use journal::{Journal, Unavailable};
@@ -12,7 +12,10 @@ use tokio::{
     time::Instant,
 };
 
-use crate::aggregate;
+use crate::{
+    aggregate,
+    invariant::{self, Violation},
+};
 
 /// The maximum number of events in one read.
 const BATCH: usize = 256;
@@ -23,6 +26,9 @@ pub struct Follower {
     state: Mutex<State>,
     /// The catalog in `state`, readable while a confirmation holds the lock.
     latest: watch::Sender<Arc<Catalogue>>,
+    /// Set once an event has violated an invariant. Only another binary can apply that event, and skipping it could
+    /// lose a hold or a revocation, so the catalog then stays before it.
+    violation: OnceLock<(AggregateId, Violation)>,
 }
 
 struct State {
@@ -55,6 +61,13 @@ pub enum FollowError {
 }
 
 impl FollowError {
+    fn of_violation((aggregate, violation): &(AggregateId, Violation)) -> Self {
+        Self::Unreadable {
+            subject: aggregate.to_string(),
+            reason: violation.to_string(),
+        }
+    }
+
     /// Copies the error for another caller that waited for the same confirmation.
     fn duplicate(&self) -> Self {
         match self {
@@ -83,6 +96,7 @@ impl Follower {
         let epoch = journal.epoch();
         Self {
             journal,
+            violation: OnceLock::new(),
             latest: watch::Sender::new(Arc::new(Catalogue::empty())),
             state: Mutex::new(State {
                 catalogue: Arc::new(Catalogue::empty()),
@@ -159,16 +173,29 @@ impl Follower {
         Arc::clone(&self.latest.borrow())
     }
 
+    /// Returns the aggregate whose event stopped the catalog by violating an invariant, and that violation.
+    pub fn violation(&self) -> Option<&(AggregateId, Violation)> {
+        self.violation.get()
+    }
+
     async fn confirm(&self, catalogue: &mut Arc<Catalogue>) -> Result<(), FollowError> {
+        if let Some(violation) = self.violation() {
+            return Err(FollowError::of_violation(violation));
+        }
         let end = self.journal.last_sequence(StreamId::Catalogue).await?;
         let seen = catalogue.sequence();
         if end < seen {
             return Err(FollowError::LogTruncated { end, seen });
         }
-        if end > seen {
-            fold_to(self.journal.as_ref(), Arc::make_mut(catalogue), end).await?;
+        if end == seen {
+            return Ok(());
         }
-        Ok(())
+        match fold_before_violation(self.journal.as_ref(), Arc::make_mut(catalogue), end).await? {
+            Some(found) => Err(FollowError::of_violation(
+                self.violation.get_or_init(|| found),
+            )),
+            None => Ok(()),
+        }
     }
 }
 
@@ -178,6 +205,19 @@ pub async fn fold_to(
     catalogue: &mut Catalogue,
     end: u64,
 ) -> Result<(), FollowError> {
+    match fold_before_violation(journal, catalogue, end).await? {
+        Some(found) => Err(FollowError::of_violation(&found)),
+        None => Ok(()),
+    }
+}
+
+/// Like [`fold_to`]. If an event violates an invariant, returns its aggregate and leaves `catalogue` just before it.
+async fn fold_before_violation(
+    journal: &dyn Journal,
+    catalogue: &mut Catalogue,
+    mut end: u64,
+) -> Result<Option<(AggregateId, Violation)>, FollowError> {
+    let mut found = None;
     while catalogue.sequence() < end {
         let after = catalogue.sequence();
         let entries = journal.read(StreamId::Catalogue, after, BATCH).await?;
@@ -192,13 +232,24 @@ pub async fn fold_to(
         for entry in entries {
             let sequence = entry.position.sequence;
             if sequence > end {
-                return Ok(());
+                return Ok(found);
             }
             match entry.recorded {
                 Ok(recorded) if aggregate::check_rules_version(&recorded).is_err() => {
                     return Err(FollowError::Newer(entry.raw.subject));
                 }
-                Ok(recorded) => catalogue.apply(sequence, &recorded),
+                Ok(recorded) => {
+                    let intact_until = catalogue.sequence();
+                    if let Err(violation) =
+                        invariant::contain(|| catalogue.apply(sequence, &recorded))
+                    {
+                        // The event may be partly applied, so fold its predecessors again.
+                        found = Some((recorded.subject.aggregate, violation));
+                        *catalogue = Catalogue::empty();
+                        end = intact_until;
+                        break;
+                    }
+                }
                 Err(error) if error.is_newer() => {
                     return Err(FollowError::Newer(entry.raw.subject));
                 }
@@ -211,5 +262,5 @@ pub async fn fold_to(
             }
         }
     }
-    Ok(())
+    Ok(found)
 }

@@ -22,7 +22,7 @@ use crate::{
     aggregate::Aggregate,
     failpoint,
     process::Host,
-    processing_error::{ProcessingError, classify_unreadable, settle_delivery},
+    processing_error::{ProcessingError, classify_unreadable, poison_on_panic, settle_delivery},
     tracked::Tracked,
     turn::TurnRequest,
     wake::Wake,
@@ -64,7 +64,7 @@ pub async fn run(
         consumers.spawn(consume(Arc::clone(&host), deliveries, metrics, handler));
     }
     while let Some(joined) = consumers.join_next().await {
-        // A panic in one consumer stops the whole service so that it restarts in a clean state.
+        // A consumer panics only outside the work on an aggregate, so a restart does not repeat the panic.
         match joined {
             Ok(result) => result?,
             Err(error) => return Err(journal::Unavailable::new("consume", error)),
@@ -102,7 +102,7 @@ async fn consume(
             () = host.shutdown.cancelled() => break,
             Some(joined) = tasks.join_next() => match joined {
                 Ok(()) => continue,
-                // A panic stops the whole service so that it restarts in a clean state.
+                // The handler's panics are contained. Any other stops the service, which restarts in a clean state.
                 Err(error) => return Err(journal::Unavailable::new("continue", error)),
             },
             delivery = deliveries.next(), if !full => delivery,
@@ -124,7 +124,7 @@ async fn process_delivery(host: Arc<Host>, delivery: Delivery, handler: Arc<dyn 
         "woken"
     );
     let outcome = {
-        let handling = handle(&host, &delivery, handler.as_ref(), received);
+        let handling = poison_on_panic(handle(&host, &delivery, handler.as_ref(), received));
         tokio::pin!(handling);
         let mut progress =
             tokio::time::interval_at(received + host.ack_wait / 4, host.ack_wait / 4);
@@ -245,6 +245,7 @@ where
         let followed = host.catalogue.confirm_since(since, state.catalogue());
         let catalogue = followed.await?.catalogue;
         let now = tracked.decision_timestamp(host.now(), wake.due());
+        failpoint::violate(host.service, aggregate);
         let events = decider.decide(host, state, &catalogue, now).await?;
         if events.is_empty() {
             break;

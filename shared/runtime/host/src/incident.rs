@@ -2,16 +2,20 @@
 //! is acknowledged.
 
 use contracts::{
+    canonical::Digest,
+    event::Service,
     events::{RULES_VERSION, host::IncidentRaised},
-    ids::{EventId, WorkspaceId},
+    ids::{EventId, ExecutionId, WorkspaceId},
     record::Cause,
     subject::AggregateId,
 };
 use domain::incident::Incidents;
-use journal::history::LoadError;
+use journal::{format_error_chain, history::LoadError};
 use telemetry::trace::event_span::Parent;
 
 use crate::{
+    aggregate::load_confirmed,
+    invariant::{self, Violation},
     process::Host,
     tracked::Tracked,
     write::{WriteError, Writer},
@@ -35,6 +39,81 @@ pub struct Incident {
     pub cause: String,
     pub about: String,
     pub event: Option<EventId>,
+}
+
+impl Incident {
+    /// Builds the incident for an invariant that was violated while `aggregate` was processed.
+    pub fn of_violation(aggregate: &AggregateId, violation: &Violation) -> Self {
+        Self {
+            workspace: aggregate.workspace().clone(),
+            subject_id: aggregate.id().to_owned(),
+            code: invariant::CODE,
+            cause: violation.to_string(),
+            about: aggregate.to_string(),
+            event: None,
+        }
+    }
+
+    /// Builds the incident for an invariant that was violated in a request. It is about the operation, unless the
+    /// request specifies an execution.
+    pub fn of_violation_in_request(
+        workspace: &WorkspaceId,
+        operation: &str,
+        execution: Option<ExecutionId>,
+        violation: &Violation,
+    ) -> Self {
+        if let Some(id) = execution {
+            return Self::of_violation(&AggregateId::execution(workspace.clone(), id), violation);
+        }
+        Self {
+            workspace: workspace.clone(),
+            subject_id: Digest::of(operation.as_bytes()).to_string(),
+            code: invariant::CODE,
+            cause: violation.to_string(),
+            about: operation.to_owned(),
+            event: None,
+        }
+    }
+}
+
+/// Runs work on an aggregate for a caller that has no message to settle. A panic raises an incident.
+pub fn guard<T>(
+    host: &Host,
+    aggregate: &AggregateId,
+    work: impl Future<Output = T>,
+) -> impl Future<Output = Result<T, Violation>> {
+    // This is outside the `async` block, which would otherwise be as large as `work`.
+    let work = invariant::contain_async(work);
+    async move {
+        let violation = match work.await {
+            Ok(result) => return Ok(result),
+            Err(violation) => violation,
+        };
+        raise_or_log(host, &Incident::of_violation(aggregate, &violation)).await;
+        Err(violation)
+    }
+}
+
+/// Like [`raise`], for a caller that cannot retry. The next occurrence of the failure raises the incident again.
+pub async fn raise_or_log(host: &Host, incident: &Incident) {
+    // Boxed, so that this rare path does not enlarge the future of every request.
+    if let Err(error) = Box::pin(raise(host, incident)).await {
+        tracing::error!(
+            reason = format_error_chain(&error),
+            "cannot raise an incident"
+        );
+    }
+}
+
+/// Returns whether a violated invariant keeps the verifier or the executor from processing an aggregate.
+pub async fn is_halted(host: &Host, aggregate: &AggregateId) -> Result<bool, LoadError> {
+    let id = AggregateId::incident(aggregate.workspace().clone(), aggregate.id());
+    let incidents: Incidents = load_confirmed(host.journal.as_ref(), &id).await?;
+    let deciders = [Service::Verifier.as_str(), Service::Executor.as_str()];
+    let mut open = incidents.raised.values().filter(|it| it.resolved.is_none());
+    Ok(open.any(|it| {
+        it.raised.code == invariant::CODE && deciders.contains(&it.raised.service.as_str())
+    }))
 }
 
 /// Stores the incident unless an identical one is already open.

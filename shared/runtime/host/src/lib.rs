@@ -11,9 +11,10 @@
 //! * [`turn`]: asks the process that drives an execution to pause, so that another process can append
 //! * [`wake`], [`processing_error`]: messages that trigger processing of an aggregate, and errors in handling them
 //! * [`incident`]: failures that need an operator's attention
+//! * [`invariant`]: contains a panic within the work on one aggregate
 //! * [`access`]: writes the access log
 //! * [`clock`], [`health`]: time, randomness and readiness
-//! * [`failpoint`]: points at which a test can kill the process
+//! * [`failpoint`]: points at which a test can kill the process or break an invariant
 
 pub mod access;
 pub mod aggregate;
@@ -25,6 +26,7 @@ pub mod failpoint;
 pub mod freshness;
 pub mod health;
 pub mod incident;
+pub mod invariant;
 pub mod process;
 pub mod processing_error;
 pub mod tracked;

@@ -9,6 +9,7 @@ use contracts::{
     subject::AggregateId,
     time::Timestamp,
 };
+use futures::FutureExt as _;
 use journal::{
     append::AppendError,
     delivery::{Delivery, Message},
@@ -22,6 +23,7 @@ use crate::{
     catalogue::FollowError,
     health::UnreadyReason,
     incident::{self, Incident, RaiseError},
+    invariant::{self, Violation},
     process::Host,
     wake::Wake,
     write::WriteError,
@@ -158,6 +160,15 @@ impl From<WriteError> for ProcessingError {
     }
 }
 
+impl From<Violation> for ProcessingError {
+    fn from(violation: Violation) -> Self {
+        Self::Poison {
+            code: invariant::CODE,
+            cause: violation.to_string(),
+        }
+    }
+}
+
 impl From<RaiseError> for ProcessingError {
     fn from(error: RaiseError) -> Self {
         Self::Transient(format_error_chain(&error))
@@ -172,6 +183,13 @@ impl From<journal::Unavailable> for ProcessingError {
             Self::Transient(format_error_chain(&error))
         }
     }
+}
+
+/// Runs the work on one aggregate. A panic makes its message a poison message.
+pub fn poison_on_panic<T>(
+    work: impl Future<Output = Result<T, ProcessingError>>,
+) -> impl Future<Output = Result<T, ProcessingError>> {
+    invariant::contain_async(work).map(|contained| contained?)
 }
 
 /// What to do with the messages that hit an error.
@@ -212,6 +230,10 @@ impl ProcessingError {
                 let why = "work is blocked until an operator intervenes: see the process log";
                 host.health
                     .unready_temporarily("stuck", UnreadyReason::new(why));
+                if let Some((aggregate, violation)) = host.catalogue.violation() {
+                    let incident = Incident::of_violation(aggregate, violation);
+                    incident::raise_or_log(host, &incident).await;
+                }
                 ErrorAction::Postpone
             }
             Self::Fatal(reason) => {

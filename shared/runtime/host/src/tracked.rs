@@ -108,8 +108,11 @@ impl<A: Aggregate> Tracked<A> {
 
     /// Applies the next stored event.
     pub fn evolve(&mut self, event: &RecordedEvent) {
+        // If the fold panics, the state is lost, and the next user of a shared cache must reload it.
+        let trust = std::mem::replace(&mut self.trust, Trust::NeedsReload);
         let state = std::mem::replace(&mut self.state, A::empty());
         self.state = state.evolve(event);
+        self.trust = trust;
     }
 
     /// Returns the time since the state was last read or written.
@@ -147,7 +150,8 @@ impl<A: Aggregate> Tracked<A> {
                     }
                     Some(_) | None => aggregate::load(journal, aggregate, version).await?,
                 };
-                (self.as_of, self.trust) = (as_of, Trust::Full);
+                self.as_of = as_of;
+                self.trust = Trust::Full;
             }
             Trust::Full | Trust::Stale => {
                 let epoch = self.as_of.epoch;
@@ -215,7 +219,8 @@ impl<A: Aggregate> Tracked<A> {
         for (_, event) in &events {
             self.evolve(event);
         }
-        (self.as_of.at, self.trust) = (at, Trust::Full);
+        self.as_of.at = at;
+        self.trust = Trust::Full;
         Ok(LoadedEvents::Incremental(events))
     }
 
@@ -253,6 +258,7 @@ impl<A: Aggregate> Tracked<A> {
         let at = Instant::now();
         let count = events.len();
         let WriteOutcome { stored, failed } = writer.append_all(events, as_of, Some(until)).await;
+        assert!(stored.len() <= count, "only submitted events are stored");
         for recorded in &stored {
             self.evolve(recorded);
         }

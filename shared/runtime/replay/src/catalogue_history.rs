@@ -8,6 +8,7 @@ use std::{collections::VecDeque, sync::Arc};
 
 use contracts::{record::RecordedEvent, time::Timestamp};
 use domain::catalogue::Catalogue;
+use host::invariant;
 
 use crate::decision_time::DecisionTime;
 
@@ -98,8 +99,11 @@ impl CatalogueHistory {
             recorded: Arc::new(recorded),
         });
         if self.events.len().is_multiple_of(CHECKPOINT_EVERY) {
-            let fold = self.fold_first(self.events.len());
-            self.checkpoints.push(fold);
+            // After a violated invariant, every later checkpoint fails too. The decisions that need those events
+            // report the violation.
+            if let Ok(fold) = invariant::contain(|| self.fold_first(self.events.len())) {
+                self.checkpoints.push(fold);
+            }
         }
     }
 

@@ -63,7 +63,9 @@ pub fn with_recorded_wording(derived: Event, recorded: &Event) -> Event {
             let ours = Arc::make_mut(ours);
             ours.reason.clone_from(&theirs.reason);
             copy_issue_wording(&mut ours.report.issues, &theirs.report.issues);
-            if let (Some(ours), Some(theirs)) = (&mut ours.issues, &theirs.issues) {
+            if let Some(ours) = &mut ours.issues
+                && let Some(theirs) = &theirs.issues
+            {
                 copy_issue_wording(ours, theirs);
             }
         }

@@ -111,8 +111,9 @@ impl Histories {
     }
 
     pub fn put(&mut self, aggregate: &AggregateId, history: Box<History>) {
-        if let (Fold::Finished, Some(head), None) =
-            (&history.fold, history.head, &history.pending_mismatch)
+        if matches!(history.fold, Fold::Finished)
+            && history.pending_mismatch.is_none()
+            && let Some(head) = history.head
             && let Some(execution) = execution_id_bytes(aggregate)
         {
             let key = ExecutionKey {

@@ -3,10 +3,10 @@
 
 use std::collections::BTreeSet;
 
-use compiler::schema::join;
 use contracts::{
     envelope::{Attributes, BorrowedHeaders, Headers},
     event::Service,
+    pointer,
     record::{Cause, Head, RecordedEvent},
 };
 use journal::stored::Raw;
@@ -125,7 +125,7 @@ fn header_error(header: &str, expected: Option<String>, found: Option<String>) -
         kind: what,
         message,
         changes: vec![Change {
-            path: join("/headers", header),
+            path: pointer::join("/headers", header),
             expected: expected.map(Value::from),
             found: found.map(Value::from),
         }],

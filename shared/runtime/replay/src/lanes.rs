@@ -116,9 +116,10 @@ impl Lanes {
                 .collect();
         }
         let lane = lane_of(&entry.raw.subject, self.parallel.len());
-        if let Some(lane) = self.parallel.get_mut(lane) {
-            lane.batch.push((self.processed, (entry, modification)));
-        }
+        let Some(lane) = self.parallel.get_mut(lane) else {
+            unreachable!("every message belongs to a lane");
+        };
+        lane.batch.push((self.processed, (entry, modification)));
     }
 
     /// Accounts for events of which only the hashes are known.

@@ -7,6 +7,7 @@ use contracts::{
     ids::WorkspaceId,
     position::Position,
     subject::Subject,
+    truncate,
     wording::{count, sanitize_text},
 };
 use serde::Serialize;
@@ -347,11 +348,7 @@ fn render_value(value: Option<&Value>) -> String {
     let Some(value) = value else {
         return "nothing".to_owned();
     };
-    let text = value.to_string();
-    match text.char_indices().nth(DISPLAY_CHARS_MAX) {
-        Some((end, _)) => format!("{}…", text.get(..end).unwrap_or_default()),
-        None => text,
-    }
+    truncate::with_ellipsis(&value.to_string(), DISPLAY_CHARS_MAX)
 }
 
 impl fmt::Display for Report {

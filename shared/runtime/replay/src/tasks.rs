@@ -20,6 +20,7 @@ use domain::{
     execution::{EffectiveStep, Execution},
     task::{Task, requests, values},
 };
+use host::invariant;
 use policy::verifier::TaskCitation;
 
 use self::outcomes::Outcomes;
@@ -79,7 +80,8 @@ impl Tasks {
             && let Some(step) =
                 execution.and_then(|it| it.valid_state()?.effective(&completed.step_id))
             && let Some(facts) = EffectiveStep::facts(step).and_then(|it| it.task.as_ref())
-            && let Some(call) = facts.call.filter(|_| !facts.id.is_implicit())
+            && !facts.id.is_implicit()
+            && let Some(call) = facts.call
         {
             let values = values::of_result(&completed.output, &facts.trusted_outputs, false);
             let outputs = &mut self.task(aggregate, facts.id).outputs;
@@ -128,24 +130,28 @@ impl Tasks {
         let mut found = Vec::new();
         let mut active = Vec::new();
         for (id, collected) in &self.by_id {
-            let task = self.check_task(
-                collected,
-                &mut |(number, place), Mismatch(message, changes)| {
-                    let place = place.clone();
-                    let what = DifferenceKind::Task;
-                    found.push((
-                        *number,
-                        Difference {
-                            place,
-                            what,
-                            message,
-                            changes,
-                        },
-                    ));
-                },
-            );
-            if self.newest.is_some_and(|it| task.is_active(it)) {
-                active.push(id.clone());
+            let mut report = |(number, place): &Place, Mismatch(message, changes)| {
+                let difference = Difference {
+                    place: place.clone(),
+                    what: DifferenceKind::Task,
+                    message,
+                    changes,
+                };
+                found.push((*number, difference));
+            };
+            match invariant::contain(|| self.check_task(collected, &mut report)) {
+                Ok(task) => {
+                    if self.newest.is_some_and(|it| task.is_active(it)) {
+                        active.push(id.clone());
+                    }
+                }
+                Err(violation) => {
+                    let events = collected.events.iter().map(|(place, _)| place);
+                    let verdicts = collected.verdicts.iter().map(|(place, _)| place);
+                    if let Some(first) = events.chain(verdicts).next() {
+                        report(first, mismatch(violation.to_string()));
+                    }
+                }
             }
         }
         (found, active)

@@ -20,7 +20,7 @@ use contracts::{
     record::{Head, RecordedEvent},
     subject::{AggregateId, AggregateKind, InvalidSubject, Subject},
 };
-use host::aggregate::Aggregate as _;
+use host::{aggregate::Aggregate as _, invariant};
 use journal::{
     format_error_chain,
     stored::{Entry, Unreadable},
@@ -61,6 +61,7 @@ pub struct Walk {
 }
 
 const BROKEN: &str = "the preceding history is inconsistent";
+const VIOLATED: &str = "an earlier event violated an internal invariant";
 const UNKNOWN: &str = "this binary does not recognize an earlier event";
 
 impl Walk {
@@ -162,7 +163,14 @@ impl Walk {
         };
         let decision_time = (self.check == Check::Everything)
             .then(|| history.timeline.observe(recorded, entry.stored_at));
-        self.check_event(&mut history, &located, decision_time);
+        let checked =
+            invariant::contain(|| self.check_event(&mut history, &located, decision_time));
+        if let Err(violation) = checked {
+            self.add_difference(&located, DifferenceKind::Illegal, violation.to_string());
+            // The state is lost, but the versions and the hash chain of later events can still be checked.
+            history.head = Some(recorded.head());
+            history.fold = Fold::Broken(VIOLATED);
+        }
         self.histories.put(aggregate, history);
     }
 

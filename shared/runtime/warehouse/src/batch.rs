@@ -7,6 +7,7 @@ use contracts::{
     subject::{AggregateId, AggregateKind, Subject},
 };
 use hashlink::LruCache;
+use host::invariant::{Violation, contain_async};
 use journal::{Journal, stored::Entry};
 
 use crate::{
@@ -26,6 +27,8 @@ const FOLDED_BYTES_MAX: usize = 32 * 1024 * 1024;
 pub struct Folds {
     cache: LruCache<AggregateId, Fold>,
     bytes: usize,
+    /// The executions that were skipped because they violated an invariant, and that have no incident yet.
+    pub violations: Vec<(AggregateId, Violation)>,
 }
 
 impl Folds {
@@ -33,6 +36,7 @@ impl Folds {
         Self {
             cache: LruCache::new_unbounded(),
             bytes: 0,
+            violations: Vec::new(),
         }
     }
 
@@ -58,21 +62,30 @@ impl Folds {
             }
         }
         for (aggregate, entries, fold) in cached {
-            self.advance(journal, aggregate, fold, &entries, &mut rows)
-                .await?;
+            let advancing = self.advance(journal, aggregate.clone(), fold, &entries, &mut rows);
+            match contain_async(advancing).await {
+                Ok(advanced) => advanced?,
+                Err(violation) => self.violations.push((aggregate, violation)),
+            }
         }
         let stored = database.stored_executions(uncached.keys()).await?;
         for (aggregate, entries) in uncached {
-            let fold = match stored.get(&aggregate) {
-                None => Fold::empty(),
-                Some(Stored::Corrupt) => continue,
-                Some(Stored::Valid { version }) => {
-                    database.keep_alive().await?;
-                    history::load(journal, &aggregate, *version).await?
-                }
+            let advancing = async {
+                let fold = match stored.get(&aggregate) {
+                    None => Fold::empty(),
+                    Some(Stored::Corrupt) => return Ok(()),
+                    Some(Stored::Valid { version }) => {
+                        database.keep_alive().await?;
+                        history::load(journal, &aggregate, *version).await?
+                    }
+                };
+                self.advance(journal, aggregate.clone(), fold, &entries, &mut rows)
+                    .await
             };
-            self.advance(journal, aggregate, fold, &entries, &mut rows)
-                .await?;
+            match contain_async(advancing).await {
+                Ok(advanced) => advanced?,
+                Err(violation) => self.violations.push((aggregate, violation)),
+            }
         }
         Ok(rows)
     }

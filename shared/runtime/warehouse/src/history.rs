@@ -60,7 +60,8 @@ async fn load_pages(
             let Some(next) = fold.apply(recorded, bytes) else {
                 return Ok(None);
             };
-            (fold, head) = (next, Some(recorded.head()));
+            fold = next;
+            head = Some(recorded.head());
         }
     }
     Ok(Some(fold))

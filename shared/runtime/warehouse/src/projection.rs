@@ -1,9 +1,8 @@
 //! The projection's task. It retries after every error, and never affects the readiness of its process.
 
-use std::{convert::Infallible, panic::AssertUnwindSafe, sync::Arc, time::Duration};
+use std::{convert::Infallible, sync::Arc, time::Duration};
 
 use contracts::position::{Position, Positions};
-use futures::FutureExt as _;
 use host::process::Host;
 use sqlx::postgres::PgConnectOptions;
 use tokio::{sync::watch, time::sleep};
@@ -57,7 +56,7 @@ impl Projection {
         tracing::info!(database, "starting the PostgreSQL projection");
         loop {
             // A session owns its connection and folds, so nothing inconsistent outlives a panic.
-            let session = AssertUnwindSafe(Box::pin(self.session())).catch_unwind();
+            let session = host::invariant::contain_async(self.session());
             let Err(error) = session.await.unwrap_or(Err(Error::Panic));
             self.host.metrics.postgres.set_writer(false);
             self.host.metrics.postgres.set_failing(true);
@@ -95,6 +94,9 @@ impl Projection {
         self.host.metrics.postgres.set_writer(true);
         loop {
             writer.advance().await?;
+            for incident in writer.take_incidents() {
+                host::incident::raise_or_log(&self.host, &incident).await;
+            }
             self.record_success(writer.cursor().positions());
         }
     }

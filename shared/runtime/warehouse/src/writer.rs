@@ -6,6 +6,7 @@ use std::{
 };
 
 use contracts::{events::RULES_VERSION, position::StreamId, record::RecordedEvent};
+use host::incident::Incident;
 use journal::{
     Journal,
     stored::Entry,
@@ -58,6 +59,14 @@ impl<'a> Writer<'a> {
 
     pub fn cursor(&self) -> &Cursor {
         self.database.cursor()
+    }
+
+    /// Returns the incidents for the executions that were skipped since the last call.
+    pub fn take_incidents(&mut self) -> Vec<Incident> {
+        let skipped = self.folds.violations.drain(..);
+        skipped
+            .map(|(aggregate, violation)| Incident::of_violation(&aggregate, &violation))
+            .collect()
     }
 
     /// Stores the next batch, or sends a heartbeat if no event arrives in time. After an error, the writer must be

@@ -11,6 +11,7 @@ use std::{
     time::Duration,
 };
 
+use host::invariant;
 use policy::verifier::PolicyEvaluator;
 use serde_json::{Value, json};
 
@@ -133,11 +134,15 @@ fn run_seed(
         if !should_compare {
             return None;
         }
-        let difference = read_model::check_blocking(&outcome.journal, seed).err()?;
+        let compared = read_model::check_blocking(&outcome.journal, seed);
+        let detail = match invariant::take_first_on_this_thread() {
+            Some(contained) => contained.to_string(),
+            None => journal::format_error_chain(&compared.err()?),
+        };
         Some(Violation {
             rule: Rule::ReadModel,
             execution: None,
-            detail: journal::format_error_chain(&difference),
+            detail,
             at: outcome.journal.now(),
         })
     });

@@ -8,6 +8,7 @@ use std::sync::{Arc, LazyLock, Mutex};
 use contracts::{event::EventName, position::StreamId, subject::AggregateId, time::Timestamp};
 use domain::execution::Execution;
 use futures::future::{join, join_all};
+use host::invariant;
 use journal::{
     Streams as _,
     layout::StreamCount,
@@ -124,6 +125,8 @@ async fn simulate(
     catalogue: &[Raw],
     with_transcript: bool,
 ) -> Outcome {
+    // Discard what an earlier simulation on this thread left behind.
+    invariant::take_first_on_this_thread();
     let mut start_time: Timestamp = START_TIME.parse().expect("the timestamp is valid");
     if !catalogue.is_empty() {
         // Start shortly before a full minute, so that the every-minute schedule fires during the script, while
@@ -200,7 +203,16 @@ async fn simulate(
     {
         world.erase_and_continue(script, evaluator).await;
     }
-    let (violation, mut coverage, transcript) = observer.take_results();
+    let (mut violation, mut coverage, transcript) = observer.take_results();
+    // A panic takes precedence, because the incident or the stuck execution that follows is only its symptom.
+    if let Some(contained) = invariant::take_first_on_this_thread() {
+        violation = Some(Violation {
+            rule: Rule::Invariant,
+            execution: violation.and_then(|it| it.execution),
+            detail: contained.to_string(),
+            at: observer.now(),
+        });
+    }
     let events = coverage.events.values().sum();
     world.count_outcomes(&mut coverage).await;
     Outcome {

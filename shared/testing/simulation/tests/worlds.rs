@@ -8,6 +8,10 @@
     reason = "a test fails by panicking"
 )]
 
+#[cfg(feature = "failpoints")]
+#[path = "worlds/invariants.rs"]
+mod invariants;
+
 use std::{path::Path, sync::Arc};
 
 use expect_test::expect_file;

@@ -132,7 +132,7 @@ impl Reader {
             scanned_to: None,
             end: None,
         };
-        if let Some((_, (_, last))) = rows.last().filter(|_| is_full) {
+        if is_full && let Some((_, (_, last))) = rows.last() {
             page.cursor = EventCursor {
                 ordinal: last.try_get("ordinal")?,
                 until: Some(until),

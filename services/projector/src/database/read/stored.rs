@@ -121,7 +121,7 @@ fn select(columns: &str, filter: &StoredFilter, range: SequenceRange) -> QueryBu
     let workspace = filter.workspace.as_str();
     let is_catalogue = range.stream == StreamId::Catalogue;
     let mut query = QueryBuilder::new(format!("SELECT {columns} FROM events"));
-    if let Some(execution) = filter.execution.filter(|_| !is_catalogue) {
+    if !is_catalogue && let Some(execution) = filter.execution {
         query.push(" INDEXED BY events_of_aggregate WHERE workspace = ");
         query.push_bind(workspace);
         query.push(" AND aggregate = ");

@@ -67,11 +67,14 @@ impl Reader {
         drop(rows);
         for (raw, status) in self.with_messages(found).await? {
             // An undecodable event means that the history is corrupt, so end the page here.
-            let (Ok(recorded), Some(status)) = (raw.decode(), status) else {
+            if let Ok(recorded) = raw.decode()
+                && let Some(status) = status
+            {
+                page.events.push((recorded, parse_json_string(status)?));
+            } else {
                 page.more = false;
                 break;
-            };
-            page.events.push((recorded, parse_json_string(status)?));
+            }
         }
         Ok(page)
     }

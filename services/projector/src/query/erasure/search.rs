@@ -19,7 +19,7 @@ use domain::erasure::opened_task;
 use erasure::search::{Found, Search};
 use journal::{Journal, Unavailable, history::LoadError, stored::Entry};
 
-use crate::{api::Api, limiter::QueryPermit, log};
+use crate::{limiter::QueryPermit, log, query_context::Api};
 
 const MESSAGES_PER_READ: usize = 128;
 

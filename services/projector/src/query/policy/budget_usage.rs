@@ -3,10 +3,7 @@
 //! A monthly budget depends on all steps of that month. The steps are processed once, and the result is cached for
 //! later pages of the same simulation.
 
-use std::{
-    collections::BTreeSet,
-    sync::{Arc, Mutex},
-};
+use std::{collections::BTreeSet, sync::Arc};
 
 use contracts::{
     bundle::Bundle,
@@ -21,24 +18,15 @@ use policy::{
     overlay::Overlay,
 };
 
-use super::past_steps::{StepReader, creation_range};
-use crate::{
-    api::Api,
-    database::read::{executions::ExecutionFilter, verdicts::RecordedExecution},
-    lock, log,
+use super::{
+    past_steps::{StepReader, creation_range},
+    usage_cache::{CachedUsage, UsageCache},
 };
-
-/// The cached result of the last simulation that had budgets.
-#[derive(Default)]
-pub struct UsageCache(Mutex<Option<CachedUsage>>);
-
-#[derive(Clone)]
-struct CachedUsage {
-    bundle: Digest,
-    workspace: WorkspaceId,
-    span: (Timestamp, Timestamp),
-    usage: Arc<UsageByStep>,
-}
+use crate::{
+    database::read::{executions::ExecutionFilter, verdicts::RecordedExecution},
+    log,
+    query_context::Api,
+};
 
 /// The budget data available to a simulation.
 pub enum BudgetData {
@@ -65,9 +53,10 @@ impl BudgetData {
         executions: &[RecordedExecution],
     ) -> Result<Self, Problem> {
         let creation_times = || executions.iter().map(|it| it.cursor.at);
-        let (Some(from), Some(to)) = (creation_times().min(), creation_times().max()) else {
+        let Some(from) = creation_times().min() else {
             return Ok(Self::NoBudgets);
         };
+        let to = creation_times().fold(from, Ord::max);
         let Some(span) = required_time_range(bundle, from, to) else {
             return Ok(Self::NoBudgets);
         };
@@ -136,24 +125,5 @@ impl BudgetData {
             }
             Self::TooMany => None,
         }
-    }
-}
-
-impl UsageCache {
-    fn get(
-        &self,
-        hash: Digest,
-        workspace: &WorkspaceId,
-        (from, to): (Timestamp, Timestamp),
-    ) -> Option<Arc<UsageByStep>> {
-        let cached = lock(&self.0);
-        let cached = cached.as_ref()?;
-        let is_same = cached.bundle == hash && cached.workspace == *workspace;
-        let is_within = cached.span.0 <= from && to <= cached.span.1;
-        (is_same && is_within).then(|| Arc::clone(&cached.usage))
-    }
-
-    fn store(&self, entry: CachedUsage) {
-        *lock(&self.0) = Some(entry);
     }
 }

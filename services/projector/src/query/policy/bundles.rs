@@ -8,9 +8,9 @@ use contracts::{
 };
 
 use crate::{
-    api::Api,
     database::read::catalogue::SubmittedBundle,
     query::{Findings, cursor::ListId},
+    query_context::Api,
 };
 
 pub async fn list(
@@ -31,7 +31,7 @@ pub async fn list(
         .reader
         .bundles(&principal.workspace, before, limit)
         .await?;
-    let last = page.items.last().filter(|_| page.more);
+    let last = page.continues_after();
     Ok(ListOutput {
         next_cursor: last.map(|(version, _)| list_id.cursor_after(&version.to_string())),
         items: page.items.into_iter().map(|(_, item)| item).collect(),

@@ -19,7 +19,7 @@ use offline::{Workspace, diagnostics, references, suite::Suite};
 use policy::limits::resets;
 use tokio::time::Instant;
 
-use crate::{api::Api, log};
+use crate::{log, query_context::Api};
 
 /// The time limit for all test cases of a request.
 const TESTS_TIMEOUT: Duration = Duration::from_secs(10);

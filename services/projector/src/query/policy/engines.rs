@@ -17,10 +17,10 @@ use contracts::{
 };
 use policy::{bounds, engine::Engine};
 
-use super::{budget_usage, outlines::Outlines};
+use super::{outlines::Outlines, usage_cache::UsageCache};
 use crate::{
     limiter::{Limits, QueryLimiter, QueryPermit},
-    lock,
+    mutex::lock,
 };
 
 /// The maximum number of concurrent evaluations. Each occupies a CPU, and other services on the machine need CPU
@@ -65,7 +65,7 @@ pub struct Engines {
     simulations: QueryLimiter,
     pub outlines: Outlines,
     /// The budget usage of past steps under the most recently simulated bundle.
-    pub(super) budget_cache: Arc<budget_usage::UsageCache>,
+    pub(super) budget_cache: Arc<UsageCache>,
 }
 
 /// An LRU cache of loaded bundles.

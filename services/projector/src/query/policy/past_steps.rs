@@ -8,20 +8,20 @@ use contracts::{
     record::RecordedEvent,
     time::Timestamp,
 };
+use host::invariant;
 use journal::stored::Raw;
 use policy::{limits::backtest::PastStep, overlay::Overlay};
-use tokio::task::spawn_blocking;
 
 use super::{
     candidate_facts::CandidateFacts, evaluated_at, last_verdict, latest_reevaluations,
     reevaluate::plan_of, step_start_times,
 };
 use crate::{
-    api::Api,
     database::read::{
         executions::{ExecutionFilter, TimeRange},
         verdicts::{EVENTS_WITHOUT_PLAN, RecordedExecution},
     },
+    query_context::Api,
 };
 
 /// The maximum number of executions that one reader processes. The facts of each take a few kilobytes.
@@ -82,7 +82,7 @@ impl<'a> StepReader<'a> {
                 return Ok(None);
             }
             let overlay = Arc::clone(self.overlay);
-            let read = spawn_blocking(move || {
+            let read = invariant::run_blocking(move || {
                 let all = found
                     .executions
                     .iter()

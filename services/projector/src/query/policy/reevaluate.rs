@@ -125,7 +125,7 @@ pub fn step(
 
 fn compare_verdicts(recorded: Option<&StepVerdict>, current: Option<&StepVerdict>) -> Reevaluation {
     let same = is_same(recorded, current);
-    let changed = current.filter(|_| !same);
+    let changed = if same { None } else { current };
     Reevaluation {
         same: Some(same),
         verdict: changed.map(|current| current.verdict),

@@ -39,7 +39,6 @@ use super::{
     task_facts::{TaskData, TaskReader},
 };
 use crate::{
-    api::Api,
     database::read::{
         executions::{ExecutionCursor, ExecutionFilter, TimeRange},
         verdicts::RecordedExecution,
@@ -47,6 +46,7 @@ use crate::{
     log,
     payload_access::{PayloadAccess, Target},
     query::{Findings, cursor::ListId, execution},
+    query_context::Api,
     secrets,
 };
 
@@ -221,7 +221,7 @@ impl Page {
                 return page;
             }
         }
-        let last = executions.last().filter(|_| more);
+        let last = if more { executions.last() } else { None };
         page.next_after = last.map(|last| last.cursor);
         page
     }

@@ -34,9 +34,9 @@ use super::{
     past_steps::{StepReader, creation_range},
 };
 use crate::{
-    api::Api,
     database::read::{executions::ExecutionFilter, verdicts::RecordedExecution},
     log,
+    query_context::Api,
 };
 
 /// The maximum number of executions in a task whose facts are derived. Each result takes up to about 50 kB.

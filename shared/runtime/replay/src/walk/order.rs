@@ -133,7 +133,9 @@ fn check_chain(findings: &mut Findings, history: &mut History, found: &LocatedEv
     if is_chained || is_explained {
         return;
     }
-    if let (Some(before), Some(hash)) = (history.last, hash) {
+    if let Some(before) = history.last
+        && let Some(hash) = hash
+    {
         let number = findings.number();
         let after = EventSummary::new(number, found.position, found.recorded, false);
         history.pending_mismatch = Some(ChainMismatch::new(before, after, hash, claimed));

@@ -7,6 +7,7 @@ use std::sync::{
 };
 
 use async_trait::async_trait;
+use contracts::truncate;
 use opentelemetry_http::{Bytes, HttpClient, HttpError, Request, Response};
 use opentelemetry_proto::tonic::collector::trace::v1::ExportTraceServiceResponse;
 use opentelemetry_sdk::{
@@ -71,10 +72,11 @@ impl Http {
         let url = Url::parse(&collector.endpoint).map_err(|_| StartError::Address)?;
         let (certificate_file, key_file) = collector.client.clone().unzip();
         let options = Options::unguarded(Tls {
-            ca_file: collector
-                .ca_file
-                .clone()
-                .filter(|_| url.scheme() == "https"),
+            ca_file: if url.scheme() == "https" {
+                collector.ca_file.clone()
+            } else {
+                None
+            },
             certificate_file,
             key_file,
         });
@@ -161,7 +163,7 @@ fn parse_report(reply: &Response<Bytes>) -> ExportReport {
 
 /// Truncates external text to fit in one log line.
 fn truncate_for_log(text: &str) -> String {
-    text.chars().take(200).collect()
+    truncate::chars(text, 200)
 }
 
 /// An exporter that counts accepted and dropped spans.

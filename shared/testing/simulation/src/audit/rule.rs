@@ -341,6 +341,9 @@ pub enum Rule {
     /// has none.
     #[error("no unexpected incident may be raised")]
     Incident,
+    /// `shared/docs/operations/incidents.md`: a service contains a panic, but every panic is a bug.
+    #[error("no service may violate an invariant")]
+    Invariant,
 }
 
 /// The first rule violation, and where it occurred.

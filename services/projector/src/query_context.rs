@@ -1,0 +1,26 @@
+//! The state that all queries and feeds share.
+
+use std::sync::Arc;
+
+use domain::evidence::checkpoint::CheckpointSigner;
+use edge::http::admission::Authenticator;
+use host::process::Host;
+
+use crate::{
+    database::read::Reader, feed::Feeds, limiter::QueryLimiter, query::policy::engines::Engines,
+    read_position::ReadPosition, workers::Workers,
+};
+
+/// The state shared by all queries.
+pub struct Api {
+    pub host: Arc<Host>,
+    pub authenticator: Arc<Authenticator>,
+    pub reader: Reader,
+    pub read_position: ReadPosition,
+    pub feeds: Arc<Feeds>,
+    pub engines: Engines,
+    pub workers: Workers,
+    /// The signer of the log's checkpoints, if one is configured.
+    pub signer: Option<CheckpointSigner>,
+    pub limiter: QueryLimiter,
+}
