@@ -11,9 +11,6 @@
 
 #[path = "bridge_it/api.rs"]
 mod api;
-#[path = "../../controlplane/tests/controlplane_it/cli.rs"]
-#[expect(dead_code, reason = "these tests use only part of the harness")]
-mod cli;
 #[path = "bridge_it/credentials.rs"]
 mod credentials;
 #[path = "bridge_it/exclusive.rs"]
@@ -22,8 +19,6 @@ mod exclusive;
 mod http;
 #[path = "bridge_it/mcp.rs"]
 mod mcp;
-#[path = "../../controlplane/tests/controlplane_it/mock.rs"]
-mod mock;
 #[path = "bridge_it/numbers.rs"]
 mod numbers;
 #[path = "bridge_it/openapi.rs"]
@@ -36,7 +31,5 @@ mod served;
 mod sessions;
 #[path = "bridge_it/steps.rs"]
 mod steps;
-/// The control plane harness from the CLI tests.
-#[path = "../../controlplane/tests/controlplane_it/world.rs"]
-#[expect(dead_code, reason = "these tests use only part of the harness")]
-mod world;
+
+use harness::{cli, mock, world};

@@ -25,6 +25,8 @@ mod agent_plans;
 mod agent_versions;
 #[path = "controlplane_it/api_examples.rs"]
 mod api_examples;
+#[path = "controlplane_it/auditing.rs"]
+mod auditing;
 #[path = "controlplane_it/authoring.rs"]
 mod authoring;
 #[path = "controlplane_it/backups.rs"]
@@ -37,12 +39,8 @@ mod bounds;
 mod caller_steps;
 #[path = "controlplane_it/causes.rs"]
 mod causes;
-#[path = "controlplane_it/cli.rs"]
-mod cli;
 #[path = "controlplane_it/coding_hook.rs"]
 mod coding_hook;
-#[path = "controlplane_it/conformance.rs"]
-mod conformance;
 #[path = "controlplane_it/contexts.rs"]
 mod contexts;
 #[path = "controlplane_it/demo_runs.rs"]
@@ -61,19 +59,20 @@ mod every_error;
 mod every_operation;
 #[path = "controlplane_it/evidence_export.rs"]
 mod evidence_export;
+#[path = "controlplane_it/files.rs"]
+mod files;
 #[path = "controlplane_it/gateway.rs"]
 mod gateway;
 #[path = "controlplane_it/input_rules.rs"]
 mod input_rules;
 #[path = "controlplane_it/installing.rs"]
 mod installing;
+#[path = "controlplane_it/invariants.rs"]
+mod invariants;
 #[path = "controlplane_it/isolation.rs"]
 mod isolation;
 #[path = "controlplane_it/masked_secrets.rs"]
 mod masked_secrets;
-#[path = "controlplane_it/mock.rs"]
-#[expect(dead_code, reason = "the bridge and notifier tests use the rest")]
-mod mock;
 #[path = "controlplane_it/observability.rs"]
 mod observability;
 #[path = "controlplane_it/operations.rs"]
@@ -86,9 +85,6 @@ mod ownership;
 mod policy_commands;
 #[path = "controlplane_it/queries.rs"]
 mod queries;
-/// The reference contract, read by the same code as in the tests of `contracts`.
-#[path = "../../../shared/core/contracts/tests/contracts/reference/fixture.rs"]
-mod reference;
 #[path = "controlplane_it/reference_pages.rs"]
 mod reference_pages;
 #[path = "controlplane_it/released.rs"]
@@ -99,6 +95,8 @@ mod remote_audit;
 mod remote_users;
 #[path = "controlplane_it/revocation.rs"]
 mod revocation;
+#[path = "controlplane_it/schema_validation.rs"]
+mod schema_validation;
 #[path = "controlplane_it/self_recovery.rs"]
 mod self_recovery;
 #[path = "controlplane_it/service_commands.rs"]
@@ -135,5 +133,5 @@ mod users;
 mod values;
 #[path = "controlplane_it/workspaces.rs"]
 mod workspaces;
-#[path = "controlplane_it/world.rs"]
-mod world;
+
+use harness::{cli, conformance, mock, provider, world};

@@ -25,6 +25,7 @@ mod executor_it {
     pub mod keys;
     pub mod later;
     pub mod limits;
+    pub mod pipeline;
     pub mod policies;
     pub mod races;
     pub mod reconnecting;
@@ -32,5 +33,4 @@ mod executor_it {
     pub mod schedules;
     pub mod skills;
     pub mod worker;
-    pub mod world;
 }

@@ -1,6 +1,6 @@
 //! Tests of intake on a real TCP port, covering every command and every client error.
 //!
-//! * `world`: intake on an event log, with the deciders of the planner, verifier and executor
+//! * `in_process`: intake on an event log, with the deciders of the planner, verifier and executor
 //! * `requests`: requests to intake
 //! * `gate`: intake as a process, with an identity provider
 //! * `cases`: valid intents, drafts, skills and bundles
@@ -11,14 +11,6 @@
     clippy::indexing_slicing,
     reason = "a test fails by panicking"
 )]
-
-/// Validates responses against the published schemas, as the tests of the `controlplane` CLI do.
-#[path = "../../controlplane/tests/controlplane_it/conformance.rs"]
-#[allow(dead_code, reason = "only the CLI tests validate events")]
-mod conforming;
-#[path = "../../../shared/core/contracts/tests/contracts/reference/fixture.rs"]
-#[allow(dead_code, reason = "these tests validate only responses")]
-mod reference;
 
 mod intake_it {
     pub mod bounds;
@@ -31,6 +23,7 @@ mod intake_it {
     pub mod failures;
     pub mod gate;
     pub mod hostile;
+    pub mod in_process;
     pub mod inbox;
     pub mod intents;
     pub mod issued;
@@ -46,5 +39,4 @@ mod intake_it {
     pub mod tokens;
     pub mod transports;
     pub mod unusual_input;
-    pub mod world;
 }

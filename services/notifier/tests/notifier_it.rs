@@ -7,9 +7,6 @@
     reason = "a test fails by panicking"
 )]
 
-#[path = "../../controlplane/tests/controlplane_it/cli.rs"]
-#[expect(dead_code, reason = "these tests use only part of the harness")]
-mod cli;
 #[path = "notifier_it/deliveries.rs"]
 mod deliveries;
 #[path = "notifier_it/failing.rs"]
@@ -20,16 +17,11 @@ mod file;
 mod mailing;
 #[path = "notifier_it/masked.rs"]
 mod masked;
-#[path = "../../controlplane/tests/controlplane_it/mock.rs"]
-#[expect(dead_code, reason = "these tests use only part of the harness")]
-mod mock;
 #[path = "notifier_it/receivers.rs"]
 mod receivers;
 #[path = "notifier_it/refund.rs"]
 mod refund;
 #[path = "notifier_it/reminding.rs"]
 mod reminding;
-/// The control plane harness from the CLI tests.
-#[path = "../../controlplane/tests/controlplane_it/world.rs"]
-#[expect(dead_code, reason = "these tests use only part of the harness")]
-mod world;
+
+use harness::{cli, mock, world};

@@ -2,7 +2,7 @@
 //!
 //! * [`story`]: histories as the deciders write them
 //! * [`queries`]: common set-up and queries
-//! * [`world`]: an in-process projector and its callers
+//! * [`in_process`]: an in-process projector and its callers
 #![allow(
     clippy::unwrap_used,
     clippy::expect_used,
@@ -10,14 +10,6 @@
     clippy::indexing_slicing,
     reason = "a test fails by panicking"
 )]
-
-/// Validates responses against the published schemas, as the CLI tests do.
-#[path = "../../controlplane/tests/controlplane_it/conformance.rs"]
-#[allow(dead_code, reason = "only the CLI tests validate events")]
-mod conforming;
-#[path = "../../../shared/core/contracts/tests/contracts/reference/fixture.rs"]
-#[allow(dead_code, reason = "these tests validate only responses")]
-mod reference;
 
 mod projector_it {
     mod archiving;
@@ -34,6 +26,7 @@ mod projector_it {
     mod feeds;
     mod filters;
     mod holds;
+    mod in_process;
     mod incidents;
     mod isolation;
     mod lists;
@@ -53,5 +46,4 @@ mod projector_it {
     mod ties;
     mod traces;
     mod voters;
-    mod world;
 }

@@ -5,9 +5,9 @@ use serde_json::{Value, json};
 use crate::{
     agent::eventually,
     cli::{HELLO, HELLO_MESSAGE},
+    provider::approver_token,
     remote_users::{add, remotely},
     users::{as_user, token_of},
-    world::provider::approver_token,
     world::{Answer, World, type_in},
 };
 

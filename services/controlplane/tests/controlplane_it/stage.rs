@@ -7,29 +7,27 @@ use std::{
 };
 
 use contracts::{
-    bundle::{Bundle, Trust, TrustedKey, TrustedPublisher},
+    bundle::{Bundle, Trust},
     event::EventName,
     manifest::SkillManifest,
     registry::OperationName,
 };
+use harness::publisher::{self, Publisher};
+pub use harness::requests::installation;
 use serde_json::{Value, json};
-use skills::{
-    key::{keygen, public_key_text},
-    signature::{Validity, sign},
-};
 use tempfile::TempDir;
 use testkit::user_client::UserClient;
 use tokio::time::Instant;
 
 use crate::transports::{Newcomer, PATIENCE, Plane, ROOT, WORKSPACE};
 
-const SIGNER: [u8; 32] = [7; 32];
-
 /// The skill that the worker serves. The bundle trusts its publisher.
 pub const SKILL: &str = "test.desk";
 const LOCAL_SKILL: &str = "test.local";
-const PUBLISHER: &str = "test";
-const PROVENANCE: &str = "ci:test/desk";
+const PUBLISHER: Publisher = Publisher {
+    id: "test",
+    provenance: "ci:test/desk",
+};
 
 /// Principals in addition to those that `up` creates, with their `user add` options.
 const NEWCOMERS: [(&str, &[&str]); 8] = [
@@ -275,7 +273,7 @@ impl Stage {
         let mut local = manifest("1.0.0");
         LOCAL_SKILL.clone_into(&mut local.skill.key);
         "caller".clone_into(&mut local.skill.entry_point);
-        let signed = sign(&local, &keygen(SIGNER), Validity::default()).unwrap();
+        let signed = publisher::signed(&local);
         self.plane
             .admin(OperationName::SkillInstall, &installation(&signed))
             .await;
@@ -358,17 +356,7 @@ pub fn bundle() -> Bundle {
 /// Returns the default bundle, extended to trust the publisher that signs in these tests.
 #[must_use]
 pub fn trusting() -> Bundle {
-    let mut bundle = policy::defaults::default_bundle();
-    bundle.trust.publishers.push(TrustedPublisher {
-        id: PUBLISHER.to_owned(),
-        provenances: [PROVENANCE.to_owned()].into(),
-        keys: vec![TrustedKey {
-            public_key: public_key_text(&keygen(SIGNER).verifying_key()).unwrap(),
-            ..TrustedKey::default()
-        }],
-        ..TrustedPublisher::default()
-    });
-    bundle
+    PUBLISHER.trusted_by(policy::defaults::default_bundle())
 }
 
 /// Manifests signed by Node.js, most with a single defect, and the trust settings for their publishers.
@@ -397,37 +385,16 @@ pub fn manifest(version: &str) -> SkillManifest {
             "effect": effect, "risk": "low",
         })
     };
-    let manifest = json!({
-        "schemaVersion": "1.0.0",
-        "skill": { "key": SKILL, "version": version, "entryPoint": "nats:desk" },
-        "publisher": { "id": PUBLISHER, "provenance": PROVENANCE },
-        "artifact": { "digest": "sha256:ab" },
-        "compatibility": {
-            "contractsSpec": { "minVersion": "1.0.0", "maxVersion": "1.9.9" },
-            "controlPlaneFeature": { "minVersion": "1.0.0" },
-        },
-        "metadata": { "actions": {
-            "later": action("read"),
-            "briefly": action("read"),
-            "fail": action("read"),
-            "tell": action("external"),
-            "soon": action("external"),
-            "named": action("external"),
-            "delete": action("irreversible"),
-        } },
-    });
-    let unsigned: SkillManifest = serde_json::from_value(manifest).unwrap();
-    sign(&unsigned, &keygen(SIGNER), Validity::default()).unwrap()
-}
-
-#[must_use]
-pub fn installation(manifest: &SkillManifest) -> Value {
-    json!({
-        "skillKey": manifest.skill.key,
-        "version": manifest.skill.version,
-        "artifactDigest": manifest.artifact.digest,
-        "manifest": manifest,
-    })
+    let metadata = json!({ "actions": {
+        "later": action("read"),
+        "briefly": action("read"),
+        "fail": action("read"),
+        "tell": action("external"),
+        "soon": action("external"),
+        "named": action("external"),
+        "delete": action("irreversible"),
+    } });
+    publisher::signed(&PUBLISHER.manifest(SKILL, version, "desk", &metadata))
 }
 
 /// Returns a `call.authorize` request for a read.

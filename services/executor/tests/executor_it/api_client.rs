@@ -1,6 +1,6 @@
 //! Intake as a process, with two users who can call it.
 
-use super::world::World;
+use super::pipeline::World;
 use contracts::event::Service;
 use edge::config::names;
 use serde_json::{Value, json};

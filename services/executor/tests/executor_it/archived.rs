@@ -14,6 +14,7 @@ use contracts::{
 };
 use domain::execution::{Execution, intake, planning};
 use edge::config::names;
+use harness::log::{self, load};
 use host::{
     clock::{Ambient as _, System},
     engine,
@@ -27,9 +28,8 @@ use journal::{
 use serde_json::{Value, json};
 use testkit::process::Process;
 use tokio::time::Instant;
-use tokio_util::sync::CancellationToken;
 
-use super::world::{World, execution, intent, load, names as names_of, trusting};
+use super::pipeline::{World, execution, intent, names as names_of, trusting};
 
 const WINDOW: u64 = 16;
 
@@ -93,7 +93,7 @@ impl Running {
         self.start(service, "again");
         let history = self.world.finished(id).await;
         let (journal, aggregate) = (Arc::clone(&self.world.journal), execution(id));
-        let stored = load(&journal, &aggregate).await;
+        let stored = load(journal.as_ref(), &aggregate).await;
         let last = stored.last().unwrap().0;
         let target = last.sequence.div_ceil(WINDOW) * WINDOW;
         while journal.last_sequence(last.stream).await.unwrap() <= target {
@@ -109,7 +109,7 @@ impl Running {
         self.world.run(&echo()).await;
         stopped.term();
         assert!(stopped.wait(Duration::from_secs(30)).await.success());
-        assert_eq!(load(&journal, &aggregate).await, stored);
+        assert_eq!(load(journal.as_ref(), &aggregate).await, stored);
         let entries = journal.read(last.stream, before, 1000).await.unwrap();
         let of_it = entries
             .iter()
@@ -158,12 +158,10 @@ async fn plan(host: &Host, wake: &Wake, received: Instant) {
 }
 
 fn planner(journal: &Arc<dyn Journal>) -> Host {
-    Host::new(
+    log::host(
         Service::Planner,
         Arc::clone(journal),
-        Arc::new(System),
         Duration::from_secs(2),
-        CancellationToken::new(),
     )
 }
 
@@ -214,7 +212,7 @@ async fn delivered_late(received_ago: Duration, stored_ago_ms: i64) {
     let message = Message::Event { position, recorded };
     let wake = Wake::of(&message, journal.epoch()).unwrap();
     plan(&host, &wake, Instant::now()).await;
-    let planned = load(&journal, &aggregate).await;
+    let planned = load(journal.as_ref(), &aggregate).await;
     assert!(planned.len() > 1);
     let (event, cause) = (planned[0].1.event.clone(), Cause::default());
     let (other, _) = seal(&new_execution(), None, event, Service::Intake, &cause, now).unwrap();
@@ -225,7 +223,7 @@ async fn delivered_late(received_ago: Duration, stored_ago_ms: i64) {
     let delivered = Instant::now().checked_sub(received_ago).unwrap();
     plan(&host, &wake, delivered).await;
     assert_eq!(journal.last_sequence(position.stream).await.unwrap(), end);
-    assert_eq!(load(&journal, &aggregate).await, planned);
+    assert_eq!(load(journal.as_ref(), &aggregate).await, planned);
 }
 
 /// The first event counts as an execution's whole history only if it was stored and delivered recently.

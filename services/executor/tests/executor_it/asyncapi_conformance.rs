@@ -8,8 +8,8 @@ use testkit::assert_contains;
 
 use super::{
     api_client::{Api, submission},
+    pipeline::{World, one_step},
     worker::{reply, shop_calls},
-    world::{World, one_step},
 };
 
 #[tokio::test]

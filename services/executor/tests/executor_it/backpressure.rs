@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use super::{
     api_client::Api,
-    world::{World, assert_last, names},
+    pipeline::{World, assert_last, names},
 };
 
 const STEPS: usize = 150;

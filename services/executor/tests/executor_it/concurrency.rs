@@ -7,7 +7,7 @@ use contracts::{
 use serde_json::{Value, json};
 use testkit::process::WAIT_TIMEOUT;
 
-use super::world::{World, one_step, trusting};
+use super::pipeline::{World, one_step, trusting};
 
 fn limited(of: &str, max: u32) -> Bundle {
     Bundle {
@@ -59,7 +59,7 @@ async fn queued_executions_start_in_order_and_skip_a_cancelled_one() {
     let mut queue = Vec::new();
     for _ in 0..4 {
         let id = world.submit(&look).await;
-        let workspace = super::world::workspace();
+        let workspace = super::pipeline::workspace();
         let timers = || {
             world
                 .journal

@@ -14,8 +14,8 @@ use testkit::http::Response;
 
 use super::{
     api_client::Api,
+    pipeline::{World, assert_last, names, two_steps},
     worker::Worker,
-    world::{World, assert_last, names, two_steps},
 };
 
 async fn control(api: &Api, operation: &str, id: ExecutionId, by: &str) -> Response {

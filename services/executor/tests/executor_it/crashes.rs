@@ -10,7 +10,7 @@ use contracts::{
 use serde_json::{Value, json};
 use testkit::process::{Process, WAIT_TIMEOUT};
 
-use super::world::{Services, World, assert_last, names, one_step, trusting};
+use super::pipeline::{Services, World, assert_last, names, one_step, trusting};
 
 /// The result of an execution during which a service was killed.
 struct Survived {

@@ -11,8 +11,8 @@ use serde_json::json;
 use testkit::time::now;
 
 use super::{
+    pipeline::{World, actor, assert_last, names, one_step},
     worker::Worker,
-    world::{World, actor, assert_last, names, one_step},
 };
 
 #[tokio::test]

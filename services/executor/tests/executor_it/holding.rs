@@ -10,7 +10,7 @@ use testkit::process::WAIT_TIMEOUT;
 
 use super::{
     api_client::Api,
-    world::{World, execution, two_steps},
+    pipeline::{World, execution, two_steps},
 };
 
 const SCOPE: &str = "skill:test.shop";

@@ -4,20 +4,21 @@ use contracts::{
     event::{Event, EventName},
     manifest::SkillManifest,
 };
+use harness::publisher::signed;
 use journal::request::skill_subject;
 use tokio::{
     io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader},
     net::TcpStream,
 };
 
-use super::world::{World, key, one_step, shop, signed, workspace};
+use super::pipeline::{World, one_step, shop, workspace};
 
 /// A skill of the workspace that is served by [`reply_unreadably`].
 fn hostile_skill() -> SkillManifest {
     let mut manifest = shop();
     "test.hostile".clone_into(&mut manifest.skill.key);
     "nats:hostile".clone_into(&mut manifest.skill.entry_point);
-    signed(&manifest, &key())
+    signed(&manifest)
 }
 
 /// Replies to every call with a header that no client can parse, using the raw NATS protocol.

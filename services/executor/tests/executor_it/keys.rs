@@ -6,7 +6,7 @@ use testkit::{http, principals::token};
 
 use super::{
     api_client::{Api, SAM, submission},
-    world::{World, names, trusting},
+    pipeline::{World, names, trusting},
 };
 
 fn refund(order: &str) -> Value {

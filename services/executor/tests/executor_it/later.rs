@@ -12,8 +12,8 @@ use tokio::sync::mpsc;
 
 use super::{
     api_client::{ANN, Api, SAM},
+    pipeline::{World, one_step, workspace},
     worker::{reply, shop_calls},
-    world::{World, one_step, workspace},
 };
 
 /// Replies `accepted` to every call to the `shop` skill, and forwards the tokens.

@@ -11,7 +11,7 @@ use futures::future::join_all;
 use serde_json::json;
 use testkit::process::{Process, WAIT_TIMEOUT};
 
-use super::world::{World, execution, trusting};
+use super::pipeline::{World, execution, trusting};
 
 /// Returns a bundle that lets each user run `look` `count` times a month without approval.
 fn looks(count: u32) -> Bundle {

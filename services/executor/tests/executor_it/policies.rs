@@ -8,7 +8,7 @@ use contracts::{
 };
 use serde_json::json;
 
-use super::world::{World, assert_last, trusting};
+use super::pipeline::{World, assert_last, trusting};
 
 fn with_policy(text: &str) -> Bundle {
     let mut bundle = trusting();

@@ -8,7 +8,7 @@ use testkit::http::Response;
 
 use super::{
     api_client::Api,
-    world::{World, names, one_step},
+    pipeline::{World, names, one_step},
 };
 
 #[derive(Debug, PartialEq)]

@@ -18,8 +18,8 @@ use testkit::{process::Process, relay::Relay};
 use tokio::time::timeout;
 
 use super::{
+    pipeline::{World, names, trusting, workspace},
     worker::{reply, shop_calls},
-    world::{World, names, trusting, workspace},
 };
 
 /// The time limit for a call to be resent. It is well below the step timeout.

@@ -17,7 +17,7 @@ use tokio::sync::watch;
 
 use super::{
     api_client::Api,
-    world::{World, assert_last},
+    pipeline::{World, assert_last},
 };
 
 /// A mock API that sends letters and counts them.

@@ -23,7 +23,7 @@ use testkit::{assert_contains, process::WAIT_TIMEOUT, time::now};
 
 use super::{
     api_client::Api,
-    world::{World, actor, names, workspace},
+    pipeline::{World, actor, names, workspace},
 };
 
 const MINUTE_MS: i64 = 60_000;

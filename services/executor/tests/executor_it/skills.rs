@@ -6,10 +6,11 @@ use contracts::{
     facts::{Actor, ActorType},
     manifest::{SkillManifest, VerificationIssue},
 };
+use harness::publisher::{key, signed_with};
 use serde_json::json;
 use testkit::assert_contains;
 
-use super::world::{World, actor, key, shop, signed, trusting};
+use super::pipeline::{World, actor, shop, trusting};
 
 /// Returns the `shop` skill with a change applied, signed again.
 fn changed(change: impl Fn(&mut SkillManifest)) -> SkillManifest {
@@ -20,7 +21,7 @@ fn changed(change: impl Fn(&mut SkillManifest)) -> SkillManifest {
         "others" => others_key(),
         _ => key(),
     };
-    signed(&manifest, &key)
+    signed_with(&manifest, &key)
 }
 
 fn others_key() -> ed25519_dalek::SigningKey {
@@ -51,7 +52,7 @@ fn only(issues: &[VerificationIssue], reason: &str) {
 }
 
 /// A world with the skill `shop` and a second trusted publisher.
-async fn two_publishers() -> (World, super::world::Services) {
+async fn two_publishers() -> (World, super::pipeline::Services) {
     let world = World::new(1).await;
     let services = world.services();
     let mut bundle = trusting();

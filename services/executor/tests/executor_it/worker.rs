@@ -12,7 +12,7 @@ use journal::{
 };
 use serde_json::{Value, json};
 
-use super::world::workspace;
+use super::pipeline::workspace;
 
 #[derive(Clone, Default)]
 pub struct Worker {

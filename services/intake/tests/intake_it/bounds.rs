@@ -16,7 +16,7 @@ use tokio::{
 
 use super::{
     cases::{echo, intent},
-    world::{WORKSPACE, World},
+    in_process::{WORKSPACE, World},
 };
 
 fn limits() -> Limits {

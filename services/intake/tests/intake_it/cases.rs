@@ -1,23 +1,21 @@
 //! Valid inputs.
 
-use contracts::{
-    bundle::{Bundle, TrustedKey, TrustedPublisher},
-    manifest::SkillManifest,
-};
+use contracts::{bundle::Bundle, manifest::SkillManifest};
 use domain::execution::Execution;
+use harness::publisher::Publisher;
+pub use harness::{publisher::signed, requests::installation};
 use serde_json::{Value, json};
-use skills::{
-    key::{keygen, public_key_text},
-    signature::{Validity, sign},
-};
 use testkit::http::Response;
 
-use super::world::{WORKSPACE, World};
+use super::in_process::{WORKSPACE, World};
 
 /// An ID that belongs to nothing.
 pub const UNKNOWN_ID: &str = "0198f3b1-0000-7000-8000-000000000000";
 
-const SIGNER: [u8; 32] = [7; 32];
+const PUBLISHER: Publisher = Publisher {
+    id: "acme",
+    provenance: "ci:acme/orders",
+};
 
 #[expect(
     clippy::needless_pass_by_value,
@@ -59,50 +57,17 @@ pub fn manifest(version: &str) -> SkillManifest {
     let action = |effect: &str, risk: &str| json!({ "input": input, "output": { "type": "object" }, "effect": effect, "risk": risk });
     let mut refund = action("money", "medium");
     refund["amount"] = json!({ "minor": "/amount", "currency": "/currency" });
-    let manifest = json!({
-        "schemaVersion": "1.0.0",
-        "skill": { "key": "acme.orders", "version": version, "entryPoint": "nats:orders" },
-        "publisher": { "id": "acme", "provenance": "ci:acme/orders" },
-        "artifact": { "digest": "sha256:ab" },
-        "compatibility": {
-            "contractsSpec": { "minVersion": "1.0.0", "maxVersion": "1.9.9" },
-            "controlPlaneFeature": { "minVersion": "1.0.0" },
-        },
-        "metadata": { "actions": {
-            "lookup": action("read", "low"),
-            "refund": refund,
-            "delete": action("irreversible", "medium"),
-        } },
-    });
-    signed(&serde_json::from_value(manifest).unwrap())
-}
-
-pub fn signed(manifest: &SkillManifest) -> SkillManifest {
-    sign(manifest, &keygen(SIGNER), Validity::default()).unwrap()
-}
-
-pub fn installation(manifest: &SkillManifest) -> Value {
-    json!({
-        "skillKey": manifest.skill.key,
-        "version": manifest.skill.version,
-        "artifactDigest": manifest.artifact.digest,
-        "manifest": manifest,
-    })
+    let metadata = json!({ "actions": {
+        "lookup": action("read", "low"),
+        "refund": refund,
+        "delete": action("irreversible", "medium"),
+    } });
+    signed(&PUBLISHER.manifest("acme.orders", version, "orders", &metadata))
 }
 
 /// Returns the default policy bundle with one trusted publisher added.
 pub fn bundle() -> Bundle {
-    let mut bundle = policy::defaults::default_bundle();
-    bundle.trust.publishers.push(TrustedPublisher {
-        id: "acme".to_owned(),
-        provenances: ["ci:acme/orders".to_owned()].into(),
-        keys: vec![TrustedKey {
-            public_key: public_key_text(&keygen(SIGNER).verifying_key()).unwrap(),
-            ..TrustedKey::default()
-        }],
-        ..TrustedPublisher::default()
-    });
-    bundle
+    PUBLISHER.trusted_by(policy::defaults::default_bundle())
 }
 
 /// Returns the IDs with which to compile a submitted intent.

@@ -1,18 +1,13 @@
-use std::collections::BTreeSet;
-
-use contracts::{
-    event::Service,
-    facts::{Actor, ActorType},
-    problem::Code,
-    subject::AggregateId,
-};
-use domain::skill::{InstallRequest, Skill, request_install};
+use contracts::{event::Service, problem::Code, subject::AggregateId};
+use domain::skill::{Skill, request_install};
+use harness::requests::install_request;
 use host::clock::{Ambient as _, System};
 use serde_json::{Value, json};
+use testkit::fixtures::actor;
 
 use super::{
     cases::{bundle, installation, manifest, signed},
-    world::{WORKSPACE, World},
+    in_process::{WORKSPACE, World},
 };
 
 fn disable(version: Option<&str>) -> Value {
@@ -109,21 +104,7 @@ async fn skill_installed_by_an_earlier_release_can_be_reinstalled() {
         signed(&excessive)
     };
     let first = excessive("1.0.0");
-    let install = InstallRequest {
-        lowering_reason: None,
-        key: first.skill.key.parse().unwrap(),
-        version: first.skill.version.parse().unwrap(),
-        artifact_digest: first.artifact.digest.clone(),
-        manifest: first.clone(),
-        by: Actor {
-            task: None,
-            via: None,
-            name_since: None,
-            kind: ActorType::User,
-            id: "sam".parse().unwrap(),
-            grants: BTreeSet::new(),
-        },
-    };
+    let install = install_request(actor("sam", &[]), first.clone());
     // The request is stored directly, as an earlier release would have stored it.
     let (events, _) = request_install(&Skill::default(), &install, System.now()).unwrap();
     let aggregate = AggregateId::skill(WORKSPACE.parse().unwrap(), &install.key);

@@ -14,7 +14,7 @@ use testkit::{
 
 use super::{
     cases::{UNKNOWN_ID, echo, intent, refund},
-    world::{WORKSPACE, World, credential, everybody},
+    in_process::{WORKSPACE, World, credential, everybody},
 };
 
 async fn with_headers(world: &World, headers: &[(&str, &str)]) -> Response {

@@ -7,7 +7,7 @@ use testkit::http::{self, Response};
 
 use super::{
     cases::{echo, intent, merged, refund},
-    world::World,
+    in_process::World,
 };
 
 const STRUCTURED: &str = "application/cloudevents+json";

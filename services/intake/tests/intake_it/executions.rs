@@ -3,7 +3,7 @@ use serde_json::{Value, json};
 
 use super::{
     cases::{UNKNOWN_ID, deletion, echo, intent, refund},
-    world::{World, memory},
+    in_process::{World, memory},
 };
 
 fn approval(execution: &str, step: &str, by: &str) -> Value {

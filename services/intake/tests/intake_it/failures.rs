@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use super::{
     cases::{UNKNOWN_ID, bundle, echo, installation, intent, intent_ids, manifest, refund},
-    world::{WORKSPACE, World, a_moment, memory},
+    in_process::{WORKSPACE, World, a_moment, memory},
 };
 
 #[tokio::test]

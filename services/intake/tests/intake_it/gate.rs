@@ -15,7 +15,7 @@ use testkit::{
 
 use super::{
     cases::{echo, intent},
-    world::{WORKSPACE, World, credential, everybody},
+    in_process::{WORKSPACE, World, credential, everybody},
 };
 
 pub const ISSUER: &str = "https://id.example.com/realms/acme";

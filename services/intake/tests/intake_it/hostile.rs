@@ -4,7 +4,7 @@ use testkit::http::{self, JSON, Response};
 
 use super::{
     cases::{UNKNOWN_ID, bundle, echo, installation, intent, manifest},
-    world::{WORKSPACE, World},
+    in_process::{WORKSPACE, World},
 };
 
 const SUBMIT: &str = "/v1/intent.submit";

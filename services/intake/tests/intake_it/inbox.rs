@@ -18,8 +18,8 @@ use testkit::{time::soon, user_client::UserClient};
 use super::{
     cases::{echo, intent, merged},
     events::event,
+    in_process::{ELSEWHERE, WORKSPACE, World, everybody, install_with, options_of},
     process::{hostile_headers, hpub, send_raw},
-    world::{ELSEWHERE, WORKSPACE, World, everybody, install_with, options_of},
 };
 
 fn subject(who: &str) -> String {

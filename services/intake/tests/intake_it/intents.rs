@@ -2,10 +2,11 @@ use contracts::{canonical::Digest, event::Event, position::StreamId, problem::Co
 use host::clock::{Ambient as _, System};
 use journal::Streams as _;
 use serde_json::{Value, json};
+use testkit::time::poll;
 
 use super::{
     cases::{echo, intent},
-    world::{WORKSPACE, World, a_moment, memory},
+    in_process::{WORKSPACE, World, a_moment, memory},
 };
 
 #[tokio::test]
@@ -266,11 +267,21 @@ async fn deadline_must_be_in_the_future() {
 async fn retry_after_the_deadline_returns_the_original_response() {
     let world = World::alone().await;
     let mut input = intent(echo());
-    let soon = System.now().plus_ms(400);
-    input["deadlineAt"] = json!(soon);
     let key = "k";
-    let first = world.submit_once(key, &input).await;
-    tokio::time::sleep(std::time::Duration::from_millis(500)).await;
+    // On a busy machine the deadline can pass before the first request arrives. A rejection does not consume the key.
+    let mut lead_ms = 400;
+    let (first, deadline) = loop {
+        let deadline = System.now().plus_ms(lead_ms);
+        input["deadlineAt"] = json!(deadline);
+        let response = world.submit_once(key, &input).await;
+        if matches!(response.status, 200 | 201) || System.now() < deadline {
+            break (response, deadline);
+        }
+        response.has_findings(Code::InvalidInput, &["INVALID_VALUE /deadlineAt"]);
+        lead_ms *= 2;
+    };
+    first.ok();
+    poll("the deadline", async || System.now() > deadline).await;
     let again = world.submit_once(key, &input).await;
     again.has_status(200);
     assert_eq!(first.body, again.body);

@@ -13,7 +13,7 @@ use testkit::{http::listen, issuer::SigningKey};
 use super::{
     cases::merged,
     gate::{Gate, at},
-    world::WORKSPACE,
+    in_process::WORKSPACE,
 };
 
 /// A local mock identity provider.

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 
 use super::{
     cases::{UNKNOWN_ID, echo, intent, refund},
-    world::World,
+    in_process::World,
 };
 
 /// Sends a bulk request with an idempotency key, and returns `result code` for each execution.

@@ -3,7 +3,7 @@ use serde_json::{Value, json};
 
 use super::{
     cases::{UNKNOWN_ID, echo, intent, intent_ids, refund},
-    world::{WORKSPACE, World},
+    in_process::{WORKSPACE, World},
 };
 
 /// Returns an intent that needs a draft from an external planner.

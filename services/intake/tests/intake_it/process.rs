@@ -30,7 +30,7 @@ use tokio::{
 
 use super::{
     cases::{echo, intent, refund},
-    world::{NEIGHBOUR, WORKSPACE, World},
+    in_process::{NEIGHBOUR, WORKSPACE, World},
 };
 
 /// Starts intake on a free port.

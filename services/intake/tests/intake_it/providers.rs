@@ -7,7 +7,7 @@ use edge::config::names;
 use expect_test::{expect, expect_file};
 use serde_json::{Value, json};
 
-use super::{gate::provider, world::World};
+use super::{gate::provider, in_process::World};
 
 #[test]
 fn file_schema_matches_the_committed_one() {

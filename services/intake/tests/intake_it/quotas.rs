@@ -22,8 +22,8 @@ use super::{
     bounds::{finish, unfinished},
     cases::{UNKNOWN_ID, echo, intent, merged},
     events::event,
+    in_process::{ELSEWHERE, World, options_of},
     inbox::{echo_event, publish, received, rejections},
-    world::{ELSEWHERE, World, options_of},
 };
 
 const FILE: &str = "quotas.json";

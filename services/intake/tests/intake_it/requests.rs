@@ -1,14 +1,14 @@
 //! Requests to intake. Unless a caller is specified, `sam` sends them.
 
 use contracts::{problem::Code, registry::OperationName};
+use harness::conformance::{check_answer, check_problem};
 use serde_json::Value;
 use testkit::{
     http::{self, Headers, Response},
     principals::token,
 };
 
-use super::world::World;
-use crate::conforming::{check_answer, check_problem};
+use super::in_process::World;
 
 impl World {
     /// Sends a request as `who`, with additional headers, and validates the response.

@@ -3,7 +3,7 @@
 use contracts::{problem::Code, schedule::SCHEDULES_MAX};
 use serde_json::{Value, json};
 
-use super::{cases::echo, world::World};
+use super::{cases::echo, in_process::World};
 
 fn nightly() -> Value {
     json!({

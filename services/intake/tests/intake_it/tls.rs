@@ -40,8 +40,8 @@ use tokio_util::sync::CancellationToken;
 
 use super::{
     cases::{echo, intent},
+    in_process::{WORKSPACE, broker_with, everybody, install_on},
     process::{spawn, submitted_over_nats},
-    world::{WORKSPACE, broker_with, everybody, install_on},
 };
 
 const HERE: [&str; 2] = ["127.0.0.1", "localhost"];

@@ -17,8 +17,8 @@ use testkit::{
 
 use super::{
     cases::{bundle, deletion, echo, installation, intent, manifest, merged, refund},
+    in_process::{WORKSPACE, World},
     requests::check_registered,
-    world::{WORKSPACE, World},
 };
 
 static DOCUMENT: LazyLock<Value> = LazyLock::new(asyncapi::document);

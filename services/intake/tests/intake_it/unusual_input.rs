@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use super::{
     cases::{UNKNOWN_ID, bundle, echo, installation, intent, manifest},
-    world::World,
+    in_process::World,
 };
 
 /// A deterministic pseudo-random number generator.

@@ -26,8 +26,8 @@ use tokio::task::JoinSet;
 
 use super::{
     broker::{Broker, address, terminate},
+    in_process::{AUDITOR, Caller},
     story::{Story, chained, echo, faulty},
-    world::{AUDITOR, Caller},
 };
 
 const WINDOW: u64 = 16;

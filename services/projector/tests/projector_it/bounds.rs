@@ -33,9 +33,9 @@ use tokio::{io::AsyncReadExt as _, net::TcpStream};
 use super::{
     engines::principal,
     feeds::{slow_reader, slow_reader_as},
+    in_process::{AUDITOR, Caller, Projector, READER, STRANGER, VOTER, World},
     queries::connect,
     story::{Story, echo, workspace},
-    world::{AUDITOR, Caller, Projector, READER, STRANGER, VOTER, World},
 };
 
 const MIB: usize = 1024 * 1024;

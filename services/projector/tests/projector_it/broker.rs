@@ -24,9 +24,9 @@ use testkit::{
 };
 
 use super::{
+    in_process::{Caller, READER, principals},
     queries::{connect, items},
     story::{Story, chained, echo, faulty},
-    world::{Caller, READER, principals},
 };
 
 const STREAMS: u8 = 4;

@@ -9,7 +9,7 @@ use rust_embed::Embed;
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 
-use super::world::{World, client};
+use super::in_process::{World, client};
 
 /// A minimal console with the same layout as a `ui` build.
 #[derive(Embed)]

@@ -35,7 +35,7 @@ use policy::defaults::default_bundle;
 use projector::folds::{Fold, Folds};
 use serde_json::{Value, json};
 
-use super::world::{READER, World, start};
+use super::in_process::{READER, World, start};
 
 /// A log that counts the events read from it.
 struct Counted {

@@ -11,9 +11,9 @@ use tokio::{
 
 use super::{
     broker::{Broker, address},
+    in_process::{CROWD, Caller, client},
     queries::text,
     story::{Story, chained, echo},
-    world::{CROWD, Caller, client},
 };
 
 /// The number of readers of the whole workspace, and of readers of a single execution.

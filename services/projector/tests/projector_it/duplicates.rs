@@ -4,9 +4,9 @@ use contracts::{ids::ExecutionId, plan::Mode};
 use serde_json::{Value, json};
 
 use super::{
+    in_process::{AUDITOR, Caller, REQUESTER, VOTER, World},
     queries::text,
     skills::{install, signed, trusting},
-    world::{AUDITOR, Caller, REQUESTER, VOTER, World},
 };
 
 fn refunds() -> Value {

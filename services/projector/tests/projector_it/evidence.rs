@@ -18,8 +18,8 @@ use journal::stored::Raw;
 use projector::database::{Database, read::Reader, write};
 
 use super::{
+    in_process::{AUDITOR, Caller, READER, World},
     story::{Story, chained, echo},
-    world::{AUDITOR, Caller, READER, World},
 };
 
 /// Computes the tree roots directly from the log, up to the position of a checkpoint.

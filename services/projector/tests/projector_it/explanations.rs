@@ -10,8 +10,8 @@ use contracts::{
 use policy::defaults::default_bundle;
 
 use super::{
+    in_process::{READER, World},
     story::{chained, echo, faulty},
-    world::{READER, World},
 };
 
 #[tokio::test]

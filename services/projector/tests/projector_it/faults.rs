@@ -19,9 +19,9 @@ use journal::{Aggregates as _, Streams as _, history::ReadConsistency, stored::R
 use serde_json::Value;
 
 use super::{
+    in_process::{READER, World},
     queries::{connect, items},
     story::{actor, echo},
-    world::{READER, World},
 };
 
 async fn count(world: &World, sql: &'static str) -> i64 {

@@ -12,9 +12,9 @@ use tokio::{
 };
 
 use super::{
+    in_process::{AUDITOR, Caller, ODD, Projector, READER, STRANGER, World, token_of},
     queries::text,
     story::{Long, TEXT, echo},
-    world::{AUDITOR, Caller, ODD, Projector, READER, STRANGER, World, token_of},
 };
 
 /// Returns the type of each event, without the common prefix.

@@ -8,9 +8,9 @@ use policy::defaults::default_bundle;
 use serde_json::{Value, json};
 
 use super::{
+    in_process::{Caller, READER, World},
     queries::{column, execution_ids, finding_paths, items, text},
     story::{actor, chained, echo, faulty, submission},
-    world::{Caller, READER, World},
 };
 
 /// Creates one execution of each kind. The names are used in the table below.

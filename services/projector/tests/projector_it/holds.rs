@@ -5,8 +5,8 @@ use policy::defaults::default_bundle;
 use serde_json::json;
 
 use super::{
+    in_process::{READER, World},
     story::echo,
-    world::{READER, World},
 };
 
 #[tokio::test]

@@ -9,9 +9,9 @@ use domain::incident::Incidents;
 use serde_json::{Value, json};
 
 use super::{
+    in_process::{NOBODY, READER, STRANGER, World},
     queries::column,
     story::{Story, actor},
-    world::{NOBODY, READER, STRANGER, World},
 };
 
 const EXECUTION: &str = "0198f3b1-0000-7000-8000-000000000001";

@@ -4,8 +4,8 @@ use contracts::plan::Mode;
 use serde_json::json;
 
 use super::{
+    in_process::{Caller, NOBODY, READER, STRANGER, World},
     story::echo,
-    world::{Caller, NOBODY, READER, STRANGER, World},
 };
 
 /// Returns the paths of the queries about one execution.

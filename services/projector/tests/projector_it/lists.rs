@@ -10,9 +10,9 @@ use policy::defaults::default_bundle;
 use serde_json::{Value, json};
 
 use super::{
+    in_process::{READER, World},
     queries::{execution_ids, items},
     story::{chained, echo, faulty},
-    world::{READER, World},
 };
 
 /// Creates one execution for each way of finishing or waiting.

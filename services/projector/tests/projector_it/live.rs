@@ -6,9 +6,9 @@ use serde_json::Value;
 
 use super::{
     feeds::{event_ids, overflow, types},
+    in_process::{AUDITOR, NOBODY, ODD, READER, STRANGER, World},
     queries::{finding_paths, text},
     story::{TEXT, chained, echo, faulty},
-    world::{AUDITOR, NOBODY, ODD, READER, STRANGER, World},
 };
 
 const ALL: &str = "/v1/events?after=v1";

@@ -4,9 +4,9 @@ use journal::{Messaging as _, permissions::CONNECTIONS_QUERY, request::Reply};
 use serde_json::{Value, json};
 
 use super::{
+    in_process::{NOBODY, READER, STRANGER, World},
     queries::column,
     skills::{install, manifest, trusting},
-    world::{NOBODY, READER, STRANGER, World},
 };
 
 fn uses(list: &Value) -> Vec<String> {

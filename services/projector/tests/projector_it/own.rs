@@ -8,8 +8,8 @@ use domain::execution::intake::Submission;
 use serde_json::{Value, json};
 
 use super::{
+    in_process::{AUDITOR, Caller, READER, World},
     story::{actor, chained, submission},
-    world::{AUDITOR, Caller, READER, World},
 };
 
 /// Runs an execution requested by `actor` to completion.

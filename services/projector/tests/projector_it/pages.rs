@@ -4,9 +4,9 @@ use contracts::plan::Mode;
 use serde_json::json;
 
 use super::{
+    in_process::{Caller, READER, STRANGER, World},
     queries::{execution_ids, items},
     story::echo,
-    world::{Caller, READER, STRANGER, World},
 };
 
 #[tokio::test]

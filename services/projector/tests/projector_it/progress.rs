@@ -5,8 +5,8 @@ use domain::execution::{Execution, intake};
 use serde_json::{Value, json};
 
 use super::{
+    in_process::{READER, World},
     story::{ballot, chained, echo},
-    world::{READER, World},
 };
 
 /// The fields with a step's transition times, in the order in which the transitions occur.

@@ -8,8 +8,8 @@ use serde_json::Value;
 use sqlx::{Connection as _, SqliteConnection};
 
 use super::{
+    in_process::{Caller, Feed, Projector, World},
     story::Story,
-    world::{Caller, Feed, Projector, World},
 };
 
 impl World {

@@ -7,9 +7,9 @@ use sqlx::{
 };
 
 use super::{
+    in_process::{READER, World},
     queries::connect,
     story::echo,
-    world::{READER, World},
 };
 
 /// The database has the first version's schema and is fully caught up. It contains a row that no event produced.

@@ -6,7 +6,7 @@ use auth::principals::Document;
 use reqwest::{Client, Method, RequestBuilder, Response};
 use serde_json::{Value, json};
 
-use super::world::{READER, World, client, token_of};
+use super::in_process::{READER, World, client, token_of};
 
 /// A browser with a page of the console open.
 struct Browser {

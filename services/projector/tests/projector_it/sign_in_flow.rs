@@ -21,7 +21,7 @@ use serde_json::{Value, json};
 use testkit::issuer::{SigningKey, key_set};
 use tokio::net::TcpListener;
 
-use super::world::{Projector, World};
+use super::in_process::{Projector, World};
 
 const CLIENT: &str = "console";
 const SECRET: &str = "a secret: with / and +";
@@ -153,7 +153,7 @@ struct Browser {
 impl Browser {
     fn new() -> Self {
         // This installs the TLS provider for all clients.
-        drop(super::world::client());
+        drop(super::in_process::client());
         let client = Client::builder().redirect(Policy::none()).no_proxy();
         Self {
             client: client.build().unwrap(),

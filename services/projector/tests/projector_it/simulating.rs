@@ -9,9 +9,9 @@ use policy::defaults::default_bundle;
 use serde_json::{Value, json};
 
 use super::{
+    in_process::{Caller, READER, World},
     queries::items,
     story::{chained, echo, faulty},
-    world::{Caller, READER, World},
 };
 
 /// A rule about the message text, which is initially unknown if a step repeats another step's output.

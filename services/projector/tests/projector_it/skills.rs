@@ -1,24 +1,24 @@
 //! `skill.list` and `skill.verify`
 
-use contracts::{
-    bundle::{Bundle, TrustedKey, TrustedPublisher},
-    manifest::SkillManifest,
-};
+use contracts::{bundle::Bundle, manifest::SkillManifest};
 use domain::skill::InstallRequest;
+use harness::{
+    publisher::{self, Publisher},
+    requests::install_request,
+};
 use policy::defaults::default_bundle;
 use serde_json::{Value, json};
-use skills::{
-    key::{keygen, public_key_text},
-    signature::{Validity, sign},
-};
 
 use super::{
+    in_process::{READER, STRANGER, World},
     queries::{items, text},
     story::actor,
-    world::{READER, STRANGER, World},
 };
 
-const SIGNER: [u8; 32] = [7; 32];
+const PUBLISHER: Publisher = Publisher {
+    id: "acme",
+    provenance: "ci",
+};
 
 pub fn manifest(version: &str) -> SkillManifest {
     let read = json!({
@@ -30,45 +30,16 @@ pub fn manifest(version: &str) -> SkillManifest {
 
 pub fn signed(key: &str, version: &str, actions: &Value) -> SkillManifest {
     let name = key.trim_start_matches("acme.");
-    let manifest = json!({
-        "schemaVersion": "1.0.0",
-        "skill": { "key": key, "version": version, "entryPoint": format!("nats:{name}") },
-        "publisher": { "id": "acme", "provenance": "ci" },
-        "artifact": { "digest": format!("sha256:{}", "a".repeat(64)) },
-        "compatibility": {
-            "contractsSpec": { "minVersion": "1.0.0" },
-            "controlPlaneFeature": { "minVersion": "1.0.0" },
-        },
-        "metadata": { "actions": actions },
-    });
-    let manifest: SkillManifest = serde_json::from_value(manifest).unwrap();
-    let validity = Validity::default();
-    sign(&manifest, &keygen(SIGNER), validity).unwrap()
+    let metadata = json!({ "actions": actions });
+    publisher::signed(&PUBLISHER.manifest(key, version, name, &metadata))
 }
 
 pub fn trusting() -> Bundle {
-    let mut bundle = default_bundle();
-    bundle.trust.publishers.push(TrustedPublisher {
-        id: "acme".to_owned(),
-        provenances: ["ci".to_owned()].into(),
-        keys: vec![TrustedKey {
-            public_key: public_key_text(&keygen(SIGNER).verifying_key()).unwrap(),
-            ..TrustedKey::default()
-        }],
-        ..TrustedPublisher::default()
-    });
-    bundle
+    PUBLISHER.trusted_by(default_bundle())
 }
 
 pub fn install(manifest: SkillManifest) -> InstallRequest {
-    InstallRequest {
-        lowering_reason: None,
-        key: manifest.skill.key.parse().unwrap(),
-        version: manifest.skill.version.parse().unwrap(),
-        artifact_digest: manifest.artifact.digest.clone(),
-        manifest,
-        by: actor("root", &["skill.install"]),
-    }
+    install_request(actor("root", &["skill.install"]), manifest)
 }
 
 #[tokio::test]

@@ -14,12 +14,11 @@ use contracts::{
     canonical::Digest,
     event::Event,
     events::{RULES_VERSION, executor::StepCompleted},
-    facts::{Actor, ActorType},
     hold::HoldScope,
     ids::{ExecutionId, WorkspaceId},
     plan::{Mode, Start, Status},
     position::{Position, Positions, StreamId},
-    record::{Cause, Head, RecordedEvent, seal},
+    record::{Head, RecordedEvent},
     subject::AggregateId,
     time::Timestamp,
 };
@@ -30,28 +29,20 @@ use domain::{
     policy::{self, Policy},
     skill::{self, Skill},
 };
+use harness::{log, requests};
 use host::{
     catalogue::fold_to,
     clock::{Ambient as _, System},
 };
-use journal::{Journal, history::ReadConsistency};
+use journal::Journal;
 use serde_json::{Value, json};
+pub use testkit::fixtures::actor;
+use testkit::fixtures::seal_all;
 
 pub const TEXT: &str = "tell alice@example.com about it";
 
 pub fn workspace() -> WorkspaceId {
     "acme".parse().unwrap()
-}
-
-pub fn actor(id: &str, grants: &[&str]) -> Actor {
-    Actor {
-        task: None,
-        via: None,
-        name_since: None,
-        kind: ActorType::User,
-        id: id.parse().unwrap(),
-        grants: grants.iter().map(|grant| (*grant).to_owned()).collect(),
-    }
 }
 
 /// Writes histories to the log. Its clock advances by one millisecond with each event.
@@ -113,12 +104,7 @@ impl Story {
     }
 
     pub async fn history(&self, aggregate: &AggregateId) -> Vec<RecordedEvent> {
-        let history = self
-            .journal
-            .load(aggregate, ReadConsistency::Confirmed)
-            .await
-            .unwrap();
-        history.into_iter().map(|(_, recorded)| recorded).collect()
+        log::history(self.journal.as_ref(), aggregate).await
     }
 
     /// Returns the history of an execution.
@@ -132,14 +118,11 @@ impl Story {
         head: Option<Head>,
         events: Vec<Event>,
     ) -> Option<Position> {
-        let (mut head, mut last) = (head, None);
-        for event in events {
-            let writer = event.name().writers()[0];
-            let cause = Cause::default();
-            let (envelope, recorded) =
-                seal(aggregate, head.as_ref(), event, writer, &cause, self.now()).unwrap();
+        let events = events.into_iter().map(|event| (event, self.now()));
+        let sealed = seal_all(aggregate, head, events);
+        let mut last = None;
+        for (envelope, _) in sealed {
             last = Some(self.journal.append(&envelope).await.unwrap());
-            head = Some(recorded.head());
         }
         last
     }
@@ -351,11 +334,9 @@ impl Long<'_> {
     async fn append(&mut self, events: Vec<Event>) -> Positions {
         let aggregate = self.story.aggregate(self.id);
         let mut at = Positions::start();
-        for event in events {
-            let (writer, now) = (event.name().writers()[0], self.story.now());
-            let cause = Cause::default();
-            let (envelope, recorded) =
-                seal(&aggregate, self.state.head(), event, writer, &cause, now).unwrap();
+        let events = events.into_iter().map(|event| (event, self.story.now()));
+        let sealed = seal_all(&aggregate, self.state.head().copied(), events);
+        for (envelope, recorded) in sealed {
             at.advance(self.story.journal.append(&envelope).await.unwrap());
             self.state = self.state.clone().evolve(&recorded);
         }
@@ -364,28 +345,16 @@ impl Long<'_> {
 }
 
 pub fn ballot(step: &str) -> intake::Ballot {
-    intake::Ballot {
-        standing: None,
-        step: step.parse().unwrap(),
-        block: None,
-        by: actor("ann", &["execution.approve"]),
-        plan_hash: None,
-        inputs_digest: None,
-    }
+    requests::ballot(actor("ann", &["execution.approve"]), step)
 }
 
 pub fn submission(start: Start, mode: Mode, steps: &Value) -> intake::Submission {
     intake::Submission {
-        actor: actor("sam", &["intent.submit"]),
         channel_key: Some("mail".to_owned()),
-        text: TEXT.to_owned(),
-        metadata: None,
         draft: Some(json!({ "steps": steps })),
         start,
         mode,
-        deadline_at: None,
-        repeats: None,
-        schedule: None,
+        ..requests::submission(actor("sam", &["intent.submit"]), TEXT)
     }
 }
 

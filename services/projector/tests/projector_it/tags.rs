@@ -4,8 +4,8 @@ use contracts::plan::Mode;
 use serde_json::json;
 
 use super::{
+    in_process::{READER, World, token_of},
     story::echo,
-    world::{READER, World, token_of},
 };
 
 fn etag(response: &reqwest::Response) -> String {

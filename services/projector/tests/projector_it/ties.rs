@@ -9,8 +9,8 @@ use sqlx::{AssertSqlSafe, SqliteConnection};
 use uuid::Uuid;
 
 use super::{
+    in_process::{Caller, READER, World},
     queries::{connect, items},
-    world::{Caller, READER, World},
 };
 
 /// The number of worlds, and the number of rows in each.

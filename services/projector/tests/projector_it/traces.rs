@@ -4,8 +4,8 @@ use serde_json::{Value, json};
 use uuid::Uuid;
 
 use super::{
+    in_process::{AUDITOR, Caller, READER, World},
     story::{TEXT, chained, echo},
-    world::{AUDITOR, Caller, READER, World},
 };
 
 #[tokio::test]

@@ -6,9 +6,9 @@ use policy::defaults::default_bundle;
 use serde_json::Value;
 
 use super::{
+    in_process::{Caller, Feed, Projector, READER, REQUESTER, STRANGER, VOTER, World},
     queries::{execution_ids, items},
     story::{Story, actor, echo, submission},
-    world::{Caller, Feed, Projector, READER, REQUESTER, STRANGER, VOTER, World},
 };
 
 /// Creates a world whose blocks are open at the current time.

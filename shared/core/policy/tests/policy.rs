@@ -49,18 +49,15 @@ mod sums;
 mod thresholds;
 #[path = "policy/unknown_inputs.rs"]
 mod unknown_inputs;
-// A private module of the library, tested here because the library has no test binary of its own.
-#[path = "../src/verdict_cache.rs"]
-mod verdict_cache;
 #[path = "policy/verdicts.rs"]
 mod verdicts;
 #[path = "policy/visible.rs"]
 mod visible;
-// Another private module of the library, like `verdict_cache`.
+// A private module of the library, which `windows` tests.
+#[path = "policy/fixtures.rs"]
+mod fixtures;
 #[allow(dead_code, reason = "the library uses the rest")]
 #[path = "../src/limits/window.rs"]
 mod window;
 #[path = "policy/windows.rs"]
 mod windows;
-#[path = "policy/world.rs"]
-mod world;

@@ -29,6 +29,8 @@ mod control_flow;
 mod copies;
 #[path = "replay/counts.rs"]
 mod counts;
+#[path = "replay/deciders.rs"]
+mod deciders;
 #[path = "replay/documents.rs"]
 mod documents;
 #[path = "replay/forgery.rs"]
@@ -59,5 +61,3 @@ mod tampering;
 mod tasks;
 #[path = "replay/worker.rs"]
 mod worker;
-#[path = "replay/world.rs"]
-mod world;

@@ -14,6 +14,8 @@
 //! * [`authority`]: a certificate authority and its certificates
 //! * [`user_client`]: a client that tests the permissions of a broker user
 //! * [`stub`]: a broker that only announces a version
+//! * [`fixtures`]: the default workspace, users, and sealed histories
+//! * [`reference`]: the reference contract
 #![expect(
     clippy::panic,
     clippy::unwrap_used,
@@ -23,12 +25,14 @@
 )]
 
 pub mod authority;
+pub mod fixtures;
 pub mod http;
 pub mod issuer;
 pub mod nats;
 pub mod postgres;
 pub mod principals;
 pub mod process;
+pub mod reference;
 pub mod relay;
 pub mod sandbox;
 pub mod stub;

@@ -14,7 +14,7 @@ use futures::future::join_all;
 use tokio::net::TcpSocket;
 
 use crate::{
-    process::{Process, provided_by},
+    process::{Process, configured_path, provided_by},
     relay::Relay,
     sandbox::Sandbox,
 };
@@ -230,12 +230,8 @@ fn spawn(name: &str, directory: &Sandbox, config: &str, port: &Port) -> Process 
 pub fn server_binary() -> &'static Path {
     static FOUND: OnceLock<PathBuf> = OnceLock::new();
     FOUND.get_or_init(|| {
-        #[expect(
-            clippy::disallowed_methods,
-            reason = "tests have no host through which to read the environment"
-        )]
-        if let Some(configured) = std::env::var_os("CONTROL_PLANE_NATS_SERVER") {
-            return configured.into();
+        if let Some(configured) = configured_path("CONTROL_PLANE_NATS_SERVER") {
+            return configured;
         }
         if is_new_enough(OsStr::new("nats-server")) {
             return "nats-server".into();

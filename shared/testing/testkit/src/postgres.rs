@@ -14,7 +14,7 @@ use std::{
 use crate::{
     authority::Authority,
     nats::Port,
-    process::{Process, WAIT_TIMEOUT, provided_by},
+    process::{Process, WAIT_TIMEOUT, configured_path, provided_by},
     sandbox::Sandbox,
 };
 
@@ -136,10 +136,13 @@ impl Drop for Postgres {
     }
 }
 
-/// Returns the directory of PostgreSQL's programs, which `deploy/get-postgres` downloads if necessary.
+/// Returns the directory of PostgreSQL's programs: `CONTROL_PLANE_POSTGRES_BIN` if it is set, otherwise the one that
+/// `deploy/get-postgres` finds or downloads.
 fn programs() -> &'static Path {
     static FOUND: OnceLock<PathBuf> = OnceLock::new();
-    FOUND.get_or_init(|| provided_by("get-postgres"))
+    FOUND.get_or_init(|| {
+        configured_path("CONTROL_PLANE_POSTGRES_BIN").unwrap_or_else(|| provided_by("get-postgres"))
+    })
 }
 
 /// Makes a file private to the user that runs the server.

@@ -214,6 +214,16 @@ pub fn binary(name: &str) -> PathBuf {
     }
 }
 
+/// Returns the path in an environment variable, unless the variable is unset or empty.
+#[expect(
+    clippy::disallowed_methods,
+    reason = "tests have no host through which to read the environment"
+)]
+pub(crate) fn configured_path(variable: &str) -> Option<PathBuf> {
+    let path = std::env::var_os(variable)?;
+    (!path.is_empty()).then(|| path.into())
+}
+
 /// Runs a script in `deploy` that provides a program, and returns the path that it prints.
 pub(crate) fn provided_by(script: &str) -> PathBuf {
     let deploy = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../deploy");

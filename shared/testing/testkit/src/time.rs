@@ -12,6 +12,21 @@ pub fn now() -> Timestamp {
     Timestamp::from_millis(i64::try_from(since.as_millis()).unwrap())
 }
 
+/// Returns the processor time that the calling thread has used. Unlike elapsed time, it does not grow while other
+/// processes occupy the cores.
+#[expect(unsafe_code, reason = "the standard library has no processor clock")]
+pub fn thread_cpu_time() -> Duration {
+    let mut time = libc::timespec {
+        tv_sec: 0,
+        tv_nsec: 0,
+    };
+    // SAFETY: `time` is a plain out-parameter of the type that clock_gettime expects.
+    let result = unsafe { libc::clock_gettime(libc::CLOCK_THREAD_CPUTIME_ID, &raw mut time) };
+    assert_eq!(result, 0, "cannot read the processor clock");
+    let seconds = time.tv_sec.try_into().unwrap();
+    Duration::new(seconds, time.tv_nsec.try_into().unwrap())
+}
+
 /// Waits for something that must happen, and fails after a minute. This is long enough for a split leader election
 /// (18 s) on a busy machine.
 pub fn soon<T>(waiting: impl Future<Output = T>) -> impl Future<Output = T> {

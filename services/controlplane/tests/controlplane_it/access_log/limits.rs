@@ -8,7 +8,6 @@ use contracts::{
 };
 use host::{
     access::{self, Limits},
-    clock::System,
     process::Host,
 };
 use journal::{
@@ -18,7 +17,6 @@ use journal::{
 };
 use testkit::nats::{NatsServer, ServerOptions};
 use tokio::time::{interval, timeout};
-use tokio_util::sync::CancellationToken;
 
 use crate::transports::PATIENCE;
 
@@ -37,8 +35,7 @@ async fn broker() -> NatsServer {
 async fn replica(server: &NatsServer) -> Host {
     let options = ConnectOptions::new(server.url(), "intake");
     let journal = Arc::new(JetStreamJournal::connect(&options).await.unwrap());
-    let (clock, shutdown) = (Arc::new(System), CancellationToken::new());
-    Host::new(Service::Intake, journal, clock, PATIENCE, shutdown)
+    harness::log::host(Service::Intake, journal, PATIENCE)
 }
 
 /// Records `count` denials, of which `distinct` differ from each other.

@@ -1,7 +1,5 @@
 //! Compares the registry and the generated schemas with the reference contract, field by field.
 
-mod fixture;
-
 use std::collections::{BTreeMap, BTreeSet};
 
 use contracts::{
@@ -12,8 +10,7 @@ use contracts::{
     },
 };
 use serde_json::Value;
-
-use self::fixture::{Type, reference};
+use testkit::reference::{Type, reference};
 
 fn served() -> impl Iterator<Item = &'static Operation> {
     OperationName::ALL

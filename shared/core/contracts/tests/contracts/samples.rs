@@ -91,7 +91,10 @@ fn write(event: EventName) -> String {
     };
     let text = serde_json::to_string_pretty(&sample).unwrap() + "\n";
     fs::create_dir_all(folder()).unwrap();
-    fs::write(folder().join(format!("{event}.json")), &text).unwrap();
+    // A test in another process must not read a partial file.
+    let part = folder().join(format!("{event}.{}.part", std::process::id()));
+    fs::write(&part, &text).unwrap();
+    fs::rename(part, folder().join(format!("{event}.json"))).unwrap();
     text
 }
 

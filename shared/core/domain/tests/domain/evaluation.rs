@@ -1,6 +1,6 @@
 //! Tests for the results of conditions, and for the limits on their evaluation cost.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use compiler::{
     binding::StepResult,
@@ -8,6 +8,7 @@ use compiler::{
 };
 use contracts::plan::Condition;
 use serde_json::{Map, Value, json};
+use testkit::time::thread_cpu_time;
 
 fn decide(condition: &str, output: &Value) -> Result<bool, String> {
     let condition = Condition {
@@ -181,10 +182,9 @@ fn numbers_are_compared_exactly_and_may_be_mixed() {
 }
 
 #[test]
-#[expect(clippy::disallowed_methods, reason = "the test measures real time")]
 fn the_largest_output_is_evaluated_in_bounded_time() {
     let numbers = json!(vec![1; 250_000]);
-    let begun = Instant::now();
+    let begun = thread_cpu_time();
     assert_eq!(decide("steps.o.output.all(x, x > 0)", &numbers), Ok(true));
     for costly in [
         "steps.o.output.all(x, steps.o.output.all(y, y == x))",
@@ -202,7 +202,7 @@ fn the_largest_output_is_evaluated_in_bounded_time() {
             .contains("evaluation cost limit was exceeded")
     );
     // The limit is generous, so that the test passes on a slow machine.
-    assert!(begun.elapsed() < Duration::from_secs(20));
+    assert!(thread_cpu_time() < begun + Duration::from_secs(20));
 }
 
 /// Test threads have small stacks, like service threads.

@@ -5,9 +5,11 @@ use expect_test::expect;
 use serde_json::{Value, json};
 
 use crate::{
+    fixtures::{
+        amount, bundle, engine, euros, everything_is_permitted, plan, planned_facts, shipped,
+    },
     unknown_inputs::check_second,
     verdicts::{check, check_policies},
-    world::{amount, bundle, engine, euros, everything_is_permitted, plan, planned_facts, shipped},
 };
 
 /// A policy that blocks any amount above 100, even with approval.

@@ -4,7 +4,7 @@ use expect_test::expect;
 use policy::engine::Engine;
 use serde_json::json;
 
-use crate::{verdicts::check_policies, world::bundle};
+use crate::{fixtures::bundle, verdicts::check_policies};
 
 #[test]
 fn strictest_approval_rule_applies() {

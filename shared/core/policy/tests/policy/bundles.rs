@@ -5,7 +5,7 @@ use expect_test::{Expect, expect, expect_file};
 use policy::{bounds, defaults, engine::Engine};
 use serde_json::{Value, json};
 
-use crate::world::{bundle, engine};
+use crate::fixtures::{bundle, engine};
 
 #[track_caller]
 pub fn check(bundle: &Bundle, expected: Expect) {

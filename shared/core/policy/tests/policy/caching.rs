@@ -9,8 +9,8 @@ use contracts::{
 use policy::{engine::Engine, evaluation::evaluate_plan};
 
 use crate::{
+    fixtures::{bundle, engine, euros, facts, plan},
     verdicts::lines,
-    world::{bundle, engine, euros, facts, plan},
 };
 
 /// Returns the facts of the only step.

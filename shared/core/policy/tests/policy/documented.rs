@@ -9,9 +9,9 @@ use policy::evaluation::evaluate_plan;
 use serde_json::json;
 
 use crate::{
+    fixtures::{engine, facts, plan, shipped_bundle},
     limits::{refund, tally},
     verdicts::lines,
-    world::{engine, facts, plan, shipped_bundle},
 };
 
 /// Returns the default bundle plus the documented examples, with their skills replaced by test skills.

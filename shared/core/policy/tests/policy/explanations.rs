@@ -2,7 +2,7 @@ use expect_test::expect;
 use policy::{evaluation::evaluate_plan, explain::explain};
 use serde_json::json;
 
-use crate::world::{euros, facts, plan, shipped};
+use crate::fixtures::{euros, facts, plan, shipped};
 
 #[test]
 fn verdict_is_explained_from_recorded_data() {

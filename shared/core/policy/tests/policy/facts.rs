@@ -4,7 +4,7 @@ use expect_test::{Expect, expect};
 use policy::facts::{StepFactsError, for_plan};
 use serde_json::{Value, json};
 
-use crate::world::{
+use crate::fixtures::{
     amount, bind, catalogue, euros, evaluate, facts, intent, plan, planned_facts, resolved_facts,
     shipped, workspace,
 };

@@ -4,11 +4,11 @@ use policy::evaluation::{evaluate_plan, evaluate_step};
 use serde_json::{Value, json};
 
 use crate::{
-    verdicts::{check, line, lines},
-    world::{
+    fixtures::{
         bind, engine, euros, everything_is_permitted, facts, plan, resolved_facts, shipped,
         shipped_bundle, trusting,
     },
+    verdicts::{check, line, lines},
 };
 
 fn labelled() -> [(&'static str, &'static str, Value); 4] {

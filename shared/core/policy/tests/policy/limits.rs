@@ -23,8 +23,8 @@ use policy::{
 use serde_json::{Value, json};
 
 use crate::{
+    fixtures::{PERMIT_ALL, bundle, engine, euros, evaluate, facts, plan},
     verdicts::lines,
-    world::{PERMIT_ALL, bundle, engine, euros, evaluate, facts, plan},
 };
 
 /// Returns a bundle with budgets, inputs and a time zone in addition to its policies.

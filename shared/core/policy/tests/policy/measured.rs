@@ -8,7 +8,7 @@
 use contracts::plan::Verdict;
 use serde_json::json;
 
-use crate::world::{evaluate, plan, shipped};
+use crate::fixtures::{evaluate, plan, shipped};
 
 const ORDINARY: &str = include_str!("sentences/ordinary.txt");
 const HOSTILE: &str = include_str!("sentences/hostile.txt");

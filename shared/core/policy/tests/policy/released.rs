@@ -12,7 +12,7 @@ use policy::{
 };
 use serde::Deserialize;
 
-use crate::world::engine;
+use crate::fixtures::engine;
 
 #[derive(Deserialize)]
 struct Released {

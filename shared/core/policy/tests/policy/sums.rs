@@ -5,9 +5,9 @@ use policy::defaults;
 use serde_json::json;
 
 use crate::{
+    fixtures::{PERMIT_ALL, amount, bind, bundle, engine, euros, plan, shipped},
     unknown_inputs::check_second,
     verdicts::{check, check_policies},
-    world::{PERMIT_ALL, amount, bind, bundle, engine, euros, plan, shipped},
 };
 
 /// A policy that lets a plan run automatically if its total amount is small.

@@ -9,11 +9,11 @@ use policy::{
 use serde_json::{Value, json};
 
 use crate::{
-    verdicts::{check, check_policies, line, lines},
-    world::{
+    fixtures::{
         bind, bundle, engine, euros, evaluate, everything_is_permitted, facts, plan,
         resolved_facts, shipped,
     },
+    verdicts::{check, check_policies, line, lines},
 };
 
 /// Checks the second verdict, with the inputs that came from the outputs.

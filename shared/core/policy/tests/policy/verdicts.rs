@@ -11,7 +11,7 @@ use policy::{
 };
 use serde_json::{Value, json};
 
-use crate::world::{
+use crate::fixtures::{
     bind, bundle, engine, euros, evaluate, everything_is_permitted, facts, plan, shipped,
     shipped_bundle,
 };

@@ -17,8 +17,8 @@ use policy::{
 use serde_json::{Value, json};
 
 use crate::{
+    fixtures::{bind, engine, facts, plan, planned_facts, resolved_facts, shipped, shipped_bundle},
     verdicts::lines,
-    world::{bind, engine, facts, plan, planned_facts, resolved_facts, shipped, shipped_bundle},
 };
 
 /// Returns the default bundle with further settings and policies.

@@ -23,11 +23,11 @@ use tokio::time::Instant;
 use uuid::Uuid;
 
 use crate::{
+    backends::World,
     samples::{
         KINDS, append_each, caused, chain, execution, history, sealed, sized_history, workspace,
     },
     stored::{corruption, load, load_pages, positions_of},
-    world::World,
 };
 
 pub async fn exactly_one_of_64_concurrent_writers_of_a_version_wins(world: &World) {

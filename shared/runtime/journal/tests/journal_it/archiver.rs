@@ -31,10 +31,10 @@ use tokio::sync::Notify;
 
 use crate::{
     archiving::{append_filler, execution_in},
+    backends::{WINDOW, World, archiver, live, soon},
     samples::{KINDS, append_each, execution, history, sized_history},
     servers::{request, stream_info},
     stored::load_positions,
-    world::{WINDOW, World, archiver, live, soon},
 };
 
 pub const STREAM: StreamId = StreamId::Log(0);

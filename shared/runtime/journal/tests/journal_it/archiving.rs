@@ -16,9 +16,9 @@ use journal::{
 };
 
 use crate::{
+    backends::{World, soon},
     samples::{append_each, execution, history, sealed, sized_history},
     stored::{corruption, load, load_pages, load_positions, next_positions, positions_of},
-    world::{World, soon},
 };
 
 /// Returns an execution whose events are stored in the given stream.

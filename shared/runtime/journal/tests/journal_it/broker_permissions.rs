@@ -31,11 +31,11 @@ use testkit::{
 use uuid::Uuid;
 
 use crate::{
+    backends::{WINDOW, count, live, now, soon},
     durable_timers::{timer, timers},
     samples::{KINDS, append_each, execution, sealed, sized_history, workspace},
     servers::server_with,
     stored::{load, tail_all},
-    world::{WINDOW, count, live, now, soon},
 };
 
 const STREAMS: u8 = 2;

@@ -21,6 +21,7 @@ use testkit::{
 };
 
 use crate::{
+    backends::{count, soon},
     broker_permissions::{
         SKILL, acme, assert_cannot_subscribe, assert_cannot_write, broker, connect, empty_broker,
         event_subject, guest, options_of, wanted,
@@ -28,7 +29,6 @@ use crate::{
     samples::workspace,
     servers::{request, server_with, server_with_store, stream_config, update_stream},
     starting::unchanged_report,
-    world::{count, soon},
 };
 
 async fn connect_caller(server: &NatsServer, user: &str) -> UserClient {

@@ -12,8 +12,8 @@ use journal::{
 use serde_json::{Value, json};
 
 use crate::{
+    backends::count,
     broker_permissions::{broker, connect, empty_broker_with, guest, options_of, wanted},
-    world::count,
 };
 
 const STREAM: &str = "CONTROL_PLANE_00";

@@ -16,8 +16,8 @@ use testkit::time::poll;
 
 use crate::{
     appending::store_raw,
+    backends::{SHORT_ACK_WAIT, World, nothing, soon},
     samples::{append_each, execution, history, sealed, skill},
-    world::{SHORT_ACK_WAIT, World, nothing, soon},
 };
 
 fn spec(service: Service) -> ConsumerSpec {

@@ -22,12 +22,12 @@ use journal::{
 use tokio::{sync::mpsc, task::JoinHandle};
 
 use crate::{
+    backends::{World, now, soon},
     durable_timers::{assert_fires, timer, timers},
     grouping::{batches, while_unresponsive},
     samples::{KINDS, execution, history},
     servers::stream_info,
     stored::{load_positions, tail_all},
-    world::{World, now, soon},
 };
 
 /// The total number of events across all writers.

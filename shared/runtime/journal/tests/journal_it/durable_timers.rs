@@ -14,8 +14,8 @@ use journal::{
 use uuid::Uuid;
 
 use crate::{
+    backends::{World, nothing, soon},
     samples::execution,
-    world::{World, nothing, soon},
 };
 
 /// Returns a timer that is due `after_ms` milliseconds after `now`.

@@ -13,9 +13,9 @@ use journal::{
 use testkit::nats::{DATA_DIRECTORY, NatsServer, ServerOptions};
 
 use crate::{
+    backends::{World, connect, count, make_streams, soon},
     samples::workspace,
     servers::server_with_store,
-    world::{World, connect, count, make_streams, soon},
 };
 
 /// The interval between checks. Known failures are reported immediately, so a busy loop would starve other tests of

@@ -16,9 +16,9 @@ use journal::{
 use uuid::Uuid;
 
 use crate::{
+    backends::{World, nothing, soon},
     samples::{append_each, execution, history, sealed, sized_history, skill, workspace},
     stored::next_positions,
-    world::{World, nothing, soon},
 };
 
 /// Returns the current end of the log.

@@ -27,9 +27,9 @@ use tokio::{
 };
 
 use crate::{
+    backends::{World, connect, count, soon},
     samples::{execution, history, sealed},
     stored::{load, load_positions},
-    world::{World, connect, count, soon},
 };
 
 /// Enough writers for a group, but few enough that a join polls all of them before the group is formed.
@@ -451,13 +451,16 @@ async fn a_lone_append_is_sent_immediately_without_a_group() {
     let world = World::one_server_that_fsyncs(1).await;
     let plain = connect(&world.server().url(), count(1)).await;
     let grouping = world.journal().await;
-    let mut took = Vec::new();
-    for journal in [&plain, &grouping] {
-        let began = Instant::now();
-        for event in history(&execution(), APPENDS) {
-            journal.append(&event).await.unwrap();
+    let mut took = [Duration::ZERO; 2];
+    let histories = [(); 2].map(|()| history(&execution(), APPENDS));
+    // The journals take turns, so that a change in the machine's load affects both.
+    for (first, second) in histories[0].iter().zip(&histories[1]) {
+        for (total, (journal, event)) in took.iter_mut().zip([(&plain, first), (&grouping, second)])
+        {
+            let began = Instant::now();
+            journal.append(event).await.unwrap();
+            *total += began.elapsed();
         }
-        took.push(began.elapsed());
     }
     assert!(batches(&world).await.is_empty());
     // The limit detects a delay of 20 ms per append but tolerates a busy machine.

@@ -5,8 +5,8 @@ use std::time::Duration;
 use journal::{Journal, history::ReadConsistency};
 
 use crate::{
+    backends::{World, connect, soon},
     samples::{execution, history},
-    world::{World, connect, soon},
 };
 
 /// Appends an event and immediately reads it back. Returns true if the replica did not have it yet.

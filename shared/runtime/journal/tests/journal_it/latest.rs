@@ -1,8 +1,8 @@
 //! Reading the latest events of an aggregate.
 
 use crate::{
+    backends::World,
     samples::{append_each, execution, history},
-    world::World,
 };
 
 pub async fn the_last_events_are_read_without_the_history(world: &World) {

@@ -17,8 +17,8 @@ use tokio::{
 };
 
 use crate::{
+    backends::World,
     broker_permissions::{SKILL, acme, broker, connect},
-    world::World,
 };
 
 /// The time within which an unresponsive peer must be dropped and another address used. The configured timeouts add

@@ -14,6 +14,7 @@
 mod appending;
 mod archiver;
 mod archiving;
+mod backends;
 mod broker_permissions;
 mod callers;
 mod consumers;
@@ -32,7 +33,6 @@ mod servers;
 mod starting;
 mod stored;
 mod tiers;
-mod world;
 
 // Private modules are included here, because the library has no test binary of its own.
 #[path = "../../src/jetstream/suspend.rs"]
@@ -54,28 +54,28 @@ macro_rules! each {
         mod memory {
             $($(#[tokio::test]
             async fn $case() {
-                crate::$module::$case(&crate::world::World::memory(4)).await;
+                crate::$module::$case(&crate::backends::World::memory(4)).await;
             })+)+
         }
 
         mod one_stream {
             $($(#[tokio::test]
             async fn $case() {
-                crate::$module::$case(&crate::world::World::one_server(1).await).await;
+                crate::$module::$case(&crate::backends::World::one_server(1).await).await;
             })+)+
         }
 
         mod four_streams {
             $($(#[tokio::test]
             async fn $case() {
-                crate::$module::$case(&crate::world::World::one_server(4).await).await;
+                crate::$module::$case(&crate::backends::World::one_server(4).await).await;
             })+)+
         }
 
         /// Runs all cases sequentially on one log, because a three-server cluster is slow to start.
         #[tokio::test]
         async fn three_servers_conform() {
-            let world = world::World::three_servers(4).await;
+            let world = backends::World::three_servers(4).await;
             $($(
                 eprintln!("{}", stringify!($case));
                 crate::$module::$case(&world).await;
@@ -90,14 +90,14 @@ macro_rules! grouped {
         mod in_groups {
             $(#[tokio::test]
             async fn $case() {
-                let world = crate::world::World::one_server_that_fsyncs(1).await;
+                let world = crate::backends::World::one_server_that_fsyncs(1).await;
                 crate::appending::$case(&world).await;
             })+
         }
 
         #[tokio::test]
         async fn three_servers_that_fsync_conform() {
-            let world = world::World::three_servers_that_fsync(4).await;
+            let world = backends::World::three_servers_that_fsync(4).await;
             $(
                 eprintln!("{}", stringify!($case));
                 crate::appending::$case(&world).await;

@@ -5,7 +5,7 @@ use bytes::Bytes;
 use serde_json::Value;
 use testkit::nats::{DATA_DIRECTORY, NatsServer, ServerOptions};
 
-use crate::world::World;
+use crate::backends::World;
 
 impl World {
     pub fn server(&self) -> &NatsServer {

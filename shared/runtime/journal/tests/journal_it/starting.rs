@@ -15,9 +15,9 @@ use testkit::{
 };
 
 use crate::{
+    backends::{World, count, make_streams},
     samples::workspace,
     servers::{server_with, stream_config, update_stream},
-    world::{World, count, make_streams},
 };
 
 async fn connect_error(options: &ConnectOptions) -> ConnectError {

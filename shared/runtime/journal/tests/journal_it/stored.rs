@@ -11,7 +11,7 @@ use journal::{
     tail::{Scope, Tail},
 };
 
-use crate::world::soon;
+use crate::backends::soon;
 
 /// Loads a history with a confirmed read, because a replica may be missing the last events.
 pub async fn load(

@@ -10,9 +10,9 @@ use journal::{history::ReadConsistency, tail::Scope};
 use crate::{
     archiver::{STREAM, archiver_of, run, written},
     archiving::append_filler,
+    backends::{WINDOW, World, soon},
     samples::{append_each, execution, history, sealed, sized_history},
     stored::{load_pages, load_positions, next_positions, positions_of, tail_all},
-    world::{WINDOW, World, soon},
 };
 
 /// Returns the subjects of all API requests that the broker receives during `action`.

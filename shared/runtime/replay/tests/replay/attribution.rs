@@ -11,7 +11,7 @@ use replay::{
 use crate::{
     cases,
     copies::{Copy, header, replay_file, subject},
-    world::World,
+    deciders::World,
 };
 
 type Change = fn(&mut Line);

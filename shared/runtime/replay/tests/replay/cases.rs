@@ -14,10 +14,10 @@ use serde_json::{Value, json};
 
 use crate::{
     copies::Copy,
+    deciders::{World, ada, submission},
     documents::{bundle, with_large_amount},
     schedules,
     worker::Worker,
-    world::{World, ada, submission},
 };
 
 fn found() -> Value {

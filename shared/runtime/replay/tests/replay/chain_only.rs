@@ -10,7 +10,7 @@ use serde_json::json;
 use crate::{
     cases,
     copies::{Copy, header, subject},
-    world::{World, aggregate_id},
+    deciders::{World, aggregate_id},
 };
 
 async fn replayed(copy: &Copy, check: Check, threads: usize) -> Report {

@@ -4,9 +4,9 @@ use contracts::{event::Service, ids::ExecutionId, plan::Status};
 
 use crate::{
     cases::{self, running_lookups},
+    deciders::{Pause, World},
     documents::with_large_amount,
     worker::Worker,
-    world::{Pause, World},
 };
 
 const HOUR_MS: i64 = 60 * 60 * 1000;

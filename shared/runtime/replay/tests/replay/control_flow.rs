@@ -6,9 +6,9 @@ use contracts::event::Event;
 use serde_json::{Value, json};
 
 use crate::{
+    deciders::step,
     shop::{CHARGES_APPROVED, OPEN, Shop, completing, eur},
     worker::Worker,
-    world::step,
 };
 
 fn fallback() -> Value {

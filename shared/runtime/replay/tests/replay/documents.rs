@@ -1,35 +1,24 @@
 //! Fixtures for the test world: a bundle that trusts one publisher, and that publisher's skill.
 
-use std::collections::BTreeSet;
-
 use contracts::{
-    bundle::{Bundle, Trust, TrustedKey, TrustedPublisher},
+    bundle::{Bundle, Trust},
     manifest::SkillManifest,
 };
+use harness::publisher::{self, Publisher};
 use serde_json::{Value, json};
-use skills::{
-    key::{keygen, public_key_text},
-    signature::{Validity, sign},
-};
+use skills::signature::{Validity, sign};
 
-const SIGNER: [u8; 32] = [7; 32];
+const PUBLISHER: Publisher = Publisher {
+    id: "acme",
+    provenance: "ci:acme/orders",
+};
 
 /// Returns the default bundle, extended to trust the publisher `acme`.
 pub fn bundle() -> Bundle {
-    Bundle {
-        trust: Trust {
-            publishers: vec![TrustedPublisher {
-                id: "acme".to_owned(),
-                provenances: BTreeSet::from(["ci:acme/orders".to_owned()]),
-                keys: vec![TrustedKey {
-                    public_key: public_key_text(&keygen(SIGNER).verifying_key()).unwrap(),
-                    ..TrustedKey::default()
-                }],
-                ..TrustedPublisher::default()
-            }],
-        },
+    PUBLISHER.trusted_by(Bundle {
+        trust: Trust::default(),
         ..policy::defaults::default_bundle()
-    }
+    })
 }
 
 /// Returns [`bundle`] with a different threshold for large amounts.
@@ -91,21 +80,12 @@ pub fn manifest(version: &str) -> SkillManifest {
 
 /// Returns the signed manifest of a skill published by `acme`.
 pub fn signed(skill: &Value) -> SkillManifest {
-    let manifest: SkillManifest = serde_json::from_value(json!({
-        "schemaVersion": "1.0.0",
-        "skill": { "key": skill["key"], "version": skill["version"], "entryPoint": format!("nats:{}", skill["key"].as_str().unwrap()) },
-        "publisher": { "id": "acme", "provenance": "ci:acme/orders" },
-        "artifact": { "digest": "sha256:ab" },
-        "compatibility": {
-            "contractsSpec": { "minVersion": "1.0.0", "maxVersion": "1.9.9" },
-            "controlPlaneFeature": { "minVersion": "1.0.0" },
-        },
-        "metadata": skill["metadata"],
-    }))
-    .unwrap();
+    let key = skill["key"].as_str().unwrap();
+    let version = skill["version"].as_str().unwrap();
+    let manifest = PUBLISHER.manifest(key, version, key, &skill["metadata"]);
     let validity = Validity {
         issued_at: Some("2026-05-01T00:00:00Z".parse().unwrap()),
         expires_at: Some("2031-05-01T00:00:00Z".parse().unwrap()),
     };
-    sign(&manifest, &keygen(SIGNER), validity).unwrap()
+    sign(&manifest, &publisher::key(), validity).unwrap()
 }

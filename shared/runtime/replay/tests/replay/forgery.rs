@@ -17,8 +17,8 @@ use replay::{export::Line, report::DifferenceKind};
 use crate::{
     cases,
     copies::{Copy, recorded, subject},
+    deciders::{World, ada, aggregate_id, workspace},
     documents::{bundle, with_large_amount},
-    world::{World, ada, aggregate_id, workspace},
 };
 
 const HOUR_MS: u64 = 60 * 60 * 1000;

@@ -5,7 +5,7 @@ use contracts::event::EventName;
 use crate::{
     cases,
     copies::subject,
-    world::{World, only},
+    deciders::{World, only},
 };
 
 #[tokio::test]

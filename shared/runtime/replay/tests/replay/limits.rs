@@ -12,9 +12,9 @@ use expect_test::expect;
 use serde_json::{Value, json};
 
 use crate::{
+    deciders::{World, grace},
     documents::{bundle_with, signed},
     worker::Worker,
-    world::{World, grace},
 };
 
 const HOUR: u64 = 3_600_000;
@@ -192,7 +192,7 @@ async fn each_customer_has_a_separate_count() {
             rejected
         "]]
     .assert_eq(&all.concat());
-    let last = world.events(crate::world::execution(5)).await;
+    let last = world.events(crate::deciders::execution(5)).await;
     let rejected = last.iter().find_map(|event| match event {
         Event::PlanRejected(rejected) => Some(rejected.reasons.clone().unwrap().join("; ")),
         _ => None,
@@ -246,7 +246,7 @@ async fn an_assisted_run_does_not_consume_an_autonomous_budget() {
     let submission = intake::Submission {
         draft: Some(refund(100)),
         mode: Mode::Assist,
-        ..crate::world::submission("do it")
+        ..crate::deciders::submission("do it")
     };
     let id = world.submit_keyed("assisted", submission).await;
     world.run(id, worker()).await;
@@ -315,7 +315,7 @@ async fn a_preview_adds_up_later_steps_unless_they_have_a_condition() {
         let submission = intake::Submission {
             draft: Some(draft),
             mode: Mode::Observe,
-            ..crate::world::submission("do it")
+            ..crate::deciders::submission("do it")
         };
         let id = world.submit_keyed(key, submission).await;
         world.run(id, shop_worker()).await;

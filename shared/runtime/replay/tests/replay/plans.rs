@@ -14,9 +14,9 @@ use expect_test::expect_file;
 use serde_json::{Value, json};
 
 use crate::{
+    deciders::World,
     documents::{self, signed},
     worker::Worker,
-    world::World,
 };
 
 const PAGE: &str = include_str!("../../../../docs/reference/policy-examples.md");

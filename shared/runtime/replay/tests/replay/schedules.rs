@@ -19,8 +19,8 @@ use journal::Aggregates as _;
 
 use crate::{
     cases::echo_draft,
+    deciders::{World, ada, aggregate_id, workspace},
     worker::Worker,
-    world::{World, ada, aggregate_id, workspace},
 };
 
 fn id() -> ScheduleId {

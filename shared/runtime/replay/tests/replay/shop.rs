@@ -17,9 +17,9 @@ use domain::{
 use serde_json::{Value, json};
 
 use crate::{
+    deciders::{World, actor, step},
     documents::{bundle_with, signed},
     worker::Worker,
-    world::{World, actor, step},
 };
 
 /// A policy under which every step runs without approval.

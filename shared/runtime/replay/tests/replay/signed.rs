@@ -15,8 +15,8 @@ use replay::{Options, Proofs, Report, Source, export::Line, report::DifferenceKi
 use crate::{
     cases,
     copies::{Copy, subject},
+    deciders::{World, aggregate_id, only, workspace},
     documents::bundle,
-    world::{World, aggregate_id, only, workspace},
 };
 
 /// Returns a checkpoint that covers the whole log.

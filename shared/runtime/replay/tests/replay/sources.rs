@@ -3,15 +3,13 @@
 use std::{sync::Arc, time::Duration};
 
 use contracts::{event::EventName, position::StreamId};
-use host::{clock::System, process::Host};
 use journal::{Streams as _, stored::Raw};
 use replay::{ReplayError, Selection, Source, export::file::FileError, report::DifferenceKind};
-use tokio_util::sync::CancellationToken;
 
 use crate::{
     cases,
     copies::{replay_file, subject, written},
-    world::{World, aggregate_id, only, workspace},
+    deciders::{World, aggregate_id, only, workspace},
 };
 
 async fn file_error(text: &str) -> FileError {
@@ -163,12 +161,10 @@ async fn incidents_are_replayed_with_their_execution() {
         event: None,
     };
     let service = contracts::event::Service::Executor;
-    let host = Host::new(
+    let host = harness::log::host(
         service,
         Arc::new(world.journal.clone()),
-        Arc::new(System),
         Duration::from_secs(15),
-        CancellationToken::new(),
     );
     host::incident::raise(&host, &incident).await.unwrap();
 

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use crate::{
     cases,
     copies::{Copy, decode, encode, subject},
-    world::{World, aggregate_id},
+    deciders::{World, aggregate_id},
 };
 
 /// Strings that are valid IDs, timestamps or enum values.

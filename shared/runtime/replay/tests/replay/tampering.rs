@@ -28,7 +28,7 @@ use serde_json::{Value, json};
 use crate::{
     cases,
     copies::{Copy, decode, header, recorded, subject},
-    world::{aggregate_id, workspace},
+    deciders::{aggregate_id, workspace},
 };
 
 struct Case {

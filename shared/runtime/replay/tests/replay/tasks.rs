@@ -14,9 +14,9 @@ use serde_json::{Value, json};
 
 use crate::{
     copies::subject,
+    deciders::{World, submission},
     documents::{bundle_with, signed},
     worker::Worker,
-    world::{World, submission},
 };
 
 struct Agent {

@@ -11,13 +11,13 @@ use contracts::{
     ids::ExecutionId,
     limit::{BudgetChange, Reservation, Tally},
     position::Positions,
-    record::{Cause, RecordedEvent, seal},
+    record::RecordedEvent,
     subject::AggregateId,
 };
 use host::{clock::System, process::Host};
 use journal::{Journal, layout::StreamCount, memory::MemoryJournal};
 use sqlx::{AssertSqlSafe, Connection as _, Executor as _, PgConnection, Row as _};
-use testkit::{postgres::Postgres, time::poll};
+use testkit::{fixtures::seal_all, postgres::Postgres, time::poll};
 use tokio::{sync::watch, task::JoinHandle};
 use tokio_util::sync::CancellationToken;
 use uuid::Uuid;
@@ -76,15 +76,9 @@ pub fn chain(
     aggregate: &AggregateId,
     events: impl IntoIterator<Item = (Event, i64)>,
 ) -> Vec<Envelope> {
-    let (mut head, cause) = (None, Cause::default());
-    let sealed = events.into_iter().map(|(event, ms)| {
-        let writer = event.name().writers()[0];
-        let (envelope, recorded) =
-            seal(aggregate, head.as_ref(), event, writer, &cause, kit::at(ms)).unwrap();
-        head = Some(recorded.head());
-        envelope
-    });
-    sealed.collect()
+    let events = events.into_iter().map(|(event, ms)| (event, kit::at(ms)));
+    let sealed = seal_all(aggregate, None, events);
+    sealed.into_iter().map(|(envelope, _)| envelope).collect()
 }
 
 pub fn decode(envelope: &Envelope) -> RecordedEvent {

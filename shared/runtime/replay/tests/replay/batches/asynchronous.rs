@@ -6,8 +6,8 @@ use serde_json::{Value, json};
 
 use super::{plan, progress, refunded};
 use crate::{
+    deciders::step,
     shop::{CHARGES_APPROVED, OPEN, Shop, completing, eur, user},
-    world::step,
 };
 
 /// Returns a batch of three whose first item has failed while the second one is accepted.

@@ -6,8 +6,8 @@ use serde_json::{Value, json};
 
 use super::{forbidding, paying};
 use crate::{
+    deciders::submission,
     shop::{Shop, eur},
-    world::submission,
 };
 
 fn batch(id: &str, list: &Value, needs: &[&str]) -> Value {

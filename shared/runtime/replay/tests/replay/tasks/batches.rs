@@ -9,9 +9,9 @@ use serde_json::{Value, json};
 
 use super::Agent;
 use crate::{
+    deciders::{grace, submission},
     shop::completing,
     worker::Worker,
-    world::{grace, submission},
 };
 
 fn mail(text: impl Into<Value>) -> Value {

@@ -13,8 +13,9 @@ use contracts::{
 use domain::{
     hold::{self, Holds},
     policy::{self, Policy},
-    skill::{self, InstallRequest, Skill},
+    skill::{self, Skill},
 };
+use harness::requests::install_request;
 
 use super::{World, actor, workspace};
 use crate::documents::manifest;
@@ -46,14 +47,7 @@ impl World {
     }
 
     pub async fn install_skill(&mut self, manifest: SkillManifest) {
-        let install = InstallRequest {
-            lowering_reason: None,
-            key: manifest.skill.key.parse().unwrap(),
-            version: manifest.skill.version.parse().unwrap(),
-            artifact_digest: manifest.artifact.digest.clone(),
-            manifest,
-            by: actor("root", &["skill.install"]),
-        };
+        let install = install_request(actor("root", &["skill.install"]), manifest);
         let aggregate = AggregateId::skill(workspace(), &install.key);
         let request = |state: &Skill, now| skill::request_install(state, &install, now).unwrap().0;
         let state = self.intake(&aggregate, request).await;

@@ -1,7 +1,5 @@
 //! Cross-origin requests from browsers (CORS).
 
-#![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
-
 use axum::{
     Router,
     body::Body,

@@ -1,7 +1,5 @@
 //! Principals that a control plane accepts, and their grants.
 
-#![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
-
 use std::collections::BTreeMap;
 
 use auth::principals::{Document, assignable::AssignableGrant, voters::find_shortages};

@@ -1,7 +1,5 @@
 //! Browser sessions: what the cookie contains, and which requests it can authenticate.
 
-#![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
-
 use std::time::Duration;
 
 use auth::{

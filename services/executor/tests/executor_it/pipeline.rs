@@ -3,14 +3,12 @@
 use std::{process::Command, sync::Arc, time::Duration};
 
 use contracts::{
-    bundle::{Bundle, TrustedKey, TrustedPublisher},
+    bundle::Bundle,
     canonical::Digest,
     event::{Event, EventName, Service},
-    facts::{Actor, ActorType},
-    ids::{ExecutionId, WorkspaceId},
+    facts::Actor,
+    ids::ExecutionId,
     manifest::SkillManifest,
-    plan::{Mode, Start},
-    position::{Position, Positions},
     record::{Cause, RecordedEvent, seal},
     subject::AggregateId,
 };
@@ -18,6 +16,11 @@ use domain::{
     execution::{Execution, intake},
     policy::{self, Policy},
     skill::{self, Skill},
+};
+use harness::{
+    log,
+    publisher::{Publisher, signed},
+    requests,
 };
 use journal::{
     Journal,
@@ -28,6 +31,7 @@ use journal::{
     tail::Scope,
 };
 use serde_json::{Value, json};
+pub use testkit::fixtures::{actor, workspace};
 use testkit::{
     nats::{Cluster, DATA_DIRECTORY, NatsServer, ServerOptions},
     process::{LOG_FILTER, Process, binary},
@@ -43,6 +47,11 @@ const TIMEOUT: Duration = Duration::from_secs(90);
 /// The delay before a dead process's unacknowledged messages are redelivered.
 const ACK_WAIT_MS: &str = "2000";
 
+const PUBLISHER: Publisher = Publisher {
+    id: "tests",
+    provenance: "source",
+};
+
 pub struct World {
     pub servers: Vec<NatsServer>,
     pub journal: Arc<dyn Journal>,
@@ -55,21 +64,6 @@ fn urls(servers: &[NatsServer]) -> String {
     urls.join(",")
 }
 
-pub fn workspace() -> WorkspaceId {
-    "demo".parse().unwrap()
-}
-
-pub fn actor(id: &str, grants: &[&str]) -> Actor {
-    Actor {
-        task: None,
-        via: None,
-        name_since: None,
-        kind: ActorType::User,
-        id: id.parse().unwrap(),
-        grants: grants.iter().map(|grant| (*grant).to_owned()).collect(),
-    }
-}
-
 fn approver() -> Actor {
     actor("ann", &["execution.approve"])
 }
@@ -77,16 +71,8 @@ fn approver() -> Actor {
 /// Returns an intent with a draft of `steps`.
 pub fn intent(steps: &Value) -> intake::Submission {
     intake::Submission {
-        actor: actor("sam", &["intent.submit"]),
-        channel_key: None,
-        text: "run these steps".to_owned(),
-        metadata: None,
         draft: Some(json!({ "steps": steps })),
-        start: Start::Auto,
-        mode: Mode::Autonomous,
-        deadline_at: None,
-        repeats: None,
-        schedule: None,
+        ..requests::submission(actor("sam", &["intent.submit"]), "run these steps")
     }
 }
 
@@ -270,12 +256,8 @@ impl World {
         let approve = |state: &Execution| {
             let known = intake::require_existing(state, id)?;
             let ballot = intake::Ballot {
-                standing: None,
-                step: step.parse().unwrap(),
-                block: None,
-                by: approver(),
                 plan_hash: known.compiled().map(|compiled| compiled.deterministic_hash),
-                inputs_digest: None,
+                ..requests::ballot(approver(), step)
             };
             intake::approve(known, &ballot, None, now())
         };
@@ -332,16 +314,11 @@ impl World {
         manifest: SkillManifest,
         result: EventName,
     ) -> RecordedEvent {
-        let key = manifest.skill.key.parse().unwrap();
-        let aggregate = AggregateId::skill(workspace(), &key);
         let install = skill::InstallRequest {
             lowering_reason: lowering_reason.map(str::to_owned),
-            key,
-            version: manifest.skill.version.parse().unwrap(),
-            artifact_digest: manifest.artifact.digest.clone(),
-            manifest,
-            by,
+            ..requests::install_request(by, manifest)
         };
+        let aggregate = AggregateId::skill(workspace(), &install.key);
         let state = Skill::fold(&self.events(&aggregate).await);
         let (events, _) = skill::request_install(&state, &install, now()).unwrap();
         let requested = events.iter().find_map(|event| match event {
@@ -365,8 +342,7 @@ impl World {
     }
 
     async fn events(&self, aggregate: &AggregateId) -> Vec<RecordedEvent> {
-        let history = load(&self.journal, aggregate).await;
-        history.into_iter().map(|(_, recorded)| recorded).collect()
+        log::history(self.journal.as_ref(), aggregate).await
     }
 
     /// Waits for an event of the execution.
@@ -376,11 +352,8 @@ impl World {
     }
 
     /// Waits for an event of any aggregate.
-    pub async fn until_anywhere(&self, mut is_wanted: impl FnMut(&Event) -> bool) {
-        let beginning = Positions::start();
-        let tail = self.journal.tail(&beginning, Scope::Everything).await;
-        let mut tail = tail.unwrap();
-        let wanted = async { while !is_wanted(&tail.next().await.recorded.unwrap().event) {} };
+    pub async fn until_anywhere(&self, is_wanted: impl FnMut(&Event) -> bool) {
+        let wanted = log::first(self.journal.as_ref(), Scope::Everything, is_wanted);
         tokio::time::timeout(TIMEOUT, wanted).await.unwrap();
     }
 
@@ -390,16 +363,7 @@ impl World {
         is_wanted: impl Fn(&Event) -> bool,
     ) -> RecordedEvent {
         let scope = Scope::Aggregate(aggregate.clone());
-        let mut tail = self.journal.tail(&Positions::start(), scope).await.unwrap();
-        let wanted = async {
-            loop {
-                let entry = tail.next().await;
-                let recorded = entry.recorded.unwrap();
-                if is_wanted(&recorded.event) {
-                    return recorded;
-                }
-            }
-        };
+        let wanted = log::first(self.journal.as_ref(), scope, is_wanted);
         if let Ok(recorded) = tokio::time::timeout(TIMEOUT, wanted).await {
             return recorded;
         }
@@ -447,14 +411,6 @@ pub fn execution(id: ExecutionId) -> AggregateId {
     AggregateId::execution(workspace(), id)
 }
 
-pub async fn load(
-    journal: &Arc<dyn Journal>,
-    aggregate: &AggregateId,
-) -> Vec<(Position, RecordedEvent)> {
-    let loaded = journal.load(aggregate, ReadConsistency::Confirmed).await;
-    loaded.unwrap()
-}
-
 #[track_caller]
 pub fn assert_last(history: &[RecordedEvent], expected: &str) {
     let names = names(history);
@@ -494,23 +450,9 @@ fn check(history: &[RecordedEvent]) {
     }
 }
 
-pub fn key() -> ed25519_dalek::SigningKey {
-    skills::key::keygen([7; 32])
-}
-
 /// Returns the default policy bundle with the publisher of `shop` added as trusted.
 pub fn trusting() -> Bundle {
-    let mut bundle = ::policy::defaults::default_bundle();
-    bundle.trust.publishers.push(TrustedPublisher {
-        id: "tests".to_owned(),
-        provenances: ["source".to_owned()].into(),
-        keys: vec![TrustedKey {
-            public_key: skills::key::public_key_text(&key().verifying_key()).unwrap(),
-            ..TrustedKey::default()
-        }],
-        ..TrustedPublisher::default()
-    });
-    bundle
+    PUBLISHER.trusted_by(::policy::defaults::default_bundle())
 }
 
 /// Returns a skill with one action for each kind of effect, served as `shop`.
@@ -524,29 +466,14 @@ pub fn shop() -> SkillManifest {
             "retry": { "maxAttempts": 5, "backoffMs": 50, "backoffMsMax": 200 },
         })
     };
-    let manifest: SkillManifest = serde_json::from_value(json!({
-        "schemaVersion": "1.0.0",
-        "skill": { "key": "test.shop", "version": "1.0.0", "entryPoint": "nats:shop" },
-        "publisher": { "id": "tests", "provenance": "source" },
-        "artifact": { "digest": "a".repeat(64) },
-        "compatibility": {
-            "contractsSpec": { "minVersion": "1.0.0" },
-            "controlPlaneFeature": { "minVersion": "1.0.0" },
-        },
-        "metadata": { "actions": {
-            "look": action("read", "low"),
-            "refund": action("money", "medium"),
-            "delete": action("irreversible", "high"),
-            // The manifest does not declare that the worker deduplicates by key.
-            "post": { "input": { "type": "object" }, "output": { "type": "object" }, "effect": "external", "risk": "medium" },
-        }},
-    }))
-    .unwrap();
-    signed(&manifest, &key())
-}
-
-pub fn signed(manifest: &SkillManifest, key: &ed25519_dalek::SigningKey) -> SkillManifest {
-    skills::signature::sign(manifest, key, skills::signature::Validity::default()).unwrap()
+    let metadata = json!({ "actions": {
+        "look": action("read", "low"),
+        "refund": action("money", "medium"),
+        "delete": action("irreversible", "high"),
+        // The manifest does not declare that the worker deduplicates by key.
+        "post": { "input": { "type": "object" }, "output": { "type": "object" }, "effect": "external", "risk": "medium" },
+    } });
+    signed(&PUBLISHER.manifest("test.shop", "1.0.0", "shop", &metadata))
 }
 
 /// Returns a draft of one step with an `order` input.

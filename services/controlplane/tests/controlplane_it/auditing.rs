@@ -1,19 +1,5 @@
 //! Tests of offline auditing: exports and evidence files from current and earlier releases, without a control
 //! plane.
-#![allow(
-    clippy::unwrap_used,
-    clippy::expect_used,
-    clippy::panic,
-    clippy::indexing_slicing,
-    reason = "a test fails by panicking"
-)]
-
-#[path = "controlplane_it/cli.rs"]
-#[expect(dead_code, reason = "these tests need no control plane")]
-mod cli;
-#[path = "controlplane_it/world.rs"]
-#[expect(dead_code, reason = "these tests need no control plane")]
-mod world;
 
 use std::{fs, process::Command};
 
@@ -26,15 +12,6 @@ const LOG: &str = "../../shared/runtime/replay/tests/replay/released/a22c233.jso
 const EVIDENCE: &str = "../../shared/runtime/replay/tests/replay/released/a22c233.evidence.json";
 const CHECKPOINT: &str = "../../shared/runtime/replay/tests/replay/released/a22c233.checkpoint";
 const KEY: &str = "control-plane+2a590b13+AZzVkIBBVZMmmGpkz7bd/pY1LCaf6bNCxol4DMx60pmb";
-
-impl Answer {
-    fn lines(&self) -> Vec<Value> {
-        let lines = self.out.lines();
-        lines
-            .map(|line| serde_json::from_str(line).unwrap())
-            .collect()
-    }
-}
 
 /// Runs the CLI without a context, so it has no control plane to connect to.
 fn typed(arguments: &[&str]) -> Answer {

@@ -1,8 +1,8 @@
 //! An in-process control plane: the deciders of all services, an in-memory log, and a clock that the test controls.
 
-#[path = "world/catalogue.rs"]
+#[path = "deciders/catalogue.rs"]
 mod catalogue;
-#[path = "world/task.rs"]
+#[path = "deciders/task.rs"]
 mod task;
 
 use std::{
@@ -15,9 +15,9 @@ use contracts::{
     canonical::Digest,
     event::{Event, Service},
     events::executor::StepStarted,
-    facts::{Actor, ActorType},
-    ids::{EventId, ExecutionId, Incarnation, StepId, WorkspaceId},
-    plan::{Mode, Start, Status},
+    facts::Actor,
+    ids::{EventId, ExecutionId, Incarnation, StepId},
+    plan::Status,
     position::StreamId,
     record::{Cause, seal},
     subject::AggregateId,
@@ -34,14 +34,13 @@ use domain::{
         waits,
     },
 };
+use harness::{log, requests};
 use host::aggregate::{self, Aggregate};
-use journal::{
-    Aggregates as _, Streams as _, history::ReadConsistency, layout::StreamCount,
-    memory::MemoryJournal,
-};
+use journal::{Aggregates as _, Streams as _, layout::StreamCount, memory::MemoryJournal};
 use policy::verifier::{Budgets, MissingBudgets, PolicyEvaluator};
 use replay::{Report, Selection, Source};
 use serde_json::Value;
+pub use testkit::fixtures::{actor, workspace};
 use uuid::Uuid;
 
 use crate::{copies::Copy, documents::bundle, worker::Worker};
@@ -78,10 +77,6 @@ pub enum Pause {
     BeforeAppending,
 }
 
-pub fn workspace() -> WorkspaceId {
-    "demo".parse().unwrap()
-}
-
 pub fn aggregate_id(id: ExecutionId) -> AggregateId {
     AggregateId::execution(workspace(), id)
 }
@@ -91,17 +86,6 @@ pub fn only(execution: ExecutionId) -> Selection {
     Selection::One {
         workspace: workspace(),
         execution,
-    }
-}
-
-pub fn actor(id: &str, grants: &[&str]) -> Actor {
-    Actor {
-        task: None,
-        via: None,
-        name_since: None,
-        kind: ActorType::User,
-        id: id.parse().unwrap(),
-        grants: grants.iter().map(ToString::to_string).collect(),
     }
 }
 
@@ -264,12 +248,10 @@ impl World {
         let run = known.valid_state().unwrap().run().unwrap();
         let block = run.steps[&step(step_id)].open_block().unwrap();
         let ballot = Ballot {
-            standing: None,
-            step: step(step_id),
             block: Some(block.opened.block_id),
-            by: grace(),
             plan_hash: Some(block.opened.plan_hash),
             inputs_digest: Some(block.opened.inputs_digest),
+            ..requests::ballot(grace(), step_id)
         };
         self.request(id, |known, now| {
             intake::approve(known, &ballot, Some("looked at it"), now)
@@ -279,14 +261,7 @@ impl World {
 
     /// Votes against a step as `grace`.
     pub async fn reject(&mut self, id: ExecutionId, step_id: &str, reason: &str) {
-        let ballot = Ballot {
-            standing: None,
-            step: step(step_id),
-            block: None,
-            by: grace(),
-            plan_hash: None,
-            inputs_digest: None,
-        };
+        let ballot = requests::ballot(grace(), step_id);
         self.request(id, |known, now| intake::reject(known, &ballot, reason, now))
             .await;
     }
@@ -305,10 +280,8 @@ impl World {
     }
 
     pub async fn events(&self, id: ExecutionId) -> Vec<Event> {
-        let (journal, aggregate) = (&self.journal, aggregate_id(id));
-        let history = journal.load(&aggregate, ReadConsistency::Confirmed).await;
-        let history = history.unwrap().into_iter();
-        history.map(|(_, recorded)| recorded.event).collect()
+        let history = log::history(&self.journal, &aggregate_id(id)).await;
+        history.into_iter().map(|recorded| recorded.event).collect()
     }
 
     /// Runs an execution as far as possible, and checks its status.
@@ -537,15 +510,7 @@ fn triggers(state: &Execution) -> BTreeSet<EventId> {
 
 pub fn submission(text: &str) -> Submission {
     Submission {
-        actor: ada(),
         channel_key: Some("chat".to_owned()),
-        text: text.to_owned(),
-        metadata: None,
-        draft: None,
-        start: Start::Auto,
-        mode: Mode::Autonomous,
-        deadline_at: None,
-        repeats: None,
-        schedule: None,
+        ..requests::submission(ada(), text)
     }
 }

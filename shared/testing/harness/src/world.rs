@@ -1,8 +1,5 @@
 //! A control plane in its own temporary directory, and helpers that run commands against it.
 
-#[path = "provider.rs"]
-pub mod provider;
-
 use std::{
     fs,
     os::fd::{FromRawFd as _, OwnedFd},
@@ -21,6 +18,8 @@ use tokio::{
     io::{Interest, unix::AsyncFd},
     time::timeout,
 };
+
+use crate::provider;
 
 /// The maximum duration of a graceful shutdown. Each service gets 10 s.
 pub const STOP_WITHIN: Duration = Duration::from_secs(30);
@@ -209,8 +208,10 @@ fn up_command(directory: &Path, options: &[&str]) -> Command {
     words.extend(["--data", data.to_str().unwrap()]);
     words.extend(options);
     let mut up = command(&words);
-    let providers = Some(directory.join(provider::FILE)).filter(|it| it.exists());
-    up.envs(providers.map(|file| ("CONTROL_PLANE_IDENTITY_PROVIDERS_FILE", file)));
+    let providers = directory.join(provider::FILE);
+    if providers.exists() {
+        up.env("CONTROL_PLANE_IDENTITY_PROVIDERS_FILE", providers);
+    }
     up
 }
 

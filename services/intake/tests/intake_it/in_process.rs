@@ -50,7 +50,6 @@ use journal::{
     Journal,
     broker::{Durability, ServerConfig, ServerTls, User},
     delivery::{ConsumerSpec, triggering_events},
-    history::ReadConsistency,
     jetstream::{ConnectOptions, InstallOptions, JetStreamJournal, install},
     layout::StreamCount,
     memory::MemoryJournal,
@@ -242,10 +241,7 @@ impl World {
     }
 
     pub async fn history(&self, execution: &str) -> Vec<RecordedEvent> {
-        let aggregate = aggregate_of(execution);
-        let loading = self.journal.load(&aggregate, ReadConsistency::Confirmed);
-        let loaded = loading.await.unwrap();
-        loaded.into_iter().map(|(_, recorded)| recorded).collect()
+        harness::log::history(self.journal.as_ref(), &aggregate_of(execution)).await
     }
 
     /// Returns the execution's first event as JSON.

@@ -7,6 +7,7 @@ use std::{
 };
 
 use serde_json::Value;
+pub use testkit::assert_contains;
 use testkit::process::Process;
 
 use crate::world::{Answer, STOP_WITHIN, World, command};
@@ -48,6 +49,12 @@ impl Answer {
     /// Parses the standard output.
     pub fn json(&self) -> Value {
         serde_json::from_str(&self.out).unwrap_or_else(|error| panic!("{error}: {}", self.out))
+    }
+
+    /// Parses the standard output as JSON Lines.
+    pub fn lines(&self) -> Vec<Value> {
+        let parse = |line| serde_json::from_str(line).unwrap();
+        self.out.lines().map(parse).collect()
     }
 }
 
@@ -170,11 +177,6 @@ pub fn resolution<'a>(
 ) -> Vec<&'a str> {
     let words = ["execution", "resolve", id, step, "--reason", reason];
     [&words[..], options].concat()
-}
-
-#[track_caller]
-pub fn assert_contains(text: &str, part: &str) {
-    assert!(text.contains(part), "`{part}` is not in\n{text}");
 }
 
 pub fn read_json(file: impl AsRef<Path>) -> Value {

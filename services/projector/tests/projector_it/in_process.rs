@@ -16,6 +16,7 @@ use edge::{
     probes::{self, Readiness},
     serve::Work,
 };
+use harness::conformance::{check_answer, check_problem};
 use host::{clock::System, process::Host};
 use journal::{Journal, layout::StreamCount, memory::MemoryJournal};
 use serde_json::{Value, json};
@@ -30,7 +31,6 @@ use tokio::{
 use tokio_util::sync::CancellationToken;
 
 use super::story::{Story, workspace};
-use crate::conforming::{check_answer, check_problem};
 
 pub const READER: &str = "rita";
 pub const AUDITOR: &str = "otto";

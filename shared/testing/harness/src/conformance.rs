@@ -16,8 +16,7 @@ use contracts::{
 use journal::stored::Raw;
 use jsonschema::Validator;
 use serde_json::{Value, json};
-
-use crate::reference::{Reference, Type, reference};
+use testkit::reference::{Reference, Type, reference};
 
 static REFERENCE: LazyLock<Reference> = LazyLock::new(reference);
 
@@ -33,13 +32,13 @@ fn answer_validator(operation: OperationName) -> &'static Validator {
     VALIDATORS[&operation].get_or_init(|| closed(published(&file)))
 }
 
-static EVENTS: LazyLock<BTreeMap<EventName, Validator>> = LazyLock::new(|| {
-    let validator = |event: EventName| {
-        let file = format!("events/{}.json", event_key(event));
-        (event, closed(published(&file)))
-    };
-    EventName::ALL.map(validator).into()
-});
+/// Returns the validator of an event's payload, which is also built on first use.
+fn event_validator(event: EventName) -> &'static Validator {
+    static VALIDATORS: LazyLock<BTreeMap<EventName, OnceLock<Validator>>> =
+        LazyLock::new(|| EventName::ALL.map(|name| (name, OnceLock::new())).into());
+    let file = format!("events/{}.json", event_key(event));
+    VALIDATORS[&event].get_or_init(|| closed(published(&file)))
+}
 
 static PROBLEM: LazyLock<Validator> = LazyLock::new(|| {
     let mut document = published("http/openapi.json");
@@ -54,7 +53,7 @@ static HEADERS: LazyLock<Validator> = LazyLock::new(|| {
 
 /// Reads a committed schema.
 fn published(file: &str) -> Value {
-    let schemas = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../schemas");
+    let schemas = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../schemas");
     let text = fs::read_to_string(schemas.join(file));
     serde_json::from_str(&text.unwrap_or_else(|error| panic!("{file}: {error}"))).unwrap()
 }
@@ -85,19 +84,25 @@ fn close(schema: &mut Value) {
     }
 }
 
-/// Panics with the path of each field that is unknown, missing, or does not match the published schema.
-#[track_caller]
-pub fn check_answer(operation: OperationName, answer: &Value) {
+/// Returns the path of each field that is unknown, missing, or does not match the published schema, with the reason.
+pub fn answer_errors(operation: OperationName, answer: &Value) -> Vec<String> {
     let entry = operation.entry();
     let mut faults = faults(answer_validator(operation), answer);
     if entry.section == Section::Reference {
         let fields = REFERENCE.operations[entry.key].fields("output");
         model(answer, &fields, "", &mut faults);
     }
+    faults
+}
+
+/// Panics if a response has any [`answer_errors`].
+#[track_caller]
+pub fn check_answer(operation: OperationName, answer: &Value) {
+    let faults = answer_errors(operation, answer);
     assert!(
         faults.is_empty(),
         "the response to `{}` does not match the published schema: {faults:#?}\n{answer:#}",
-        entry.key
+        operation.entry().key
     );
 }
 
@@ -138,7 +143,7 @@ pub fn check_event(raw: &Raw) -> EventName {
     let is_first = raw.subject.ends_with(&format!(".1.{event}"));
     assert_eq!(attributes.prev_hash.is_none(), is_first, "{}", raw.subject);
     let payload: Value = rmp_serde::from_slice(&raw.payload).unwrap();
-    let mut faults = faults(&EVENTS[&event], &payload);
+    let mut faults = faults(event_validator(event), &payload);
     if event.section() == Section::Reference {
         let fields = REFERENCE.events[&event_key(event)].fields("payload");
         model(&payload, &fields, "", &mut faults);
@@ -200,44 +205,4 @@ fn of_type(value: &Value, name: &str, at: &str, faults: &mut Vec<String>) {
     if !fits {
         faults.push(format!("{at}: expected {name}, found {value}"));
     }
-}
-
-/// Tests the validation itself: if it accepted everything, the other tests would pass vacuously.
-#[test]
-fn unknown_and_missing_fields_are_reported_with_their_paths() {
-    let answer = json!({
-        "executionId": "0198f300-0000-7000-8000-000000000000", "status": "stopping",
-        "cancelledAt": "2031-01-01T00:00:00.000Z",
-    });
-    check_answer(OperationName::ExecutionCancel, &answer);
-    let found = |answer: &Value| {
-        let mut found = faults(answer_validator(OperationName::ExecutionCancel), answer);
-        let key = OperationName::ExecutionCancel.entry().key;
-        let fields = REFERENCE.operations[key].fields("output");
-        model(answer, &fields, "", &mut found);
-        found.join("\n")
-    };
-    assert_eq!(found(&answer), "");
-    let mut more = answer.clone();
-    more["invented"] = json!(1);
-    assert!(found(&more).contains("invented"), "{}", found(&more));
-    let mut less = answer.clone();
-    less.as_object_mut().unwrap().remove("cancelledAt");
-    let errors = found(&less);
-    assert!(
-        errors.contains("/cancelledAt: required by the reference"),
-        "{errors}"
-    );
-    assert!(errors.contains("\"cancelledAt\" is a required"), "{errors}");
-    let mut other = answer;
-    other["cancelledAt"] = json!("yesterday");
-    assert!(
-        found(&other).contains("/cancelledAt: "),
-        "{}",
-        found(&other)
-    );
-    let record = json!({ "execution": { "executionId": "x", "invented": 1 } });
-    let nested = faults(answer_validator(OperationName::ExecutionGet), &record).join("\n");
-    assert!(nested.contains("/execution: "), "{nested}");
-    assert!(nested.contains("invented"), "{nested}");
 }

@@ -1,11 +1,4 @@
 //! Tests of how the CLI reads user-edited files. It reports errors in a bundle or manifest without a control plane.
-#![allow(
-    clippy::unwrap_used,
-    clippy::expect_used,
-    clippy::panic,
-    clippy::indexing_slicing,
-    reason = "a test fails by panicking"
-)]
 
 use std::{fs, path::Path, process::Command};
 

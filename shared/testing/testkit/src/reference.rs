@@ -61,7 +61,7 @@ fn parse_fields(text: &str) -> BTreeMap<String, Type> {
 pub fn reference() -> Reference {
     let mut reference = Reference::default();
     let mut blocks: Vec<Block> = Vec::new();
-    for line in include_str!("../reference.txt").lines() {
+    for line in include_str!("reference.txt").lines() {
         if line.is_empty() || line.starts_with('#') {
             continue;
         }

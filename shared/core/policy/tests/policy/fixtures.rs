@@ -6,17 +6,16 @@ use compiler::rules::Rules;
 use contracts::{
     bundle::{Bundle, Trust, TrustedPublisher},
     canonical::Digest,
-    event::{Event, Service},
+    event::Event,
     events::{
         RULES_VERSION,
         intake::{IntentReceived, SkillInstallRequested},
         verifier::SkillInstalled,
     },
-    facts::{Actor, ActorType, Facts, StepFacts},
-    ids::{SkillKey, WorkspaceId},
+    facts::{Facts, StepFacts},
+    ids::SkillKey,
     manifest::{SkillManifest, VerificationReport},
     plan::{Mode, Plan, PlanStep, RetryPolicy, Start},
-    record::{Cause, seal},
     subject::AggregateId,
     time::Timestamp,
 };
@@ -28,12 +27,10 @@ use policy::{
 };
 use serde::Serialize;
 use serde_json::{Value, json};
+pub use testkit::fixtures::workspace;
+use testkit::fixtures::{actor, seal_all};
 
 pub const PERMIT_ALL: &str = r#"@id("all") permit (principal, action, resource);"#;
-
-pub fn workspace() -> WorkspaceId {
-    "demo".parse().unwrap()
-}
 
 /// Returns a catalog with these actions:
 ///
@@ -103,7 +100,7 @@ fn install(catalogue: &mut Catalogue, sequence: u64, key: &str, actions: &Value)
         version: "1.0.0".parse().unwrap(),
         artifact_digest: "sha256:0".to_owned(),
         manifest,
-        by: user("operator"),
+        by: actor("operator", &["intent.submit"]),
         requested_at: at,
         rules: RULES_VERSION,
     });
@@ -127,23 +124,8 @@ fn install(catalogue: &mut Catalogue, sequence: u64, key: &str, actions: &Value)
         rules: RULES_VERSION,
     });
     let aggregate = AggregateId::skill(workspace(), &skill_key);
-    let mut head = None;
-    for (event, writer) in [(requested, Service::Intake), (installed, Service::Verifier)] {
-        let cause = Cause::default();
-        let (_, recorded) = seal(&aggregate, head.as_ref(), event, writer, &cause, at).unwrap();
-        head = Some(recorded.head());
+    for (_, recorded) in seal_all(&aggregate, None, [(requested, at), (installed, at)]) {
         catalogue.apply(sequence, &recorded);
-    }
-}
-
-fn user(id: &str) -> Actor {
-    Actor {
-        task: None,
-        via: None,
-        name_since: None,
-        kind: ActorType::User,
-        id: id.parse().unwrap(),
-        grants: BTreeSet::from(["intent.submit".to_owned()]),
     }
 }
 
@@ -154,7 +136,7 @@ pub fn intent(text: &str) -> IntentReceived {
         received_at: Timestamp::from_millis(1_700_000_000_000),
         actor_id: None,
         channel_key: Some("chat".to_owned()),
-        actor: user("sam"),
+        actor: actor("sam", &["intent.submit"]),
         text: text.to_owned(),
         metadata: None,
         draft: None,
