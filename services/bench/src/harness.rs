@@ -342,7 +342,7 @@ impl BenchEnvironment {
             ServerCount::Three => {
                 let setup = LocalSetup::resolve(&self.directory, &args, screen).await?;
                 let broker = cluster::start(&setup, &mut self.services).await?;
-                up::start_on(setup, broker, &mut self.services).await
+                Box::pin(up::start_on(setup, broker, &mut self.services)).await
             }
         }
     }

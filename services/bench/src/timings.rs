@@ -43,8 +43,8 @@ pub struct LogSize {
 }
 
 impl LogSize {
+    #[expect(clippy::cast_precision_loss, reason = "far below 2^52")]
     pub fn bytes_per_event(&self) -> f64 {
-        #[expect(clippy::cast_precision_loss, reason = "far below 2^52")]
         let bytes = self.live_bytes as f64;
         let events = self.live.max(1) as f64;
         bytes / events

@@ -4,7 +4,7 @@
 //! * `endpoint`: starts or connects to a server; `http_client`: handles credentials and lost sessions over HTTP
 //! * `outcome`: determines the outcome of the effect from the response or its absence
 //! * [`native`]: the server's original result, for agents
-//! * [`numbers`]: preserves long numbers in messages
+//! * [`numbers`]: preserves long numbers in messages; `size`: their size limit
 //! * [`import`]: imports a server's tools as actions
 
 pub mod connection;
@@ -14,6 +14,7 @@ pub mod import;
 pub mod native;
 pub mod numbers;
 mod outcome;
+mod size;
 
 use std::{collections::BTreeMap, fmt::Display, sync::Arc, time::Duration};
 
@@ -137,10 +138,13 @@ impl Server {
                 BUSY => Some(BUSY_WAIT),
                 _ => None,
             };
-            response.unavailable = wait.filter(|_| failure.retryable).map(|wait| Unavailable {
-                retry_after_ms: None,
-                wait_ms: Some(milliseconds(wait)),
-            });
+            response.unavailable = match wait {
+                Some(wait) if failure.retryable => Some(Unavailable {
+                    retry_after_ms: None,
+                    wait_ms: Some(milliseconds(wait)),
+                }),
+                Some(_) | None => None,
+            };
         }
         response
     }

@@ -24,6 +24,7 @@ use contracts::{
         ActionDefinition, ManifestArtifact, ManifestCompatibility, ManifestPublisher,
         ManifestSkill, Optional, SkillManifest, SkillMetadata,
     },
+    truncate,
 };
 use serde::Serialize;
 use serde_json::Value;
@@ -173,10 +174,7 @@ fn artifact_digest(tools: &Tools) -> Result<String, NotCanonical> {
 
 /// Derives the entry point from a skill's key, keeping letters and digits and replacing other characters with `-`.
 fn entry_point(key: &SkillKey) -> String {
-    let name: String = slug(key.as_str())
-        .chars()
-        .take(ENTRY_POINT_BYTES_MAX)
-        .collect();
+    let name = truncate::chars(&slug(key.as_str()), ENTRY_POINT_BYTES_MAX);
     if name.is_empty() {
         "tools".to_owned()
     } else {
@@ -215,10 +213,7 @@ pub fn action_name(text: &str) -> Option<ActionName> {
 }
 
 pub fn truncate_text(text: &str) -> String {
-    match text.char_indices().nth(DESCRIPTION_CHARS_MAX) {
-        Some((end, _)) => format!("{}…", text.get(..end).unwrap_or_default()),
-        None => text.to_owned(),
-    }
+    truncate::with_ellipsis(text, DESCRIPTION_CHARS_MAX)
 }
 
 #[cfg(test)]

@@ -2,12 +2,11 @@
 
 use std::path::Path;
 
-use client::failure::Failure;
+use client::{failure::Failure, input::InputText};
 use contracts::{canonical::parsing::Reader, duration, plan::Status, time::Timestamp};
 use host::clock::{Ambient as _, System};
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value, json};
-use terminal::input::InputText;
 
 pub const STATUSES: &str = "use received, awaiting_draft, drafted, compiled, verified, running, \
                         blocked, paused, stopping, completed, failed, rejected or corrupt";

@@ -8,7 +8,10 @@ use std::{
     path::{Component, Path, PathBuf},
 };
 
-use client::failure::Failure;
+use client::{
+    failure::Failure,
+    input::{self, InputText},
+};
 use contracts::{
     bundle::{Bundle, Trust},
     limit::{InputType, Limit},
@@ -20,7 +23,6 @@ use contracts::{
 use serde::Serialize;
 use serde_json::json;
 use terminal::{
-    input::{self, InputText},
     screen::{count, sanitize_text, shell_quote},
     session::GlobalArgs,
 };

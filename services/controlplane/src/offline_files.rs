@@ -6,10 +6,12 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use client::failure::{Failure, format_findings};
+use client::{
+    failure::{Failure, format_findings},
+    input::InputText,
+};
 use contracts::{bundle::TrustedPublisher, manifest::SkillManifest};
 use offline::Workspace;
-use terminal::input::InputText;
 
 use crate::{bundle_files, output::bundle_findings};
 

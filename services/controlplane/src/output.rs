@@ -1,6 +1,7 @@
 //! Output that several commands share.
 
 pub mod approval;
+pub mod approvers;
 pub mod ballot;
 pub mod bundle_findings;
 pub mod execution;

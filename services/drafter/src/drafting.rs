@@ -13,6 +13,7 @@ use contracts::{
     plan::Status,
     problem::Code,
     registry::OperationName,
+    truncate,
 };
 use serde::{Serialize, de::DeserializeOwned};
 use serde_json::json;
@@ -72,7 +73,8 @@ async fn draft_or_decline(api: &Api, model: &Model, id: ExecutionId) -> Result<(
         }
         Err(failure) => format!("the drafter failed: {failure}"),
     };
-    (input.draft, input.decline) = (None, Some(reason.chars().take(DECLINE_CHARS_MAX).collect()));
+    input.draft = None;
+    input.decline = Some(truncate::chars(&reason, DECLINE_CHARS_MAX));
     match call::<CompileOutput>(api, OperationName::PlanCompile, &input).await {
         Err(failure) if !failure.has_code(Code::PlanRejected) => return Err(failure),
         Err(_) | Ok(_) => tracing::info!("declined: `execution get` shows the reason"),

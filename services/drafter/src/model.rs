@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use anyhow::Context as _;
-use contracts::canonical::parsing::Reader;
+use contracts::{canonical::parsing::Reader, truncate};
 use outbound::{Options, Secrets};
 use reqwest::{Client, Url, header::CONTENT_TYPE};
 
@@ -97,12 +97,7 @@ impl Model {
                 Ok(completion) => return Ok(completion),
                 Err(error) => error,
             };
-            let detail: String = self
-                .secrets
-                .mask(&error.detail)
-                .chars()
-                .take(LOGGED_CHARS_MAX)
-                .collect();
+            let detail = truncate::chars(&self.secrets.mask(&error.detail), LOGGED_CHARS_MAX);
             tracing::warn!(detail, "{}", error.summary);
             match error
                 .retry_after

@@ -80,10 +80,8 @@ fn object(properties: &Value, required: &[&str]) -> Value {
 
 /// The alternatives are inside `plan`, because providers require an object without `anyOf` at the root.
 fn reply_schema(actions: &[ActionSummary]) -> Value {
-    let (string, id) = (
-        json!({ "type": "string" }),
-        json!({ "type": "string", "pattern": "^[a-z][a-z0-9]{0,30}$" }),
-    );
+    let string = json!({ "type": "string" });
+    let id = json!({ "type": "string", "pattern": "^[a-z][a-z0-9]{0,30}$" });
     let steps = actions.iter().map(|action| {
         let with = Outline { root: &action.input, allows_bindings: true }.fitting();
         let uses = json!({ "type": "string", "enum": [action.uses] });
@@ -174,7 +172,9 @@ impl Outline<'_> {
         let is_composed = ["allOf", "anyOf", "oneOf", "patternProperties"]
             .iter()
             .any(|it| schema.get(it).is_some());
-        if let Some(Value::Object(fields)) = schema.get("properties").filter(|_| depth > 0) {
+        if depth > 0
+            && let Some(Value::Object(fields)) = schema.get("properties")
+        {
             outline.insert(
                 "properties".to_owned(),
                 fields
@@ -188,7 +188,9 @@ impl Outline<'_> {
                     .get("additionalProperties")
                     .map_or(fields.is_empty(), |it| *it != false);
             outline.insert("additionalProperties".to_owned(), is_open.into());
-        } else if let Some(items) = schema.get("items").filter(|_| depth > 0) {
+        } else if depth > 0
+            && let Some(items) = schema.get("items")
+        {
             outline.insert("items".to_owned(), nested(items));
         } else if outline.get("type").is_some_and(|it| it == "array") {
             // OpenAI rejects an array schema without `items`.

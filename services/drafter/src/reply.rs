@@ -37,10 +37,11 @@ pub fn parse(text: &str, offered: &[ActionSummary]) -> Result<Reply, String> {
             it.iter().all(is_known) && !(it.contains_key("plan") && it.contains_key("steps"))
         })
     });
-    let steps = plan
-        .get("steps")
-        .and_then(Value::as_array)
-        .filter(|_| has_only_steps);
+    let steps = if has_only_steps {
+        plan.get("steps").and_then(Value::as_array)
+    } else {
+        None
+    };
     let steps = steps
         .ok_or("`plan` must be an object with either a list of `steps` or a reason in `decline`")?;
     let checked = steps.iter().enumerate().map(|(index, step)| {
@@ -104,10 +105,10 @@ fn has_unmarked_template(value: &Value) -> bool {
 fn unwrap_json(text: &str) -> &str {
     let text = text.trim();
     // A chat template may have supplied the opening tag.
-    let after_reasoning = text
-        .split_once("</think>")
-        .filter(|_| !text.starts_with(['{', '`']));
-    let text = after_reasoning.map_or(text, |(_, reply)| reply.trim());
+    let text = match text.split_once("</think>") {
+        Some((_, reply)) if !text.starts_with(['{', '`']) => reply.trim(),
+        Some(_) | None => text,
+    };
     let fenced = text
         .strip_prefix("```")
         .and_then(|it| it.strip_suffix("```"));

@@ -6,13 +6,14 @@
 //! * [`setup`]: the setup that is resolved before any process starts
 //! * [`identities`]: the principals of a new control plane
 //! * [`addresses`]: keeps addresses stable across restarts
-//! * [`broker`]: finds and runs nats-server; [`staging`]: reduces its fsyncs
-//! * [`store_key`]: encryption of the broker's store; [`erasure`]: erases data in it; `store_copy`: replaces it
-//! * [`maintenance`]: scheduled erasure runs
+//! * [`broker`]: finds and runs nats-server; [`broker_launch`]: its configuration; [`staging`]: reduces its fsyncs
+//! * [`store_key`]: the key of the broker's store; `encryption`: changes it
+//! * [`erasure`]: erases data in the store; `store_copy`: replaces the store
+//! * [`maintenance`]: erasure runs; `erasure_schedule`: their schedule
 //! * [`child`]: process supervision; [`readiness`]: readiness checks; [`services`]: starts the services
 //! * [`bridges`]: workers that call external tools; [`drafter`]: the optional drafter
 //! * [`gateway`]: a single address for commands and queries
-//! * [`tenants`]: updates the broker's users when workspaces and principals change
+//! * [`tenants`]: the broker's users; `tenant_updates`: updates them when workspaces and principals change
 //! * [`bootstrap`]: the initial policy and its trusted publishers
 
 pub mod addresses;
@@ -20,11 +21,14 @@ pub mod args;
 pub mod bootstrap;
 pub mod bridges;
 pub mod broker;
+pub mod broker_launch;
 pub mod child;
 pub mod directory;
 pub mod disk;
 pub mod drafter;
+mod encryption;
 pub mod erasure;
+mod erasure_schedule;
 pub mod gateway;
 pub mod identities;
 pub mod maintenance;
@@ -34,6 +38,7 @@ pub mod setup;
 pub mod staging;
 mod store_copy;
 pub mod store_key;
+mod tenant_updates;
 pub mod tenants;
 
 use std::{
@@ -62,14 +67,9 @@ use ops::{
 use terminal::screen::Screen;
 
 use self::{
-    broker::Broker,
-    child::Children,
-    directory::Directory,
-    maintenance::Maintenance,
-    setup::LocalSetup,
-    tenants::{Tenants, Updater},
+    broker::Broker, child::Children, directory::Directory, maintenance::Maintenance,
+    setup::LocalSetup, tenant_updates::Updater, tenants::Tenants,
 };
-pub use terminal::listener::TlsArgs;
 
 pub use self::{
     addresses::ANY_ADDRESS,
@@ -253,9 +253,8 @@ async fn start_services(
     let codes = Codes::default();
     let upstreams = addresses.upstreams;
     let known = codes.clone();
-    let agents = upstreams.mcp_endpoint(&url)?;
-    children
-        .start_task(|stop| gateway::serve(known, listener, encryption, upstreams, agents, stop));
+    let mcp = upstreams.mcp_endpoint(&url)?;
+    children.start_task(|stop| gateway::serve(known, listener, encryption, upstreams, mcp, stop));
 
     let context = Context {
         url,

@@ -504,7 +504,8 @@ Failure::Rejected(rejection) if rejection.status == 401 => {
     async fn notify_progress(&self, done: f64, total: Option<f64>, message: Option<String>) {
         if let Some(token) = self.context.meta.get_progress_token() {
             let mut progress = ProgressNotificationParam::new(token, done);
-            (progress.total, progress.message) = (total, message);
+            progress.total = total;
+            progress.message = message;
             // Progress notifications are best effort: a failure must not prevent the response.
             let _ = self.context.peer.notify_progress(progress).await;
         }

@@ -8,6 +8,7 @@ use contracts::{
     ids::SkillKey,
     operations::action::{ActionSummary, ListInput, ListOutput},
     registry::OperationName,
+    truncate,
     wording::edit_distance,
 };
 use rmcp::ErrorData;
@@ -146,11 +147,8 @@ pub fn qualify_name(skill_key: &SkillKey, name: &str) -> String {
         .chars()
         .map(|c| if plain(c) || c == '_' { c } else { '_' });
     let prefix: String = prefix.take(NAME_BYTES_MAX - DIGEST_DIGITS - 1).collect();
-    let digits: String = Digest::of(format!("{skill_key}/{name}").as_bytes())
-        .to_string()
-        .chars()
-        .take(DIGEST_DIGITS)
-        .collect();
+    let digest = Digest::of(format!("{skill_key}/{name}").as_bytes());
+    let digits = truncate::chars(&digest.to_string(), DIGEST_DIGITS);
     format!("{prefix}_{digits}")
 }
 

@@ -100,10 +100,11 @@ impl AgentServer {
     ) -> Result<CallToolResponse, ErrorData> {
         let api = &request.api;
         // The meaning of `_callId` and its variants depends on the current schema.
-        let cached = self
-            .tools
-            .get(api, name)
-            .filter(|_| !may_have_call_id(&arguments));
+        let cached = if may_have_call_id(&arguments) {
+            None
+        } else {
+            self.tools.get(api, name)
+        };
         let found = match cached.clone() {
             None => self.tools.refresh(api, name).await?,
             cached => cached,
@@ -244,12 +245,16 @@ impl ServerHandler for AgentServer {
             .params
             .as_ref()
             .and_then(|it| it.get("error")?.as_str());
-        Err(
-            match error.filter(|_| request.method == super::numbers::UNREADABLE) {
-                Some(error) => ErrorData::parse_error(error.to_owned(), None),
-                None => ErrorData::new(ErrorCode::METHOD_NOT_FOUND, request.method, None),
-            },
-        )
+        if request.method == super::numbers::UNREADABLE
+            && let Some(error) = error
+        {
+            return Err(ErrorData::parse_error(error.to_owned(), None));
+        }
+        Err(ErrorData::new(
+            ErrorCode::METHOD_NOT_FOUND,
+            request.method,
+            None,
+        ))
     }
 
     async fn list_tools(

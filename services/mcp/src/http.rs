@@ -45,6 +45,7 @@ use crate::{
     call::{WAIT_S_DEFAULT, WAIT_S_MAX},
     handler::{AgentServer, HttpCaller, Transport},
     identities::Identities,
+    numbers::REQUEST_BYTES_MAX,
     requests::{Requests, SessionKey},
 };
 
@@ -55,9 +56,6 @@ pub const PATH: &str = "/mcp";
 pub const METADATA_PATH: &str = "/.well-known/oauth-protected-resource";
 
 const SESSION_ID: &str = "mcp-session-id";
-
-/// The maximum request size. It leaves room for the largest step input.
-pub(super) const REQUEST_BYTES_MAX: usize = 16 * 1024 * 1024;
 
 /// The largest message that is inspected for its method.
 const CONTROL_BYTES_MAX: usize = 16 * 1024;
@@ -148,9 +146,13 @@ impl McpEndpoint {
     fn origins(&self) -> Vec<String> {
         let is_local = ["http://127.0.0.1", "http://[::1]", "http://localhost"];
         let is_local = is_local.iter().any(|local| self.url.starts_with(local));
-        let local = ["http://127.0.0.1:*", "http://[::1]:*", "http://localhost:*"];
-        let local = local.iter().filter(|_| is_local).map(|&it| it.to_owned());
-        local.chain([self.url.clone()]).collect()
+        let mut origins = Vec::new();
+        if is_local {
+            let local = ["http://127.0.0.1:*", "http://[::1]:*", "http://localhost:*"];
+            origins.extend(local.map(str::to_owned));
+        }
+        origins.push(self.url.clone());
+        origins
     }
 
     /// Returns an authentication challenge, which points clients to the identity providers if any are configured.
@@ -266,7 +268,9 @@ async fn handle_session(
     let (mut parts, body) = request.into_parts();
     let header = |name: &str| parts.headers.get(name)?.to_str().ok();
     let session = header(SESSION_ID).map(|id| SessionKey::new(&api, id));
-    if let (&Method::DELETE, Some(session)) = (&parts.method, &session) {
+    if parts.method == Method::DELETE
+        && let Some(session) = &session
+    {
         endpoint.requests.close(&api, session).await;
         return StatusCode::NO_CONTENT.into_response();
     }
@@ -276,9 +280,10 @@ async fn handle_session(
         wait: wait.map(Duration::from_secs),
     });
     let mut response = next.run(Request::from_parts(parts, body)).await;
-    let Some(ControlMessage { method, params }) =
-        control.filter(|_| response.status().is_success())
-    else {
+    if !response.status().is_success() {
+        return response;
+    }
+    let Some(ControlMessage { method, params }) = control else {
         return response;
     };
     if method == "initialize"

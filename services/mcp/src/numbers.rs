@@ -18,7 +18,8 @@ use tokio::{
     task::JoinHandle,
 };
 
-use crate::http::REQUEST_BYTES_MAX;
+/// The maximum request size. It leaves room for the largest step input.
+pub(super) const REQUEST_BYTES_MAX: usize = 16 * 1024 * 1024;
 
 const BUFFER_BYTES: usize = 64 * 1024;
 
@@ -33,7 +34,10 @@ fn preprocess(message: Vec<u8>) -> Vec<u8> {
         return tag(message);
     };
     let parsed: Value = serde_json::from_slice(&repaired).unwrap_or_default();
-    let Some(id) = parsed.get("id").filter(|_| parsed.get("method").is_some()) else {
+    if parsed.get("method").is_none() {
+        return repaired;
+    }
+    let Some(id) = parsed.get("id") else {
         return repaired;
     };
     let error = "a string contains half of a UTF-16 surrogate pair, such as a truncated emoji: remove it and repeat \

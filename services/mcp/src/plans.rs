@@ -162,7 +162,9 @@ async fn submit(
     let is_unknown = |(name, value): &(&String, &Value)| {
         !value.is_null() && !["text", "plan", CALL_ID].contains(&name.as_str())
     };
-    if let Some((name, _)) = arguments.iter().find(is_unknown).filter(|_| mode.is_none()) {
+    if mode.is_none()
+        && let Some((name, _)) = arguments.iter().find(is_unknown)
+    {
         return Err(invalid_params(format!(
             "unknown argument `{name}`: use only `text`, `plan` and `{CALL_ID}`. To evaluate a plan without running \
              it, call `preview_plan`. Nothing was executed"

@@ -16,6 +16,7 @@ use contracts::{
     ids::ExecutionId,
     operations::execution::{CallerReportInput, CallerReportOutput, CancelInput, CancelOutput},
     registry::OperationName,
+    truncate,
 };
 use futures::future::join_all;
 use rmcp::model::{CancelledNotificationParam, RequestId};
@@ -106,7 +107,7 @@ impl Requests {
             return;
         };
         let reason = notification.reason.as_deref().unwrap_or("no reason given");
-        let reason: String = reason.chars().take(REASON_CHARS_MAX).collect();
+        let reason = truncate::chars(reason, REASON_CHARS_MAX);
         let reason = format!("the MCP client cancelled the call: {reason}");
         match self.replace(&session, &request, State::Cancelled(reason.clone())) {
             Some(State::Started(execution)) => log_failure(cancel(api, execution, reason).await),
@@ -121,7 +122,9 @@ impl Requests {
     pub async fn close(&self, api: &Api, session: &SessionKey) {
         let mut executions = Vec::new();
         self.entries().retain(|entry| {
-            executions.extend(entry.execution().filter(|_| entry.session == *session));
+            if entry.session == *session {
+                executions.extend(entry.execution());
+            }
             entry.session != *session
         });
         executions.sort_unstable();

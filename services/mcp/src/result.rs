@@ -12,6 +12,7 @@ use contracts::{
         trace::StepValues,
     },
     plan::{Finding, Status},
+    truncate,
 };
 use rmcp::{
     ErrorData,
@@ -111,7 +112,8 @@ impl<'a> Response<'a> {
                      wanted that result, do nothing more. To run the tool a second time, repeat the call."
                 );
                 result.content.insert(0, ContentBlock::text(note));
-                (result.is_error, result.structured_content) = (Some(true), None);
+                result.is_error = Some(true);
+result.structured_content = None;
             }
             Replay::Yes if !is_finished => result.content.push(ContentBlock::text(
                 "Note from the control plane: this request joined an identical pending call, which runs only ONCE, \
@@ -121,7 +123,8 @@ impl<'a> Response<'a> {
             Replay::No | Replay::Yes => {}
         }
         if self.has_output_schema && has_omitted_output(self.output) {
-            (result.is_error, result.structured_content) = (Some(true), None);
+            result.is_error = Some(true);
+            result.structured_content = None;
             let note = "SUCCEEDED WITHOUT OUTPUT: the call took effect, but its response was lost. Do not repeat it.";
             result.content.insert(0, ContentBlock::text(note));
         }
@@ -161,12 +164,12 @@ impl<'a> Response<'a> {
     /// Returns notes on what a finished execution's output does not show.
     fn notes(&self) -> impl Iterator<Item = ContentBlock> {
         let record = &self.output.execution;
-        let steps = record
-            .steps
-            .iter()
-            .flatten()
-            .filter(|_| record.status.is_terminal());
-        let notes = steps.flat_map(|step| {
+        let steps = if record.status.is_terminal() {
+            record.steps.as_deref().unwrap_or_default()
+        } else {
+            &[]
+        };
+        let notes = steps.iter().flat_map(|step| {
             [
                 self.correction(step),
                 resolution_note(step),
@@ -220,14 +223,9 @@ impl<'a> Response<'a> {
             .as_ref()?
             .to_string();
         let inputs = decimal::untag(&inputs);
-        let shown: String = inputs.chars().take(CORRECTION_CHARS_MAX).collect();
-        let ellipsis = if shown.len() < inputs.len() {
-            "…"
-        } else {
-            ""
-        };
+        let shown = truncate::with_ellipsis(&inputs, CORRECTION_CHARS_MAX);
         Some(format!(
-            "Note from the control plane: `{by}` changed the arguments of step `{}` to {shown}{ellipsis}. Reason: \
+            "Note from the control plane: `{by}` changed the arguments of step `{}` to {shown}. Reason: \
              {reason}",
             step.id
         ))
@@ -325,17 +323,17 @@ fn partial_note(step: &StepSummary) -> Option<String> {
         )
     });
 
-    let failed = step
-        .error_code
-        .as_ref()
-        .filter(|_| step.is_isolated_failure())
-        .map(|code| {
-            format!(
-                "step `{}` FAILED with `{code}`: {}",
-                step.id,
-                step.error_message.as_deref().unwrap_or("no message")
-            )
-        });
+    let failed = if step.is_isolated_failure()
+        && let Some(code) = &step.error_code
+    {
+        Some(format!(
+            "step `{}` FAILED with `{code}`: {}",
+            step.id,
+            step.error_message.as_deref().unwrap_or("no message")
+        ))
+    } else {
+        None
+    };
     let notes = dropped
         .chain(failed)
         .reduce(|all, it| format!("{all}; {it}"))?;
@@ -499,7 +497,10 @@ fn call_values(output: &GetOutput) -> Option<&StepValues> {
 /// Returns the imported MCP server's original response, unless an earlier attempt has an unknown outcome, or the
 /// response is an earlier error that does not explain why the execution ended.
 fn native_result(output: &GetOutput) -> Option<NativeResult> {
-    let values = call_values(output).filter(|_| !is_outcome_unknown(output))?;
+    let values = call_values(output)?;
+    if is_outcome_unknown(output) {
+        return None;
+    }
     let failure = output.execution.failure.as_ref();
     let has_other_cause = failure.is_some_and(|it| it.code != FailureCode::StepFailed.as_str());
     let mut steps = output.execution.steps.iter().flatten();

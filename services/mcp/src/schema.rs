@@ -78,8 +78,11 @@ fn merge(schema: &mut Object, parts: &[(&Value, bool)]) {
                 None => variants.push((name, vec![variant])),
             }
         }
+        if !applies {
+            continue;
+        }
         let names = part.get("required").and_then(Value::as_array);
-        for name in names.filter(|_| *applies).into_iter().flatten() {
+        for name in names.into_iter().flatten() {
             if !required.contains(&name) {
                 required.push(name);
             }

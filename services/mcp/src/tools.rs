@@ -72,7 +72,11 @@ pub fn tool(action: &ActionSummary) -> Option<Tool> {
     }
     tool.input_schema = Arc::new(schema::input(&action.input));
     let has_output = tool.output_schema.is_some() && !action.labels.contains(HTTP);
-    let output = schema::output(&action.output).filter(|_| has_output);
+    let output = if has_output {
+        schema::output(&action.output)
+    } else {
+        None
+    };
     tool.output_schema = output.map(Arc::new);
     let meta = tool.meta.get_or_insert_default();
     meta.0.insert(ACTION.to_owned(), json!(action.uses));

@@ -6,7 +6,7 @@ use anyhow::Context as _;
 use client::failure::Failure;
 use journal::jetstream::{self, ConnectOptions, InstallOptions};
 use local::up::{
-    broker as server,
+    broker as server, broker_launch,
     child::{ChildSpec, Children, die_with_parent},
     directory::Directory,
     readiness::{ReadinessCheck, broker_address},
@@ -89,7 +89,7 @@ async fn start_broker(
     fs::write(&file, config(&root.join("data")))
         .context("cannot write the broker configuration")?;
     let readiness = ReadinessCheck::Broker { run: run.clone() };
-    let command = move || server::command(&binary, &file, &run);
+    let command = move || broker_launch::command(&binary, &file, &run);
     let spec = ChildSpec::new(directory, NAME, readiness, command);
     children.start_broker(spec).ready().await?;
     broker_address(&root.join("run"))

@@ -11,6 +11,7 @@ use client::{failure::Failure, secrets::write_private};
 use local::up::{
     ANY_ADDRESS,
     broker::{self, Broker},
+    broker_launch,
     child::{ChildSpec, Children},
     directory::Directory,
     readiness::{ReadinessCheck, broker_address},
@@ -47,7 +48,7 @@ pub async fn start(setup: &LocalSetup<'_>, children: &mut Children) -> Result<Br
         root: setup.directory.broker(),
         binary: broker::find(setup.args.nats_server.as_deref(), setup.screen).await?,
     };
-    let config = |store: &Path| Ok(broker::config(setup, &passwords, store)?.render());
+    let config = |store: &Path| Ok(broker_launch::config(setup, &passwords, store)?.render());
     let url = cluster.start(setup.directory, config, children).await?;
     setup.screen.note("nats-server", &url);
     Ok(Broker {
@@ -103,7 +104,7 @@ impl Cluster {
             let binary = self.binary.clone();
             let readiness = ReadinessCheck::Clustered { run: run.clone() };
             runs.push(run.clone());
-            let command = move || broker::command(&binary, &file, &run);
+            let command = move || broker_launch::command(&binary, &file, &run);
             children.start_broker(ChildSpec::new(directory, &name, readiness, command));
         }
         for child in children.brokers() {

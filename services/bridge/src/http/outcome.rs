@@ -1,6 +1,6 @@
 //! Decides from a response, or its absence, whether the operation took effect.
 
-use contracts::canonical::decimal;
+use contracts::{canonical::decimal, truncate};
 use reqwest::{StatusCode, header::LOCATION};
 use serde_json::{Value, json};
 use worker::{Failure, Reply, Response, Unavailable};
@@ -165,7 +165,6 @@ fn summary(status: StatusCode, output: Option<&Value>) -> String {
         Some(Value::String(text)) => format!(": {text}"),
         Some(body) => format!(": {}", decimal::untag(&body.to_string())),
     };
-    let quoted: String = body.chars().take(QUOTED_CHARS_MAX).collect();
-    let cut = if quoted.len() < body.len() { "…" } else { "" };
-    format!("the API responded with {status}{quoted}{cut}")
+    let quoted = truncate::with_ellipsis(&body, QUOTED_CHARS_MAX);
+    format!("the API responded with {status}{quoted}")
 }

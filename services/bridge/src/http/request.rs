@@ -120,7 +120,11 @@ fn headers(action: &HttpAction, call: &Call) -> Result<HeaderMap, String> {
     let cookies = parameters(action, &call.inputs, Place::Cookie)
         .flat_map(|(_, it, value)| style::pairs(&it.name, &value, &it.encoding, Escape::Cookie));
     let cookies = style::join_pairs(cookies.collect(), "; ");
-    let token = call.token.as_ref().filter(|_| action.reports_later);
+    let token = if action.reports_later {
+        call.token.as_ref()
+    } else {
+        None
+    };
     for (name, value) in [
         ("Cookie", Some(&cookies).filter(|it| !it.is_empty())),
         (TRACEPARENT, call.traceparent.as_ref()),

@@ -54,7 +54,9 @@ pub async fn fetch(client: &Client, request: Request) -> Result<ReceivedResponse
         }
     }
     let mut headers = std::mem::take(response.headers_mut());
-    if let Some(plain) = decompress(&headers, &bytes).filter(|_| bytes.len() <= OUTPUT_BYTES_MAX) {
+    if bytes.len() <= OUTPUT_BYTES_MAX
+        && let Some(plain) = decompress(&headers, &bytes)
+    {
         bytes = plain;
         headers.remove(CONTENT_ENCODING);
         headers.remove(CONTENT_LENGTH);
@@ -108,7 +110,12 @@ impl ReceivedResponse {
             return Some(json!({ "status": status, "body": body }));
         }
         let headers = masked(self.header_fields());
-        Some(match decode_text(bytes, media_type).filter(|_| !is_raw) {
+        let text = if is_raw {
+            None
+        } else {
+            decode_text(bytes, media_type)
+        };
+        Some(match text {
             Some(text) => {
                 let body = masked(parse_body(text, Media::of(media_type) == Media::Json));
                 json!({ "status": status, "headers": headers, "body": body })

@@ -34,10 +34,16 @@ enum Piece {
 impl Routes {
     /// Returns the routes of an API. If `routes` is empty, uses the routes of its actions.
     pub fn of(api: &HttpApi) -> Self {
+        if api.routes.is_empty() {
+            let served = api.actions.values();
+            return Self(served.map(|it| Route::new(&it.method, &it.path)).collect());
+        }
         let listed = api.routes.iter().filter_map(|it| it.split_once(' '));
-        let served = api.actions.values().filter(|_| api.routes.is_empty());
-        let all = listed.chain(served.map(|it| (&*it.method, &*it.path)));
-        Self(all.map(|(method, path)| Route::new(method, path)).collect())
+        Self(
+            listed
+                .map(|(method, path)| Route::new(method, path))
+                .collect(),
+        )
     }
 
     /// Checks that the server would route `path` to `action` and not to a more specific operation. `path` is

@@ -38,6 +38,7 @@ use super::{
     endpoint::{self, Endpoint, Environment, Kind},
     http_client::{self, HttpClient},
     outcome,
+    size::MESSAGE_BYTES_MAX,
 };
 use crate::file::McpMethod;
 
@@ -329,8 +330,8 @@ async fn connect(
                 StreamableHttpClientTransportConfig::with_uri(connection.url().as_str());
             // A new session may have different tools, which must be checked before the call is resent.
             config.reinit_on_expired_session = false;
-            config.max_json_response_size = endpoint::MESSAGE_BYTES_MAX;
-            config.max_sse_event_size = endpoint::MESSAGE_BYTES_MAX;
+            config.max_json_response_size = MESSAGE_BYTES_MAX;
+            config.max_sse_event_size = MESSAGE_BYTES_MAX;
             let http = HttpClient {
                 connection: connection.clone(),
                 is_lost: Arc::clone(is_lost),

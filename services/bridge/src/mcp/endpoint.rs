@@ -2,20 +2,18 @@
 
 use std::{collections::BTreeMap, fmt, io, process::Stdio, time::Duration};
 
+use contracts::truncate;
 use rmcp::transport::{TokioChildProcess, child_process::process_wrap::tokio::CommandWrap};
 use tokio::{
     io::{AsyncBufReadExt as _, AsyncRead, BufReader},
     process::Command,
 };
 
+use super::size::MESSAGE_BYTES_MAX;
 use crate::{
     file::{BridgeFileError, McpServer, Process},
     remote::{Connection, Secrets},
 };
-
-/// The maximum size of a message from a server. A result may include its content twice, as text and as structured
-/// content.
-pub const MESSAGE_BYTES_MAX: usize = contracts::size::RESULT_BYTES_MAX;
 
 const START_TIMEOUT_DEFAULT: Duration = Duration::from_secs(30);
 
@@ -139,7 +137,7 @@ async fn log(program: String, stderr: impl AsyncRead + Unpin, secrets: Secrets) 
     let mut lines = BufReader::new(stderr).split(b'\n');
     while let Ok(Some(line)) = lines.next_segment().await {
         let line = secrets.mask(&String::from_utf8_lossy(&line));
-        let line: String = line.trim_end().chars().take(LINE_CHARS_MAX).collect();
+        let line = truncate::chars(line.trim_end(), LINE_CHARS_MAX);
         if !line.is_empty() {
             tracing::info!(program, said = ?line, "MCP server output");
         }

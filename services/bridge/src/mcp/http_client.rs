@@ -32,7 +32,7 @@ use rmcp::{
 use sse_stream::Sse;
 use tokio::time::timeout;
 
-use super::endpoint::MESSAGE_BYTES_MAX;
+use super::size::MESSAGE_BYTES_MAX;
 use crate::remote::{Connection, Credentials, CredentialsError};
 
 const PING_TIMEOUT: Duration = Duration::from_secs(5);

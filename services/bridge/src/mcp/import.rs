@@ -190,11 +190,16 @@ impl Actions {
             if !is_idempotent {
                 retry.max_attempts = 1;
             }
-            (definition.retry, definition.remembers_keys) = (Some(retry), Some(is_idempotent));
+            definition.retry = Some(retry);
+            definition.remembers_keys = Some(is_idempotent);
         }
         // Do not check reads for error prefixes: their result is data, which may start with any word.
         let may_hide_errors = definition.effect != Effect::Read && tool.output_schema.is_none();
-        let error_prefixes = ERROR_PREFIXES.iter().filter(|_| may_hide_errors);
+        let error_prefixes = if may_hide_errors {
+            ERROR_PREFIXES.iter().map(ToString::to_string).collect()
+        } else {
+            Vec::new()
+        };
         let request = McpAction {
             method: McpMethod::CallTool,
             tool: tool.name.to_string(),
@@ -202,7 +207,7 @@ impl Actions {
             reads_only: definition.effect == Effect::Read,
             exclusive: false,
             verbatim: true,
-            error_prefixes: error_prefixes.map(ToString::to_string).collect(),
+            error_prefixes,
         };
         self.add(&tool.name, definition, request);
     }

@@ -15,7 +15,7 @@ use tokio::{
     process::{Child, ChildStdin, ChildStdout, Command},
 };
 
-use super::endpoint::MESSAGE_BYTES_MAX;
+use super::size::MESSAGE_BYTES_MAX;
 
 /// Tags the long numbers in a tool's arguments or structured result. Numbers in schemas, IDs and progress are left
 /// unchanged.

@@ -9,9 +9,9 @@ use serde_json::{Map, Value, json};
 use worker::{Failure, Reply, Response};
 
 use super::{
-    endpoint::MESSAGE_BYTES_MAX,
     http_client::{self, Error as HttpError},
     native,
+    size::MESSAGE_BYTES_MAX,
 };
 use crate::{
     OUTPUT_BYTES_MAX,

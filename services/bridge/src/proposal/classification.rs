@@ -3,8 +3,11 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use compiler::schema::{join, types};
-use contracts::manifest::{ActionDefinition, AmountPointer, DeclaredRisk, Effect, OPEN_WORLD};
+use compiler::schema::types;
+use contracts::{
+    manifest::{ActionDefinition, AmountPointer, DeclaredRisk, Effect, OPEN_WORLD},
+    pointer::join,
+};
 use serde_json::Value;
 
 /// The maximum depth of inspected input fields, and the maximum number of schemas visited per action.
@@ -146,7 +149,9 @@ fn objects(root: &Value) -> Vec<Object<'_>> {
 fn alternatives<'a>(root: &'a Value, schema: &'a Value, visits: &mut usize) -> Vec<&'a Value> {
     let mut found: Vec<&Value> = Vec::new();
     let mut pending = vec![schema];
-    while let Some(schema) = pending.pop().filter(|_| *visits > 0) {
+    while *visits > 0
+        && let Some(schema) = pending.pop()
+    {
         *visits -= 1;
         if found.iter().any(|seen| std::ptr::eq(*seen, schema)) {
             continue;
@@ -178,8 +183,9 @@ fn is_locator(name: &str, schemas: &[&Value]) -> bool {
 /// let a caller show policies a small amount while moving a large one.
 fn total(objects: &[Object<'_>]) -> Option<AmountPointer> {
     let mut candidates = main_amounts(objects);
-    let only = candidates.next().filter(|_| candidates.next().is_none());
-    only.filter(|amount| amount.currency.is_some())
+    let amount = candidates.next()?;
+    let is_only = candidates.next().is_none();
+    (is_only && amount.currency.is_some()).then_some(amount)
 }
 
 /// Returns the amounts at the top level of the inputs or their `body`, or in a top-level object such as `amount`.

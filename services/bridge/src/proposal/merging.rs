@@ -1,6 +1,6 @@
 //! Three-way merge and comparison of JSON documents.
 
-use compiler::schema::join;
+use contracts::pointer::join;
 use serde::Serialize;
 use serde_json::{Map, Value};
 

@@ -244,7 +244,9 @@ impl EditedSnapshot {
             } else {
                 part_number(key, entry.key.as_str())
             };
-            if let (Some(number), Tools::Http(api)) = (number, &entry.tools) {
+            if let Some(number) = number
+                && let Tools::Http(api) = &entry.tools
+            {
                 for name in api.actions.keys() {
                     edited.parts.entry(name.to_string()).or_insert(number);
                 }
@@ -440,7 +442,9 @@ fn take(document: &mut Value, parent: &str, field: &str) -> Value {
 
 fn put(document: &mut Value, parent: &str, field: &str, value: Option<&Value>) {
     let parent = document.pointer_mut(parent).and_then(Value::as_object_mut);
-    if let (Some(parent), Some(value)) = (parent, value) {
+    if let Some(parent) = parent
+        && let Some(value) = value
+    {
         parent.insert(field.to_owned(), value.clone());
     }
 }

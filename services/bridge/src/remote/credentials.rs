@@ -39,7 +39,11 @@ impl Credentials {
     pub fn apply(&self, request: &mut Request) {
         *request.url_mut() = self.url(request.url());
         for (name, value) in &self.headers {
-            let cookies = request.headers().get(name).filter(|_| name == COOKIE);
+            let cookies = if name == COOKIE {
+                request.headers().get(name)
+            } else {
+                None
+            };
             let joined = cookies.map(|it| [value.as_bytes(), b"; ", it.as_bytes()].concat());
             let joined = joined.and_then(|it| HeaderValue::from_bytes(&it).ok());
             let mut value = joined.unwrap_or_else(|| value.clone());
@@ -137,7 +141,9 @@ impl CredentialSource {
     pub fn invalidate(&self, credentials: &Credentials) {
         let header = credentials.headers.get(AUTHORIZATION);
         let token = header.and_then(|it| it.to_str().ok()?.strip_prefix("Bearer "));
-        if let (Some((_, tokens)), Some(token)) = (&self.oauth, token) {
+        if let Some((_, tokens)) = &self.oauth
+            && let Some(token) = token
+        {
             tokens.invalidate(token);
         }
     }

@@ -87,7 +87,9 @@ pub fn render_approval(screen: Screen, item: &ApprovalSummary, now: Timestamp) -
         let via = item.actor_via.as_ref().map(|it| format!(" (via {it})"));
         add_line("requester", format!("{actor}{}", via.unwrap_or_default()));
     }
-    if let (Some(uses), Some(action)) = (&item.uses, &item.action) {
+    if let Some(uses) = &item.uses
+        && let Some(action) = &item.action
+    {
         let risk = item.risk_tier.as_str();
         add_line(
             "action",

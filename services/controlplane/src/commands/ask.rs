@@ -2,10 +2,10 @@
 //! dedicated command.
 
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
-use client::failure::Failure;
+use client::{failure::Failure, input::InputText};
 use contracts::registry::{OperationName, Role, routing};
 use serde_json::Value;
-use terminal::{input::InputText, session::GlobalArgs};
+use terminal::session::GlobalArgs;
 
 /// The roles of the identities that `up` creates. By default, `ask` uses the first role that is allowed to call the
 /// operation.

@@ -32,7 +32,8 @@ pub struct Report {
 
 /// Runs all checks. Exits with 0 if there are no problems, 1 if there are any, and 3 if nothing is reachable.
 pub async fn run(args: Args, global: &GlobalArgs) -> Result<ExitCode, Failure> {
-    let setup = Setup::resolve(args, global)?;
+    let local_context_file = (!global.is_logged_in()).then(|| global.context_file());
+    let setup = Setup::resolve(args, global.context(), local_context_file.as_deref())?;
     let probes = addresses::probe_all(&setup).await;
     let broker = broker::inspect(&setup).await?;
     let is_reached = broker.is_reachable() || probes.iter().any(addresses::Probe::is_reachable);

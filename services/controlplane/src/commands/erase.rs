@@ -155,15 +155,21 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
     if !args.dry_run {
         outcome.remove_content();
     }
-    let backup = args.output.as_deref().filter(|_| has_backup);
+    let backup = if has_backup {
+        args.output.as_deref()
+    } else {
+        None
+    };
+    let list_directory = if args.dry_run {
+        None
+    } else {
+        backup.or(args.data.as_deref())
+    };
     let summary = Summary {
         dry_run: args.dry_run,
         backup,
         outcome,
-        list: backup
-            .or(args.data.as_deref())
-            .filter(|_| !args.dry_run)
-            .map(|it| it.join(list::FILE)),
+        list: list_directory.map(|it| it.join(list::FILE)),
     };
     screen.print_result(&summary, || summary.render());
     match summary.outcome.kept.len() {
@@ -246,7 +252,8 @@ impl Args {
     fn selection(&self, default: Option<&WorkspaceId>) -> Result<Selection, Failure> {
         let targets = &self.targets;
         let covers_all = self.all_workspaces || targets.due || targets.repeat.is_some();
-        let workspace = self.workspace.as_ref().or(default.filter(|_| !covers_all));
+        let default = if covers_all { None } else { default };
+        let workspace = self.workspace.as_ref().or(default);
         if workspace.is_none() && !covers_all {
             return Err(Failure::Usage(
                 "with `--nats-url`, specify `--workspace` or `--all-workspaces`".to_owned(),
@@ -355,9 +362,7 @@ fn load_signer(key: &Path, checkpoint: Option<&Path>) -> Result<CheckpointSigner
     let mismatch = || {
         Failure::Usage("the file of `--checkpoint` was not signed with `--checkpoint-key`: specify the projector's key".to_owned())
     };
-    let note = checkpoint
-        .map(terminal::input::read_normalized)
-        .transpose()?;
+    let note = checkpoint.map(client::input::read_normalized).transpose()?;
     let default = Checkpoints::default().name;
     let name = note
         .as_deref()

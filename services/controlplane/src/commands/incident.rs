@@ -78,7 +78,11 @@ pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
             loop {
                 let output: ListOutput = api.call(OperationName::IncidentList, &input).await?;
                 shown += output.items.len();
-                let next = output.next_cursor.clone().filter(|_| all);
+                let next = if all {
+                    output.next_cursor.clone()
+                } else {
+                    None
+                };
                 screen.print_result(&output, || render_incidents(screen, &output.items));
                 let Some(next) = next else {
                     let summary = format!("{shown} of {}, {} open", output.total, output.open);
@@ -133,7 +137,9 @@ fn render_incident(screen: Screen, item: &IncidentSummary) -> String {
         "raised",
         &format!("by {} at {}", item.service, item.raised_at),
     );
-    if let (Some(by), Some(at)) = (&item.resolved_by, item.resolved_at) {
+    if let Some(by) = &item.resolved_by
+        && let Some(at) = item.resolved_at
+    {
         let reason = item.reason.as_deref();
         let reason = reason.map_or_else(String::new, |reason| format!(": {reason}"));
         add_line("resolved", &format!("by {by} at {at}{reason}"));

@@ -2,14 +2,13 @@
 
 use std::{path::PathBuf, time::Duration};
 
-use client::{failure::Failure, feed::Feed, secrets::random_secret};
+use client::{failure::Failure, feed::Feed, input::InputText, secrets::random_secret};
 use contracts::{
     event::EventName, ids::ExecutionId, operations::intent::SubmitOutput, registry::OperationName,
     time::Timestamp,
 };
 use serde_json::{Map, Value, json};
 use terminal::{
-    input::InputText,
     screen::{Screen, shell_quote},
     session::{GlobalArgs, Session},
 };

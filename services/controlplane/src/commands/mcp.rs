@@ -7,16 +7,15 @@ use client::{
     failure::Failure,
 };
 use edge::config::names;
-use local::up::identities::DESKTOP_AGENT;
+use local::{
+    listener::{TlsArgs, parse_listen_address},
+    up::identities::DESKTOP_AGENT,
+};
 use mcp::{
     call::{WAIT_S_DEFAULT, WAIT_S_MAX},
     http::{self, ListenSettings},
 };
-use terminal::{
-    listener::{TlsArgs, parse_listen_address},
-    session::GlobalArgs,
-    stop::Stop,
-};
+use terminal::{session::GlobalArgs, stop::Stop};
 
 #[derive(Debug, clap::Args)]
 pub struct Args {

@@ -113,7 +113,7 @@ pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
 
 /// Reads the rules without validating them. The server reports all validation errors.
 fn read(file: &Path) -> Result<Value, Failure> {
-    terminal::input::InputText::read_file(file)?.value()
+    client::input::InputText::read_file(file)?.value()
 }
 
 fn render_rules(screen: Screen, rules: &[NoticeRule]) -> String {

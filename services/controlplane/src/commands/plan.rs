@@ -2,7 +2,10 @@
 
 use std::{collections::BTreeMap, path::PathBuf};
 
-use client::failure::{Failure, format_findings};
+use client::{
+    failure::{Failure, format_findings},
+    input::InputText,
+};
 use contracts::{
     facts::ActorType,
     ids::{PrincipalId, StepId},
@@ -17,10 +20,7 @@ use offline::{
     request::{Request, Requester},
 };
 use serde_json::{Value, json};
-use terminal::{
-    input::InputText,
-    screen::{Screen, count, sanitize_text},
-};
+use terminal::screen::{Screen, count, sanitize_text};
 
 use crate::{
     arguments::{parse_enum, parse_future_time, parse_parameter},
@@ -162,7 +162,9 @@ impl Args {
 fn render(screen: Screen, report: &Report) -> String {
     let mut parts = vec![diagram::text(report)];
     parts.extend(report.steps.iter().map(|it| render_step(screen, it)));
-    if let (Some(verdict), Some(risk), Some(hash)) = (report.verdict, report.risk, report.plan_hash)
+    if let Some(verdict) = report.verdict
+        && let Some(risk) = report.risk
+        && let Some(hash) = report.plan_hash
     {
         parts.push(format!(
             "plan {hash}\n{}\n{}, risk {}",

@@ -24,14 +24,16 @@ use contracts::{
     registry::OperationName,
     time::Timestamp,
 };
-use ops::approvers;
 use serde_json::{Value, json};
 use terminal::{
     screen::{Screen, count, pretty_json, sanitize_text},
     session::GlobalArgs,
 };
 
-use crate::output::{bundle_findings, policy_references};
+use crate::{
+    output::approvers,
+    output::{bundle_findings, policy_references},
+};
 
 #[derive(Debug, clap::Subcommand)]
 pub enum Command {
@@ -259,7 +261,7 @@ async fn check(global: &GlobalArgs, bundle: &Bundle, strict: bool) -> Result<(),
         for found in &findings {
             lines.push(bundle_findings::render(bundle, found));
         }
-        if let (Some(hash), true) = (hash, findings.is_empty()) {
+        if findings.is_empty() && let Some(hash) = hash {
             let policies = count(bundle.policies.len() as u64, "file");
             if global.is_logged_in() {
                 lines.push(screen.faint("approvers and principals were not checked: the principals file is on the control plane's machine"));
@@ -371,7 +373,7 @@ fn render_explanation(screen: Screen, output: &ExplainOutput, facts: bool) -> St
             lines.push(format!("  {}", sanitize_text(line)));
         }
     }
-    if let Some(recorded_facts) = output.facts.as_ref().filter(|_| facts) {
+    if facts && let Some(recorded_facts) = &output.facts {
         lines.push(String::new());
         lines.push(screen.bold("facts"));
         lines.push(pretty_json(&Value::Object(recorded_facts.clone()), "  "));

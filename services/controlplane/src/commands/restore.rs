@@ -7,8 +7,10 @@
 use std::{
     fs,
     path::{Path, PathBuf},
+    sync::Arc,
 };
 
+use audit::verification::replay_with_progress;
 use client::{context::NatsTls, failure::Failure};
 use contracts::{ids::WorkspaceId, retention::RESTORE_HOLD};
 use journal::permissions::OPERATOR;
@@ -21,6 +23,7 @@ use ops::{
     broker::BrokerSettings,
     users::Passwords,
 };
+use replay::{Options, Selection, Source};
 use terminal::{
     screen::{Screen, count, shell_quote},
     session::GlobalArgs,
@@ -96,16 +99,7 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
             passwords: args.nats_passwords.clone().map(Passwords),
             streams: backup.stream_count()?,
         };
-        let restored = backup
-            .restore(
-                &args.directory,
-                args.unfinished,
-                args.after_erase,
-                &broker,
-                args.replicas,
-                screen,
-            )
-            .await?;
+        let restored = restore(&backup, &args, &broker, args.replicas, screen).await?;
         let next = "if the backup is from an earlier release, run `controlplane install` on that broker; then start the services";
         (restored, next.to_owned())
     } else {
@@ -154,6 +148,31 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
         &format!("{repeats}{schedules}{tasks}{users}{held}{next}"),
         screen,
     )
+}
+
+/// Loads the backup into an empty broker, replays the log, and resumes or cancels the unfinished executions.
+async fn restore(
+    backup: &Backup,
+    args: &Args,
+    broker: &BrokerSettings,
+    replicas: Option<u8>,
+    screen: Screen,
+) -> Result<RestoreSummary, Failure> {
+    let skipped = backup
+        .load(&args.directory, args.unfinished, broker, replicas)
+        .await?;
+    screen.note("log", "loaded, replaying all events");
+    let journal = ops::log::connect(&broker.required_options(OPERATOR)?).await?;
+    let options = Options {
+        unfinished_max: usize::MAX,
+        ..Options::default()
+    };
+    let source = Source::Journal(Arc::clone(&journal));
+    let report = replay_with_progress(source, &Selection::All, &options, screen).await;
+    journal.close().await;
+    backup
+        .finish_restore(report?, skipped, args.unfinished, args.after_erase, broker)
+        .await
 }
 
 fn print_summary(restored: &RestoreSummary, next: &str, screen: Screen) -> Result<(), Failure> {
@@ -253,17 +272,8 @@ async fn restore_unverified(
                 passwords: running.passwords,
                 streams: backup.stream_count()?,
             };
-            let replicas = running.replicas;
-            let unfinished = args.unfinished;
-            let restoring = backup.restore(
-                &args.directory,
-                unfinished,
-                false,
-                &broker_settings,
-                replicas,
-                screen,
-            );
-            let restored = restoring.await?;
+            let restored =
+                restore(backup, args, &broker_settings, running.replicas, screen).await?;
             // Replay has already reported a catalog that cannot be read.
             if let Some(reader) = broker_settings.options(OPERATOR)?
                 && let Ok(catalogue) = ops::log::catalogue(&reader).await

@@ -65,7 +65,10 @@ fn data_directory(global: &GlobalArgs) -> Option<PathBuf> {
 
 /// Returns the data directory if its owner's access replaces a credential of the workspace `global`.
 fn as_owner(global: &GlobalArgs) -> Option<PathBuf> {
-    data_directory(global).filter(|_| !global.has_explicit_identity())
+    if global.has_explicit_identity() {
+        return None;
+    }
+    data_directory(global)
 }
 
 async fn create(args: CreateArgs, global: &GlobalArgs) -> Result<(), Failure> {
@@ -92,7 +95,8 @@ async fn create(args: CreateArgs, global: &GlobalArgs) -> Result<(), Failure> {
     if !output.workspace.has_policy {
         let api = Api::for_identity(&saved.context, admin, ApiTransport::Http)?;
         calls::activate_policy(&api, initial_bundle(current.keys.as_deref())?).await?;
-        (output.workspace.has_policy, output.changed) = (true, true);
+        output.workspace.has_policy = true;
+        output.changed = true;
     }
     wait_for_worker(&saved.context).await?;
     let worker = saved.context.worker.as_ref();

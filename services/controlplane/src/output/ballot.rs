@@ -87,12 +87,11 @@ pub fn render_ballot(screen: Screen, ballot: &Ballot, listed: Option<&ApprovalSu
             "the vote covers the masked values too: review them with `execution approve --reveal`",
         ));
     }
-    lines.extend(
-        listed
-            .filter(|_| ballot.item.is_none())
-            .into_iter()
-            .flat_map(|it| render_context(screen, it, System.now())),
-    );
+    if ballot.item.is_none()
+        && let Some(listed) = listed
+    {
+        lines.extend(render_context(screen, listed, System.now()));
+    }
     lines.push(screen.labeled("votes", describe_terms(approval).trim_start()));
     lines.join("\n")
 }

@@ -10,7 +10,8 @@ use contracts::ids::WorkspaceId;
 use edge::config::names;
 use journal::layout::StreamCount;
 use ops::install::{DurabilityLevel, Switch, parse_stream_count};
-use terminal::listener::{TlsArgs, parse_listen_address};
+
+use crate::listener::{TlsArgs, parse_listen_address};
 
 #[derive(Debug, Clone, Default, clap::Args)]
 pub struct Args {
@@ -51,7 +52,7 @@ pub struct Args {
     pub store_key: Option<FileOrOff>,
     /// When to erase requested and expired data, which pauses the services: a cron expression in UTC, or `off`; saved
     /// for later starts [default: daily at 03:00]
-    #[arg(long, value_name = "CRON", conflicts_with = "nats_url", value_parser = super::maintenance::validate)]
+    #[arg(long, value_name = "CRON", conflicts_with = "nats_url", value_parser = super::erasure_schedule::validate)]
     pub erase_at: Option<String>,
     /// Address of the API; port 0 picks a free port and reuses it on later starts [default: the previous address,
     /// 127.0.0.1:8080, or a free port]

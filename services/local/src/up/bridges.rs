@@ -3,10 +3,10 @@
 use std::{fs, path::PathBuf};
 
 use bridge::file::{BridgeFile, Tools};
-use client::{context::NatsTls, failure::Failure};
+use client::{context::NatsTls, failure::Failure, input::InputText};
 use contracts::ids::WorkspaceId;
 use ops::users::{Passwords, WORKER};
-use terminal::{input::InputText, screen::Screen};
+use terminal::screen::Screen;
 use tokio::process::Command;
 
 use super::{

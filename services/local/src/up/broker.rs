@@ -12,19 +12,20 @@ use std::{
 use anyhow::Context as _;
 use client::{failure::Failure, secrets::write_private};
 use journal::broker::{ACCOUNT, ServerConfig};
-use ops::{doctor::disk::disk_usage, install::DurabilityLevel, users::Passwords};
+use ops::{install::DurabilityLevel, users::Passwords};
 use terminal::screen::Screen;
 use tokio::{io::AsyncWriteExt as _, process::Command, time::timeout};
 
 use super::{
     addresses::{self, Component},
+    broker_launch::{command, config, store_limit},
     child::{ChildSpec, Children, Reloader, die_with_parent},
-    readiness::{ReadinessCheck, address, broker_address},
+    encryption,
+    readiness::{ReadinessCheck, broker_address},
     setup::LocalSetup,
     staging::Staging,
     store_copy::Store,
-    store_key::{self, StoreKey},
-    tenants::Tenants,
+    store_key::StoreKey,
 };
 
 /// The oldest supported nats-server version.
@@ -43,16 +44,6 @@ const VERSION_TIMEOUT: Duration = Duration::from_secs(10);
 /// The script that downloads a pinned nats-server. It is embedded in this binary, so that it works from any
 /// directory.
 const DOWNLOAD_SCRIPT: &str = include_str!("../../../../deploy/get-nats-server");
-
-/// The server's soft memory limit. Its heap is mostly garbage, and without a limit it grows far beyond what the
-/// server needs. Near the limit, the server collects garbage constantly, so the limit is well above the roughly 800
-/// MiB that it needs for a million live events.
-const MEMORY_LIMIT: &str = "2GiB";
-
-/// The server's `GOGC`: how much garbage may accumulate before a collection, as a percentage of live memory.
-/// Collections take longer as the number of subjects grows. With a million subjects, the default of 100 spends a
-/// fifth of the server's time on garbage collection.
-const GC_PERCENT: &str = "200";
 
 /// The start of the configuration line that contains the storage limit.
 const STORE_LIMIT: &str = "  max_file_store: ";
@@ -121,7 +112,7 @@ pub async fn start(setup: &LocalSetup<'_>, children: &mut Children) -> Result<Br
     let store = directory.broker().join("data");
     migrate_streams(&store)?;
     let staging = Staging::locate(&store, &directory.run(), settings.stream_count()?);
-    let key = store_key::prepare(setup, &binary, &store, children).await?;
+    let key = encryption::prepare(setup, &binary, &store, children).await?;
     let managed = Store::new(setup, &binary, &store, key.clone())?;
     let loopback = IpAddr::V4(Ipv4Addr::LOCALHOST);
     let reserved =
@@ -175,12 +166,6 @@ pub async fn start(setup: &LocalSetup<'_>, children: &mut Children) -> Result<Br
     })
 }
 
-/// Returns the broker's storage limit, which is the size of its disk. The broker's default depends on the free
-/// space at startup. After a restart on a nearly full disk, it can be less than the size of the log.
-pub(super) fn store_limit(store: &Path) -> Option<u64> {
-    disk_usage(store).map(|usage| usage.capacity)
-}
-
 /// The configuration of the running broker.
 pub struct LiveConfig {
     pub(super) store: Store,
@@ -226,43 +211,6 @@ fn update_store_limit(config_file: &Path, store: &Path) -> io::Result<()> {
         }
         (_, _) => Ok(()),
     }
-}
-
-/// Returns the broker configuration, with users for services, workers and principals.
-pub fn config(
-    setup: &LocalSetup<'_>,
-    passwords: &Passwords,
-    store: &Path,
-) -> Result<ServerConfig, Failure> {
-    let mut config = ServerConfig {
-        listen: "127.0.0.1:-1".to_owned(),
-        data_directory: store.display().to_string(),
-        durability: setup.settings.durability.durability(),
-        encrypts_store: false,
-        // The broker listens only on the loopback interface.
-        tls: None,
-        users: Vec::new(),
-        callers: Vec::new(),
-    };
-    Tenants::at_startup(setup, passwords).set_users(&mut config, &setup.settings, passwords)?;
-    Ok(config)
-}
-
-pub fn command(binary: &Path, config_file: &Path, run: &Path) -> Command {
-    let mut command = Command::new(binary);
-    command
-        .arg("-c")
-        .arg(config_file)
-        .arg("--ports_file_dir")
-        .arg(run);
-    command
-        .env("GOMEMLIMIT", MEMORY_LIMIT)
-        .env("GOGC", GC_PERCENT);
-    // After a restart, the broker must keep the address that its clients know.
-    if let Some(port) = address(run).and_then(|url| Some(url.rsplit_once(':')?.1.to_owned())) {
-        command.args(["-a", "127.0.0.1", "-p", &port]);
-    }
-    command
 }
 
 /// Migrates streams to the services' account. The broker stores streams in a directory per account, and older

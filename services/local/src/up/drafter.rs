@@ -6,9 +6,9 @@ use anyhow::Context as _;
 use client::{
     context::{Context, Identity},
     failure::Failure,
+    input::InputText,
 };
 use drafter::{READY, model::Model, settings::Settings};
-use terminal::input::InputText;
 use tokio::process::Command;
 
 use super::{

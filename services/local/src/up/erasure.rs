@@ -8,9 +8,9 @@ use super::{
     broker,
     child::Children,
     directory::Directory,
+    encryption,
     setup::LocalSetup,
     store_copy::{self, Store, StoreCopy},
-    store_key,
 };
 
 /// Without a signer, only reports what would be erased.
@@ -23,7 +23,7 @@ pub async fn erase(
     let binary = broker::find(setup.args.nats_server.as_deref(), setup.screen).await?;
     let store = setup.directory.broker().join("data");
     broker::migrate_streams(&store)?;
-    let key = store_key::prepare(setup, &binary, &store, children).await?;
+    let key = encryption::prepare(setup, &binary, &store, children).await?;
     if !store.exists() {
         return Err(Failure::Usage(
             "the data directory has no store: specify its broker with `--nats-url`".to_owned(),

@@ -203,7 +203,7 @@ impl Gateway {
         let has_failed = result
             .as_ref()
             .map_or(true, |response| response.status().is_server_error());
-        if let Some(code) = code.filter(|_| has_failed) {
+        if has_failed && let Some(code) = code {
             self.codes.insert(code);
         }
         Ok(result?)

@@ -8,10 +8,7 @@ use std::{convert::Infallible, future::pending, time::Duration};
 use anyhow::Context as _;
 use client::failure::Failure;
 
-use domain::{
-    evidence::checkpoint::CheckpointSigner,
-    schedule::timing::{Timing, zone},
-};
+use domain::{evidence::checkpoint::CheckpointSigner, schedule::timing::Timing};
 use edge::config::Checkpoints;
 use erasure::{
     outcome::{Outcome, totals},
@@ -28,6 +25,7 @@ use super::{
     child::Children,
     directory::Directory,
     erasure::erase_store,
+    erasure_schedule,
     setup::LocalSetup,
     store_copy::{self, Store},
 };
@@ -48,27 +46,11 @@ pub struct Maintenance {
     screen: Screen,
 }
 
-fn parse(schedule: &str) -> Result<Option<Timing>, String> {
-    if schedule == "off" {
-        return Ok(None);
-    }
-    let utc = zone("UTC").map_err(|it| it.to_string())?;
-    let timing = Timing::for_new_schedule(schedule, utc).map_err(|it| it.to_string())?;
-    timing
-        .after(System.now())
-        .ok_or("this time never occurs: to disable erasure runs, specify `off`")?;
-    Ok(Some(timing))
-}
-
-pub(super) fn validate(schedule: &str) -> Result<String, String> {
-    parse(schedule).map(|_| schedule.to_owned())
-}
-
 impl Maintenance {
     pub(super) fn new(setup: &LocalSetup<'_>, store: Store, url: String) -> Result<Self, Failure> {
         let screen = setup.screen;
         let schedule = setup.settings.erase_at.as_deref();
-        let timing = parse(schedule.unwrap_or(DEFAULT_SCHEDULE))
+        let timing = erasure_schedule::parse(schedule.unwrap_or(DEFAULT_SCHEDULE))
             .map_err(|it| Failure::Usage(format!("invalid `--erase-at`: {it}")))?;
         if schedule.is_some() {
             let next = timing

@@ -46,10 +46,10 @@ impl Staging {
 
     /// Links the directories to the memory file system until the children stop. The streams must exist.
     pub fn keep_in_memory(self, children: &mut Children) {
-        let (Some(broker), Ok(memory)) = (
-            children.brokers().first(),
-            MemoryDirectory::create(&self.record),
-        ) else {
+        let Some(broker) = children.brokers().first() else {
+            return;
+        };
+        let Ok(memory) = MemoryDirectory::create(&self.record) else {
             return;
         };
         let mut starts = broker.watch_restarts();

@@ -27,7 +27,7 @@ use ops::{
 };
 
 use super::{
-    broker,
+    broker_launch,
     child::{ChildSpec, Children},
     directory::Directory,
     readiness::{ReadinessCheck, broker_address},
@@ -64,7 +64,7 @@ impl Store {
             path: path.to_owned(),
             key,
             binary: binary.to_owned(),
-            config: broker::config(setup, &Passwords(setup.directory.secrets()), path)?,
+            config: broker_launch::config(setup, &Passwords(setup.directory.secrets()), path)?,
             streams: setup.settings.stream_count()?,
         })
     }
@@ -184,7 +184,9 @@ impl StoreCopy<'_> {
         let target = connect(&broker, INSTALLER).await?;
         let copied = source.copy_to(&target).await;
         target.close().await;
-        if let (Ok(()), Some(erasure)) = (&copied, erasure) {
+        if copied.is_ok()
+            && let Some(erasure) = erasure
+        {
             ops::erasure::verify(erasure, &broker).await?;
         }
         Ok(copied)
@@ -204,7 +206,7 @@ impl StoreCopy<'_> {
             data_directory: store.display().to_string(),
             ..self.from.config.clone()
         };
-        let text = config.render_with_store_limit(broker::store_limit(&self.from.path));
+        let text = config.render_with_store_limit(broker_launch::store_limit(&self.from.path));
         let run = self.from.path.with_extension(RUN).join(name);
         let file = run.join("nats-server.conf");
         remove(&run)?;
@@ -214,7 +216,7 @@ impl StoreCopy<'_> {
         let binary = self.from.binary.clone();
         let ports = run.clone();
         let command = move || {
-            let mut command = broker::command(&binary, &file, &ports);
+            let mut command = broker_launch::command(&binary, &file, &ports);
             command.envs(key.as_ref().map(StoreKey::variable));
             command
         };
@@ -264,7 +266,9 @@ pub fn recover(store: &Path) -> anyhow::Result<()> {
         rename(&store.with_extension(COPY), store)?;
     }
     let list = store.join(erasure::list::FILE);
-    if let Some(root) = store.ancestors().nth(2).filter(|_| list.exists()) {
+    if let Some(root) = store.ancestors().nth(2)
+        && list.exists()
+    {
         // The broker's directory can be on another file system.
         fs::read(&list)
             .and_then(|it| write_private(&root.join(erasure::list::FILE), &it))

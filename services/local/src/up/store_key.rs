@@ -16,33 +16,26 @@ use contracts::canonical::{Digest, parsing::text::decode_text};
 use journal::broker::STORE_KEY_VARIABLE;
 use serde::{Deserialize, Serialize};
 
-use super::{
-    child::Children,
-    directory::read_json,
-    setup::LocalSetup,
-    store_copy::{self, Store, StoreCopy},
-};
-
 const KEY_CHARS: RangeInclusive<usize> = 32..=1024;
 const FILE_BYTES_MAX: u64 = 8192;
 
 /// The name of a store's [`KeyRecord`]. It is inside the store, so that both are replaced together.
-const RECORD: &str = "encryption.json";
+pub(super) const RECORD: &str = "encryption.json";
 
 #[derive(Clone)]
 pub struct StoreKey {
     secret: String,
-    record: KeyRecord,
+    pub(super) record: KeyRecord,
 }
 
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
-struct KeyRecord {
-    file: PathBuf,
-    digest: Digest,
+pub(super) struct KeyRecord {
+    pub file: PathBuf,
+    pub digest: Digest,
 }
 
 impl StoreKey {
-    fn read(file: &Path) -> Result<Self, Failure> {
+    pub(super) fn read(file: &Path) -> Result<Self, Failure> {
         let invalid = |cause: String| {
             Failure::Usage(format!(
                 "cannot use the store key `{}`: {cause}",
@@ -90,7 +83,7 @@ fn resolve_directory(file: &Path) -> Option<PathBuf> {
 }
 
 impl KeyRecord {
-    fn key(&self) -> Result<StoreKey, Failure> {
+    pub(super) fn key(&self) -> Result<StoreKey, Failure> {
         let problem = match StoreKey::read(&self.file) {
             Ok(key) if key.record.digest == self.digest => return Ok(key),
             Ok(_) => format!(
@@ -104,78 +97,4 @@ impl KeyRecord {
              keep it in place and specify a second file"
         )))
     }
-}
-
-/// Converts the store to the requested key if necessary, and returns the key that opens it.
-pub(super) async fn prepare(
-    setup: &LocalSetup<'_>,
-    binary: &Path,
-    store: &Path,
-    children: &Children,
-) -> Result<Option<StoreKey>, Failure> {
-    if store_copy::is_abandoned(store) {
-        setup.screen.note(
-            "store",
-            "an interrupted erasure or key change was discarded; the data is unchanged",
-        );
-    }
-    if store_copy::is_committed(store) {
-        setup
-            .screen
-            .note("store", "completing an interrupted erasure or key change");
-    }
-    store_copy::recover(store)?;
-    let recorded: Option<KeyRecord> = read_json(&store.join(RECORD))?;
-    let current = || recorded.as_ref().map(KeyRecord::key).transpose();
-    let wanted = match &setup.args.store_key {
-        Some(option) => option.file()?.as_deref().map(StoreKey::read).transpose()?,
-        None => current()?,
-    };
-    if let Some(key) = &wanted {
-        if key
-            .record
-            .file
-            .canonicalize()
-            .is_ok_and(|it| it.starts_with(setup.directory.root()))
-        {
-            return Err(Failure::Usage("the store key is inside the data directory, where it protects nothing: move it elsewhere".to_owned()));
-        }
-        setup.settings.save_format(setup.directory, true)?;
-    }
-    if store.exists()
-        && recorded.as_ref().map(|it| it.digest) != wanted.as_ref().map(|it| it.record.digest)
-    {
-        let copy = StoreCopy {
-            directory: setup.directory,
-            from: &Store::new(setup, binary, store, current()?)?,
-            to: wanted.clone(),
-        };
-        setup
-            .screen
-            .note("store", "copying all streams to change their encryption");
-        Box::pin(copy.replace(None, children)).await?;
-        if let Some(old) = &recorded {
-            setup.screen.note(
-                "store",
-                &format!(
-                    "the previous key in {} is no longer needed",
-                    old.file.display()
-                ),
-            );
-        }
-    }
-    if let Some(key) = &wanted {
-        key.record_in(store)?;
-        let file = key.record.file.display();
-        setup.screen.note(
-            "store",
-            &format!(
-                "encrypted with the key in {file}; the read model and backups are not encrypted"
-            ),
-        );
-    } else if recorded.is_some() {
-        setup.settings.save_format(setup.directory, false)?;
-        setup.screen.note("store", "no longer encrypted");
-    }
-    Ok(wanted)
 }

@@ -14,12 +14,14 @@
 //! * [`draft`]: the schema of a plan draft, for authors
 //! * [`operations`], [`problem`]: commands and queries, and their error responses
 //! * [`registry`]: a table of all operations, with their grants, errors and capabilities
-//! * [`size`]: size limits for inputs and results
+//! * [`caller`]: how a principal calls operations over NATS
+//! * [`size`], [`object`]: size limits for inputs, results and stored payloads
 //! * [`pointer`](mod@pointer): JSON Pointers; [`truncate`]: length limits for untrusted text
 //! * [`wording`]: helpers for user-facing text; [`masked`]: the placeholder for secrets
 
 pub mod batch;
 pub mod bundle;
+pub mod caller;
 pub mod canonical;
 pub mod concurrency;
 pub mod draft;
@@ -35,6 +37,7 @@ pub mod limit;
 pub mod manifest;
 pub mod masked;
 pub mod notice;
+pub mod object;
 pub mod operations;
 pub mod plan;
 pub mod pointer;

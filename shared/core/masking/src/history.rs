@@ -50,7 +50,10 @@ struct Skills<'a> {
 impl<'a> Skills<'a> {
     /// Returns the versions of an action that mark a secret. All versions count, because a draft need not name one.
     fn actions(self, key: &str, action: &str) -> Vec<&'a ActionDefinition> {
-        let (Ok(key), Ok(action)) = (key.parse(), action.parse::<ActionName>()) else {
+        let Ok(key) = key.parse() else {
+            return Vec::new();
+        };
+        let Ok(action) = action.parse::<ActionName>() else {
             return Vec::new();
         };
         let versions = self.catalogue.versions(self.workspace, &key);

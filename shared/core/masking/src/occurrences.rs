@@ -32,7 +32,7 @@ impl Patterns {
         }
         self.add_pieces(secret.as_bytes());
         if secret.len() <= ENCODED_BYTES_MAX {
-            let mut encoded = outbound::mask::encodings(secret);
+            let mut encoded = encodings::of(secret);
             encoded.extend([secret.replace('\\', ""), unicode_escaped(secret)]);
             for form in encoded.iter().filter(|it| it.len() >= DISTINCTIVE_BYTES) {
                 self.add_pieces(form.as_bytes());

@@ -171,7 +171,11 @@ impl Secrets {
         let found = fields.keys().any(is_credential);
         if found {
             for (index, (name, value)) in mem::take(fields).into_iter().enumerate() {
-                let masked = self.masked(&name).filter(|_| is_credential(&name));
+                let masked = if is_credential(&name) {
+                    self.masked(&name)
+                } else {
+                    None
+                };
                 fields.insert(masked.map_or(name, |it| format!("{it} {index}")), value);
             }
         }
@@ -227,9 +231,8 @@ fn scalar_text(value: &Value) -> Option<Cow<'_, str>> {
 
 /// Visits strings and numbers, except for the names and pointers in bindings.
 fn for_each_scalar((name, value): Field<'_>, visit: &mut impl FnMut(&str, &str)) {
-    if let Some(text) =
-        scalar_text(value).filter(|_| !["$from", "$item", "$param", "$secret"].contains(&name))
-    {
+    let is_reference = ["$from", "$item", "$param", "$secret"].contains(&name);
+    if !is_reference && let Some(text) = scalar_text(value) {
         visit(name, &text);
     }
     for item in value.as_array().into_iter().flatten() {

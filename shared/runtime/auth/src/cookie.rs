@@ -144,7 +144,10 @@ pub fn workspaces(headers: &HeaderMap) -> Vec<WorkspaceId> {
     let workspaces = request_cookies(headers).filter_map(|cookie| {
         let (name, workspace) = cookie.name().split_once('.')?;
         let is_session = name == SESSION.https_name || name == SESSION.http_name;
-        workspace.parse::<WorkspaceId>().ok().filter(|_| is_session)
+        if !is_session {
+            return None;
+        }
+        workspace.parse::<WorkspaceId>().ok()
     });
     workspaces.filter(|it| seen.insert(it.clone())).collect()
 }

@@ -12,7 +12,7 @@
 //!
 //! * [`document`]: the file format
 //! * [`token`]: token parsing; [`token_error`]: reasons for rejecting a token
-//! * [`key_set`], [`remote`]: sources of the providers' public keys
+//! * [`key_set`], [`remote`]: sources of the providers' public keys; [`key_set_error`]: why one is unusable
 //! * [`keys`], [`signature`]: signature verification with the `jsonwebtoken` crate
 //! * [`claims`]: the mapping from a valid token to a principal
 //! * [`sign_in`]: user sign-in through a provider; [`session_claims`]: the claims stored in a session
@@ -22,6 +22,7 @@ mod claims;
 pub mod document;
 mod fetch;
 mod key_set;
+mod key_set_error;
 pub mod keys;
 mod remote;
 pub mod session_claims;
@@ -38,7 +39,7 @@ use std::{
 };
 
 use compiler::schema::findings::{INVALID_VALUE, finding};
-use contracts::{canonical::parsing::file, plan::Finding, time::Timestamp};
+use contracts::{canonical::parsing::file, plan::Finding, time::Timestamp, truncate};
 use journal::format_error_chain;
 use serde_json::Value;
 use tokio::time::Instant;
@@ -54,7 +55,7 @@ pub use self::{
     token_error::{InvalidToken, TOKEN_BYTES_MAX},
 };
 use crate::{
-    principals::{Principal, assignable},
+    principals::{assignable, principal::Principal},
     watched::Watched,
 };
 
@@ -275,8 +276,7 @@ fn is_allowed_type(types: &[String], found: &str) -> bool {
 }
 
 fn escape_for_log(text: &str) -> String {
-    let clipped: String = text.chars().take(100).collect();
-    clipped.escape_debug().to_string()
+    truncate::chars(text, 100).escape_debug().to_string()
 }
 
 /// Reads the providers file. Reuses the key sets in `active` and `pending` whose configuration is unchanged. If a

@@ -7,6 +7,7 @@
 //!
 //! If the file is missing, empty or deleted, its principals are rejected and an error is logged.
 //!
+//! * [`principal`]: an authenticated caller
 //! * [`document`]: the file format
 //! * [`recorded`]: the principals in the log; [`roster`]: both sources combined
 //! * [`header`]: the token of a request, and the reasons for rejecting it
@@ -18,6 +19,7 @@
 pub mod assignable;
 mod document;
 mod header;
+pub(crate) mod principal;
 mod recorded;
 pub mod roster;
 mod sessions;
@@ -37,16 +39,16 @@ use contracts::{
     facts::{Actor, ActorType},
     ids::{PrincipalId, WorkspaceId},
     problem::{Code, Problem},
-    registry::{Grant, Operation},
+    registry::Grant,
     time::Timestamp,
 };
 use host::process::Host;
-use serde_json::{Map, Value};
 
 use self::{document::File, recorded::Recorded, roster::Roster, tasks::TaskTokens};
 pub use self::{
     document::{Credential, Declarations, Document, PrincipalsError, token, token_hash},
     header::{Unauthenticated, bearer},
+    principal::Principal,
     tasks::{EndedTask, task_token},
 };
 use crate::{
@@ -59,48 +61,6 @@ use crate::{
 /// The environment variables that error messages refer to.
 pub const PRINCIPALS_FILE: &str = "CONTROL_PLANE_PRINCIPALS_FILE";
 pub const SESSION_KEY_FILE: &str = "CONTROL_PLANE_SESSION_KEY_FILE";
-
-/// An authenticated caller.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Principal {
-    pub actor: Actor,
-    /// The credential's workspace. The request cannot change it.
-    pub workspace: WorkspaceId,
-}
-
-impl Principal {
-    pub fn require(&self, grant: Grant) -> Result<(), Problem> {
-        if grant.is_held_by(&self.actor) {
-            Ok(())
-        } else {
-            Err(Problem::missing_grant(grant))
-        }
-    }
-
-    /// Checks that the principal belongs to the workspace `global`, as operations on all workspaces require.
-    pub fn require_global(&self) -> Result<(), Problem> {
-        if self.workspace.is_global() {
-            return Ok(());
-        }
-        let detail = format!(
-            "the credential belongs to workspace `{}`: use a principal of the workspace `global` with the role \
-             `workspace-admin`",
-            self.workspace
-        );
-        Err(Problem::new(Code::Forbidden, detail))
-    }
-
-    /// Checks that the principal may call `operation` with this input.
-    pub fn authorize(
-        &self,
-        operation: &Operation,
-        input: &Map<String, Value>,
-    ) -> Result<(), Problem> {
-        operation
-            .authorize(&self.actor, input)
-            .map_err(Problem::missing_grant)
-    }
-}
 
 /// The principals from the file, which is reloaded when it changes, from the log, and from identity providers.
 pub struct Principals {

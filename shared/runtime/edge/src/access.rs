@@ -163,12 +163,13 @@ fn denial(problem: &Problem) -> Option<Access> {
         401 => (AccessKind::SignInFailed, problem.detail.clone()),
         // Other details may quote the request, so they are not recorded.
         403 => {
-            let grants = Grant::ALL.into_iter();
-            let mut grants = grants.filter(|_| problem.code == Code::Forbidden);
-            let reason = grants.find(is_missing).map_or_else(
-                || problem.code.title().to_owned(),
-                |grant| format!("missing grant `{grant}`"),
-            );
+            let reason = if problem.code == Code::Forbidden
+                && let Some(grant) = Grant::ALL.into_iter().find(is_missing)
+            {
+                format!("missing grant `{grant}`")
+            } else {
+                problem.code.title().to_owned()
+            };
             (AccessKind::Denied, reason)
         }
         _ => return None,

@@ -31,6 +31,7 @@ use axum::{
 use contracts::{
     problem::{Code, MEDIA_TYPE, Problem},
     registry::{OperationName, Resource, routing},
+    truncate,
 };
 
 /// The path prefix for operations.
@@ -177,7 +178,7 @@ fn unmatched_route(method: &Method, path: &str) -> HttpRejection {
     if let Some(other) = other.filter(|other| method != *other) {
         return HttpRejection::method_not_allowed(other);
     }
-    let truncated_path: String = path.chars().take(100).collect();
+    let truncated_path = truncate::chars(path, 100);
     Problem::new(
         Code::NotFound,
         format!("this service has no endpoint at `{truncated_path}`: operations are served at `{PREFIX}<operation>`"),

@@ -21,6 +21,7 @@ use axum::{
     http::{HeaderMap, HeaderName, HeaderValue, Request, Response, StatusCode, header},
 };
 use contracts::{
+    caller::STATUS,
     ids::{PrincipalId, WorkspaceId},
     operations::access::AccessTransport,
     problem::{Code, MEDIA_TYPE, Problem},
@@ -51,9 +52,6 @@ use crate::{
         rejection::RejectionContext,
     },
 };
-
-/// The header that contains the HTTP status of a response.
-pub const STATUS: &str = "Cp-Status";
 
 const ERROR: &str = "Nats-Service-Error";
 const ERROR_CODE: &str = "Nats-Service-Error-Code";
@@ -270,7 +268,9 @@ impl Api {
             .authenticator
             .authenticate_broker_user(&workspace, &principal)
             .await;
-        if let (Err(problem), Some(name)) = (&authenticated, name) {
+        if let Err(problem) = &authenticated
+            && let Some(name) = name
+        {
             let caller = Some((workspace, principal));
             let key = name.entry().key;
             access::record_rejection(&self.host, AccessTransport::Nats, caller, key, problem);

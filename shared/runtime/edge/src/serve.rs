@@ -125,9 +125,9 @@ where
             Arc::clone(&shutdown_state),
             shutdown::shutdown_middleware,
         ));
-    let routes = match origins.layer().filter(|_| serves_api) {
-        Some(layer) => routes.layer(layer),
-        None => routes,
+    let routes = match origins.layer() {
+        Some(layer) if serves_api => routes.layer(layer),
+        Some(_) | None => routes,
     };
 
     let listener = TcpListener::bind(listen)

@@ -137,7 +137,7 @@ async fn describe(
         } else {
             &["token", "oidc"]
         },
-        failure: failure.filter(|_| !providers.is_empty()),
+        failure: if providers.is_empty() { None } else { failure },
         providers,
         workspaces: signed_in.workspaces,
         latest: signed_in.latest,
@@ -158,8 +158,10 @@ async fn sign_in(
     // Pasted tokens often include surrounding whitespace.
     let token = token.trim();
     let header = HeaderValue::try_from(format!("Bearer {token}"));
-    let header = header.ok().filter(|_| !token.contains(' '));
-    let header = header.ok_or(Unauthenticated::Unknown)?;
+    let header = header.map_err(|_| Unauthenticated::Unknown)?;
+    if token.contains(' ') {
+        return Err(Unauthenticated::Unknown.into());
+    }
     parts.headers.insert(AUTHORIZATION, header);
     sessions.authenticator.admit(&Caller::of(&parts)).await?;
     let session = sessions.authenticator.create_session(token).await?;

@@ -14,17 +14,10 @@ use contracts::{
 };
 
 use crate::stored::{Entry, Raw, Unreadable};
+pub use crate::stub::Stub;
 
 /// The only header of a stub. Its value is the hash of the erased event.
 const HASH_HEADER: &str = "cp-erased";
-
-/// A decoded stub. Only replay verifies that its tombstone is authentic.
-#[derive(Debug)]
-pub struct Stub {
-    pub subject: Subject,
-    pub hash: Digest,
-    pub tombstone: Option<Tombstone>,
-}
 
 /// The changes that one erasure makes to the streams.
 #[derive(Clone)]

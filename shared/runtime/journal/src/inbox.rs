@@ -8,6 +8,7 @@ use contracts::{
     problem::Problem,
     subject::{INBOX_ROOT, decode_token, encode_token},
     time::Timestamp,
+    truncate,
 };
 use serde::{Deserialize, Serialize};
 
@@ -75,7 +76,7 @@ pub struct InboxRejection {
 
 impl InboxRejection {
     pub fn new(sequence: u64, raw: &Raw, problem: Problem, refused_at: Timestamp) -> Self {
-        let clipped = |text: &String| text.chars().take(STORED_HEADER_CHARS_MAX).collect();
+        let clipped = |text: &String| truncate::chars(text, STORED_HEADER_CHARS_MAX);
         // A redelivered intent must not bring erased content back.
         let (bytes_max, headers_max) = if problem.code == contracts::problem::Code::Erased {
             (0, 0)

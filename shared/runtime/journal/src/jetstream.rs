@@ -1,7 +1,7 @@
 //! The NATS JetStream implementation of the log.
 //!
 //! * `options`, `connect`: broker connection settings and startup errors
-//! * `link`: the connection, supported by `call`, `headers`, `metadata`, `replies` and `suspend`
+//! * `link`: requests on the connection, supported by `call`, `headers`, `metadata`, `replies` and `suspend`
 //! * `settings`, `versions`: the log's streams and the broker's capabilities
 //! * `journal`: one process's handle to the log
 //! * `append`: stores events individually (`publish`), in a group commit (`group`) or in a `pipeline`;
@@ -10,12 +10,12 @@
 //! * `follow`, `consume`, `push_consumer`: stream readers and durable consumers
 //! * `archiver`: archives and purges old events; `servers`: server disk usage and versions
 //! * `inbox`: messages published for intake; `snapshot`: stream backups in files
-//! * `serve`, `caller`, `external`, `worker_connections`: requests between services, callers and workers
+//! * `serve`, `external`, `worker_connections`: requests between services, callers and workers
 //! * `scheduled_timers`: scheduled timers; `legacy_budgets`: budget totals stored by older versions
 //! * `access`: the access log
 //! * `time`: the broker's clock; `turns`: requests that another writer pause its appends
 //! * `presence`: the status of each service according to the broker
-//! * `health`, `missing_consumers`: whether the log is usable; `inspect`: read-only inspection of a broker
+//! * `health`, `health_denial`, `missing_consumers`: whether the log is usable; `inspect`: read-only inspection of a broker
 
 mod access;
 mod append;
@@ -35,6 +35,7 @@ mod group_client;
 mod head;
 mod headers;
 mod health;
+mod health_denial;
 mod inbox;
 mod inspect;
 mod journal;
@@ -67,6 +68,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use async_trait::async_trait;
 use bytes::Bytes;
+pub use connection::{BrokerTls, headers::header_map, is_jwt_credentials};
 use contracts::{
     canonical::Digest,
     envelope::Envelope,
@@ -85,11 +87,10 @@ pub use self::{
     connect::{ConnectError, SettingMismatch},
     group::{CommitGuard as CommitTurn, CommitOutcome},
     group_client::{GroupAppendOutcome, GroupCommitClient},
-    headers::header_map,
     inbox::{ConnectionLosses, Inbox, RejectionReader, UnparsableMessage},
     inspect::{BrokerInspector, UserAccess},
     journal::{JetStreamJournal, StreamSize},
-    options::{BrokerTls, ConnectOptions, is_jwt_credentials},
+    options::ConnectOptions,
     servers::{Server, ServerDetails},
     settings::{InstallOptions, InstallReport, install},
     snapshot::{Consumer, Snapshot, SnapshotClient, SnapshotError, Stage},

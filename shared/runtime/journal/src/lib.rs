@@ -2,12 +2,12 @@
 //! NATS JetStream and in-memory. Both follow the rules in `shared/docs/internals/event-log.md` and pass the same
 //! conformance suite.
 //!
-//! Folding and deciding are in `domain`, and the processing loop is in `host`. Only this crate, the worker kit and
-//! the test kit use the NATS client.
+//! Folding and deciding are in `domain`, and the processing loop is in `host`. The connection itself is in
+//! `connection`, which the API client also uses.
 //!
 //! * [`append`], [`history`], [`stored`]: writing events, loading aggregates and reading the log
 //! * [`delivery`], [`tail`]: durable consumption with acknowledgments, and live tailing without them
-//! * [`erased`]: the stubs that replace erased events
+//! * [`erased`], `stub`: the stubs that replace erased events
 //! * [`archive`]: long-term storage for events purged from the streams, read through the same interface
 //! * [`timer`], [`object`], [`request`]: timers, large payloads and request-reply
 //! * [`turn`]: how a busy writer pauses so that another writer can append
@@ -38,6 +38,7 @@ pub mod permissions;
 pub mod presence;
 pub mod request;
 pub mod stored;
+mod stub;
 pub mod tail;
 pub mod timer;
 pub mod turn;
@@ -49,6 +50,7 @@ use std::{
 
 use async_trait::async_trait;
 use bytes::Bytes;
+pub use connection::Unavailable;
 use contracts::{
     canonical::Digest,
     envelope::Envelope,
@@ -341,41 +343,6 @@ pub trait Messaging: Send + Sync {
     /// Subscribes to the messages sent by [`Self::announce_turn`] from now on. Every subscriber receives all of
     /// them.
     async fn turns(&self) -> Result<Box<dyn Turns>, Unavailable>;
-}
-
-/// The broker did not complete a request in time. The outcome is unknown: for example, an append that fails with
-/// this error may still be stored.
-#[derive(Debug, thiserror::Error)]
-#[error("cannot {operation}: no usable response from the broker")]
-pub struct Unavailable {
-    operation: String,
-    permanent: bool,
-    #[source]
-    source: Box<dyn Error + Send + Sync>,
-}
-
-impl Unavailable {
-    pub fn new(doing: impl Into<String>, source: impl Into<Box<dyn Error + Send + Sync>>) -> Self {
-        Self {
-            operation: doing.into(),
-            permanent: false,
-            source: source.into(),
-        }
-    }
-
-    /// Marks the error as permanent: the broker will return the same response until an operator intervenes.
-    #[must_use]
-    pub fn permanent(self, is_permanent: bool) -> Self {
-        Self {
-            permanent: is_permanent,
-            ..self
-        }
-    }
-
-    /// Returns `true` if retrying cannot succeed until an operator intervenes.
-    pub fn is_permanent(&self) -> bool {
-        self.permanent
-    }
 }
 
 /// Formats an error and all its sources on one line.

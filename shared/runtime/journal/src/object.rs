@@ -1,11 +1,9 @@
 //! Content-addressed storage for payloads that are too large for a message.
 
 use contracts::canonical::Digest;
+pub use contracts::object::OBJECT_BYTES_MAX;
 
 use crate::Unavailable;
-
-/// The maximum object size in bytes. A service can hold several objects of this size in memory.
-pub const OBJECT_BYTES_MAX: usize = 32 * 1024 * 1024;
 
 /// The size in bytes of the pieces that an object is split into: half the broker's message limit.
 pub(crate) const PIECE_BYTES: usize = 512 * 1024;

@@ -44,12 +44,13 @@
 
 use std::collections::BTreeSet;
 
+pub use contracts::caller::{CALLER_INBOX_PREFIX, caller_name, caller_subject};
 use contracts::{
     event::{EventName, Service},
     ids::{PrincipalId, WorkspaceId},
     operations::access::AccessKind,
     position::StreamId,
-    subject::{API_ROOT, PROGRESS_ROOT, REPUBLISHED_ROOT, SKILL_ROOT, encode_token},
+    subject::{PROGRESS_ROOT, REPUBLISHED_ROOT, SKILL_ROOT},
 };
 
 use crate::{
@@ -79,10 +80,6 @@ pub struct Permissions {
 pub fn inbox_prefix(user: &str) -> String {
     format!("_INBOX_{user}")
 }
-
-/// The prefix of a caller's reply subjects. It is the NATS client default, which is safe because no other user
-/// shares the caller's account.
-pub const CALLER_INBOX_PREFIX: &str = "_INBOX";
 
 /// The subject for querying the user and account of this connection.
 pub const ACCOUNT_QUERY: &str = "$SYS.REQ.USER.INFO";
@@ -264,18 +261,6 @@ pub fn caller(workspace: &WorkspaceId, principal: &PrincipalId) -> Permissions {
         subscribe: vec![format!("{CALLER_INBOX_PREFIX}.>")],
         ..Permissions::default()
     }
-}
-
-/// Returns the subject on which a principal calls an operation. The principal is encoded so that it cannot match
-/// another principal's subjects.
-pub fn caller_subject(workspace: &WorkspaceId, principal: &PrincipalId, operation: &str) -> String {
-    let principal = encode_token(principal.as_str());
-    format!("{API_ROOT}.{workspace}.{principal}.{operation}")
-}
-
-/// Returns the broker user name for a principal. It includes the workspace so that it is unique.
-pub fn caller_name(workspace: &WorkspaceId, principal: &PrincipalId) -> String {
-    format!("{workspace}.{}", encode_token(principal.as_str()))
 }
 
 /// Returns the permissions of a worker: receive and respond to calls for its skills, report progress, and query its

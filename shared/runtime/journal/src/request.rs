@@ -4,16 +4,13 @@ use std::{fmt, time::Duration};
 
 use async_trait::async_trait;
 use bytes::Bytes;
+pub use connection::request::{MESSAGE_BYTES_MAX, Reply, RequestError};
 use contracts::{
     ids::WorkspaceId,
     subject::{SKILL_ROOT, encode_token},
 };
 
 use crate::Unavailable;
-
-/// The minimum message size limit that the broker must have, including headers. Large enough for an object piece,
-/// an inline payload, a page of filters, or a request or response.
-pub const MESSAGE_BYTES_MAX: usize = 1024 * 1024;
 
 /// A request to a process that serves a subject. It may be executed even if no reply arrives.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -24,38 +21,6 @@ pub struct Request {
     pub timeout: Duration,
     /// Whether to use a dedicated connection that no other response can break.
     pub dedicated_connection: bool,
-}
-
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Reply {
-    pub headers: Vec<(String, String)>,
-    pub payload: Bytes,
-}
-
-impl Reply {
-    /// Returns the value of the first header with this name.
-    pub fn header(&self, name: &str) -> Option<&str> {
-        let found = self.headers.iter().find(|(header, _)| header == name);
-        found.map(|(_, value)| value.as_str())
-    }
-}
-
-#[derive(Debug, thiserror::Error)]
-pub enum RequestError {
-    /// No process received the request, so it was definitely not executed.
-    #[error("no process is serving `{subject}`")]
-    NoResponders { subject: String },
-    /// The request was definitely not sent.
-    #[error("cannot send a request to `{subject}`: not connected to the broker")]
-    NotConnected { subject: String },
-    /// The request may have been executed. A response to this or another request broke the connection.
-    #[error("the connection closed before `{subject}` responded")]
-    ConnectionClosed { subject: String },
-    /// The request may have been executed.
-    #[error("no response from `{subject}` within {} ms", timeout.as_millis())]
-    Timeout { subject: String, timeout: Duration },
-    #[error(transparent)]
-    Unavailable(#[from] Unavailable),
 }
 
 /// Returns the subject for a workspace's skill. The name is encoded so that it cannot match another workspace's

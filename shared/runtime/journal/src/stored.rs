@@ -10,7 +10,7 @@ use contracts::{
     time::Timestamp,
 };
 
-use crate::{erased::Stub, object::ObjectError, timer::InvalidTimer};
+use crate::{object::ObjectError, stub::Stub, timer::InvalidTimer};
 
 /// The header that refers to a separately stored payload.
 pub(crate) const DATA_REF: &str = "ce-dataref";

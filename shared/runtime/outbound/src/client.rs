@@ -84,7 +84,10 @@ impl Options {
             // Do not proxy other origins: the private-address check before a proxy connection covers only the
             // original one.
             let is_checked = guarded_origin.as_ref().is_none_or(|it| *it == url.origin());
-            proxies.for_url(url).ok().flatten().filter(|_| is_checked)
+            if !is_checked {
+                return None;
+            }
+            proxies.for_url(url).ok().flatten()
         };
         let mut builder = Client::builder()
             .user_agent(USER_AGENT)

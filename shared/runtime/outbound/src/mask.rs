@@ -3,15 +3,10 @@
 use std::{
     borrow::Cow,
     collections::{BTreeSet, VecDeque},
-    fmt::Write as _,
     sync::{Arc, Mutex, MutexGuard, PoisonError},
 };
 
 use aho_corasick::AhoCorasick;
-use base64::{
-    Engine as _,
-    engine::general_purpose::{STANDARD, URL_SAFE},
-};
 use serde_json::Value;
 
 use crate::secret::{SecretError, Setting};
@@ -25,10 +20,6 @@ const SECRET_BYTES_MIN: usize = 6;
 /// The maximum number of secrets tracked. The least recently used is evicted first, which is typically a token that
 /// was replaced long ago.
 const SECRETS_MAX: usize = 64;
-
-/// The punctuation that common URL encoders leave unescaped: none, RFC 3986, Python's `quote`, HTML forms
-/// and JavaScript's `encodeURIComponent`.
-const URL_UNESCAPED: [&str; 5] = ["", "-._~", "-._~/", "-._*", "-._~!*'()"];
 
 /// The secrets that were sent to a server. Clones share the same set.
 #[derive(Clone, Default)]
@@ -105,7 +96,7 @@ impl Secrets {
             return None;
         }
         let build = || {
-            let patterns: BTreeSet<_> = secrets.iter().flat_map(|it| encodings(it)).collect();
+            let patterns: BTreeSet<_> = secrets.iter().flat_map(|it| encodings::of(it)).collect();
             Searcher(AhoCorasick::new(patterns).ok())
         };
         Some(searcher.get_or_insert_with(build).clone())
@@ -137,7 +128,10 @@ impl Searcher {
         let mut masked = Vec::with_capacity(bytes.len());
         let mut copied = 0;
         for (start, end) in ranges {
-            masked.extend_from_slice(bytes.get(copied..start).unwrap_or_default());
+            let Some(between) = bytes.get(copied..start) else {
+                unreachable!("merged matches are ordered and do not overlap")
+            };
+            masked.extend_from_slice(between);
             masked.extend_from_slice(MASK.as_bytes());
             copied = end;
         }
@@ -177,53 +171,4 @@ impl Searcher {
             *value = Value::String(masked);
         }
     }
-}
-
-/// Returns the forms in which a server may echo a secret.
-pub fn encodings(secret: &str) -> Vec<String> {
-    let mut plain = vec![secret.to_owned(), STANDARD.encode(secret)];
-    // Inside a longer base64 string, the encoding depends on the offset. The characters at both ends also encode
-    // bits of the neighboring bytes, so they are not part of the pattern.
-    for offset in 0..3_usize {
-        let shifted = [&vec![0; offset], secret.as_bytes()].concat();
-        let own = (offset * 8).div_ceil(6)..shifted.len() * 8 / 6;
-        for engine in [STANDARD, URL_SAFE] {
-            plain.extend(engine.encode(&shifted).get(own.clone()).map(str::to_owned));
-        }
-    }
-    let mut all = Vec::new();
-    for text in plain.iter().take(2) {
-        for unescaped in URL_UNESCAPED {
-            for is_upper in [true, false] {
-                let encoded = url_encode(text, unescaped, is_upper);
-                all.extend([encoded.replace("%20", "+"), encoded]);
-            }
-        }
-        let quoted = Value::from(text.as_str()).to_string();
-        let json = quoted.get(1..quoted.len() - 1).unwrap_or_default();
-        // PHP escapes `/`, Gson escapes `=`, and .NET escapes `+`.
-        all.extend([
-            json.to_owned(),
-            json.replace('/', "\\/"),
-            json.replace('=', "\\u003d"),
-            json.replace('+', "\\u002B"),
-        ]);
-    }
-    all.append(&mut plain);
-    all
-}
-
-fn url_encode(text: &str, unescaped: &str, is_upper: bool) -> String {
-    let mut encoded = String::new();
-    for byte in text.bytes() {
-        // Writing to a string cannot fail.
-        let _ = if byte.is_ascii_alphanumeric() || unescaped.as_bytes().contains(&byte) {
-            encoded.write_char(byte.into())
-        } else if is_upper {
-            write!(encoded, "%{byte:02X}")
-        } else {
-            write!(encoded, "%{byte:02x}")
-        };
-    }
-    encoded
 }

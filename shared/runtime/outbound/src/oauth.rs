@@ -126,7 +126,9 @@ impl TokenProvider {
             // If another caller's request finished while this one waited for the lock, return its result, even a
             // failure.
             let cache = self.cache();
-            if let Some(result) = cache.last.as_ref().filter(|_| cache.requests != requests) {
+            if cache.requests != requests
+                && let Some(result) = &cache.last
+            {
                 return result.clone();
             }
         }

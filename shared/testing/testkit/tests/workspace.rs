@@ -18,35 +18,49 @@ use std::{
 
 use serde_json::Value;
 
-/// A crate may depend only on crates in earlier layers. In particular, no service depends on another.
-const LAYERS: &[&[&str]] = &[
-    &["contracts", "outbound", "console"],
-    &["compiler", "apidocs", "journal", "worker", "testkit"],
-    &["domain"],
-    &["skills", "telemetry", "masking"],
-    &["policy", "host"],
-    &["replay", "auth", "warehouse", "offline"],
-    &["edge", "erasure"],
-    &[
-        "intake",
-        "planner",
-        "verifier",
-        "executor",
-        "projector",
-        "notifier",
-        "bridge",
-    ],
-    &["client"],
-    &["terminal", "drafter"],
-    &["audit", "mcp"],
-    &["ops"],
-    &["local"],
-    &["bench"],
-    &["controlplane", "simulation", "fuzz"],
+/// The directories of the layers, lowest first. A crate may depend only on its own layer and on lower ones, so
+/// nothing that is released depends on `shared/testing`.
+const LAYERS: [&[&str]; 5] = [
+    &["shared/core"],
+    &["shared/runtime", "shared/worker"],
+    &["shared/tools"],
+    &["services"],
+    &["shared/testing"],
+];
+
+/// The maximum number of crates in a chain of dependencies. The crates of a chain compile one after another.
+const CHAIN_CRATES_MAX: usize = 10;
+
+/// Dependencies that the layers allow, but that a crate may not have, even indirectly.
+const FORBIDDEN: [(&str, &[&str]); 3] = [
+    // A client of the API needs none of the server's code.
+    ("client", &["edge", "host", "journal"]),
+    ("terminal", &["edge", "host", "journal"]),
+    // Operations return results, and commands print them.
+    ("ops", &["terminal"]),
+];
+
+/// The services that communicate only through the log.
+const SERVICES: [&str; 6] = [
+    "intake",
+    "planner",
+    "verifier",
+    "executor",
+    "projector",
+    "notifier",
 ];
 
 /// The only crates that may use the NATS client. `bench` uses it directly to generate baseline traffic.
-const SEE_THE_BROKER: [&str; 4] = ["journal", "worker", "testkit", "bench"];
+const SEE_THE_BROKER: [&str; 5] = ["connection", "journal", "worker", "testkit", "bench"];
+
+struct Crate {
+    /// An index into [`LAYERS`].
+    layer: usize,
+    /// The normal dependencies, including third-party ones.
+    dependencies: BTreeSet<String>,
+}
+
+type Crates = BTreeMap<String, Crate>;
 
 /// Runs cargo on the locked workspace and returns its output.
 #[track_caller]
@@ -62,34 +76,104 @@ fn cargo(arguments: &[&str]) -> String {
     String::from_utf8(output.stdout).unwrap()
 }
 
-/// Returns the workspace's crates, each with its normal dependencies.
-fn crates() -> BTreeMap<String, BTreeSet<String>> {
+/// Returns the workspace's crates by name.
+fn crates() -> Crates {
     let metadata = cargo(&["metadata", "--format-version=1", "--no-deps"]);
     let metadata: Value = serde_json::from_str(&metadata).unwrap();
+    let root = Path::new(metadata["workspace_root"].as_str().unwrap());
     let name = |it: &Value| it["name"].as_str().unwrap().to_owned();
-    let list = |it: &Value| it.as_array().unwrap().clone();
-    let dependencies = |package: &Value| {
+    let mut crates = Crates::new();
+    for package in metadata["packages"].as_array().unwrap() {
+        let manifest = Path::new(package["manifest_path"].as_str().unwrap());
+        let is_inside = |directory: &&str| manifest.starts_with(root.join(directory));
+        let Some(layer) = LAYERS.iter().position(|it| it.iter().any(is_inside)) else {
+            panic!(
+                "`{}` is not in the directory of a layer",
+                manifest.display()
+            );
+        };
         // Only dev and build dependencies have a kind.
-        let dependencies = list(&package["dependencies"]).into_iter();
-        let of_the_crate = dependencies.filter(|it| it["kind"].is_null());
-        of_the_crate.map(|it| name(&it)).collect()
-    };
-    let packages = list(&metadata["packages"]).into_iter();
-    packages.map(|it| (name(&it), dependencies(&it))).collect()
+        let all = package["dependencies"].as_array().unwrap().iter();
+        let dependencies = all.filter(|it| it["kind"].is_null()).map(name).collect();
+        crates.insert(
+            name(package),
+            Crate {
+                layer,
+                dependencies,
+            },
+        );
+    }
+    crates
+}
+
+/// Returns the longest chain of workspace crates from `start` to each crate that it depends on, and to itself.
+fn chains<'a>(crates: &'a Crates, start: &'a str) -> BTreeMap<&'a str, Vec<&'a str>> {
+    let mut longest = BTreeMap::from([(start, vec![start])]);
+    let mut pending = vec![start];
+    while let Some(name) = pending.pop() {
+        for dependency in &crates[name].dependencies {
+            let dependency = dependency.as_str();
+            let mut chain = longest[name].clone();
+            chain.push(dependency);
+            let is_longer = longest
+                .get(dependency)
+                .is_none_or(|it| it.len() < chain.len());
+            if is_longer && crates.contains_key(dependency) {
+                longest.insert(dependency, chain);
+                pending.push(dependency);
+            }
+        }
+    }
+    longest
 }
 
 #[test]
-fn dependencies_point_one_way() {
+fn no_crate_depends_on_a_higher_layer() {
     let crates = crates();
-    let layer = |name: &str| {
-        let layer = LAYERS.iter().position(|layer| layer.contains(&name));
-        layer.unwrap_or_else(|| panic!("`{name}` is missing from LAYERS"))
-    };
-    for (name, dependencies) in &crates {
-        for dependency in dependencies.iter().filter(|it| crates.contains_key(*it)) {
+    for (name, own) in &crates {
+        for dependency in &own.dependencies {
+            let is_higher = crates
+                .get(dependency)
+                .is_some_and(|it| it.layer > own.layer);
+            assert!(!is_higher, "`{name}` may not depend on `{dependency}`");
+        }
+    }
+}
+
+#[test]
+fn chains_of_dependencies_are_short() {
+    let crates = crates();
+    for name in crates.keys() {
+        for chain in chains(&crates, name).values() {
             assert!(
-                layer(dependency) < layer(name),
-                "`{name}` may not depend on `{dependency}`"
+                chain.len() <= CHAIN_CRATES_MAX,
+                "this chain has more than {CHAIN_CRATES_MAX} crates: {chain:?}"
+            );
+        }
+    }
+}
+
+#[test]
+fn no_crate_has_a_forbidden_dependency() {
+    let crates = crates();
+    for (name, forbidden) in FORBIDDEN {
+        for (dependency, chain) in chains(&crates, name) {
+            assert!(
+                !forbidden.contains(&dependency),
+                "`{name}` may not depend on `{dependency}`: {chain:?}"
+            );
+        }
+    }
+}
+
+#[test]
+fn no_service_depends_on_another() {
+    let crates = crates();
+    for name in SERVICES {
+        for (dependency, chain) in chains(&crates, name) {
+            assert!(
+                dependency == name || !SERVICES.contains(&dependency),
+                "`{name}` may not depend on `{dependency}`: {chain:?}"
             );
         }
     }
@@ -126,9 +210,9 @@ fn no_command_imports_another() {
 }
 
 #[test]
-fn only_the_journal_worker_testkit_and_bench_crates_use_the_nats_client() {
-    for (name, dependencies) in crates() {
-        let sees = dependencies.contains("async-nats");
+fn only_the_listed_crates_use_the_nats_client() {
+    for (name, own) in crates() {
+        let sees = own.dependencies.contains("async-nats");
         assert!(
             !sees || SEE_THE_BROKER.contains(&name.as_str()),
             "`{name}` may not depend on async-nats: access the broker through the journal"
@@ -138,18 +222,10 @@ fn only_the_journal_worker_testkit_and_bench_crates_use_the_nats_client() {
 
 #[test]
 fn the_core_crates_perform_no_io() {
-    let crates = crates();
-    for name in [
-        "contracts",
-        "compiler",
-        "apidocs",
-        "domain",
-        "policy",
-        "skills",
-    ] {
-        for forbidden in ["tokio", "journal", "sqlx", "axum", "reqwest", "tracing"] {
+    for (name, own) in crates().iter().filter(|(_, it)| it.layer == 0) {
+        for forbidden in ["tokio", "sqlx", "axum", "reqwest", "tracing"] {
             assert!(
-                !crates[name].contains(forbidden),
+                !own.dependencies.contains(forbidden),
                 "`{name}` is pure and may not depend on `{forbidden}`"
             );
         }

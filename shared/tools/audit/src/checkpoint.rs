@@ -32,7 +32,7 @@ impl Keys {
 
     /// Reads a checkpoint and verifies that one of the keys signed it.
     pub fn open(&self, global: &GlobalArgs, file: &Path) -> Result<Checkpoint, Failure> {
-        let note = terminal::input::read_normalized(file)?;
+        let note = client::input::read_normalized(file)?;
         // An evidence file also contains a checkpoint.
         let evidence = serde_json::from_str::<GetOutput>(&note);
         let note = evidence.map_or(note, |evidence| evidence.checkpoint);

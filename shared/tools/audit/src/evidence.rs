@@ -31,7 +31,7 @@ pub struct EvidenceEntry {
 
 /// Reads an evidence file, regardless of its encoding and line endings.
 pub fn read(path: &Path) -> Result<GetOutput, Failure> {
-    let text = terminal::input::read_normalized(path)?;
+    let text = client::input::read_normalized(path)?;
     serde_json::from_str(&text).map_err(|error| {
         let file = path.display();
         let is_truncated = error.is_eof();

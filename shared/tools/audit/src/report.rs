@@ -118,9 +118,13 @@ pub async fn write_rows<W: Write>(
         table.write_row(&[start, cells, vec![recorded.id().to_string()]].concat())
     };
     // The API has already checked the workspace.
-    let mut missing = workspace.filter(|_| !matches!(recording, Recording::Api(_)));
+    let mut missing = if matches!(recording, Recording::Api(_)) {
+        None
+    } else {
+        workspace
+    };
     while let Some(Message { entry, is_modified }) = recording.next().await? {
-        if let Some(stub) = entry.stub().filter(|_| !is_modified) {
+        if !is_modified && let Some(stub) = entry.stub() {
             if workspace.is_none_or(|it| it == stub.subject.aggregate.workspace()) {
                 erased += u64::from(erasures::was_active(stub, period));
                 source

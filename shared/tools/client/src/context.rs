@@ -7,8 +7,8 @@ use std::{
     path::{self, Path, PathBuf},
 };
 
+use connection::BrokerTls;
 use contracts::ids::{PrincipalId, WorkspaceId};
-use journal::jetstream::BrokerTls;
 use serde::{Deserialize, Serialize};
 
 use crate::{failure::Failure, secrets::write_private_json};

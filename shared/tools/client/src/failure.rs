@@ -132,7 +132,10 @@ impl ApiRejection {
     pub fn describe(&self) -> String {
         let advice = self.code.parse::<Code>().ok().map(Code::advice);
         let repeats_finding = matches!(self.findings.as_slice(), [it] if self.detail == format!("`{}`: {}", it.path, it.message));
-        let summary = advice.filter(|_| repeats_finding).unwrap_or(&self.detail);
+        let summary = match advice {
+            Some(advice) if repeats_finding => advice,
+            Some(_) | None => &self.detail,
+        };
         let detail = sanitize_text(summary);
         let code = sanitize_text(&self.code);
         let mut lines = vec![format!("  {detail} ({code})")];

@@ -32,7 +32,7 @@ const RECONNECT_DELAY_MIN: Duration = Duration::from_millis(100);
 const RECONNECT_DELAY_MAX: Duration = Duration::from_secs(5);
 
 /// The maximum size of an event in a feed. A stored payload can grow when encoded as JSON.
-const BLOCK_BYTES_MAX: usize = 2 * journal::object::OBJECT_BYTES_MAX;
+const BLOCK_BYTES_MAX: usize = 2 * contracts::object::OBJECT_BYTES_MAX;
 
 /// A `CloudEvent` as sent by the API.
 #[derive(Debug, Clone, Serialize, Deserialize)]

@@ -3,7 +3,6 @@
 use std::{fs, io::Write as _, os::unix::fs::OpenOptionsExt as _, path::Path};
 
 use contracts::canonical::Digest;
-use host::clock::{Ambient as _, System};
 
 /// Atomically writes a file that only its owner can read.
 pub fn write_private(path: &Path, bytes: &[u8]) -> std::io::Result<()> {
@@ -29,6 +28,12 @@ pub fn write_private_json(path: &Path, value: &impl serde::Serialize) -> std::io
 }
 
 /// Returns 32 random bytes in hexadecimal.
+#[expect(
+    clippy::expect_used,
+    reason = "a secret cannot be created without a random source"
+)]
 pub fn random_secret() -> String {
-    Digest::from_bytes(System.random_bytes()).to_string()
+    let mut bytes = [0; 32];
+    getrandom::fill(&mut bytes).expect("the system random source is available");
+    Digest::from_bytes(bytes).to_string()
 }

@@ -13,41 +13,18 @@ use auth::principals::{
     voters::{ApproverShortage, find_shortages},
 };
 use contracts::{
-    bundle::Bundle, facts::Eligible, ids::WorkspaceId, registry::Grant, wording::edit_distance,
+    bundle::Bundle,
+    facts::Eligible,
+    ids::WorkspaceId,
+    registry::Grant,
+    wording::{count, edit_distance, sanitize_text},
 };
 use domain::principal::directory::Directory;
 use host::clock::{Ambient as _, System};
 use policy::{bounds, engine::Engine};
-use terminal::{
-    screen::{count, sanitize_text},
-    session::GlobalArgs,
-};
 
-use crate::log;
-
-/// Returns a warning for each policy with too few approvers. Returns no warnings if the principals file is not on
-/// this machine.
-pub async fn approver_warnings(bundle: &Bundle, global: &GlobalArgs) -> Vec<String> {
-    let file = global.context_sibling("principals.json");
-    let is_local = file.exists() && !global.is_logged_in();
-    let Some(context) = global.context().ok().filter(|_| is_local) else {
-        return Vec::new();
-    };
-    let catalogue = async { log::catalogue(&log::reader_options(&context)?).await };
-    let recorded = catalogue.await.map(|it| Arc::clone(it.principals()));
-    let workspace = &context.workspace;
-    let prefix = global.command_prefix();
-    warnings_for_file(
-        bundle,
-        &file,
-        recorded.unwrap_or_default(),
-        workspace,
-        &prefix,
-    )
-}
-
-/// Like [`approver_warnings`], for a given principals file and the principals in the log. `command_prefix` starts
-/// the command in the suggested fix.
+/// Returns a warning for each policy with too few approvers in a principals file and in the log. `command_prefix`
+/// starts the command in the suggested fix.
 pub fn warnings_for_file(
     bundle: &Bundle,
     file: &Path,
@@ -59,7 +36,10 @@ pub fn warnings_for_file(
     if !bounds::findings(bundle).is_empty() {
         return Vec::new();
     }
-    let (Ok(document), Ok(engine)) = (Document::read(file), Engine::load(bundle)) else {
+    let Ok(document) = Document::read(file) else {
+        return Vec::new();
+    };
+    let Ok(engine) = Engine::load(bundle) else {
         return Vec::new();
     };
     let known = Roster::new(document.principals, recorded).in_workspace(workspace);

@@ -216,7 +216,10 @@ async fn digest(path: &Path) -> Result<(Digest, u64), Failure> {
             if length == 0 {
                 return Ok((Digest::from_bytes(digest.finalize().into()), bytes));
             }
-            digest.update(buffer.get(..length).unwrap_or_default());
+            let Some(chunk) = buffer.get(..length) else {
+                unreachable!("a read returns at most the size of its buffer")
+            };
+            digest.update(chunk);
             bytes += length as u64;
         }
     });

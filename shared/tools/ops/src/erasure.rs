@@ -98,7 +98,7 @@ pub async fn verify(erasure: &Erasure, copy: &BrokerSettings) -> Result<(), Fail
 }
 
 pub fn read_list(file: &Path) -> Result<ErasureList, Failure> {
-    let list = terminal::input::read_normalized(file)?.parse();
+    let list = client::input::read_normalized(file)?.parse();
     list.map_err(|error| Failure::Usage(format!("cannot read `{}`: {error}", file.display())))
 }
 
@@ -124,15 +124,12 @@ pub async fn erase_to_backup(
         .map_err(log::connection_error)?;
     let mut streams = client.streams().await.map_err(snapshot_error)?;
     streams.retain(|it| Stage::of(it) == Stage::Log);
-    for stream in streams.iter().filter(|_| target.is_some()) {
-        if client
-            .consumers(stream)
-            .await
-            .map_err(snapshot_error)?
-            .iter()
-            .any(Consumer::is_connected)
-        {
-            return Err(in_use());
+    if target.is_some() {
+        for stream in &streams {
+            let consumers = client.consumers(stream).await.map_err(snapshot_error)?;
+            if consumers.iter().any(Consumer::is_connected) {
+                return Err(in_use());
+            }
         }
     }
     client.close().await;
@@ -147,7 +144,7 @@ pub async fn erase_to_backup(
     let plan = plan(&broker, selection).await?;
     let outcome = plan.outcome.clone();
     let is_written = target.is_some() && !plan.changes_nothing();
-    if let Some((directory, signer)) = target.filter(|_| is_written) {
+    if is_written && let Some((directory, signer)) = target {
         let Erasure {
             redaction, list, ..
         } = Erasure::sign(plan, signer)?;

@@ -2,9 +2,8 @@
 
 use std::{fs, path::Path};
 
-use client::failure::Failure;
+use client::{failure::Failure, input::InputText};
 use contracts::{canonical::Digest, manifest::SkillManifest};
-use terminal::input::InputText;
 
 pub fn read_manifest(path: &Path) -> Result<SkillManifest, Failure> {
     InputText::read_file(path)?.document(&SkillManifest::schema())

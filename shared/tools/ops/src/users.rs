@@ -13,6 +13,7 @@ use contracts::{
     canonical::Digest,
     event::Service,
     ids::{PrincipalId, WorkspaceId},
+    truncate,
 };
 use edge::config::archive;
 use journal::{
@@ -50,7 +51,7 @@ pub fn password_file(user: &str) -> String {
     if user.len() <= FILE_NAME_BYTES_MAX {
         return format!("{user}.password");
     }
-    let prefix: String = user.chars().take(100).collect();
+    let prefix = truncate::chars(user, 100);
     let digest = Digest::of(user.as_bytes());
     format!("{prefix}~{digest}.password")
 }

@@ -2,12 +2,9 @@
 //!
 //! * [`session`]: the global options, and the API session that they select
 //! * [`screen`]: tables and text for people, JSON for scripts
-//! * [`input`]: JSON and YAML from files, arguments or standard input
-//! * [`listener`]: options of commands that listen on a port
+//! * [`prompt`]: questions on the terminal
 //! * [`stop`]: shutdown on a signal
 
-pub mod input;
-pub mod listener;
 pub mod prompt;
 pub mod screen;
 pub mod session;

@@ -10,8 +10,8 @@ use std::{
 
 use anstyle::{AnsiColor, Style};
 use client::failure::Failure;
-use contracts::canonical::decimal;
 pub use contracts::wording::{count, sanitize_text};
+use contracts::{canonical::decimal, truncate};
 use serde::Serialize;
 use serde_json::json;
 
@@ -267,7 +267,6 @@ pub fn truncate_text(text: &str, chars_max: usize) -> String {
     if text.chars().count() <= chars_max {
         return text.to_owned();
     }
-    let mut short: String = text.chars().take(chars_max.saturating_sub(1)).collect();
-    short.push('…');
-    short
+    // The ellipsis counts toward the limit.
+    truncate::with_ellipsis(text, chars_max.saturating_sub(1))
 }

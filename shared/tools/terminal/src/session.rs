@@ -124,9 +124,11 @@ impl GlobalArgs {
         let same_principal = found
             .iter()
             .find(|(_, other)| principals(other) == principals(context));
-        let chosen = same_principal
-            .or_else(|| found.iter().find(|(name, _)| name == wanted.as_str()))
-            .or_else(|| found.first().filter(|_| is_one_principal));
+        let same_name = found.iter().find(|(name, _)| name == wanted.as_str());
+        let mut chosen = same_principal.or(same_name);
+        if chosen.is_none() && is_one_principal {
+            chosen = found.first();
+        }
         if let Some((_, chosen)) = chosen {
             return Ok(chosen.clone());
         }

@@ -3,6 +3,7 @@
 use std::collections::{BTreeSet, HashMap};
 
 use compiler::schema::{self, SMALL_PATTERN_BYTES};
+use contracts::truncate;
 use serde_json::{Map, Value, json};
 
 use super::document::Node;
@@ -77,7 +78,7 @@ pub fn translate(
             "pattern" => value.as_str().is_some_and(|pattern| {
                 let is_supported = patterns.is_supported(pattern);
                 if !is_supported {
-                    let start: String = pattern.chars().take(60).collect();
+                    let start = truncate::chars(pattern, 60);
                     notes.insert(format!("only the API validates the pattern `{start}`"));
                 }
                 is_supported
@@ -103,7 +104,10 @@ pub fn translate(
 pub fn types(node: Node<'_>) -> Option<Value> {
     let declared = schema::types(node.value);
     let is_valid = !declared.is_empty() && declared.iter().all(|kind| TYPES.contains(kind));
-    node.value.get("type").filter(|_| is_valid).cloned()
+    if !is_valid {
+        return None;
+    }
+    node.value.get("type").cloned()
 }
 
 pub fn is_signable(value: &Value) -> bool {

@@ -6,8 +6,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use compiler::schema::join;
-use contracts::canonical::parsing::text;
+use contracts::{canonical::parsing::text, pointer::join};
 use percent_encoding::percent_decode_str;
 use serde_json::Value;
 

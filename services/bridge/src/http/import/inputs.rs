@@ -196,9 +196,10 @@ impl<'a> Builder<'a, '_> {
             if !schemas.contains(&translated) {
                 schemas.push(translated);
             }
-            let encodings = encodings.into_iter().flat_map(Node::fields);
-            for (field, node) in encodings.filter(|_| media != Media::Json) {
-                format.encoding.insert(field.to_owned(), encoding(node)?);
+            if media != Media::Json {
+                for (field, node) in encodings.into_iter().flat_map(Node::fields) {
+                    format.encoding.insert(field.to_owned(), encoding(node)?);
+                }
             }
             self.inputs.bodies.push(format);
         }
@@ -305,7 +306,9 @@ impl<'a> Builder<'a, '_> {
             "required": self.required,
             "additionalProperties": false,
         });
-        if let Some(schema) = schema.as_object_mut().filter(|_| !definitions.is_empty()) {
+        if !definitions.is_empty()
+            && let Some(schema) = schema.as_object_mut()
+        {
             schema.insert("$defs".to_owned(), definitions.into());
         }
         Ok(Inputs {
@@ -343,7 +346,9 @@ fn is_empty_form(media: Media, schema: Node<'_>) -> bool {
 
 /// Adds the description of a parameter or body to its schema.
 fn add_description(mut schema: Value, owner: Node<'_>) -> Value {
-    if let (Some(fields), Some(text)) = (schema.as_object_mut(), owner.text("description")) {
+    if let Some(fields) = schema.as_object_mut()
+        && let Some(text) = owner.text("description")
+    {
         let description = fields.entry("description");
         description.or_insert_with(|| truncate_text(text).into());
     }

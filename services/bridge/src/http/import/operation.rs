@@ -2,7 +2,7 @@
 
 use std::collections::HashSet;
 
-use contracts::{canonical::Digest, ids::ActionName};
+use contracts::{canonical::Digest, ids::ActionName, truncate};
 
 use super::document::Node;
 use crate::proposal::{SkippedTool, action_name};
@@ -77,7 +77,7 @@ pub fn assign_names(operations: &[Operation<'_>]) -> Vec<Option<ActionName>> {
     let name = |operation: &Operation<'_>| {
         let plain = action_name(&operation.id).filter(|name| taken.insert(name.clone()));
         plain.or_else(|| {
-            let start: String = operation.id.chars().take(PREFIX_CHARS).collect();
+            let start = truncate::chars(&operation.id, PREFIX_CHARS);
             let digest = Digest::of(operation.route().as_bytes()).to_string();
             let name = action_name(&format!("{start}_{}", digest.get(..DIGEST_CHARS)?));
             name.filter(|name| taken.insert(name.clone()))

@@ -122,8 +122,11 @@ fn content<'a>(operation: &Operation<'a>, response: Node<'a>) -> Vec<(&'a str, O
 impl Outlines {
     fn outline_for(&mut self, schema: Node<'_>) -> Value {
         let is_plain_reference = schema.fields().count() == 1;
-        let target = schema.resolved().ok().filter(|_| is_plain_reference);
-        let schema = target.unwrap_or(schema);
+        let schema = if is_plain_reference {
+            schema.resolved().unwrap_or(schema)
+        } else {
+            schema
+        };
         let outline = self.0.entry(schema.id()).or_insert_with(|| {
             let fitting = (0..=LEVELS_MAX).map_while(|levels| {
                 // An outline with only top-level fields may use four times the budget.
@@ -175,13 +178,16 @@ fn outline(node: Node<'_>, levels: usize, nesting: usize, budget: &mut usize) ->
             schema.insert(to.to_owned(), parts.into());
         }
     }
+    if levels == 0 {
+        return Some(with_null(node, schema));
+    }
     let is_tuple = node.get("prefixItems").is_some();
-    if let Some(items) = node.get("items").filter(|_| levels > 0 && !is_tuple) {
+    if !is_tuple && let Some(items) = node.get("items") {
         let items = outline(items, levels, nesting + 1, budget)?;
         schema.insert("items".to_owned(), items);
     }
     let mut properties = Map::new();
-    for (name, field) in node.entries("properties").filter(|_| levels > 0) {
+    for (name, field) in node.entries("properties") {
         // A write-only field should be absent. Its mark masks it if the API returns it anyway.
         let field = if field.is_true("writeOnly")
             || field.resolved().is_ok_and(|it| it.is_true("writeOnly"))

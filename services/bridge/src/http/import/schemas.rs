@@ -324,7 +324,9 @@ pub fn with_null(node: Node<'_>, mut schema: Map<String, Value>) -> Value {
 pub fn composed_schemas(schema: Node<'_>) -> Vec<Node<'_>> {
     let mut found = vec![schema];
     let mut next = 0;
-    while let Some(node) = found.get(next).copied().filter(|_| next < COMPOSED_MAX) {
+    while next < COMPOSED_MAX
+        && let Some(node) = found.get(next).copied()
+    {
         next += 1;
         let target = node.reference().and_then(|it| node.follow(it).ok());
         let parts = ["allOf", "anyOf", "oneOf"].into_iter();

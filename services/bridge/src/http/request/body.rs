@@ -38,13 +38,13 @@ pub fn encode(
     requested: Option<&str>,
     body: &Value,
 ) -> Result<Content, String> {
-    let format = match requested.filter(|_| formats.len() > 1) {
-        Some(requested) => {
+    let format = match requested {
+        Some(requested) if formats.len() > 1 => {
             let format = formats.iter().find(|it| it.media_type == requested);
             let unknown = || format!("`{MEDIA_TYPE}`: the operation does not accept `{requested}`");
             Some(format.ok_or_else(unknown)?)
         }
-        None => formats
+        Some(_) | None => formats
             .iter()
             .find(|format| format.files.iter().any(|name| body.get(name).is_some()))
             .or(formats.first()),
@@ -88,7 +88,8 @@ fn check_no_dropped_values(
         let is_deep = |it: &Encoding| it.style == Some(Style::DeepObject);
         let keeps_array =
             is_single_value(format, name) || format.encoding.get(name).is_some_and(is_deep);
-        let lost = match value.as_array().filter(|_| !keeps_array) {
+        let lost = match value.as_array() {
+            Some(_) if keeps_array => continue,
             Some(items) if items.is_empty() => "an empty list",
             Some(items) if items.contains(&Value::Null) => "a list with `null`",
             None if value.is_null() => "`null`",

@@ -14,7 +14,7 @@ use rmcp::{
 use sse_stream::{Sse, SseStream};
 
 use super::{Error, Headers, PostResult};
-use crate::mcp::{endpoint::MESSAGE_BYTES_MAX, numbers};
+use crate::mcp::{numbers, size::MESSAGE_BYTES_MAX};
 
 const SESSION_ID: &str = "mcp-session-id";
 

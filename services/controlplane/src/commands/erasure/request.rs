@@ -140,7 +140,9 @@ pub async fn run(session: &Session, args: Args) -> Result<(), Failure> {
             .api
             .call(OperationName::ErasureRequest, &input)
             .await;
-        if let (Err(_), Some(earlier)) = (&output, &last) {
+        if output.is_err()
+            && let Some(earlier) = &last
+        {
             eprintln!(
                 "warning: the request is incomplete, with {} pending",
                 count(earlier.request.pending.len() as u64, "target")
@@ -254,8 +256,10 @@ async fn preview(api: &Api, mut input: PreviewInput) -> Result<Candidates, Failu
         }
         input.cursor = page.next_cursor;
         if input.cursor.is_none() {
-            for index in unmatched.iter().filter(|_| !candidates.is_empty()) {
-                eprintln!("warning: search value {} has no matches", index + 1);
+            if !candidates.is_empty() {
+                for index in &unmatched {
+                    eprintln!("warning: search value {} has no matches", index + 1);
+                }
             }
             return Ok(candidates);
         }

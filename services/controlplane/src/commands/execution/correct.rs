@@ -2,14 +2,14 @@
 
 use std::time::Duration;
 
-use client::{api::Api, calls, failure::Failure, feed::Feed};
+use client::{api::Api, calls, failure::Failure, feed::Feed, input::InputText};
 use contracts::{
     event::EventName,
     ids::{ExecutionId, StepId},
     operations::execution::{CorrectInput, CorrectOutput, ExecutionRecord},
     registry::OperationName,
 };
-use terminal::{input::InputText, screen::sanitize_text, session::GlobalArgs};
+use terminal::{screen::sanitize_text, session::GlobalArgs};
 use tokio::time::timeout;
 
 use crate::arguments::parse_reason;

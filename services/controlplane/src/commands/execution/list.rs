@@ -104,7 +104,11 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
     loop {
         let output = fetch_page(&session.api, &input).await?;
         shown += output.items.len();
-        let next = output.next_cursor.clone().filter(|_| all);
+        let next = if all {
+            output.next_cursor.clone()
+        } else {
+            None
+        };
         screen.print_result(&output, || table(screen, &output.items));
         let Some(next) = next else {
             let summary = format!("{shown} of {}", output.total);

@@ -1,12 +1,12 @@
 //! `execution signal|comment`: sends signals and comments to an unfinished execution.
 
-use client::failure::Failure;
+use client::{failure::Failure, input::InputText};
 use contracts::{
     ids::{ExecutionId, SignalName},
     operations::execution::{CommentInput, CommentOutput, SignalInput, SignalOutput},
     registry::OperationName,
 };
-use terminal::{input::InputText, session::GlobalArgs};
+use terminal::session::GlobalArgs;
 
 use crate::arguments::parse_reason;
 

@@ -1,6 +1,6 @@
 //! `execution resolve`: records the actual outcome of a step, as determined by an operator.
 
-use client::{calls, failure::Failure};
+use client::{calls, failure::Failure, input::InputText};
 use contracts::{
     events::intake::Resolution,
     ids::{ExecutionId, StepId},
@@ -8,7 +8,7 @@ use contracts::{
     plan::Status,
     registry::OperationName,
 };
-use terminal::{input::InputText, session::GlobalArgs};
+use terminal::session::GlobalArgs;
 
 use super::run::{can_prompt, is_confirmed};
 use crate::arguments::parse_reason;

@@ -5,7 +5,7 @@ use std::{
     io::{self, IsTerminal as _, Write as _},
 };
 
-use client::{calls, failure::Failure};
+use client::{calls, failure::Failure, input::InputText};
 use contracts::{
     ids::{ExecutionId, RunId, StepId},
     operations::execution::{
@@ -16,7 +16,6 @@ use contracts::{
     registry::OperationName,
 };
 use terminal::{
-    input::InputText,
     screen::Screen,
     session::{GlobalArgs, Session},
 };

@@ -205,7 +205,9 @@ fn describe_compensation(record: &ExecutionRecord) -> Vec<String> {
             ))
         })
         .collect();
-    if let Some(ids) = record.not_undone.as_ref().filter(|_| !lines.is_empty()) {
+    if !lines.is_empty()
+        && let Some(ids) = &record.not_undone
+    {
         let ids: Vec<String> = ids.iter().map(|id| format!("`{id}`")).collect();
         lines.push(format!("no compensation for {}", ids.join(", ")));
     }
@@ -245,10 +247,10 @@ fn describe_batch(step: &StepSummary, all: &[StepSummary]) -> Vec<String> {
 
 /// Describes the failure of a batch item, or of a step after which the run continued.
 fn describe_tolerated_failure(step: &StepSummary) -> Option<String> {
-    let message = step
-        .error_message
-        .as_deref()
-        .filter(|_| step.is_isolated_failure())?;
+    if !step.is_isolated_failure() {
+        return None;
+    }
+    let message = step.error_message.as_deref()?;
     Some(format!("`{}` failed: {}", step.id, sanitize_text(message)))
 }
 

@@ -125,11 +125,15 @@ pub async fn approve(approve: Approve, global: &GlobalArgs) -> Result<(), Failur
     } else {
         String::new()
     };
-    let rollback = ballot.step.undoes.as_ref().filter(|_| missing == 0);
-    let pending = rollback.map_or(pending, |id| format!(": step `{id}` will be rolled back"));
-    let obstacle = listed
-        .filter(|_| output.status == Status::Running)
-        .and_then(|it| obstacle(&it));
+    let pending = match &ballot.step.undoes {
+        Some(id) if missing == 0 => format!(": step `{id}` will be rolled back"),
+        Some(_) | None => pending,
+    };
+    let obstacle = if output.status == Status::Running {
+        listed.and_then(|it| obstacle(&it))
+    } else {
+        None
+    };
     let status = obstacle.map_or_else(
         || screen.state(output.status.as_str()),
         |it| screen.waiting(it),

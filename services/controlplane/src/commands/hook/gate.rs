@@ -16,6 +16,7 @@ use contracts::{
     },
     registry::OperationName,
     task::LIFETIME_MS_MAX,
+    truncate,
 };
 use serde_json::{Value, json};
 use terminal::session::GlobalArgs;
@@ -330,7 +331,7 @@ fn shorten(result: &Value) -> Value {
     if text.len() <= RESULT_BYTES_MAX {
         return result.clone();
     }
-    json!({ "truncated": true, "text": text.get(..text.floor_char_boundary(RESULT_BYTES_MAX)) })
+    json!({ "truncated": true, "text": truncate::bytes(&text, RESULT_BYTES_MAX) })
 }
 
 /// Returns the words that fit in `bytes_max`. A word that is cut off could be another valid address.
@@ -338,10 +339,7 @@ fn whole_words(text: &str, bytes_max: usize) -> &str {
     if text.len() <= bytes_max {
         return text;
     }
-    let start = text
-        .get(..text.floor_char_boundary(bytes_max))
-        .unwrap_or_default();
-    start
+    truncate::bytes(text, bytes_max)
         .rsplit_once(char::is_whitespace)
         .map_or("", |(words, _)| words)
 }

@@ -124,10 +124,10 @@ fn known_action(
 /// Returns the patch in a shell command of the form `apply_patch <<'EOF'`. Codex passes such a patch to its own tool,
 /// and runs the hook again.
 pub fn shell_patch<'a>(program: Program, tool: &str, input: &'a Value) -> Option<&'a str> {
-    let command = input
-        .get("command")?
-        .as_str()
-        .filter(|_| program == Program::Codex && tool == "Bash")?;
+    if program != Program::Codex || tool != "Bash" {
+        return None;
+    }
+    let command = input.get("command")?.as_str()?;
     let (marker, rest) = command
         .trim_end()
         .strip_prefix("apply_patch <<'")?
@@ -174,10 +174,10 @@ fn resolve(directory: &Path, path: &str) -> Option<String> {
         }
     }
     let is_plain = !path.starts_with('~') && path.trim() == path && real == real_path(&normalized);
-    real.into_os_string()
-        .into_string()
-        .ok()
-        .filter(|_| is_plain)
+    if !is_plain {
+        return None;
+    }
+    real.into_os_string().into_string().ok()
 }
 
 /// Resolves symbolic links. Unlike `fs::canonicalize`, it accepts a file that does not exist yet, even behind a link.
@@ -193,7 +193,9 @@ fn follow(mut real: PathBuf, path: &Path, links_left: &mut usize) -> PathBuf {
             continue;
         }
         real.push(component);
-        if let Some(target) = real.read_link().ok().filter(|_| *links_left > 0) {
+        if *links_left > 0
+            && let Ok(target) = real.read_link()
+        {
             *links_left -= 1;
             real.pop();
             real = follow(real, &target, links_left);

@@ -16,14 +16,13 @@ use contracts::{
     registry::OperationName,
     time::Timestamp,
 };
-use ops::approvers;
 use terminal::{
     screen::{Screen, count, is_closed, sanitize_text},
     session::{GlobalArgs, Session},
 };
 
 use super::load_bundle;
-use crate::arguments::parse_timestamp;
+use crate::{arguments::parse_timestamp, output::approvers};
 
 /// The number of executions per page.
 const PAGE_SIZE: u32 = 200;

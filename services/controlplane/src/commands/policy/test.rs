@@ -7,16 +7,13 @@ use std::{
 };
 
 use anyhow::Context as _;
-use client::failure::Failure;
+use client::{failure::Failure, input::InputText};
 use offline::{
     junit,
     suite::{CaseResult, Suite},
 };
 use serde_json::json;
-use terminal::{
-    input::InputText,
-    screen::{Screen, count, sanitize_text},
-};
+use terminal::screen::{Screen, count, sanitize_text};
 
 use crate::{bundle_files, offline_files, output::policy_references::unmatched_rule_warnings};
 
@@ -94,12 +91,11 @@ pub async fn run(args: &Args, screen: Screen) -> Result<(), Failure> {
             )));
             lines.extend(untested.iter().map(|it| format!("  {it}")));
         }
-        lines.extend(
-            warnings
-                .iter()
-                .filter(|_| !args.strict)
-                .map(|it| screen.waiting(&format!("warning: {}", sanitize_text(it)))),
-        );
+        if !args.strict {
+            for warning in &warnings {
+                lines.push(screen.waiting(&format!("warning: {}", sanitize_text(warning))));
+            }
+        }
         lines.push(format!("\n{passed} passed, {failed} failed"));
         lines.join("\n")
     });

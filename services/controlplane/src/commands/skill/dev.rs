@@ -211,7 +211,8 @@ impl Reloader<'_> {
             );
             worker.wait().await?;
         }
-        (self.worker, self.is_stopping) = (None, false);
+        self.worker = None;
+        self.is_stopping = false;
         Ok(())
     }
 }

@@ -55,7 +55,8 @@ pub(super) async fn run(args: Args, session: &Session) -> Result<(), Failure> {
             screen.line(&screen.faint(&format!("{shown} of {}", output.total)));
             return Ok(());
         }
-        (input.cursor, input.at_least) = (output.next_cursor, output.position);
+        input.cursor = output.next_cursor;
+        input.at_least = output.position;
     }
 }
 

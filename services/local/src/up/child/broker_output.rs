@@ -72,5 +72,8 @@ fn storage_failure(line: &str) -> Option<&str> {
     let entry = line.splitn(4, ' ').nth(3)?;
     let is_match = |(start, part): &(&str, &str)| entry.starts_with(start) && entry.contains(part);
     let is_failure = STORAGE_FAILURES.iter().any(is_match);
-    entry.strip_prefix("[ERR] ").filter(|_| is_failure)
+    if !is_failure {
+        return None;
+    }
+    entry.strip_prefix("[ERR] ")
 }

@@ -157,7 +157,10 @@ impl Supervisor {
     /// Waits until a broker has had a storage failure and its disk has free space. Until then, it can still serve
     /// reads.
     async fn restart_needed(&self, spec: &ChildSpec, output: Option<&mut BrokerOutput>) {
-        let (Some(store), Some(output)) = (&spec.store, output) else {
+        let Some(store) = &spec.store else {
+            return pending().await;
+        };
+        let Some(output) = output else {
             return pending().await;
         };
         let failure = output.storage_failure().await;

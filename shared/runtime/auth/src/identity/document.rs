@@ -141,8 +141,7 @@ impl Pointer {
 
     /// Returns the field names on the path to the claim.
     pub fn segments(&self) -> impl Iterator<Item = String> {
-        let names = self.0.split('/').skip(1);
-        names.map(|name| name.replace("~1", "/").replace("~0", "~"))
+        contracts::pointer::tokens(&self.0)
     }
 }
 

@@ -6,11 +6,12 @@ use std::{
 };
 
 use compiler::input;
+use contracts::truncate;
 use outbound::{Options, SetupError, Tls};
 use reqwest::{RequestBuilder, StatusCode, Url};
 use serde_json::{Map, Value};
 
-use super::{document::discovery_url, key_set::KeySetError, keys::BYTES_MAX};
+use super::{document::discovery_url, key_set_error::KeySetError, keys::BYTES_MAX};
 use crate::watched::Watched;
 
 /// The request timeout. Responses are small, and a caller is waiting.
@@ -69,7 +70,7 @@ impl Fetcher {
         match metadata.get("issuer").and_then(Value::as_str) {
             Some(reported) if reported == issuer => Ok(metadata),
             Some(other) => {
-                let other = other.chars().take(512).collect::<String>();
+                let other = truncate::chars(other, 512);
                 Err(FetchError::IssuerMismatch(other.escape_debug().to_string()))
             }
             None => Err(FetchError::MissingMetadata("the issuer (`issuer`)")),

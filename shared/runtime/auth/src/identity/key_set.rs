@@ -1,39 +1,20 @@
 //! The source of a provider's keys: a file or a URL (see [`super::remote`]).
 
 use std::{
-    fs, io,
+    fs,
     path::{Path, PathBuf},
     sync::Arc,
 };
 
 use super::{
     document::{self, Provider},
-    keys::{JwksParseError, Keys},
+    key_set_error::KeySetError,
+    keys::{Keys, log_loaded_keys},
     remote::RemoteKeySet,
     token::Token,
     token_error::InvalidToken,
 };
 use crate::watched::Watched;
-
-#[derive(Debug, thiserror::Error)]
-pub enum KeySetError {
-    #[error("cannot read `{path}`")]
-    File {
-        path: String,
-        #[source]
-        source: io::Error,
-    },
-    #[error("`{path}` is not a valid key set")]
-    Unreadable {
-        path: String,
-        #[source]
-        source: JwksParseError,
-    },
-    #[error("invalid URL `{0}`")]
-    Url(String),
-    #[error(transparent)]
-    Client(#[from] outbound::SetupError),
-}
 
 pub enum KeySet {
     File { path: PathBuf, keys: Watched<Keys> },
@@ -77,11 +58,4 @@ fn read(path: &Path) -> Result<Keys, KeySetError> {
     })?;
     log_loaded_keys(&keys, &display_path());
     Ok(keys)
-}
-
-pub(super) fn log_loaded_keys(keys: &Keys, from: &str) {
-    for (kid, reason) in keys.unusable_keys() {
-        tracing::warn!(from, ?kid, "unusable provider key: {reason}");
-    }
-    tracing::info!(from, keys = keys.count(), "provider keys loaded");
 }

@@ -136,7 +136,10 @@ impl Key {
         let is_allowed = self
             .algorithm
             .is_none_or(|own| own == KeyAlgorithm::from(algorithm));
-        let public = self.public.as_ref().ok().filter(|_| is_allowed);
+        if !is_allowed {
+            return None;
+        }
+        let public = self.public.as_ref().ok();
         public.filter(|key| key.family() == algorithm.family())
     }
 }
@@ -202,4 +205,11 @@ fn strip_leading_zeros(number: &[u8]) -> &[u8] {
 fn bit_length(number: &[u8]) -> usize {
     let first = number.first().map_or(0, |first| first.leading_zeros());
     (number.len() * 8).saturating_sub(first as usize)
+}
+
+pub(super) fn log_loaded_keys(keys: &Keys, from: &str) {
+    for (kid, reason) in keys.unusable_keys() {
+        tracing::warn!(from, ?kid, "unusable provider key: {reason}");
+    }
+    tracing::info!(from, keys = keys.count(), "provider keys loaded");
 }

@@ -17,8 +17,8 @@ use tokio::{sync::Mutex as AsyncMutex, time::Instant};
 use super::{
     document::{Provider, discovery_url, is_fetchable},
     fetch::{FetchError, Fetcher},
-    key_set::{KeySetError, log_loaded_keys},
-    keys::{JwksParseError, Keys},
+    key_set_error::KeySetError,
+    keys::{JwksParseError, Keys, log_loaded_keys},
     token::Token,
     token_error::InvalidToken,
 };
@@ -129,7 +129,7 @@ impl RemoteKeySet {
     fn cached_within(&self, age: Duration) -> Option<Arc<Keys>> {
         let state = self.state();
         let is_fresh = state.fetched_at.is_some_and(|at| at.elapsed() < age);
-        state.keys.clone().filter(|_| is_fresh)
+        if is_fresh { state.keys.clone() } else { None }
     }
 
     /// Fetches the keys, or waits for a fetch that is already running. The fetch continues if the caller is

@@ -8,7 +8,7 @@ use std::{fs, io, sync::Arc, time::Duration};
 
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
 use compiler::input;
-use contracts::{canonical::Digest, time::Timestamp, wording::sanitize_text};
+use contracts::{canonical::Digest, time::Timestamp, truncate, wording::sanitize_text};
 use form_urlencoded::Serializer;
 use reqwest::{
     RequestBuilder, StatusCode, Url,
@@ -26,7 +26,7 @@ use super::{
     claims::{self, unix_seconds},
     document::{Provider, SignIn, TokenKind, discovery_url, is_fetchable},
     fetch::{FetchError, Fetcher, send_request},
-    key_set::KeySetError,
+    key_set_error::KeySetError,
     session_claims::Session,
     token::Token,
     token_error::InvalidToken,
@@ -226,7 +226,7 @@ pub fn provider_error(code: Option<&str>, description: Option<&str>) -> String {
     }
     let words = parts.join(": ");
     let line = sanitize_text(&words.split_whitespace().collect::<Vec<_>>().join(" "));
-    line.chars().take(PROVIDER_ERROR_CHARS_MAX).collect()
+    truncate::chars(&line, PROVIDER_ERROR_CHARS_MAX)
 }
 
 fn url_encode(text: &str) -> String {

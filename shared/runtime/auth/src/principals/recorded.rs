@@ -55,7 +55,11 @@ impl Recorded {
             .is_some_and(|at| at.elapsed() < PATIENCE);
         let may_be_stale = self.may_fall_back() && has_just_failed;
         let is_usable = is_current() || may_be_stale || self.confirm(earliest).await;
-        self.cached().filter(|_| is_usable || self.may_fall_back())
+        if is_usable || self.may_fall_back() {
+            self.cached()
+        } else {
+            None
+        }
     }
 
     fn may_fall_back(&self) -> bool {

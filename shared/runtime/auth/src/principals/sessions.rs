@@ -36,7 +36,13 @@ impl Principals {
         random: [u8; 32],
     ) -> Result<String, Unauthenticated> {
         let is_local = self.roster().await?.by_token(&token_hash(token)).is_ok();
-        let (Some(seal), Some(providers), false) = (&self.seal, &self.providers, is_local) else {
+        if is_local {
+            return Ok(token.to_owned());
+        }
+        let Some(seal) = &self.seal else {
+            return Ok(token.to_owned());
+        };
+        let Some(providers) = &self.providers else {
             return Ok(token.to_owned());
         };
         let session = providers.create_session(token, now).await;

@@ -75,10 +75,11 @@ impl TaskTokens {
         let host = tracked.state.opened.as_ref().map(|it| &it.by);
         let is_withdrawn = directory.is_revoked(workspace, &holder)
             || host.is_none_or(|it| directory.has_lost(workspace, it, Grant::TaskOpen.as_str()));
+        if is_withdrawn {
+            return Err(Unauthenticated::Revoked);
+        }
         let agent = roster.principal(workspace, &holder.id, now);
-        let agent = agent
-            .filter(|_| !is_withdrawn)
-            .ok_or(Unauthenticated::Revoked)?;
+        let agent = agent.ok_or(Unauthenticated::Revoked)?;
         Ok(Principal {
             actor: Actor {
                 grants: grants_in_task(&agent.actor),

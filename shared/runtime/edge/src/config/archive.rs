@@ -46,11 +46,12 @@ impl Archive {
             },
         )?;
         let events = events.unwrap_or(defaults.events());
-        let live = LiveWindow::try_new(events, age.unwrap_or(defaults.age()));
+        let Ok(live) = LiveWindow::try_new(events, age.unwrap_or(defaults.age())) else {
+            unreachable!("both limits are validated independently")
+        };
         Ok(Self {
             password: secret_file(names::ARCHIVER_PASSWORD_FILE)?,
-            // Each value was validated above against the other's default, so the combination is also valid.
-            live: live.unwrap_or(defaults),
+            live,
         })
     }
 }

@@ -67,5 +67,8 @@ fn parse_origin(text: &str) -> Option<HeaderValue> {
     let is_origin = matches!(scheme, "http" | "https")
         && !authority.as_str().contains(['@', '*'])
         && text.trim_end_matches('/').eq_ignore_ascii_case(&origin);
-    HeaderValue::try_from(origin).ok().filter(|_| is_origin)
+    if !is_origin {
+        return None;
+    }
+    HeaderValue::try_from(origin).ok()
 }

@@ -83,7 +83,7 @@ pub fn from_query(operation: &Operation, uri: &Uri) -> Result<Map<String, Value>
             }
             continue;
         }
-        let path = schema::join("", &name);
+        let path = contracts::pointer::join("", &name);
         if input
             .insert(name, coerce_value(field_schema, text))
             .is_some()

@@ -120,7 +120,9 @@ async fn instrument_request(
     requests.record_response(target, interface, response.status(), start.elapsed());
     let execution_trace = response.extensions().get::<ExecutionTrace>();
     let context = own.or_else(|| execution_trace?.root_span.clone());
-    if let (Some(tracer), Some(context)) = (&host.tracer, context.filter(SpanContext::is_sampled)) {
+    if let Some(tracer) = &host.tracer
+        && let Some(context) = context.filter(SpanContext::is_sampled)
+    {
         let status = response.status();
         let code = i64::from(status.as_u16());
         let mut attributes = vec![KeyValue::new("http.response.status_code", code)];

@@ -2,7 +2,7 @@
 //! in one place ensures that every error response includes them.
 
 use axum::{body::Body, extract::Request, http::header::CONTENT_LENGTH, response::Response};
-use contracts::problem::Problem;
+use contracts::{problem::Problem, truncate};
 use telemetry::trace::trace_id;
 
 use super::traceparent;
@@ -21,7 +21,7 @@ impl RejectionContext {
         let trace = traceparent(request.headers()).and_then(trace_id);
         Self {
             trace_id: trace.map(str::to_owned),
-            path: request.uri().path().chars().take(PATH_CHARS_MAX).collect(),
+            path: truncate::chars(request.uri().path(), PATH_CHARS_MAX),
         }
     }
 

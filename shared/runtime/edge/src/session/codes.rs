@@ -59,7 +59,9 @@ impl Codes {
         let (mut parts, body) = request.into_parts();
         let mut input = body::read_unauthenticated(&parts.headers, body).await?;
         let mut redeemed = None;
-        if let (Some(Value::String(code)), 1) = (input.get("code"), input.len()) {
+        if input.len() == 1
+            && let Some(Value::String(code)) = input.get("code")
+        {
             let code = self.take(code).ok_or_else(|| {
                 let minutes = CODE_TTL.as_secs() / 60;
                 let detail = format!(

@@ -150,7 +150,7 @@ pub async fn start(
         Some(name) => names.iter().find(|known| *known == name),
         None => names.first(),
     };
-    let (Some(name), Some((providers, seal))) = (name, providers_and_seal(principals)) else {
+    let Some((name, (providers, seal))) = name.zip(providers_and_seal(principals)) else {
         let advice = "sign-in is not configured for this provider: see `signIn` in the identity providers file";
         return Err(Problem::new(Code::NotFound, advice).into());
     };
@@ -187,10 +187,11 @@ pub async fn start(
     let cookie = sealed.and_then(|text| cookie::SIGN_IN.header(&text, is_encrypted).ok());
     let cookie = cookie.ok_or_else(|| Problem::of(Code::Internal))?;
     let has_failed = cookie::SIGN_IN_FAILURE.value(&headers).is_some();
-    let removals = cookie::SIGN_IN_FAILURE
-        .removal_headers(is_encrypted)
-        .filter(|_| has_failed);
-    Ok(redirect(&to, [cookie].into_iter().chain(removals)))
+    let mut cookies = vec![cookie];
+    if has_failed {
+        cookies.extend(cookie::SIGN_IN_FAILURE.removal_headers(is_encrypted));
+    }
+    Ok(redirect(&to, cookies))
 }
 
 /// Handles the provider's callback and creates a session.

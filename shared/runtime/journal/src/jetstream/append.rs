@@ -1,5 +1,6 @@
 //! Publishes events to a stream and determines whether they were stored.
 
+use connection::headers::header_map;
 use contracts::{
     envelope::Envelope,
     position::{Position, StreamId},
@@ -11,7 +12,6 @@ use super::{
     append_start::AppendStart,
     call::{Backoff, CallError},
     group::{CommitGuard, GroupOutcome, PreparedEvent},
-    headers::header_map,
     journal::JetStreamJournal,
     pipeline,
     publish::{CONFLICTS, publish},

@@ -8,8 +8,8 @@ use contracts::ids::{PrincipalId, WorkspaceId};
 use super::{
     connect::{ConnectError, open},
     link::Link,
-    options::{BrokerTls, ConnectOptions},
     serve,
+    {BrokerTls, options::ConnectOptions},
 };
 use crate::{
     permissions::{CALLER_INBOX_PREFIX, caller_name, caller_subject},

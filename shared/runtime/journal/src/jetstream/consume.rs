@@ -7,6 +7,7 @@ use std::{pin::Pin, sync::Arc, time::Duration};
 
 use async_nats::{Message as BrokerMessage, Subscriber};
 use async_trait::async_trait;
+use connection::Reconnections;
 use contracts::{event::Service, position::Position};
 use futures::{FutureExt as _, Stream, StreamExt as _, future::try_join_all, stream};
 use serde::{Deserialize, de::IgnoredAny};
@@ -22,7 +23,7 @@ use super::{
     call::{Backoff, CallError, READ_TIMEOUT, nanoseconds},
     headers::{header_pairs, status},
     journal::JetStreamJournal,
-    link::{Link, Reconnections},
+    link::Link,
     metadata::DeliveryMetadata,
     missing_consumers::MissingGuard,
 };

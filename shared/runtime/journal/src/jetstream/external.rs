@@ -5,6 +5,7 @@
 //! The request connection is opened on first use and reopened after it closes. Requests that were pending on it can
 //! be retried on a dedicated connection, where no other response can interfere.
 
+use connection::Connection;
 use tokio::sync::Mutex;
 
 use super::{link::Link, options::ConnectOptions, serve, worker_connections::WorkerConnections};
@@ -82,7 +83,9 @@ impl ExternalConnection {
     }
 
     async fn open(&self) -> Result<Link, Unavailable> {
-        let link = Link::open(&self.options).await;
+        let link = Connection::open(&self.options.connection())
+            .await
+            .map(Link::new);
         link.map_err(|error| Unavailable::new("open a connection for requests", error))
     }
 }

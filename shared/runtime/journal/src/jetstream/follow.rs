@@ -252,7 +252,8 @@ impl Follower {
                         if self.has_lost(u64::MAX).await? {
                             return Ok(());
                         }
-                        (held_back, pushed.pending) = (false, 0);
+                        held_back = false;
+                        pushed.pending = 0;
                     }
                 }
             }
@@ -400,7 +401,8 @@ impl MessageBatch {
     }
 
     fn push(&mut self, arrived: PushedMessage) {
-        (self.cursor, self.version) = (arrived.metadata.sequence, arrived.version);
+        self.cursor = arrived.metadata.sequence;
+        self.version = arrived.version;
         self.bytes += arrived.message.length;
         self.messages.push(arrived);
     }

@@ -36,7 +36,9 @@ impl JetStreamJournal {
             let mut present = known;
             let mut absent = known + 1;
             while read(absent).await?.is_some() {
-                (present, absent) = (absent, absent + (absent - known));
+                present = absent;
+                // Double the distance from the known version.
+                absent += absent - known;
             }
             while absent - present > 1 {
                 let middle = present.midpoint(absent);

@@ -1,53 +1,11 @@
-//! Converts message headers between the NATS client's format and name-value pairs.
+//! Reads the headers of a message.
 
-use async_nats::{HeaderMap, HeaderName, HeaderValue, Message};
+use async_nats::{HeaderMap, HeaderName, Message};
 use contracts::envelope::is_broker_header;
-
-/// The standard event and concurrency check headers. These names are known to be valid.
-const KNOWN_HEADERS: [&str; 10] = [
-    "Nats-Expected-Last-Subject-Sequence",
-    "Nats-Expected-Last-Subject-Sequence-Subject",
-    "ce-causationid",
-    "ce-datacontenttype",
-    "ce-id",
-    "ce-prevhash",
-    "ce-source",
-    "ce-specversion",
-    "ce-time",
-    "ce-type",
-];
-
-/// Converts headers to the client's format. Returns `None` if any of them is invalid.
-pub fn header_map<'a>(pairs: impl IntoIterator<Item = (&'a str, &'a str)>) -> Option<HeaderMap> {
-    pairs
-        .into_iter()
-        .map(|(name, value)| {
-            let known = KNOWN_HEADERS.iter().find(|known| **known == name);
-            let name = match known {
-                Some(known) => HeaderName::from_static(known),
-                None => name.parse().ok()?,
-            };
-            let value: HeaderValue = value.parse().ok()?;
-            Some((name, value))
-        })
-        .collect()
-}
 
 /// Converts headers to pairs, omitting the broker's own headers.
 pub(super) fn header_pairs(headers: Option<&HeaderMap>) -> Vec<(String, String)> {
-    let Some(headers) = headers else {
-        return Vec::new();
-    };
-    let mut pairs = Vec::with_capacity(headers.len());
-    for (name, values) in headers.iter() {
-        let name: &str = name.as_ref();
-        if !is_broker_header(name) {
-            let pair = |value: &HeaderValue| (name.to_owned(), value.as_str().to_owned());
-            pairs.extend(values.iter().map(pair));
-        }
-    }
-    pairs.sort_unstable();
-    pairs
+    connection::headers::header_pairs(headers, is_broker_header)
 }
 
 pub(super) fn header<'a>(message: &'a Message, name: &'static str) -> Option<&'a str> {

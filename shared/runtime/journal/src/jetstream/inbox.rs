@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use bytes::Bytes;
+use connection::Reconnections;
 use contracts::{event::Service, ids::WorkspaceId};
 use serde::{Deserialize, de::IgnoredAny};
 use serde_json::{Value, json};
@@ -16,7 +17,7 @@ use super::{
     call::{CallError, READ_TIMEOUT, parse_response},
     connect::{ConnectError, open},
     journal::JetStreamJournal,
-    link::{Link, Reconnections},
+    link::Link,
     options::ConnectOptions,
     settings,
 };

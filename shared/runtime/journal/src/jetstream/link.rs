@@ -1,43 +1,23 @@
-//! The broker connection. Its requests detect connection loss and missing permissions.
+//! The journal's requests on a broker connection. They detect connection loss and missing permissions.
 
-use std::{
-    future::pending,
-    sync::{
-        Arc,
-        atomic::{AtomicBool, Ordering},
-    },
-    time::Duration,
-};
+use std::{ops::Deref, time::Duration};
 
 use async_nats::{
-    Client, Event, HeaderMap, Message, Request, ServerAddr, ServerError, Subscriber,
-    UnsubscribeError, client::RequestErrorKind,
+    HeaderMap, Message, Request, Subscriber, UnsubscribeError, client::RequestErrorKind,
 };
 use bytes::Bytes;
+use connection::Connection;
 use contracts::position::StreamId;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
-use tokio::{sync::watch, time::timeout};
+use tokio::time::timeout;
 
 use super::{
     call::{ATTEMPT_TIMEOUT, CallError, parse_response, with_retries},
-    options::{ConnectOptions, is_jwt_credentials},
+    health_denial::LastDenial,
     replies::{FINAL_REPLY_SUFFIX, PendingReply, Replies},
     suspend::SuspendDetector,
-    write_errors::LastDenial,
 };
-
-/// The idle time after which the client pings the broker. After two missed pings, 9 s after the last data from the
-/// broker, the client closes the connection. Without pings, a lost host would go unnoticed until the 15-minute TCP
-/// timeout, because it sends no reset.
-const PING_INTERVAL: Duration = Duration::from_secs(3);
-
-/// The timeout for connecting to one address, including TLS, before trying the next. If a name resolves to several
-/// addresses, they are tried in order.
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
-
-/// The maximum delay between reconnection attempts. It bounds how long a restarted broker waits for its clients.
-const RECONNECT_DELAY_MAX: Duration = Duration::from_millis(500);
 
 /// The `unsubscribe_after` limit that ends a subscription immediately without losing messages in transit. The
 /// client keeps receiving up to this limit, but the broker cannot parse numbers longer than nine digits, so it
@@ -45,16 +25,9 @@ const RECONNECT_DELAY_MAX: Duration = Duration::from_millis(500);
 /// drops the subscription.
 const UNSUBSCRIBE_NOW: u64 = u64::MAX;
 
-/// The number of messages that a subscription buffers. This exceeds what the broker sends without a flow control
-/// response (at most 32 MiB).
-pub(super) const SUBSCRIPTION_MESSAGES: usize = 65_536;
-
 #[derive(Clone)]
 pub(super) struct Link {
-    pub client: Client,
-    epoch: watch::Receiver<u64>,
-    rejection: watch::Receiver<String>,
-    connected: Arc<AtomicBool>,
+    connection: Connection,
     pub suspend_detector: SuspendDetector,
     pub health_denial: LastDenial,
     replies: Replies,
@@ -62,112 +35,24 @@ pub(super) struct Link {
     pub skill_replies: Replies,
 }
 
+impl Deref for Link {
+    type Target = Connection;
+
+    fn deref(&self) -> &Connection {
+        &self.connection
+    }
+}
+
 impl Link {
-    pub async fn open(options: &ConnectOptions) -> Result<Self, async_nats::ConnectError> {
-        let (epoch, epoch_receiver) = watch::channel(0);
-        let (refusal, rejection_receiver) = watch::channel(String::new());
-        let connected = Arc::new(AtomicBool::new(false));
-        let state = Arc::new((epoch, refusal, Arc::clone(&connected)));
-        let mut broker = async_nats::ConnectOptions::new()
-            .name(&options.name)
-            .custom_inbox_prefix(&options.inbox_prefix)
-            .max_reconnects(None)
-            .subscription_capacity(SUBSCRIPTION_MESSAGES)
-            .ping_interval(PING_INTERVAL)
-            .connection_timeout(CONNECT_TIMEOUT)
-            .reconnect_delay_callback(|attempts| {
-                let attempts = u32::try_from(attempts).unwrap_or(u32::MAX);
-                Duration::from_millis(20)
-                    .saturating_mul(attempts)
-                    .min(RECONNECT_DELAY_MAX)
-            })
-            .event_callback(move |event| {
-                let state = Arc::clone(&state);
-                async move {
-                    let (epoch, refusal, connected) = state.as_ref();
-                    observe(event, epoch, refusal, connected);
-                }
-            });
-        if let (Some(user), Some(password)) = (&options.user, &options.password) {
-            broker = if is_jwt_credentials(password) {
-                // The parser needs the trailing newline, which callers trim.
-                broker.credentials(&format!("{password}\n"))?
-            } else {
-                broker.user_and_password(user.clone(), password.clone())
-            };
-        }
-        if options.requires_tls() {
-            broker = broker.require_tls(true);
-        }
-        if let Some(file) = &options.tls.ca_file {
-            broker = broker.add_root_certificates(file.clone());
-        }
-        if let Some((cert, key)) = &options.tls.client {
-            broker = broker.add_client_certificate(cert.clone(), key.clone());
-        }
-        let addresses = options
-            .url
-            .split(',')
-            .map(str::parse)
-            .collect::<Result<Vec<ServerAddr>, _>>()?;
-        let client = broker.connect(addresses).await?;
-        // The NATS client emits its `Connected` event shortly after `connect` returns. Wait for that event, or the
-        // first request would mistake it for a reconnection.
-        let mut epoch_receiver = epoch_receiver;
-        let _ = timeout(ATTEMPT_TIMEOUT, epoch_receiver.changed()).await;
-        Ok(Self {
-            client,
-            epoch: epoch_receiver,
-            rejection: rejection_receiver,
-            connected,
+    pub fn new(connection: Connection) -> Self {
+        Self {
+            connection,
             suspend_detector: SuspendDetector::default(),
             health_denial: LastDenial::default(),
             replies: Replies::new(""),
             pipelines: Replies::new(FINAL_REPLY_SUFFIX),
             skill_replies: Replies::new(".>"),
-        })
-    }
-
-    pub fn epoch(&self) -> u64 {
-        *self.epoch.borrow()
-    }
-
-    /// Waits until the connection has been reestablished since `epoch`.
-    pub async fn reconnected(&self, epoch: u64) {
-        let mut now = self.epoch.clone();
-        if now.wait_for(|now| *now != epoch).await.is_err() {
-            // The client has shut down and will not reconnect.
-            pending::<()>().await;
         }
-    }
-
-    /// Returns `true` if the client has shut down and will not reconnect. The epoch sender is dropped with the
-    /// client.
-    pub fn is_closed(&self) -> bool {
-        self.epoch.has_changed().is_err()
-    }
-
-    /// Waits until the client has shut down.
-    pub async fn closed(&self) {
-        let mut epoch = self.epoch.clone();
-        while epoch.changed().await.is_ok() {}
-    }
-
-    /// Subscribes to future reconnections.
-    pub fn reconnections(&self) -> Reconnections {
-        let mut epoch = self.epoch.clone();
-        epoch.mark_unchanged();
-        Reconnections(epoch)
-    }
-
-    pub fn is_connected(&self) -> bool {
-        self.connected.load(Ordering::Relaxed)
-    }
-
-    /// Waits for a lost connection to be restored, up to the given time limit. Returns `true` if connected.
-    pub async fn is_connected_within(&self, time_limit: Duration) -> bool {
-        let mut reconnections = self.reconnections();
-        self.is_connected() || timeout(time_limit, reconnections.next()).await.is_ok()
     }
 
     /// Sends one request. The caller may retry after a transient error. The request fails as soon as the connection
@@ -208,7 +93,6 @@ impl Link {
             self.is_connected_within(ATTEMPT_TIMEOUT).await;
             return Err(CallError::Reconnected);
         }
-        let rejection = self.rejection.clone();
         // The `timeout` call below enforces the deadline.
         let mut request = Request::new().payload(payload).timeout(None);
         if let Some(headers) = headers {
@@ -229,7 +113,7 @@ impl Link {
                 }
             }
             () = reconnections.next() => Err(CallError::Reconnected),
-            text = wait_for_rejection(rejection, subject) => Err(CallError::Forbidden(text)),
+            text = self.publish_rejected(subject) => Err(CallError::Forbidden(text)),
         }
     }
 
@@ -280,11 +164,6 @@ impl Link {
         }
     }
 
-    /// Waits until the broker rejects a publish to this subject.
-    pub async fn publish_rejected(&self, subject: &str) -> String {
-        wait_for_rejection(self.rejection.clone(), subject).await
-    }
-
     /// Waits, with a timeout, until the broker has processed everything sent so far.
     ///
     /// The client's own flush returns as soon as the bytes are written, so this function sends a request instead.
@@ -319,13 +198,6 @@ impl Link {
             tracing::debug!(%error, "the broker may not have received the last messages");
         }
         self.disconnect().await;
-    }
-
-    /// Closes the connection without waiting for the last messages to be processed.
-    pub async fn disconnect(&self) {
-        if let Err(error) = self.client.drain().await {
-            tracing::debug!(%error, "the connection was closed before it was drained");
-        }
     }
 
     /// Reserves a reply subject for a multi-message response.
@@ -375,58 +247,5 @@ impl Link {
     ) -> Result<(), CallError> {
         self.publish(subject, reply, HeaderMap::new(), payload)
             .await
-    }
-}
-
-pub(super) struct Reconnections(watch::Receiver<u64>);
-
-impl Reconnections {
-    pub async fn next(&mut self) {
-        if self.0.changed().await.is_err() {
-            // The client has shut down and will not reconnect.
-            pending::<()>().await;
-        }
-    }
-}
-
-/// Waits until the broker rejects a publish to this subject.
-async fn wait_for_rejection(mut rejection: watch::Receiver<String>, subject: &str) -> String {
-    rejection.mark_unchanged();
-    while rejection.changed().await.is_ok() {
-        let text = rejection.borrow_and_update().clone();
-        if text.contains(&format!("Publish to \"{subject}\"")) {
-            return text;
-        }
-    }
-    pending().await
-}
-
-fn observe(
-    event: Event,
-    epoch: &watch::Sender<u64>,
-    rejection: &watch::Sender<String>,
-    connected: &AtomicBool,
-) {
-    match event {
-        Event::Connected => {
-            connected.store(true, Ordering::Relaxed);
-            epoch.send_modify(|epoch| *epoch += 1);
-            tracing::info!("connected to the broker");
-        }
-        Event::Disconnected => {
-            connected.store(false, Ordering::Relaxed);
-            tracing::warn!("lost the connection to the broker; reconnecting");
-        }
-        Event::Closed => connected.store(false, Ordering::Relaxed),
-        Event::ServerError(ServerError::Other(text)) => {
-            tracing::warn!(error = text, "the broker reported an error");
-            rejection.send_replace(text);
-        }
-        Event::ServerError(error) => tracing::warn!(%error, "the broker reported an error"),
-        Event::SlowConsumer(subscription) => {
-            tracing::warn!(subscription, "slow consumer: messages were dropped");
-        }
-        Event::ClientError(error) => tracing::debug!(%error, "NATS client error"),
-        Event::LameDuckMode | Event::Draining => {}
     }
 }

@@ -1,17 +1,14 @@
 //! Broker connection options.
 
-use std::{net::IpAddr, path::PathBuf, time::Duration};
+use std::{net::IpAddr, time::Duration};
+
+use connection::{BrokerTls, is_jwt_credentials};
 
 use crate::{broker::Durability, layout::StreamCount};
 
 /// The timeout for an append. It is longer than the 4 to 9 s of a leader election. A split vote doubles the
 /// election time, in which case the append ends with an unknown outcome.
 const APPEND_DEADLINE: Duration = Duration::from_secs(10);
-
-/// Returns `true` if a password file contains a user JWT and its seed (a `.creds` file) instead of a password.
-pub fn is_jwt_credentials(secret: &str) -> bool {
-    secret.contains("BEGIN NATS USER JWT")
-}
 
 /// The broker address and the user to connect as.
 #[derive(Clone, PartialEq, Eq)]
@@ -33,21 +30,22 @@ pub struct ConnectOptions {
     pub append_deadline: Duration,
 }
 
-/// TLS settings. All files are in PEM format. They are reloaded for each connection, so they can be rotated at any
-/// time.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct BrokerTls {
-    /// The CA certificates used to verify the broker. Defaults to the system trust store.
-    pub ca_file: Option<PathBuf>,
-    /// A certificate and its key, for a broker that requires client certificates.
-    pub client: Option<(PathBuf, PathBuf)>,
-}
-
 impl ConnectOptions {
     /// Returns `true` if TLS is required, which is the case if any address uses `tls://` or any TLS file is set.
     pub fn requires_tls(&self) -> bool {
-        let mut addresses = self.url.split(',').map(str::trim);
-        addresses.any(|url| url.starts_with("tls://")) || self.tls != BrokerTls::default()
+        self.tls.is_required(&self.url)
+    }
+
+    /// Returns the options that do not concern the log.
+    pub(super) fn connection(&self) -> connection::Options {
+        connection::Options {
+            url: self.url.clone(),
+            user: self.user.clone(),
+            password: self.password.clone(),
+            tls: self.tls.clone(),
+            name: self.name.clone(),
+            inbox_prefix: self.inbox_prefix.clone(),
+        }
     }
 
     /// Creates options without credentials. The inbox prefix is `_INBOX_<name>`, which matches the permissions of

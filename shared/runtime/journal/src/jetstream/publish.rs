@@ -1,11 +1,11 @@
 //! Publishes a single message to a stream, and defines the error codes that indicate a conflict.
 
 use bytes::Bytes;
+use connection::headers::header_map;
 use serde::Deserialize;
 
 use super::{
     call::{CallError, parse_response},
-    headers::header_map,
     link::Link,
 };
 

@@ -5,6 +5,7 @@
 use std::time::Duration;
 
 use async_nats::{Message, Subscriber};
+use connection::Reconnections;
 use contracts::position::StreamId;
 use futures::{FutureExt as _, StreamExt as _};
 use serde::Deserialize;
@@ -14,7 +15,7 @@ use tokio::time::{Instant, timeout, timeout_at};
 use super::{
     call::{CallError, READ_TIMEOUT, nanoseconds},
     headers::{header, status},
-    link::{Link, Reconnections},
+    link::Link,
     metadata::{DeliveryMetadata, version_of},
 };
 use crate::stored::{DATA_REF, StoredMessage};
@@ -163,7 +164,8 @@ impl PushConsumer {
         if consumed != self.received + 1 {
             return Err(lost_in_transit());
         }
-        (self.received, self.pending) = (consumed, pending);
+        self.received = consumed;
+        self.pending = pending;
         Ok(PushItem::Message(pushed))
     }
 

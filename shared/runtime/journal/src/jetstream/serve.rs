@@ -1,14 +1,17 @@
 //! Request-reply over NATS.
 
-use async_nats::{Client, Request as BrokerRequest, Subject, Subscriber, client::RequestErrorKind};
+use async_nats::{Client, Subject, Subscriber};
 use async_trait::async_trait;
-use contracts::subject::SKILL_ROOT;
+use connection::{
+    headers::encode_headers,
+    request::{complete, request_headers, send},
+};
+use contracts::{envelope::is_broker_header, subject::SKILL_ROOT};
 use futures::StreamExt as _;
-use tokio::time::Duration;
 
 use super::{
     call::{READ_TIMEOUT, with_retries},
-    headers::{header_map, header_pairs},
+    headers::header_pairs,
     link::Link,
     skill_call,
 };
@@ -17,14 +20,6 @@ use crate::{
     permissions::CROSS_ACCOUNT_PREFIX,
     request::{HEADERS_MAX, Incoming, Reply, Request, RequestError, Requests, Respond},
 };
-
-/// How long a request waits for a lost connection to be restored. Other processes take over this process's work a
-/// few seconds later.
-const RECONNECT_TIMEOUT: Duration = Duration::from_secs(5);
-
-/// How long to wait for the NATS client to report that it has shut down. The client fails its pending requests
-/// slightly before it reports the shutdown.
-const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Sends a request without retrying, because a request that got no response may still have been executed.
 pub(super) async fn request(link: &Link, request: Request) -> Result<Reply, RequestError> {
@@ -35,54 +30,14 @@ pub(super) async fn request(link: &Link, request: Request) -> Result<Reply, Requ
         timeout,
         dedicated_connection: _,
     } = request;
-    let unavailable =
-        |error: String| Unavailable::new(format!("send a request to `{subject}`"), error);
-    let headers =
-        encode_headers(&headers).ok_or_else(|| unavailable("invalid message header".into()))?;
-    // Do not send while disconnected. The NATS client would buffer the request and might send it long after
-    // another process has taken over the work.
-    if !link
-        .is_connected_within(timeout.min(RECONNECT_TIMEOUT))
-        .await
-    {
-        return Err(RequestError::NotConnected { subject });
-    }
-    let response = async {
-        if subject.starts_with(SKILL_ROOT) {
-            return skill_call::send(link, &subject, headers, payload).await;
-        }
-        let sent = BrokerRequest::new()
-            .headers(headers)
-            .payload(payload)
-            .timeout(Some(timeout));
-        link.client.send_request(subject.clone(), sent).await
+    let message = if subject.starts_with(SKILL_ROOT) {
+        let headers = request_headers(&subject, &headers)?;
+        let exchange = skill_call::send(link, &subject, headers, payload);
+        complete(link, subject.clone(), timeout, exchange).await?
+    } else {
+        send(link, subject, &headers, payload, timeout).await?
     };
-    let response = tokio::select! {
-        biased;
-        response = tokio::time::timeout(timeout, response) => response,
-        () = link.closed() => return Err(RequestError::ConnectionClosed { subject }),
-    };
-    match response {
-        Ok(Ok(message)) => Ok(Reply {
-            headers: header_pairs(message.headers.as_ref()),
-            payload: message.payload,
-        }),
-        Err(_) => Err(RequestError::Timeout { subject, timeout }),
-        Ok(Err(error)) => match error.kind() {
-            RequestErrorKind::TimedOut => Err(RequestError::Timeout { subject, timeout }),
-            RequestErrorKind::NoResponders => Err(RequestError::NoResponders { subject }),
-            RequestErrorKind::Other
-                if tokio::time::timeout(SHUTDOWN_TIMEOUT, link.closed())
-                    .await
-                    .is_ok() =>
-            {
-                Err(RequestError::ConnectionClosed { subject })
-            }
-            RequestErrorKind::InvalidSubject
-            | RequestErrorKind::MaxPayloadExceeded
-            | RequestErrorKind::Other => Err(unavailable(error.to_string()).into()),
-        },
-    }
+    Ok(Reply::from_message(message, is_broker_header))
 }
 
 pub(super) async fn serve(
@@ -126,10 +81,14 @@ impl Requests for RequestSubscription {
             .headers
             .as_ref()
             .is_some_and(|headers| headers.iter().nth(HEADERS_MAX).is_some());
-        let headers = message.headers.as_ref().filter(|_| !too_many_headers);
+        let headers = if too_many_headers {
+            Vec::new()
+        } else {
+            header_pairs(message.headers.as_ref())
+        };
         Some(Incoming {
             subject: message.subject.to_string(),
-            headers: header_pairs(headers),
+            headers,
             too_many_headers,
             reply: message.reply.as_ref().map(ToString::to_string),
             payload: message.payload,
@@ -166,12 +125,4 @@ impl Respond for Responder {
             .await
             .map_err(|error| failed(error.to_string()))
     }
-}
-
-fn encode_headers(headers: &[(String, String)]) -> Option<async_nats::HeaderMap> {
-    header_map(
-        headers
-            .iter()
-            .map(|(name, value)| (name.as_str(), value.as_str())),
-    )
 }

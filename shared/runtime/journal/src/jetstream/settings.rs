@@ -10,6 +10,7 @@ use std::{
 };
 
 use bytes::Bytes;
+use connection::version::is_new_enough;
 use contracts::{ids::WorkspaceId, position::StreamId, subject::INBOX_ROOT};
 use serde::{Deserialize, de::IgnoredAny};
 use serde_json::{Map, Value, json};
@@ -22,7 +23,7 @@ use super::{
     connect::{ConnectError, SettingMismatch, open},
     link::Link,
     options::ConnectOptions,
-    versions::{is_durable_version, is_new_enough},
+    versions::is_durable_version,
     write_errors::require_readable_store,
 };
 use crate::{

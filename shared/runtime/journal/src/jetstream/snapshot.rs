@@ -16,6 +16,7 @@ mod restore;
 use std::{io, sync::Arc, time::Duration};
 
 use bytes::Bytes;
+use connection::version::is_new_enough;
 use contracts::{event::Service, operations::access::AccessRecord, position::StreamId};
 use futures::StreamExt as _;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
@@ -32,7 +33,6 @@ use super::{
     link::Link,
     options::ConnectOptions,
     settings::{INSUFFICIENT_STORAGE, ensure_access_log},
-    versions::is_new_enough,
 };
 use crate::erased::Redaction;
 use crate::layout::{

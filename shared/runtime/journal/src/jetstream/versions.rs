@@ -2,8 +2,7 @@
 //! whether every acknowledged message survives a power loss.
 
 use async_nats::ServerInfo;
-
-type Version = (u32, u32, u32);
+use connection::version::{Version, parse_version};
 
 /// The first version that retains every acknowledged message when configured to fsync each one. Older versions
 /// rewrite a block without an fsync when they delete messages from it.
@@ -46,22 +45,11 @@ pub(super) fn is_durable_version(version: &str) -> bool {
     parse_version(version).is_some_and(|version| version >= OLDEST_DURABLE)
 }
 
-pub(super) fn is_new_enough(version: &str, oldest: (u32, u32)) -> bool {
-    parse_version(version).is_some_and(|(major, minor, _)| (major, minor) >= oldest)
-}
-
 fn checks_batches(version: &str) -> bool {
     let [older, newer] = OLDEST_WITH_BATCH_CHECKS;
     parse_version(version).is_some_and(|version| {
         version >= newer || version >= older && (version.0, version.1) == (older.0, older.1)
     })
-}
-
-/// Parses versions such as `2.15.1` and `2.15.0-RC.1`.
-fn parse_version(version: &str) -> Option<Version> {
-    let mut numbers = version.split(['.', '-']).map(str::parse);
-    let mut next = || numbers.next()?.ok();
-    Some((next()?, next()?, next()?))
 }
 
 #[cfg(test)]

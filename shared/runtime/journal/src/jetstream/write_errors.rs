@@ -4,41 +4,18 @@
 //! restarted. It does not respond to publishers, and the stream's information looks normal. Only the server's health
 //! report shows the error.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, Mutex, PoisonError},
-    time::Duration,
-};
+use std::{collections::BTreeMap, time::Duration};
 
 use bytes::Bytes;
 use futures::StreamExt as _;
 use serde::Deserialize;
-use tokio::time::{Instant, timeout};
+use tokio::time::timeout;
 
 use super::{connect::ConnectError, link::Link};
 use crate::permissions::HEALTH_QUERY;
 
-/// How long to skip the query after the broker denied it. An older broker configuration does not allow the query,
-/// and both the broker and this process log every denial.
-const RETRY_DENIED_AFTER: Duration = Duration::from_mins(10);
-
 /// The prefix of the names of all streams of a control plane.
 const STREAM_PREFIX: &str = "CONTROL_PLANE";
-
-/// When the broker last denied the query on a connection.
-#[derive(Clone, Default)]
-pub(super) struct LastDenial(Arc<Mutex<Option<Instant>>>);
-
-impl LastDenial {
-    fn is_recent(&self) -> bool {
-        let at = *self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        at.is_some_and(|at| at.elapsed() < RETRY_DENIED_AFTER)
-    }
-
-    fn record(&self) {
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Some(Instant::now());
-    }
-}
 
 #[derive(Deserialize)]
 struct Report {

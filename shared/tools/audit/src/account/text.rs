@@ -115,7 +115,9 @@ impl Step {
         if let Some(reason) = skipped_because {
             add_line("  skipped", reason.clone());
         }
-        if let (Some(verdict), Some(tier)) = (verdict, tier) {
+        if let Some(verdict) = verdict
+            && let Some(tier) = tier
+        {
             let reasons = reasons.iter().flatten().cloned().collect::<Vec<_>>();
             let rules = match self.policy_ids.as_slice() {
                 [] => String::new(),

@@ -69,7 +69,8 @@ impl CursorFile {
 
     /// If the server rejected the saved progress, returns an error that explains how to start again.
     pub fn explain(&self, failure: Failure) -> Failure {
-        if let (Failure::Rejected(rejection), Some(path)) = (&failure, &self.path)
+        if let Failure::Rejected(rejection) = &failure
+            && let Some(path) = &self.path
             && let [finding] = rejection.findings.as_slice()
             && matches!(finding.path.as_str(), "/cursor" | "/upTo")
         {

@@ -47,10 +47,10 @@ impl RowSource for Erasures {
 
     fn apply_stub(&self, stub: &Stub, period: &Period) -> Option<(&RecordedEvent, Cells)> {
         let aggregate = &stub.subject.aggregate;
-        let tombstone = stub
-            .tombstone
-            .as_ref()
-            .filter(|_| aggregate.kind() != AggregateKind::Incident)?;
+        if aggregate.kind() == AggregateKind::Incident {
+            return None;
+        }
+        let tombstone = stub.tombstone.as_ref()?;
         let recorded = self.0.get(&tombstone.record)?;
         let summary = &tombstone.summary;
         let Event::ErasureRecorded(record) = &recorded.event else {

@@ -49,7 +49,8 @@ impl Period {
         let resolve = |it: Boundary| it.resolve(zone.as_ref().unwrap_or(&TimeZone::UTC));
         let since = since.map(resolve).transpose()?;
         let until = until.map(resolve).transpose()?;
-        if let (Some(since), Some(until)) = (since, until)
+        if let Some(since) = since
+            && let Some(until) = until
             && since >= until
         {
             return Err(Failure::Usage(format!(

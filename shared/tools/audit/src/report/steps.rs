@@ -197,11 +197,12 @@ impl Execution {
             }
             Event::StepStarted(it) => {
                 self.split_item(&it.step_id);
-                let allowed = self
-                    .step(&it.step_id)
-                    .start(it.inputs_digest)
-                    .filter(|_| it.batch_approval.is_none());
-                decisions.extend(allowed.map(|cells| (&it.step_id, cells)));
+                let allowed = self.step(&it.step_id).start(it.inputs_digest);
+                if it.batch_approval.is_none()
+                    && let Some(cells) = allowed
+                {
+                    decisions.push((&it.step_id, cells));
+                }
             }
             _ => {}
         }

@@ -2,16 +2,16 @@
 
 use std::{fs, path::PathBuf, sync::Arc};
 
-use contracts::ids::{PrincipalId, WorkspaceId};
-use edge::micro;
-use journal::{
-    jetstream::{BrokerTls, Caller},
-    request::RequestError,
+use connection::{BrokerTls, request::RequestError};
+use contracts::{
+    caller::STATUS,
+    ids::{PrincipalId, WorkspaceId},
 };
 use tokio::sync::OnceCell;
 
 use super::{REQUEST_TIMEOUT, rejection};
 use crate::{
+    caller::Caller,
     context::{Context, Identity},
     failure::Failure,
 };
@@ -60,8 +60,8 @@ impl Nats {
             input.into(),
             REQUEST_TIMEOUT,
         );
-        let response = request.await.map_err(|error| self.request_error(&error))?;
-        let status = response.header(micro::STATUS);
+        let response = request.await.map_err(|error| self.request_error(error))?;
+        let status = response.header(STATUS);
         match status.and_then(|status| status.parse().ok()).unwrap_or(500) {
             200..300 => Ok(response.payload.into()),
             status => Err(rejection(status, &self.url, &response.payload, None)),
@@ -79,12 +79,12 @@ impl Nats {
         let caller = Caller::connect_with_tls(url, tls, &self.workspace, &self.principal, password);
         caller.await.map_err(|source| {
             let message = format!("cannot reach the broker at `{url}`");
-            Failure::unreachable(message, journal::format_error_chain(&source))
+            Failure::unreachable(message, format!("{:#}", anyhow::Error::new(source)))
         })
     }
 
-    fn request_error(&self, error: &RequestError) -> Failure {
-        let advice = match error {
+    fn request_error(&self, error: RequestError) -> Failure {
+        let advice = match &error {
             RequestError::NoResponders { .. } => {
                 "\ncheck that `controlplane up` is running and that you are using its context"
             }
@@ -95,7 +95,7 @@ impl Nats {
         };
         Failure::unreachable(
             format!("no response over `{}`", self.url),
-            format!("{}{advice}", journal::format_error_chain(error)),
+            format!("{:#}{advice}", anyhow::Error::new(error)),
         )
     }
 }

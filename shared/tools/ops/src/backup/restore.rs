@@ -1,18 +1,13 @@
-//! Loads a backup into an empty broker, replays the log, and resumes or cancels the unfinished executions.
+//! Loads a backup into an empty broker, and resumes or cancels the unfinished executions that a replay finds.
 
-use std::{path::Path, sync::Arc};
+use std::path::Path;
 
-use audit::verification::replay_with_progress;
 use client::failure::Failure;
 use contracts::{ids::WorkspaceId, operations::access::AccessKind};
 use edge::config::archive;
-use journal::{
-    jetstream::{SnapshotClient, Stage},
-    permissions::OPERATOR,
-};
-use replay::{Options, Report, Selection, Source, report::LISTED_MAX};
+use journal::jetstream::{SnapshotClient, Stage};
+use replay::{Report, report::LISTED_MAX};
 use serde::Serialize;
-use terminal::screen::Screen;
 
 use super::{
     Backup, executions, retention,
@@ -49,17 +44,14 @@ pub struct RestoreSummary {
 }
 
 impl Backup {
-    /// Loads all streams into an empty broker and replays the log. With `is_current`, nothing has happened since the
-    /// backup.
-    pub async fn restore(
+    /// Loads all streams into an empty broker. Returns the number of queued intents that were not restored.
+    pub async fn load(
         &self,
         directory: &Path,
         unfinished: UnfinishedAction,
-        is_current: bool,
         broker: &BrokerSettings,
         replicas: Option<u8>,
-        screen: Screen,
-    ) -> Result<RestoreSummary, Failure> {
+    ) -> Result<u64, Failure> {
         let client = SnapshotClient::open(&broker.required_options(INSTALLER)?).await;
         let client = client.map_err(connection_error)?;
         client.version().map_err(snapshot_error)?;
@@ -114,16 +106,19 @@ impl Backup {
         let (id, record) = command_record(AccessKind::Restore, "restore", Some(reason));
         warn_if_unrecorded(client.record_access(&id, &record).await);
         client.close().await;
-        screen.note("log", "loaded, replaying all events");
-        let journal = crate::log::connect(&broker.required_options(OPERATOR)?).await?;
-        let options = Options {
-            unfinished_max: usize::MAX,
-            ..Options::default()
-        };
-        let source = Source::Journal(Arc::clone(&journal));
-        let replay = replay_with_progress(source, &Selection::All, &options, screen).await;
-        journal.close().await;
-        let mut replay = replay?;
+        Ok(skipped)
+    }
+
+    /// Completes a restore after [`Self::load`]. `replay` must list every unfinished execution of the loaded log.
+    /// With `is_current`, nothing has happened since the backup.
+    pub async fn finish_restore(
+        &self,
+        mut replay: Report,
+        skipped: u64,
+        unfinished: UnfinishedAction,
+        is_current: bool,
+        broker: &BrokerSettings,
+    ) -> Result<RestoreSummary, Failure> {
         let held = if is_current {
             Vec::new()
         } else {

@@ -61,7 +61,10 @@ async fn check_expiry(api: &Api, retention: &RetentionOutput) -> Option<Finding>
         .legal_holds
         .iter()
         .any(|it| it.hold.covers_workspace());
-    let age_ms = retention.keep_ms.filter(|_| !is_suspended)? + OVERDUE_AFTER_MS;
+    if is_suspended {
+        return None;
+    }
+    let age_ms = retention.keep_ms? + OVERDUE_AFTER_MS;
     let cutoff = Timestamp::from_millis(System.now().as_millis().saturating_sub_unsigned(age_ms));
     let input = json!({ "updatedTo": cutoff, "limit": 1 });
     let old: execution::ListOutput = api.call(OperationName::ExecutionList, &input).await.ok()?;

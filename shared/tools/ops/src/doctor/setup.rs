@@ -11,7 +11,6 @@ use client::{
     failure::Failure,
 };
 use serde::Deserialize;
-use terminal::session::GlobalArgs;
 
 use crate::broker::{BrokerArgs, BrokerSettings};
 
@@ -39,15 +38,22 @@ pub struct Setup {
 }
 
 impl Setup {
-    pub fn resolve(args: Args, global: &GlobalArgs) -> Result<Self, Failure> {
-        let context = match global.context() {
+    /// Combines the options with the selected context. `local_context_file` is the context's file, unless the
+    /// control plane is remote.
+    pub fn resolve(
+        args: Args,
+        context: Result<Context, Failure>,
+        local_context_file: Option<&Path>,
+    ) -> Result<Self, Failure> {
+        let context = match context {
             Ok(context) => Some(context),
             Err(_) if args.broker.is_specified() || !args.services.is_empty() => None,
             Err(failure) => return Err(failure),
         };
-        let is_local = context.is_some() && !global.is_logged_in();
-        let local_file =
-            |name| Some(global.context_sibling(name)).filter(|it| is_local && it.exists());
+        let local_file = |name: &str| {
+            let file = local_context_file?.with_file_name(name);
+            (context.is_some() && file.exists()).then_some(file)
+        };
         let services = if args.services.is_empty() {
             local_file("run/prometheus.json").map_or_else(Vec::new, |file| targets(&file))
         } else {

@@ -11,12 +11,11 @@ use bridge::{
     file::BridgeFile,
     proposal::{PreviousImport, Revision},
 };
-use client::failure::Failure;
+use client::{failure::Failure, input::InputText};
 use contracts::{ids::SkillKey, manifest::SkillManifest};
 use domain::skill::{part_key, part_number};
 use serde::{Serialize, de::DeserializeOwned};
 use serde_json::{Value, json};
-use terminal::input::InputText;
 
 pub struct Files<'a> {
     pub directory: &'a Path,

@@ -9,6 +9,7 @@ use bridge::{
 use contracts::{
     ids::ActionName,
     manifest::{ActionDefinition, DeclaredRisk, Effect, OPEN_WORLD},
+    truncate,
 };
 use serde_json::{Value, json};
 use terminal::{
@@ -171,7 +172,7 @@ fn table(screen: Screen, actions: &[ActionEntry<'_>], is_split: bool) -> String 
             },
             effect_label(action.effect).to_owned(),
             risk.to_owned(),
-            first_line.chars().take(DESCRIPTION_CHARS_MAX).collect(),
+            truncate::chars(first_line, DESCRIPTION_CHARS_MAX),
         ]
     };
     let rows: Vec<_> = actions.iter().map(row).collect();
@@ -206,8 +207,7 @@ fn diff(heading: &str, changes: &[Change]) -> Vec<String> {
     if changes.is_empty() {
         return Vec::new();
     }
-    let short =
-        |value: &Value| -> String { value.to_string().chars().take(VALUE_CHARS_MAX).collect() };
+    let short = |value: &Value| truncate::chars(&value.to_string(), VALUE_CHARS_MAX);
     let line = |Change { path, from, to }: &Change| {
         let path = path
             .trim_start_matches('/')

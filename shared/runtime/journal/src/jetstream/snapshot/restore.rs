@@ -67,7 +67,9 @@ impl SnapshotClient {
         let mut chunk = vec![0; CHUNK_BYTES];
         loop {
             let length = from.read(&mut chunk).await?;
-            let bytes = chunk.get(..length).unwrap_or_default();
+            let Some(bytes) = chunk.get(..length) else {
+                unreachable!("a read returns at most the size of its buffer")
+            };
             let time_limit = if length == 0 {
                 STREAM_READY_TIMEOUT
             } else {

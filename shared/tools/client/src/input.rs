@@ -8,11 +8,12 @@ use std::{
     path::Path,
 };
 
-use client::failure::Failure;
 use compiler::input::parse_with_schema;
 use contracts::canonical::parsing::{Reader, file, locations, text};
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
+
+use crate::failure::Failure;
 
 /// Input text and the name that identifies it in error messages.
 pub struct InputText {

@@ -37,7 +37,9 @@ pub struct TlsArgs {
 
 impl TlsArgs {
     pub fn load(&self, listen: Option<SocketAddr>) -> Result<Option<Arc<Tls>>, Failure> {
-        if let (Some(cert), Some(key)) = (&self.tls_cert, &self.tls_key) {
+        if let Some(cert) = &self.tls_cert
+            && let Some(key) = &self.tls_key
+        {
             let files = tls::Files {
                 cert: cert.clone(),
                 key: key.clone(),

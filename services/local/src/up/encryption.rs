@@ -1,0 +1,87 @@
+//! Brings the broker's store to the requested encryption before the broker starts.
+
+use std::path::Path;
+
+use client::failure::Failure;
+
+use super::{
+    child::Children,
+    directory::read_json,
+    setup::LocalSetup,
+    store_copy::{self, Store, StoreCopy},
+    store_key::{KeyRecord, RECORD, StoreKey},
+};
+
+/// Converts the store to the requested key if necessary, and returns the key that opens it.
+pub(super) async fn prepare(
+    setup: &LocalSetup<'_>,
+    binary: &Path,
+    store: &Path,
+    children: &Children,
+) -> Result<Option<StoreKey>, Failure> {
+    if store_copy::is_abandoned(store) {
+        setup.screen.note(
+            "store",
+            "an interrupted erasure or key change was discarded; the data is unchanged",
+        );
+    }
+    if store_copy::is_committed(store) {
+        setup
+            .screen
+            .note("store", "completing an interrupted erasure or key change");
+    }
+    store_copy::recover(store)?;
+    let recorded: Option<KeyRecord> = read_json(&store.join(RECORD))?;
+    let current = || recorded.as_ref().map(KeyRecord::key).transpose();
+    let wanted = match &setup.args.store_key {
+        Some(option) => option.file()?.as_deref().map(StoreKey::read).transpose()?,
+        None => current()?,
+    };
+    if let Some(key) = &wanted {
+        if key
+            .record
+            .file
+            .canonicalize()
+            .is_ok_and(|it| it.starts_with(setup.directory.root()))
+        {
+            return Err(Failure::Usage("the store key is inside the data directory, where it protects nothing: move it elsewhere".to_owned()));
+        }
+        setup.settings.save_format(setup.directory, true)?;
+    }
+    if store.exists()
+        && recorded.as_ref().map(|it| it.digest) != wanted.as_ref().map(|it| it.record.digest)
+    {
+        let copy = StoreCopy {
+            directory: setup.directory,
+            from: &Store::new(setup, binary, store, current()?)?,
+            to: wanted.clone(),
+        };
+        setup
+            .screen
+            .note("store", "copying all streams to change their encryption");
+        Box::pin(copy.replace(None, children)).await?;
+        if let Some(old) = &recorded {
+            setup.screen.note(
+                "store",
+                &format!(
+                    "the previous key in {} is no longer needed",
+                    old.file.display()
+                ),
+            );
+        }
+    }
+    if let Some(key) = &wanted {
+        key.record_in(store)?;
+        let file = key.record.file.display();
+        setup.screen.note(
+            "store",
+            &format!(
+                "encrypted with the key in {file}; the read model and backups are not encrypted"
+            ),
+        );
+    } else if recorded.is_some() {
+        setup.settings.save_format(setup.directory, false)?;
+        setup.screen.note("store", "no longer encrypted");
+    }
+    Ok(wanted)
+}

@@ -1,0 +1,23 @@
+//! A connection to a NATS broker, shared by `journal` and by the API client's NATS transport.
+//!
+//! This crate deliberately defines no subjects and performs no JetStream operations.
+//!
+//! * [`Options`]: the address and credentials; [`Connection`]: the connection and its state
+//! * [`startup`], [`version`]: whether a broker is supported
+//! * [`request`], [`headers`]: request-reply; [`Unavailable`]: a request with an unknown outcome
+//! * [`call_error`]: why a request to the broker itself failed
+
+pub mod call_error;
+pub mod headers;
+mod options;
+pub mod request;
+pub mod startup;
+mod state;
+mod unavailable;
+pub mod version;
+
+pub use self::{
+    options::{BrokerTls, Options, is_jwt_credentials},
+    state::{Connection, Reconnections},
+    unavailable::Unavailable,
+};
