@@ -13,9 +13,8 @@ use client::{
     input::{self, InputText},
 };
 use contracts::{
-    bundle::{Bundle, Trust},
+    bundle::{Bundle, SlackMaxRisk, Trust},
     limit::{InputType, Limit},
-    slack::SlackMaxRisk,
     task::TaskSettings,
     visible::VisibleInput,
     wording::edit_distance,

@@ -1,6 +1,7 @@
 """Determines what a change can affect, from its paths."""
 
 import json
+import re
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from fnmatch import fnmatchcase
@@ -67,8 +68,18 @@ def workspace_crates() -> list[Crate]:
         directory = Path(package["manifest_path"]).parent.relative_to(ROOT)
         uses = frozenset(it["name"] for it in own if it["kind"] != "dev")
         tests_use = frozenset(it["name"] for it in own if it["kind"] == "dev")
-        crates.append(Crate(package["name"], str(directory), uses, tests_use))
+        crates.append(Crate(package["name"], str(directory), uses, tests_use | binaries_started(ROOT / directory)))
     return crates
+
+
+def binaries_started(crate: Path) -> set[str]:
+    """Returns the workspace's binaries that a crate's tests start, which Cargo does not know as dependencies."""
+    text = "".join(file.read_text(encoding="utf-8") for file in crate.glob("tests/**/*.rs"))
+    started = set(re.findall(r'\bbinary\("(\w+)"\)', text))
+    # The harness's `world` runs `controlplane up`.
+    if re.search(r"\bharness::(\{[^}]*)?\bworld\b", text):
+        started.add("controlplane")
+    return started
 
 
 def analyze(paths: Sequence[str], crates: Sequence[Crate], references: Iterable[tuple[str, str]]) -> Change:

@@ -65,6 +65,7 @@ def static_checks() -> list[Check]:
     alerts = Step("alerts", f"{CHECK}/alerts.py", Load.LIGHT, after=("postgres", "chromium"))
     return [
         check("format", "cargo fmt --all --check", paths("*.rs", ".rustfmt.toml")),
+        check("plain-code", f"{CHECK}/plain_code.py", paths("*.rs", "*/plain_code.py")),
         check("python", f"{CHECK}/python.py", paths("*.py", "*requirements.txt", ".mypy.ini", ".ruff.toml")),
         check("runner", "python3 -m unittest discover --start-directory shared/testing/ci", paths()),
         # Any moved file can break a link.

@@ -78,7 +78,11 @@ class Selection(unittest.TestCase):
     def test_a_service_is_tested_with_its_dependents_but_not_its_dependencies(self) -> None:
         tested = self.change("services/notifier/src/lib.rs").tested
         self.assertLessEqual({"notifier", "local", "controlplane"}, tested)
-        self.assertFalse({"domain", "journal", "projector"} & tested)
+        self.assertFalse({"domain", "journal", "intake"} & tested)
+
+    def test_a_service_is_tested_with_the_crates_whose_tests_start_it(self) -> None:
+        self.assertIn("warehouse", self.change("services/projector/src/lib.rs").tested)
+        self.assertIn("notifier", self.change("services/planner/src/lib.rs").tested)
 
     def test_a_page_that_a_test_reads_selects_that_test(self) -> None:
         change = self.change("shared/docs/guides/budgets.md")

@@ -7,10 +7,11 @@ use std::{
     time::Duration,
 };
 
+use client::caller::Caller;
 use contracts::{event::Event, problem::Code};
 use edge::config::names;
 use journal::{
-    jetstream::{Caller, ConnectOptions, InstallOptions, install},
+    jetstream::{ConnectOptions, InstallOptions, install},
     layout::StreamCount,
 };
 use serde_json::json;

@@ -8,6 +8,7 @@ use std::{
 };
 
 use axum::{Router, routing::get};
+use client::caller::Caller;
 use contracts::problem::Code;
 use edge::{
     config::names,
@@ -18,7 +19,7 @@ use edge::{
 };
 use journal::{
     broker::ServerTls,
-    jetstream::{BrokerTls, Caller, ConnectOptions, JetStreamJournal},
+    jetstream::{BrokerTls, ConnectOptions, JetStreamJournal},
 };
 use rustls::{
     ClientConfig, RootCertStore,

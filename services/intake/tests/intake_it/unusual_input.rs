@@ -26,7 +26,7 @@ fn pointers(value: &Value, at: &str, found: &mut Vec<String>) {
     match value {
         Value::Object(fields) => {
             for (name, field) in fields {
-                pointers(field, &compiler::schema::join(at, name), found);
+                pointers(field, &contracts::pointer::join(at, name), found);
             }
         }
         Value::Array(items) => {

@@ -364,19 +364,6 @@ pub fn types_overlap(producer: &Value, consumer: &Value) -> bool {
         })
 }
 
-/// Returns the unescaped tokens of a JSON pointer.
-pub fn tokens(pointer: &str) -> impl Iterator<Item = String> {
-    pointer
-        .split('/')
-        .skip(1)
-        .map(|token| token.replace("~1", "/").replace("~0", "~"))
-}
-
-/// Appends a token to a JSON pointer.
-pub fn join(pointer: &str, token: &str) -> String {
-    format!("{pointer}/{}", token.replace('~', "~0").replace('/', "~1"))
-}
-
 /// Returns the default value of each top-level field that `inputs` omits.
 pub fn omitted_defaults<'a>(
     schema: &'a Value,

@@ -2,7 +2,6 @@
 
 use serde::{Deserialize, Serialize};
 
-pub use crate::bundle::SlackMaxRisk;
 use crate::{
     canonical::Digest,
     ids::{BlockId, ExecutionId, StepId, WorkspaceId},

@@ -27,6 +27,7 @@ mod contracts {
     mod samples;
     mod schemas;
     mod subjects;
+    mod text;
     mod timestamps;
     mod wording;
 

@@ -11,6 +11,9 @@ use contracts::{
     time::Timestamp,
 };
 
+/// The incident code for a panic while an aggregate was processed.
+pub const INVARIANT_VIOLATED: &str = "INVARIANT_VIOLATED";
+
 /// The incident code for a rollback that left an effect in place.
 pub const COMPENSATION_FAILED: &str = "COMPENSATION_FAILED";
 
@@ -106,6 +109,10 @@ pub fn advice(code: &str) -> &'static str {
         OUTCOME_CONTRADICTED => {
             "A step took effect although it was resolved as not done. The execution may have repeated it, or \
              continued without it. Check the target system, reverse any extra effect, and resolve the incident."
+        }
+        INVARIANT_VIOLATED => {
+            "A bug in the control plane stopped this work, and other work continues. Report the cause, upgrade, \
+             and resolve the incident to resume an execution. Resend a failed request, or recreate a schedule."
         }
         "LOG_FORKED" => {
             "Two events occupy the same position in the log. Check whether a broker was restored from an \

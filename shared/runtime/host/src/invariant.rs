@@ -16,7 +16,7 @@ use std::{
 use tokio::task::JoinError;
 
 /// The code of the incident that reports a [`Violation`].
-pub const CODE: &str = "INVARIANT_VIOLATED";
+pub const CODE: &str = domain::incident::INVARIANT_VIOLATED;
 
 /// A contained panic.
 ///

@@ -23,7 +23,6 @@ mod append_start;
 mod archived;
 mod archiver;
 mod call;
-mod caller;
 mod connect;
 mod consume;
 mod direct;
@@ -83,7 +82,6 @@ use tokio::time::Instant;
 use self::call::{CallError, with_retries};
 pub use self::{
     archiver::{ArchiveProgress, Archiver, VerifiedRange, sealing::WindowSealer},
-    caller::Caller,
     connect::{ConnectError, SettingMismatch},
     group::{CommitGuard as CommitTurn, CommitOutcome},
     group_client::{GroupAppendOutcome, GroupCommitClient},

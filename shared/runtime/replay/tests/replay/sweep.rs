@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use compiler::schema::join;
+use contracts::pointer::join;
 use contracts::{event::Event, subject::AggregateId};
 use serde_json::{Value, json};
 
