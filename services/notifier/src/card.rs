@@ -19,7 +19,10 @@ use domain::{
 use masking::Secrets;
 use serde_json::Value;
 
-use crate::notice::{Sources, truncate};
+use crate::{
+    sources::Sources,
+    text::{escape, truncate},
+};
 
 /// Slack's limit for one section is 3,000 characters.
 const INPUTS_BYTES_MAX: usize = 2800;
@@ -47,8 +50,7 @@ impl Card {
         let has_secrets = secrets.mask_data(&mut inputs);
         let inputs = describe_fields(&inputs, "\n");
         let is_batch = review.step.batch.is_some();
-        let is_complete =
-            !is_batch && crate::send::slack::escape(&inputs).len() <= INPUTS_BYTES_MAX;
+        let is_complete = !is_batch && escape(&inputs).len() <= INPUTS_BYTES_MAX;
         let is_allowed = catalogue
             .active_policy(workspace)
             .is_some_and(|it| it.bundle.allows_slack_approval(block.tier));

@@ -16,12 +16,13 @@ use tokio::time::Instant;
 use crate::{
     destinations::ValidatedDestination,
     health::backoff_delay,
-    notice::{self, Notice, Sources},
+    notice::{self, Notice},
     outbox::{Outbox, arm, destination_status, event_at_version, history},
     queued_message::QueuedMessage,
     report,
     send::{SendError, send},
     slack_updates,
+    sources::Sources,
 };
 
 /// The time after which an undelivered message is dropped.

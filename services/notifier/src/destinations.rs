@@ -24,7 +24,7 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 
 use self::{mail::Mail, slack_app::SlackApp};
-use crate::send::webhook;
+use crate::signing_keys;
 
 /// The notification destinations file.
 #[derive(Debug, Deserialize, JsonSchema)]
@@ -248,7 +248,7 @@ fn validate_destination(
             let endpoint = Endpoint::new(Setting::Text(url), tls, private, directory)?;
             let secret_file = directory.join(secret_file);
             let text = secret::read(&secret_file).map_err(|error| error.to_string())?;
-            webhook::keys(&text).map_err(|error| error.to_string())?;
+            signing_keys::keys(&text).map_err(|error| error.to_string())?;
             Ok(ValidatedDestination::Webhook(Webhook {
                 endpoint,
                 secret_file,

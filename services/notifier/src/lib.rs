@@ -8,9 +8,10 @@
 //! * [`delivery`]: sends and retries due messages
 //! * [`queued_message`]: the timer key of a message
 //! * [`notice`]: message content; [`card`]: the approval details that only a Slack app receives
+//! * [`sources`]: what a message is built from; [`text`]: truncation and escaping
 //! * [`lists`]: one message for all steps of a `forEach` list
 //! * [`send`]: webhook, Slack and email transports
-//! * [`destinations`]: the operator's destinations file; [`health`]: destination health and backoff
+//! * [`destinations`]: the operator's destinations file, with its [`signing_keys`]; [`health`]: destination health and backoff
 //! * [`slack_updates`]: keeps Slack messages current
 //! * [`report`]: records destination status as events
 
@@ -25,7 +26,10 @@ mod queued_message;
 mod report;
 mod secrets;
 mod send;
+mod signing_keys;
 mod slack_updates;
+mod sources;
+mod text;
 
 use std::sync::Arc;
 

@@ -24,19 +24,14 @@ use contracts::{
     wording::{redact_quoted, sanitize_text},
 };
 use domain::{
-    catalogue::Catalogue,
     execution::{Execution, ExecutionState},
     record::record,
 };
-use masking::Secrets;
 use reqwest::Url;
 use serde::Serialize;
 use uuid::Uuid;
 
-use crate::{card::Card, destinations::ValidatedDestination};
-
-/// The maximum length of the reason in a notification. The console shows the full text.
-const REASON_CHARS_MAX: usize = 500;
+use crate::{card::Card, sources::Sources, text::truncate};
 
 /// The public URL of the console.
 #[derive(Debug, Clone)]
@@ -192,22 +187,6 @@ impl Notice {
     }
 }
 
-/// What a notification is built from.
-pub(crate) struct Sources<'a> {
-    pub trigger: Trigger,
-    pub event: &'a RecordedEvent,
-    /// All events of the aggregate.
-    pub history: &'a [RecordedEvent],
-    /// The events of the execution's opened task, if it has one.
-    pub task: &'a [RecordedEvent],
-    pub secrets: &'a Secrets,
-    pub catalogue: &'a Catalogue,
-    pub destination: &'a ValidatedDestination,
-    /// Whether the notification replaces a Slack message.
-    pub is_update: bool,
-    pub now: Timestamp,
-}
-
 /// Builds the notification for an event. Returns `None` if it is outdated, so that approvers are not asked for a
 /// vote that can no longer count.
 #[expect(
@@ -316,10 +295,6 @@ pub fn id(event: &RecordedEvent, trigger: Trigger, destination: &str) -> Uuid {
     const NAMESPACE: Uuid = Uuid::from_u128(0x5b7e_2c90_41d3_4f6a_9c18_e2a0_7d4b_6f35);
     let name = format!("{}\n{}\n{destination}", event.subject, trigger.as_str());
     uuid_v5(&NAMESPACE, name.as_bytes())
-}
-
-pub(crate) fn truncate(text: &str) -> String {
-    sanitize_text(&contracts::truncate::with_ellipsis(text, REASON_CHARS_MAX))
 }
 
 /// Formats a timestamp for display, such as `2026-03-01 14:05 UTC`.

@@ -15,10 +15,11 @@ use host::{process::Host, processing_error::ProcessingError};
 use crate::{
     destinations::ValidatedDestination,
     health::backoff_delay,
-    notice::{Notice, Sources},
+    notice::Notice,
     outbox::{arm, history},
     queued_message::QueuedMessage,
     send::{send, slack_app::PostedMessage},
+    sources::Sources,
 };
 
 /// About two days of retries.

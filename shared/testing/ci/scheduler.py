@@ -90,7 +90,7 @@ class Scheduler:
                     if all(self.results[name].outcome is Outcome.PASSED for name in step.needs):
                         self.start(step)
                         continue
-                    result = Result(step, Outcome.BLOCKED)
+                    result = Result(step, Outcome.BLOCKED, time.monotonic() - self.began)
                 self.results[result.step.name] = result
                 report(result)
         finally:

@@ -60,7 +60,7 @@ def static_checks() -> list[Check]:
         return Check(Step(name, command, Load.LIGHT), "static", is_affected)
 
     deny = f'"$({CHECK}/dependencies.py cargo-deny)" --log-level error check --config .config/deny.toml'
-    lints = f"cargo clippy --quiet {SELECTION} --all-targets -- -D warnings"
+    lints = f"cargo clippy --quiet --keep-going {SELECTION} --all-targets -- -D warnings"
     planted = "python3 shared/testing/simulation/planted.py --check"
     alerts = Step("alerts", f"{CHECK}/alerts.py", Load.LIGHT, after=("postgres", "chromium"))
     return [

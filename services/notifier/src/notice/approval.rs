@@ -16,11 +16,12 @@ use domain::{
     },
 };
 
-use super::{Notice, Sources};
+use super::Notice;
 use crate::{
     card::{self, Card},
     destinations::ValidatedDestination,
     lists,
+    sources::Sources,
 };
 
 pub(super) fn compose(

@@ -42,5 +42,5 @@ pub fn of(notice: &Notice) -> String {
 }
 
 fn escape(text: &str) -> String {
-    super::slack::escape(text).replace('"', "&quot;")
+    crate::text::escape(text).replace('"', "&quot;")
 }

@@ -4,7 +4,7 @@ use reqwest::header::{CONTENT_TYPE, HeaderMap, HeaderValue};
 use serde_json::json;
 
 use super::{SendError, post};
-use crate::{destinations::Endpoint, notice::Notice};
+use crate::{destinations::Endpoint, notice::Notice, text::escape};
 
 pub async fn send(endpoint: &Endpoint, notice: &Notice) -> Result<(), SendError> {
     let mut headers = HeaderMap::new();
@@ -52,12 +52,6 @@ fn is_plain(word: &str) -> bool {
         .chars()
         .all(|c| c.is_alphanumeric() || "-'’…_%$".contains(c));
     is_number || is_text && word.trim_matches(['_', '$']) == word
-}
-
-/// Escapes Slack's control characters. Both servers interpret `<…>` even inside code spans.
-pub fn escape(text: &str) -> String {
-    let text = text.replace('&', "&amp;");
-    text.replace('<', "&lt;").replace('>', "&gt;")
 }
 
 #[cfg(test)]

@@ -70,7 +70,7 @@ pub async fn send(
             tracing::warn!(error, id = %notice.id, "a Slack message can no longer be updated");
             Ok(None)
         }
-        Reply { error, .. } => Err(SendError::Slack(crate::notice::truncate(&error))),
+        Reply { error, .. } => Err(SendError::Slack(crate::text::truncate(&error))),
     }
 }
 

@@ -7,7 +7,8 @@ use contracts::{
 };
 use serde_json::{Value, json};
 
-use super::slack::{escape, neutralize_markup};
+use super::slack::neutralize_markup;
+use crate::text::escape;
 use crate::{card::Card, notice::Notice};
 
 /// Slack rejects a whole message if one text exceeds its limit.

@@ -7,14 +7,11 @@ use ring::hmac;
 use serde_json::json;
 
 use super::{SendError, post};
-use crate::{destinations::Webhook, notice::Notice};
-
-/// The prefix of an encoded secret.
-const PREFIX: &str = "whsec_";
-
-#[derive(Debug, thiserror::Error)]
-#[error("invalid webhook secret: expected `whsec_` followed by 24 to 64 base64-encoded bytes")]
-pub struct InvalidSecret;
+use crate::{
+    destinations::Webhook,
+    notice::Notice,
+    signing_keys::{InvalidSecret, keys},
+};
 
 pub async fn send(target: &Webhook, notice: &Notice, now: Timestamp) -> Result<(), SendError> {
     let settings_error = |error: InvalidSecret| SendError::Settings(error.into());
@@ -27,24 +24,6 @@ pub async fn send(target: &Webhook, notice: &Notice, now: Timestamp) -> Result<(
     let headers = headers(&id, seconds, &signatures(&keys, &id, seconds, &body));
     let headers = headers.map_err(|error| SendError::Settings(error.into()))?;
     post(&target.endpoint, headers, body).await
-}
-
-/// Parses the secrets in a file, one per line. Listing two lets receivers rotate from one to the other.
-pub fn keys(text: &str) -> Result<Vec<hmac::Key>, InvalidSecret> {
-    let lines = text.lines().map(str::trim).filter(|line| !line.is_empty());
-    let keys = lines.map(|line| {
-        let secret = line.strip_prefix(PREFIX).ok_or(InvalidSecret)?;
-        let bytes = STANDARD.decode(secret).map_err(|_| InvalidSecret)?;
-        if !(24..=64).contains(&bytes.len()) {
-            return Err(InvalidSecret);
-        }
-        Ok(hmac::Key::new(hmac::HMAC_SHA256, &bytes))
-    });
-    let keys: Vec<_> = keys.collect::<Result<_, _>>()?;
-    if keys.is_empty() {
-        return Err(InvalidSecret);
-    }
-    Ok(keys)
 }
 
 fn signatures(keys: &[hmac::Key], id: &str, seconds: i64, body: &str) -> String {

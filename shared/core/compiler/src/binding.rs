@@ -31,6 +31,7 @@ pub use self::{
     resolution::{ResolveError, StepResult, resolve},
     size::{json_size, memory_size},
 };
+pub use crate::rules::BindingForms;
 
 /// A parsed binding.
 #[derive(Debug, Clone, PartialEq)]
@@ -148,18 +149,6 @@ pub struct LocatedBinding {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct MalformedBinding(String);
-
-/// The binding forms that the parser accepts. Replay uses `Legacy` for events written under version 1 of the rules,
-/// so that a rejected draft is rejected again for the same reason.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub enum BindingForms {
-    /// Version 1 of the rules: `$from`, `$param` and `$secret`, without defaults.
-    Legacy,
-    /// Version 2 of the rules: everything except `$first` and references to a status or an error.
-    OutputsOnly,
-    #[default]
-    All,
-}
 
 const BINDING_KEYS: [&str; 6] = ["$from", "$item", "$literal", "$param", "$secret", "$text"];
 

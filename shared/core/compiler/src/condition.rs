@@ -27,12 +27,8 @@ use contracts::{ids::StepId, plan::Condition};
 use serde_json::Value;
 
 pub use self::syntax::{MalformedCondition, ParsedCondition};
+pub use crate::rules::CONDITION_ENGINE as ENGINE;
 use crate::{binding::StepResult, rules::Rules};
-
-/// The evaluator version. It is incremented when a condition would evaluate differently on the same outputs, and
-/// older versions are kept for the plans that specify them. Version 1 treats a JSON number without a fractional
-/// part as an integer, so `30.0 / 100.0` is 0 if both operands come from outputs.
-pub const ENGINE: u32 = 2;
 
 /// Maximum length of a condition, in bytes. Longer logic belongs in a separate step.
 pub const LENGTH_MAX: usize = 1000;

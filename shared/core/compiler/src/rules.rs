@@ -11,7 +11,22 @@ use contracts::{
 };
 use serde_json::Value;
 
-use crate::binding::BindingForms;
+/// The condition evaluator's version. It increases when a condition would evaluate differently on the same outputs, and
+/// older versions are kept for the plans that specify them. Version 1 treats a JSON number without a fractional
+/// part as an integer, so `30.0 / 100.0` is 0 if both operands come from outputs.
+pub const CONDITION_ENGINE: u32 = 2;
+
+/// The binding forms that the parser accepts. Replay uses `Legacy` for events written under version 1 of the rules,
+/// so that a rejected draft is rejected again for the same reason.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub enum BindingForms {
+    /// Version 1 of the rules: `$from`, `$param` and `$secret`, without defaults.
+    Legacy,
+    /// Version 2 of the rules: everything except `$first` and references to a status or an error.
+    OutputsOnly,
+    #[default]
+    All,
+}
 
 /// The version of the rules that a decision follows.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -266,11 +281,7 @@ impl Rules {
 
     /// Returns the evaluator version that new plans record for their conditions.
     pub const fn condition_engine(self) -> u32 {
-        if self.0 < 3 {
-            1
-        } else {
-            crate::condition::ENGINE
-        }
+        if self.0 < 3 { 1 } else { CONDITION_ENGINE }
     }
 
     /// Rules 2 and later stop a run once its execution has this many events.

@@ -10,7 +10,7 @@ pub use self::target::Target;
 use crate::{
     canonical::Digest,
     ids::{BlockId, PrincipalId, TaskId},
-    operations::intent::Join,
+    join::Join,
     plan::{Status, Verdict},
     task::RepeatedCall,
     time::Timestamp,

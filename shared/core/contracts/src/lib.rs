@@ -33,6 +33,7 @@ pub mod events;
 pub mod facts;
 pub mod hold;
 pub mod ids;
+mod join;
 pub mod limit;
 pub mod manifest;
 pub mod masked;

@@ -27,7 +27,7 @@ use contracts::{
 };
 use unicode_normalization::UnicodeNormalization as _;
 
-use crate::{engine::Engine, request::resource_id};
+use crate::{engine::Engine, resource::resource_id};
 
 /// The built-in keys that a limit can count by, in addition to inputs.
 pub(crate) const ACTOR: &str = "actor";

@@ -29,7 +29,7 @@ use contracts::{
 };
 use serde_json::Value;
 
-use crate::{facts::pending_inputs, flow, request::resource_id};
+use crate::{facts::pending_inputs, flow, resource::resource_id};
 
 /// A bundle's `labels` and `visible`. Applying it to facts replaces what any other bundle added to them.
 #[derive(Debug, Clone, Default)]

@@ -8,13 +8,13 @@ use cedar_policy::{
 };
 use contracts::{
     facts::{Actor, ActorType, Amount, Facts, PlanFlow, StepFacts, TextSignal},
-    ids::{ActionName, SkillKey},
     manifest::{DeclaredRisk, Effect},
 };
 
 use crate::{
     cedar_values::{RequestBuildError, amount, pair, record, string_value},
     limits::context::BundleFacts,
+    resource::resource_id,
 };
 
 /// The two Cedar actions that are evaluated for every step.
@@ -69,11 +69,6 @@ impl<'a> InputContext<'a> {
             uses_secrets: step.uses_secrets,
         }
     }
-}
-
-/// Returns the Cedar ID of a skill's action.
-pub fn resource_id(skill: &SkillKey, action: &ActionName) -> String {
-    format!("{skill}/{action}")
 }
 
 impl Vocabulary {

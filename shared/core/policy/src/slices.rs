@@ -10,7 +10,8 @@ use contracts::ids::{ActionName, SkillKey};
 
 use crate::{
     cedar_values::RequestBuildError,
-    request::{CedarAction, Vocabulary, resource_id},
+    request::{CedarAction, Vocabulary},
+    resource::resource_id,
 };
 
 /// The policy slices for one Cedar action.

@@ -13,13 +13,14 @@ use compiler::{
             INVALID_VALUE, MISSING_MEMBER, UNKNOWN_MEMBER, WRONG_TYPE, finding, nearest,
             validate_document,
         },
-        join, subschema_at, types,
+        subschema_at, types,
     },
 };
 use contracts::{
     ids::ActionName,
     manifest::{ActionDefinition, Effect, Playbook, SkillManifest, VerificationIssue},
     plan::Finding,
+    pointer::join,
 };
 use serde_json::{Map, Value};
 

@@ -1,10 +1,9 @@
 //! The `controlPlane.intent.*` operations, which submit intents.
 
-use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
 use super::{bounds::TEXT_BYTES_MAX, call::WAIT_MS_MAX, execution::GetOutput};
+pub use crate::join::Join;
 use crate::{
     ids::{ExecutionId, IntentId, PrincipalId, WorkspaceId},
     plan::{Mode, Start, Status},
@@ -74,20 +73,6 @@ message! {
         result: GetOutput,
         position: Positions,
     }
-}
-
-/// When a request returns the execution of an earlier identical request instead of creating a new one.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "snake_case")]
-pub enum Join {
-    /// Always return the earlier execution. Use this for requests with side effects.
-    Always,
-    /// Return the earlier execution only if it requires approval. Use this for reads, whose results must be
-    /// current.
-    IfApprovalRequired,
-    /// Return the earlier execution only if none of its steps has started. Use this if every request should have
-    /// its own effect, but a repeated one should find its pending approval.
-    IfNotStarted,
 }
 
 /// The `channelKey` of the intents that agents submit over MCP.

@@ -59,10 +59,7 @@ impl BundleFacts<'_> {
             fields.push(pair("limits", record(limits?)?));
         }
         if let Some((step, task)) = self.task {
-            fields.push(pair(
-                "task",
-                crate::tasks::context::cedar_value(step, task)?,
-            ));
+            fields.push(pair("task", crate::task_context::cedar_value(step, task)?));
         }
         Ok(fields)
     }

@@ -21,7 +21,7 @@ use domain::{
 };
 
 use super::{call::Scope, sensitive_labels};
-use crate::{engine::Engine, limits::backtest::PastStep, request::resource_id};
+use crate::{engine::Engine, limits::backtest::PastStep, resource::resource_id};
 
 /// One of the two verdicts on a step that a simulation uses.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

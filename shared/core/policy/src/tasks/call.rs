@@ -29,7 +29,7 @@ use serde_json::Value;
 
 use super::links::links;
 use crate::{
-    amount, engine::Engine, input_schema::fields_instead_of, overlay, request::resource_id,
+    amount, engine::Engine, input_schema::fields_instead_of, overlay, resource::resource_id,
 };
 
 /// The maximum number of sensitive values in a step. Further ones count as one value of unknown origin.

@@ -8,12 +8,13 @@ use compiler::{
     schema::{
         SchemaLookup,
         findings::{INVALID_VALUE, finding, nearest},
-        join, subschema_at,
+        subschema_at,
     },
 };
 use contracts::{
     manifest::{Playbook, SkillManifest},
     plan::Finding,
+    pointer::join,
 };
 use serde_json::{Map, Value};
 
