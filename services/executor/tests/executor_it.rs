@@ -22,6 +22,7 @@ mod executor_it {
     pub mod histories;
     pub mod holding;
     pub mod hostile;
+    pub mod invariants;
     pub mod keys;
     pub mod later;
     pub mod limits;
