@@ -15,11 +15,7 @@ test *args:
 
 # Run the long campaigns: simulation, chaos and mutation testing
 soak:
-    cargo build --profile quick --workspace --features failpoints --bin simulation
-    target/quick/simulation --seeds 10000 --no-holes
-    cargo build --workspace --features failpoints --bins
-    python3 shared/testing/chaos/chaos.py --seed 1
-    python3 shared/testing/simulation/planted.py
+    .ci/run soak
 
 # Check responses against the published API documents; `just published --long` takes hours
 published *args:

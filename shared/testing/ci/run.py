@@ -39,7 +39,7 @@ def arguments() -> argparse.Namespace:
         help="like --changed, but compare with this commit (default: the upstream branch, or HEAD)")  # fmt: skip
     parser.add_argument("--list", action="store_true", help="list the selected checks without running them")
     options = parser.parse_args()
-    known = [name for check in steps.checks() for name in (check.step.name, check.group)]
+    known = [name for check in (*steps.checks(), *steps.soak()) for name in (check.step.name, check.group)]
     for name in options.names:
         if name not in known:
             similar = difflib.get_close_matches(name, known, n=1)
@@ -110,9 +110,11 @@ def main() -> int:
     except Failed as failed:
         print(failed, file=sys.stderr)
         return 2
+    # The long campaigns run only by name, but are listed with the others.
+    campaigns = steps.soak() if options.names or (options.list and change is None) else []
     selected = [
         check
-        for check in steps.checks(change)
+        for check in (*steps.checks(change), *campaigns)
         if not options.names or {check.step.name, check.group} & set(options.names)
         if change is None or check.is_affected(change)
     ]

@@ -151,6 +151,19 @@ def end_to_end() -> list[Check]:
     ]  # fmt: skip
 
 
+def soak() -> list[Check]:
+    """Returns the long campaigns, which run only if they are named."""
+    optimized = f"cargo build --quiet --profile quick {SELECTION} --bin simulation"
+    seeds = f"{optimized}\ntarget/quick/simulation --seeds 10000 --no-holes"
+    campaigns = [
+        Step("soak-chaos", "python3 shared/testing/chaos/chaos.py --seed 1", needs=("build", "broker", "postgres")),
+        Step("soak-seeds", seeds, Load.IDLE, after=("build",)),
+        # It replaces the simulation's binary with one that has the bugs.
+        Step("soak-planted", "python3 shared/testing/simulation/planted.py", Load.IDLE, after=("soak-seeds",)),
+    ]
+    return [Check(step, "soak", lambda _: True) for step in campaigns]
+
+
 def checks(change: Change | None = None) -> list[Check]:
     """Returns all checks, in order of priority. A change narrows the tests and the simulation."""
     return [*static_checks(), *rust_tests(change), simulation(change), *end_to_end()]

@@ -102,7 +102,7 @@ class Selection(unittest.TestCase):
         self.assertEqual([it for it in patterns if not any(fnmatchcase(file, it) for file in files)], [])
 
     def test_every_check_can_run_alone(self) -> None:
-        for check in steps.checks():
+        for check in (*steps.checks(), *steps.soak()):
             planned = steps.plan([check], install_ahead=False)
             self.assertLessEqual({name for step in planned for name in step.needs}, {step.name for step in planned})
 
