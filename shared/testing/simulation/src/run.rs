@@ -197,8 +197,8 @@ impl fmt::Display for Failure {
         writeln!(f, "\nshortest failing script found:\n\n{}", self.script)?;
         writeln!(
             f,
-            "to reproduce:      cargo run -p simulation -- --from {} --seeds 1\nto print history:  cargo \
-             run -p simulation -- tell <script file>",
+            "to reproduce:      cargo run --features failpoints --bin simulation -- --from {} --seeds 1\n\
+             to print history:  cargo run --features failpoints --bin simulation -- tell <script file>",
             self.seed
         )
     }

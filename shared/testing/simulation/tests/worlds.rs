@@ -42,6 +42,20 @@ fn seeded_simulations_violate_no_rule() {
     assert_eq!(summary.simulations, SEEDS);
 }
 
+/// In this seed, the intent's deadline is earlier than the expiry of an open approval request.
+#[test]
+fn the_read_model_ends_an_approval_at_the_deadline() {
+    let worlds = SimulationBatch {
+        from: 6300,
+        seeds: 1,
+        threads: 1,
+        read_model_every: 1,
+        verb: None,
+    };
+    let summary = run::run(worlds, &|| {}, |_| {});
+    assert!(summary.failure.is_none(), "{:?}", summary.failure);
+}
+
 #[test]
 fn the_read_model_matches_an_erased_log() {
     let worlds = SimulationBatch {

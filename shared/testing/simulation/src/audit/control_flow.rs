@@ -62,6 +62,16 @@ impl Step {
     }
 }
 
+impl Step {
+    pub(super) fn has_reported_unsatisfied_poll(&self) -> bool {
+        self.poll.is_some()
+            && self
+                .reported_output
+                .as_ref()
+                .is_some_and(|it| !is_ready(it))
+    }
+}
+
 impl Execution {
     /// Stops the run after a step's last attempt, unless `onFailure` or `maxFailures` allows the failure.
     pub(super) fn apply_failure(&mut self, event: &StepFailed) -> Check {

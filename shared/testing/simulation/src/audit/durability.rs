@@ -95,11 +95,13 @@ fn is_stored(execution: &Execution, change: &ExecutionChange) -> bool {
     }
 }
 
-/// Checks that every reported success is recorded. Only a report whose output is invalid for its action may be
-/// ignored, and the simulation sends none.
+/// Checks that every reported success is recorded. A late poll that does not satisfy its condition is no success. A
+/// report whose output is invalid for its action may also be ignored, but the simulation sends none.
 fn check_reports_recorded(execution: &Execution) -> Check {
     let mut steps = execution.steps.iter();
-    let lost = steps.find(|(_, step)| step.is_reported && step.state == State::Failed);
+    let lost = steps.find(|(_, step)| {
+        step.is_reported && step.state == State::Failed && !step.has_reported_unsatisfied_poll()
+    });
     ensure(lost.is_none(), Rule::ReportLost, || {
         let id = lost.map(|(id, _)| id.as_str()).unwrap_or_default();
         format!("step `{id}` was reported as completed and is recorded as failed")

@@ -28,6 +28,11 @@ impl Auditor {
 
 impl Execution {
     fn check_timers(&self, timers: &BTreeSet<String>) -> Check {
+        // A process that stores an outcome without holding a message first arms this timer. It resumes the execution,
+        // whatever that outcome has made ready.
+        if timers.contains("go-on") {
+            return Ok(());
+        }
         let required = self.required_timers()?;
         let missing: Vec<_> = required.difference(timers).cloned().collect();
         ensure(missing.is_empty(), Rule::Parked, || {

@@ -110,6 +110,8 @@ pub(super) struct Step {
     pub reports: u32,
     /// True if a result was reported and no completion or failure has been recorded since.
     pub is_reported: bool,
+    /// The output in the latest report.
+    pub reported_output: Option<Value>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -237,6 +239,7 @@ impl Step {
             is_resolved_as_done: false,
             reports: 0,
             is_reported: false,
+            reported_output: None,
         }
     }
 

@@ -48,6 +48,7 @@ impl Execution {
         })?;
         step.reports += 1;
         let was_done = event.outcome == ReportedOutcome::Completed;
+        step.reported_output = event.output.clone();
         if was_done || state != State::Failed {
             step.is_reported = true;
         } else {

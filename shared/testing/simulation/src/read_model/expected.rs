@@ -447,6 +447,11 @@ fn open_blocks(execution: &ExecutionState) -> Vec<(String, Vec<ExpectedCell>)> {
         let block = state.open_block()?;
         let opened = &block.opened;
         let rule = &opened.approval;
+        // The intent's deadline also ends a request, except in a rollback.
+        let expires_at = match execution.deadline_at {
+            Some(deadline) if !is_stopping => deadline.min(opened.expires_at),
+            Some(_) | None => opened.expires_at,
+        };
         let tier = run
             .verdict(opened.item.as_ref().unwrap_or(step))
             .map_or(block.tier, |verdict| verdict.tier);
@@ -461,7 +466,7 @@ fn open_blocks(execution: &ExecutionState) -> Vec<(String, Vec<ExpectedCell>)> {
             ExpectedCell::Json(serde_json::json!(rule.eligible)),
             text(&opened.reason).into(),
             integer(opened.blocked_at.as_millis()).into(),
-            integer(opened.expires_at.as_millis()).into(),
+            integer(expires_at.as_millis()).into(),
         ];
         Some((step.to_string(), row))
     });
