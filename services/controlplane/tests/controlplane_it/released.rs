@@ -1,24 +1,40 @@
-//! Data directories written by released versions.
+//! Data directories and backups written by released versions.
 
 use std::{path::Path, process::Command};
 
+use tempfile::TempDir;
+
 use crate::{
-    backups::backup,
+    backups::{backup, restore},
     erasure::{erase, now, residue::contains, stop_when_idle},
     store_encryption::write_key,
     world::{World, directory},
 };
 
 const RELEASED: &str = "../../shared/runtime/replay/tests/replay/released";
+const KEY_OF_RULES_2: &str = "control-plane+9c679961+AeGSSKCM0cCLP81Xzlh1ttmrOdNO5vN62dHhfEL/1Aqs";
+const KEY_OF_RULES_3: &str = "control-plane+a651c33a+AeQKqwa8KSVBqm/X0BNOsMptAIdsl7q93VVO8J9zPu/S";
 
-async fn opens_and_replays(release: &str, executions: u64, key: &str, subject: &str) {
+/// Unpacks a release's `data` or `backup` directory.
+fn unpack(release: &str, what: &str) -> TempDir {
     let directory = directory();
     let unpacked = Command::new("tar")
-        .args(["-xf", &format!("{RELEASED}/{release}.data.tar.xz"), "-C"])
+        .args(["-xf", &format!("{RELEASED}/{release}.{what}.tar.xz"), "-C"])
         .arg(directory.path())
         .status();
     assert!(unpacked.unwrap().success());
-    let mut world = World::up_in(directory).await;
+    directory
+}
+
+async fn restores_and_replays(release: &str, executions: u64, key: &str) {
+    let directory = unpack(release, "backup");
+    let root = directory.path();
+    restore(&root.join("backup"), &root.join("data"), &[]).exits(0);
+    check(&World::up_in(directory).await, release, executions, key);
+}
+
+async fn opens_and_replays(release: &str, executions: u64, key: &str, subject: &str) {
+    let mut world = World::up_in(unpack(release, "data")).await;
     check(&world, release, executions, key);
     world.stop().await;
     world
@@ -82,6 +98,21 @@ async fn data_of_rules_1_opens_and_replays() {
 
 #[tokio::test]
 async fn data_of_rules_2_opens_and_replays() {
-    let key = "control-plane+9c679961+AeGSSKCM0cCLP81Xzlh1ttmrOdNO5vN62dHhfEL/1Aqs";
-    opens_and_replays("77b665e", 13, key, "ann@example.com").await;
+    opens_and_replays("77b665e", 13, KEY_OF_RULES_2, "ann@example.com").await;
+}
+
+#[tokio::test]
+async fn a_backup_of_rules_2_restores_and_replays() {
+    restores_and_replays("77b665e", 13, KEY_OF_RULES_2).await;
+}
+
+#[tokio::test]
+async fn data_of_rules_3_opens_and_replays() {
+    let world = World::up_in(unpack("d17b895", "data")).await;
+    check(&world, "d17b895", 23, KEY_OF_RULES_3);
+}
+
+#[tokio::test]
+async fn a_backup_of_rules_3_restores_and_replays() {
+    restores_and_replays("d17b895", 23, KEY_OF_RULES_3).await;
 }

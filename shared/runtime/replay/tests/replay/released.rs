@@ -10,7 +10,10 @@ async fn replay_cleanly(log: &str) -> Summary {
     assert_eq!(report.not_rederived, []);
     let summary = report.summary;
     assert_eq!((summary.differences, summary.not_rederived), (0, 0));
-    assert_eq!(summary.events, summary.decisions + summary.inputs);
+    assert_eq!(
+        summary.events,
+        summary.decisions + summary.inputs + summary.erased
+    );
     summary
 }
 
@@ -34,4 +37,12 @@ async fn a_log_with_failures_replays_without_differences() {
 async fn a_log_of_rules_2_replays_without_differences() {
     let summary = replay_cleanly(include_str!("released/77b665e.jsonl")).await;
     assert_eq!((summary.executions, summary.events), (13, 131));
+}
+
+/// Covers batches, control flow, tasks, standing approvals, concurrency limits, a revocation and an erasure under
+/// rules version 3.
+#[tokio::test]
+async fn a_log_of_rules_3_replays_without_differences() {
+    let summary = replay_cleanly(include_str!("released/d17b895.jsonl")).await;
+    assert_eq!((summary.executions, summary.events), (24, 283));
 }
