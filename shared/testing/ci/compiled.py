@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 """Keeps the compiled third-party crates in the user's cache directory, so that a new checkout does not compile them.
 
-The workspace's own crates are never cached: Cargo judges them by modification time, which means nothing in another
-checkout. It judges third-party crates by version, features and flags, and still does so after they are restored.
+The workspace's own crates are never cached: Cargo compares them by modification time, which means nothing in another
+checkout. It compares third-party crates by version, features and flags, and still does so after they are restored.
 """
 
 import argparse

@@ -93,6 +93,9 @@ def rust_tests(change: Change | None) -> list[Check]:
         f"{NEXTEST} run --binaries-metadata target/ci/binaries.json --cargo-metadata target/ci/metadata.json"
         f" --no-tests pass --filterset '{only}'"
     )
+    if change is not None:
+        # Most tests wait, and here no long simulation uses the idle time.
+        tests += " --test-threads 8"
     listed = f"{CHECK}/tests.py < target/ci/binaries.json"
     return [
         Check(Step("nextest", tests, needs=("build-tests", "broker", "postgres")), "tests", has_rust),
