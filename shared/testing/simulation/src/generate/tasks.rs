@@ -41,8 +41,21 @@ pub fn task(first: u64, rng: &mut SeededRng) -> Vec<TimedAction> {
         ));
         When::after(opening, EventName::StepStarted, 0)
     };
-    let last = first + rng.between(2, 4);
-    for name in (first + 1..=last).map(execution_name) {
+    // A call needs its own approval while an identical one is running, so only consecutive calls use up a standing
+    // approval.
+    let is_consecutive = rng.percent(25);
+    let last = first + if is_consecutive { 4 } else { rng.between(2, 4) };
+    for number in first + 1..=last {
+        let name = execution_name(number);
+        if is_consecutive {
+            let when = When::after(
+                execution_name(number - 1),
+                EventName::ExecutionCompleted,
+                40,
+            );
+            actions.push(timed(when, call(name, Plan::Call, rng)));
+            continue;
+        }
         let when = delay_by(start, rng.pick(&[0, 0, 1, 3, 40, 900]));
         let plan = rng.pick(&[
             Plan::Call,
