@@ -48,7 +48,7 @@ impl Execution {
         })?;
         step.reports += 1;
         let was_done = event.outcome == ReportedOutcome::Completed;
-        step.reported_output = event.output.clone();
+        step.reported_output.clone_from(&event.output);
         if was_done || state != State::Failed {
             step.is_reported = true;
         } else {
