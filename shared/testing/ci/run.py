@@ -97,7 +97,8 @@ def execute(planned: list[Step]) -> bool:
             print(scheduler.log(result.step).read_text(errors="replace"), end="")
         sys.stdout.flush()
 
-    print(f"steps: {', '.join(step.name for step in planned)}", flush=True)
+    print(f"steps: {', '.join(step.name for step in planned)}")
+    print("to follow a running step: tail -f target/ci/<step>.log", flush=True)
     results = scheduler.run(planned, report)
     summarize(results, time.monotonic() - scheduler.began)
     return all(result.outcome in (Outcome.PASSED, Outcome.SKIPPED) for result in results)
