@@ -6,11 +6,12 @@ use contracts::{
     event::Event,
     events::executor::StepBlocked,
     operations::approval::{ApprovalImpact, RejectionEffect, RelatedStep},
+    operations::similar::{duplicate_headline, rejection_headline},
     record::RecordedEvent,
     slack::VoteTarget,
     task::Origin,
     time::Timestamp,
-    wording::sanitize_text,
+    wording::{count, sanitize_text},
 };
 use domain::{
     execution::{Block, ExecutionState},
@@ -35,6 +36,8 @@ pub struct Card {
     pub on_rejection: String,
     /// Why the step cannot be approved in Slack.
     pub obstacle: Option<&'static str>,
+    /// Whether the projector has compared the request with others.
+    pub is_compared: bool,
 }
 
 impl Card {
@@ -86,6 +89,7 @@ impl Card {
             .map(|it| format!("{}: {}", truncate(&it.input), describe_origin(it.origin)));
         let hold = state.covering_hold(catalogue, &review.step.uses);
         let mut sections = vec![
+            ("Similar requests", describe_comparison(block)),
             (
                 "Action",
                 action
@@ -109,10 +113,6 @@ impl Card {
                 ),
             ),
             ("Approved so far by", join(block.votes.keys(), ", ")),
-            (
-                "Possible duplicates",
-                "Not checked here. The console lists similar and rejected requests.".to_owned(),
-            ),
             ("Next steps", describe_steps(&impact.next_steps)),
             (
                 "On hold",
@@ -133,10 +133,43 @@ impl Card {
                 inputs_digest: (!has_secrets).then_some(opened.inputs_digest),
             },
             sections,
+            is_compared: block.comparison.is_some(),
             on_rejection: describe_rejection(&impact),
             obstacle: obstacles.into_iter().find(|it| it.0).map(|it| it.1),
         })
     }
+}
+
+fn describe_comparison(block: &Block) -> String {
+    let Some(found) = &block.comparison else {
+        return "Could not be checked. Review this request in the console.".to_owned();
+    };
+    let mut warnings = Vec::new();
+    if found.rejection_count > 0 {
+        warnings.push(rejection_headline(&count(
+            found.rejection_count,
+            "similar request",
+        )));
+    }
+    if found.alike_count > 0 {
+        warnings.push(duplicate_headline(&count(
+            found.alike_count,
+            "similar request",
+        )));
+    }
+    if found.sent_count > 0 {
+        warnings.push(format!(
+            "{} of them already sent to the tool",
+            found.sent_count
+        ));
+    }
+    if warnings.is_empty() {
+        return String::new();
+    }
+    format!(
+        "Warning: {}. The console has the details.",
+        warnings.join(", and ")
+    )
 }
 
 fn masked(secrets: &Secrets, text: &str) -> String {

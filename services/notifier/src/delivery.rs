@@ -5,6 +5,7 @@ use std::time::Duration;
 use contracts::{
     event::Event,
     notice::{Destination, DestinationState},
+    operations::similar::COMPARISON_WAIT_MS,
     record::RecordedEvent,
     subject::AggregateId,
 };
@@ -27,6 +28,9 @@ use crate::{
 
 /// The time after which an undelivered message is dropped.
 const RETRY_PERIOD_MS: u64 = 24 * 60 * 60 * 1000;
+
+/// How long a Slack message is postponed if its request has not been compared with others yet.
+const COMPARISON_DELAY: Duration = Duration::from_millis(250);
 
 impl Outbox {
     /// Sends a message or schedules a retry.
@@ -81,6 +85,12 @@ impl Outbox {
                 return Ok(());
             }
         };
+        if lane == Lane::New
+            && notice.card.as_ref().is_some_and(|it| !it.is_compared)
+            && now.since_ms(event.time()) < COMPARISON_WAIT_MS
+        {
+            return arm(host, aggregate, message, COMPARISON_DELAY).await;
+        }
         let notice = Notice {
             id: notice::id(event, message.trigger, name.as_str()),
             ..notice

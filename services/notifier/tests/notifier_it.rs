@@ -23,5 +23,7 @@ mod receivers;
 mod refund;
 #[path = "notifier_it/reminding.rs"]
 mod reminding;
+#[path = "notifier_it/similar.rs"]
+mod similar;
 
 use harness::{cli, mock, world};

@@ -7,6 +7,7 @@
 //! * [`projection`]: applying each event in the log to the read model exactly once
 //! * [`history`], [`folds`]: checking histories and folding them into states
 //! * [`effects`]: the effects and rejections that approvers are warned about
+//! * `comparisons`: records their number for Slack messages
 //! * [`database`]: the SQLite read model
 //! * [`excerpt`]: truncated inputs for lists
 //! * [`read_position`]: waiting for a log position
@@ -23,6 +24,7 @@
 
 pub mod api;
 pub mod archiver;
+mod comparisons;
 pub mod console;
 pub mod database;
 pub mod effects;
@@ -107,6 +109,11 @@ pub async fn start(host: Arc<Host>, config: Config) -> anyhow::Result<Work> {
         Arc::clone(&waiters),
     )
     .await?;
+    let reader = Reader::new(readers, Arc::clone(&host.journal));
+    let (queue, comparing) = comparisons::Queue::start(Arc::clone(&host), reader.clone());
+    let projection = projection.with_comparisons(queue);
+    // It ends with the projection, which owns its queue.
+    tokio::spawn(comparing);
     let archiving = archiver::run(Arc::clone(&host), archiver_options, positions.clone());
     if let Some(postgres) = postgres {
         // Nothing waits for this task, so PostgreSQL cannot delay queries, archiving or shutdown.
@@ -122,7 +129,7 @@ pub async fn start(host: Arc<Host>, config: Config) -> anyhow::Result<Work> {
     let api = Api {
         authenticator: Arc::clone(&authenticator),
         host: Arc::clone(&host),
-        reader: Reader::new(readers, Arc::clone(&host.journal)),
+        reader,
         read_position: ReadPosition::new(positions, streams, waiters, end),
         feeds,
         engines: Engines::default(),

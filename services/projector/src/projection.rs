@@ -27,6 +27,7 @@ use tokio::{
 
 use self::read_ahead::{ReadAhead, TransactionSchedule};
 use crate::{
+    comparisons,
     database::{
         Writer,
         rows::SkillRow,
@@ -122,6 +123,7 @@ struct Model {
     epoch: u64,
     position_sender: watch::Sender<Positions>,
     feeds: Arc<Feeds>,
+    comparisons: Option<comparisons::Queue>,
     /// Whether anything was stored since the waiting executions were last counted.
     count_is_stale: bool,
     counted_at: Instant,
@@ -175,6 +177,7 @@ impl Projection {
             epoch,
             position_sender,
             feeds,
+            comparisons: None,
             count_is_stale: true,
             counted_at: Instant::now(),
         };
@@ -184,6 +187,12 @@ impl Projection {
             waiters,
         };
         Ok((projection, positions))
+    }
+
+    /// Queues each approval request once the read model contains it.
+    pub(crate) fn with_comparisons(mut self, queue: comparisons::Queue) -> Self {
+        self.model.comparisons = Some(queue);
+        self
     }
 
     /// Runs until shutdown.
@@ -371,6 +380,9 @@ impl Model {
         tracing::debug!(events = entries.len(), position = %self.reached, "stored");
         self.record_metrics(&entries);
         self.position_sender.send_replace(self.reached.clone());
+        if let Some(queue) = &mut self.comparisons {
+            queue.add_requests(&self.host, &entries);
+        }
         self.feeds.publish(entries, states, before).await;
         Ok(StoreOutcome::Stored)
     }

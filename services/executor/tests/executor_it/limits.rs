@@ -27,6 +27,7 @@ when {{ context has limits.looks && context.limits.looks.count <= {count} }};"#
         per: Window::Month,
         autonomous: false,
         exact_keys: false,
+        matching: [].into(),
     };
     Bundle {
         policies: [("limits.cedar".to_owned(), policies)].into(),

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
+use serde_json::{Map, Value};
 
 use crate::{
     canonical::{Digest, NotCanonical, Version},
@@ -57,7 +57,20 @@ pub struct Bundle {
     /// the CLI or the API.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub slack_max_risk: Option<SlackMaxRisk>,
+    /// The tools in trial mode: `*`, `skill.key` or `skill.key/action`. Their calls below high risk run even if policy
+    /// requires approval.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub trial: BTreeSet<String>,
+    /// What a project file manages in this workspace. Policies cannot read it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub project: Option<Map<String, Value>>,
 }
+
+/// The entry of [`Bundle::trial`] that covers the whole workspace.
+pub const ALL_TOOLS: &str = "*";
+
+/// The provenance of skills that are signed with a development key.
+pub const DEVELOPMENT: &str = "development";
 
 /// The publishers whose skills are trusted. A manifest is accepted only if its publisher is listed, its provenance
 /// is accepted, and it is signed with one of the publisher's keys.
@@ -146,6 +159,13 @@ impl Bundle {
 }
 
 impl Trust {
+    /// Returns whether only development skills can be installed.
+    pub fn is_development(&self) -> bool {
+        self.publishers
+            .iter()
+            .all(|it| it.provenances.iter().eq([DEVELOPMENT]) && it.provenance_prefixes.is_empty())
+    }
+
     pub fn digest(&self) -> Digest {
         crate::facts::facts_digest(self)
     }

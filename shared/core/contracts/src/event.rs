@@ -275,6 +275,8 @@ events! {
     ExecutionFailed(executor::ExecutionFailed) = "execution.failed", Execution, [Executor];
     SlotsUpdated(executor::SlotsUpdated) = "budget.slots.updated", Budget, [Executor];
 
+    StepCompared(crate::events::projector::StepCompared) = "execution.step.compared", Execution, [Projector];
+
     NoticesReported(notifier::NoticesReported) = "policy.notices.reported", Policy, [Notifier];
 
     IncidentRaised(host::IncidentRaised) = "incident.raised", Incident, [Intake, Planner, Verifier, Executor, Projector, Notifier];

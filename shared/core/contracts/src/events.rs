@@ -29,6 +29,7 @@ pub mod intake;
 pub mod notifier;
 pub mod planner;
 pub mod principal;
+pub mod projector;
 pub mod task;
 pub mod verifier;
 pub mod workspace;

@@ -303,6 +303,12 @@ pub struct StepVerdict {
     /// untrusted origin.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub excludes_batch: bool,
+    /// The IDs of the policies that lowered the declared risk of this call before it was evaluated.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub lowered_by: Vec<String>,
+    /// The approval that the step would require without trial mode.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub waived: Option<Box<ApprovalRule>>,
 }
 
 impl StepVerdict {

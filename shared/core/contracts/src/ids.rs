@@ -124,6 +124,21 @@ macro_rules! uuid_id {
     )+};
 }
 
+impl ExecutionId {
+    /// The length of the shortest prefix that a search accepts.
+    pub const SHORT_CHARS: usize = 8;
+
+    /// Returns a prefix that is almost always unique. An ID that starts with its time needs all of its milliseconds.
+    pub fn short(self) -> String {
+        let length = if self.0.get_version_num() == 7 {
+            13
+        } else {
+            Self::SHORT_CHARS
+        };
+        crate::truncate::chars(&self.to_string(), length)
+    }
+}
+
 uuid_id! {
     /// The ID of an execution aggregate, which covers an intent and everything that results from it.
     ExecutionId

@@ -30,6 +30,9 @@ pub struct Limit {
     /// `Ann ` and `ann` share a total.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub exact_keys: bool,
+    /// The IDs of policies. If there are any, only steps that one of them matches are counted.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub matching: BTreeSet<String>,
 }
 
 /// The period after which a budget resets, in the bundle's time zone.

@@ -33,6 +33,8 @@ pub enum ValueType {
     Url,
     /// One or more email addresses.
     Email,
+    /// An account number, in uppercase and without separators.
+    Account,
     /// A shell script, or a list that contains a program and its arguments.
     Command,
 }

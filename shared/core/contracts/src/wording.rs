@@ -1,12 +1,27 @@
 //! Helpers for user-facing text: pluralization, money formatting, typo detection, and escaping of invisible
 //! characters.
 
+use std::collections::BTreeSet;
+
 pub use strsim::levenshtein as edit_distance;
 
 use crate::facts::amount::Amount;
 
 /// The reason with which a restore cancels an unfinished execution.
 pub const CANCELLED_BY_RESTORE: &str = "restored from a backup: its steps may have run since, so check the target system before you resubmit";
+
+/// Describes what trial mode covers. Returns `None` if it is off.
+pub fn trial_warning(scopes: &BTreeSet<String>) -> Option<String> {
+    let names: Vec<_> = scopes.iter().map(String::as_str).collect();
+    let tools = if scopes.contains(crate::bundle::ALL_TOOLS) {
+        "all tools".to_owned()
+    } else {
+        names.join(", ")
+    };
+    (!scopes.is_empty()).then(|| {
+        format!("trial mode is on for {tools}: calls below high risk run without approval")
+    })
+}
 
 /// Formats a number with a singular or plural noun: `1 execution`, `2 policies`.
 pub fn count(number: u64, singular: &str) -> String {

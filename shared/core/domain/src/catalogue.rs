@@ -277,6 +277,7 @@ impl Catalogue {
             | Event::ExecutionSignalled(_)
             | Event::ExecutionCommented(_)
             | Event::CallerReported(_)
+            | Event::StepCompared(_)
             | Event::IncidentResolved(_)
             | Event::DraftRequested(_)
             | Event::PlanCompiled(_)

@@ -4,6 +4,7 @@
 //! * [`planning`]: the planner's decisions
 //! * [`verification`]: the verifier's inputs, and its verdicts as events
 //! * [`running`], [`steps`], [`attempt_outcome`]: the executor's decisions
+//! * [`comparison`]: the number of requests that resemble a pending one
 //! * `rollback`: rollback of a failed or cancelled run
 //! * `batch`: the items of a batch; `polling`: steps that repeat until a condition holds
 //! * [`waits`]: the timers that a state waits for
@@ -22,6 +23,7 @@
 pub mod attempt_outcome;
 mod authority;
 mod batch;
+pub mod comparison;
 mod context;
 mod effective;
 mod fold;

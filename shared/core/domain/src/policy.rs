@@ -28,6 +28,8 @@ pub struct Policy {
     pub active: Option<Digest>,
     /// The last request for each bundle, and its outcome.
     pub requests: BTreeMap<Digest, Request>,
+    /// Whether a bundle that trusts more than development skills has ever been active.
+    pub is_production: bool,
 }
 
 #[derive(Debug, Clone, PartialEq)]
@@ -36,6 +38,8 @@ pub struct Request {
     pub version: u64,
     pub event: Arc<PolicyActivationRequested>,
     pub outcome: Option<ActivationOutcome>,
+    /// The previous request for the same bundle, if it was rejected.
+    pub rejected_before: Option<Arc<PolicyActivationRequested>>,
 }
 
 #[derive(Debug, Clone, PartialEq)]
@@ -57,12 +61,16 @@ impl Policy {
     pub fn evolve(mut self, recorded: &RecordedEvent) -> Self {
         match &recorded.event {
             Event::PolicyActivationRequested(event) => {
+                let earlier = self.requests.remove(&event.hash);
+                let rejected =
+                    earlier.filter(|it| matches!(it.outcome, Some(ActivationOutcome::Rejected(_))));
                 self.requests.insert(
                     event.hash,
                     Request {
                         version: recorded.version(),
                         event: Arc::clone(event),
                         outcome: None,
+                        rejected_before: rejected.map(|it| it.event),
                     },
                 );
             }
@@ -70,6 +78,7 @@ impl Policy {
                 self.active = Some(event.hash);
                 if let Some(request) = self.requests.get_mut(&event.hash) {
                     request.outcome = Some(ActivationOutcome::Activated(Arc::clone(event)));
+                    self.is_production |= !request.event.bundle.trust.is_development();
                 }
             }
             Event::PolicyRefused(event) => {

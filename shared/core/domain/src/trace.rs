@@ -168,6 +168,7 @@ const fn unmasked_fields(event: EventName) -> &'static [&'static str] {
         EventName::RetryRequested => &["runId", "from", "dropped"],
         EventName::ExecutionSignalled => &["name"],
         EventName::CallerReported => &["state"],
+        EventName::StepCompared => &["blockId"],
         EventName::SkillInstallRequested => {
             &["installationId", "skillKey", "version", "artifactDigest"]
         }
@@ -381,6 +382,7 @@ pub fn actor(event: &Event) -> Option<&Actor> {
         | Event::ExecutionHeld(_)
         | Event::StepProposed(_)
         | Event::StepBlocked(_)
+        | Event::StepCompared(_)
         | Event::VoteLapsed(_)
         | Event::StepQueued(_)
         | Event::BatchStarted(_)
@@ -423,6 +425,7 @@ pub fn step_of(event: &Event) -> Option<&StepId> {
         Event::StepCompleted(event) => Some(&event.step_id),
         Event::StepFailed(event) => Some(&event.step_id),
         Event::StepSkipped(event) => Some(&event.step_id),
+        Event::StepCompared(event) => Some(&event.step_id),
         Event::StepCompensated(event) => Some(&event.step_id),
         Event::ExecutionStopping(event) => event.step_id.as_ref(),
         Event::RetryRequested(event) => event.from.as_ref(),

@@ -70,6 +70,11 @@ fn is_setting(value: &str) -> bool {
         .any(|it| value.eq_ignore_ascii_case(it))
 }
 
+/// Returns whether the name or the format of a setting's value suggests that it contains a credential.
+pub fn is_credential(name: &str, value: &str) -> bool {
+    !value.is_empty() && !is_setting(value) && (NAME.is_match(name) || find(value).next().is_some())
+}
+
 /// Returns whether a field contains a credential. A `$secret` binding contains only a name.
 pub(crate) fn is_credential_field(name: &str, value: &str) -> bool {
     !name.starts_with('$') && (NAME.is_match(name) || cards::is_card_field(name, value))

@@ -14,7 +14,7 @@ mod occurrences;
 mod schema;
 mod secrets;
 
-pub use self::{history::SecretCollector, secrets::Secrets};
+pub use self::{credentials::is_credential, history::SecretCollector, secrets::Secrets};
 
 /// The number of a task's executions whose secrets are loaded for one view.
 pub const TASK_EXECUTIONS_MAX: u32 = 32;

@@ -36,7 +36,6 @@ when {
 @id("sensitive-data-leaves-a-task-only-with-approval")
 @reason("the call could send secrets or personal data from an earlier call to an external system")
 @risk("high")
-@approvers("grant:execution.approve")
 forbid (principal, action == Action::"runAutonomous", resource)
 when {
   context has task && (context.task.readPersonalData || context.task.readSecrets) &&

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use cedar_policy::Policy;
+use cedar_policy::{Effect, Policy};
 use contracts::{
     facts::{Deputy, Eligible},
     ids::PrincipalId,
@@ -10,7 +10,7 @@ use contracts::{
 };
 use serde::Serialize;
 
-use crate::bundle_error::BundleError;
+use crate::{bundle_error::BundleError, limits::check::is_skill_or_action, load::is_identifier};
 
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
@@ -39,6 +39,15 @@ pub struct Annotations {
     /// `@editAndApprove("true")`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub edit_and_approve: Option<bool>,
+    /// `@lowersRisk("files/write_file")`: the actions whose declared risk is lowered for matching calls.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub lowers_risk: BTreeSet<String>,
+    /// `@confines("path")`: the visible inputs whose origin does not matter for matching calls.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub confines: BTreeSet<String>,
+    /// `@description("…")`.
+    #[serde(skip)]
+    pub description: Option<String>,
 }
 
 /// The maximum quorum. A larger one would be impractical for a single step.
@@ -68,7 +77,22 @@ impl Annotations {
                 });
             };
             match name {
-                "id" | "description" => {}
+                "id" => {}
+                "description" => parsed.description = Some(value.to_owned()),
+                "lowersRisk" => match parse_for_permit(policy, value, is_action) {
+                    Some(actions) => parsed.lowers_risk = actions,
+                    None => malformed(
+                        "lowersRisk",
+                        "on a `permit`, list actions such as `files/write_file`",
+                    ),
+                },
+                "confines" => match parse_for_permit(policy, value, is_identifier) {
+                    Some(inputs) => parsed.confines = inputs,
+                    None => malformed(
+                        "confines",
+                        "on a `permit`, list the names of visible inputs",
+                    ),
+                },
                 "reason" => match parse_reason(value) {
                     Some(reason) => parsed.reason = Some(reason),
                     None => malformed("reason", "use a single line of 1 to 300 characters"),
@@ -121,8 +145,15 @@ impl Annotations {
                 }),
             }
         }
-        if let Some(quorum) = parsed.quorum
-            && let Some(approvers) = &parsed.approvers
+        errors.extend(parsed.conflicts(policy, id, at));
+        (parsed, errors)
+    }
+
+    /// Returns the errors that result from combining annotations.
+    fn conflicts(&self, policy: &Policy, id: &str, at: &str) -> Vec<BundleError> {
+        let mut errors = Vec::new();
+        if let Some(quorum) = self.quorum
+            && let Some(approvers) = &self.approvers
             && !can_reach_quorum(quorum, approvers)
         {
             errors.push(BundleError::QuorumUnreachable {
@@ -132,13 +163,18 @@ impl Annotations {
                 approvers: approvers.len(),
             });
         }
-        if parsed.all_deputies().next().is_some() && policy.annotation("approvers").is_none() {
+        if self.all_deputies().next().is_some() && policy.annotation("approvers").is_none() {
             errors.push(BundleError::ApproversMissing {
                 at: at.to_owned(),
                 policy: id.to_owned(),
             });
         }
-        (parsed, errors)
+        errors
+    }
+
+    /// Returns whether the policy changes the facts of the calls that it matches.
+    pub(crate) fn reclassifies(&self) -> bool {
+        !(self.lowers_risk.is_empty() && self.confines.is_empty())
     }
 
     /// Returns the time-limited deputies and the escalation approvers.
@@ -182,6 +218,19 @@ fn parse_quorum(text: &str) -> Option<u32> {
 
 fn parse_list<T: Ord>(text: &str, item: fn(&str) -> Option<T>) -> Option<BTreeSet<T>> {
     text.split(',').map(str::trim).map(item).collect()
+}
+
+fn parse_for_permit(
+    policy: &Policy,
+    text: &str,
+    is_valid: fn(&str) -> bool,
+) -> Option<BTreeSet<String>> {
+    let names = parse_list(text, |it| Some(it.to_owned()))?;
+    (policy.effect() == Effect::Permit && names.iter().all(|it| is_valid(it))).then_some(names)
+}
+
+fn is_action(text: &str) -> bool {
+    text.contains('/') && is_skill_or_action(text)
 }
 
 fn parse_eligible(text: &str) -> Option<Eligible> {

@@ -143,7 +143,12 @@ impl<'a> Action<'a> {
     }
 
     fn amount(&self, rules: Rules, inputs: &Value) -> Option<Amount> {
-        amount::extract(rules, self.versions.first()?.amount.as_ref()?, inputs).amount
+        // A fee that policy cannot count must not hide that the payment itself is repeated.
+        let counted = AmountPointer {
+            unknown_if: [].into(),
+            ..self.versions.first()?.amount.clone()?
+        };
+        amount::extract(rules, &counted, inputs).amount
     }
 
     fn schema(&self) -> &Value {
@@ -227,7 +232,7 @@ fn normalize(kind: &ValueKind, text: &str) -> String {
     }
 }
 
-fn normalize_account(text: &str) -> String {
+pub fn normalize_account(text: &str) -> String {
     let characters = text.nfkc().filter(|it| it.is_alphanumeric());
     let account: String = characters.flat_map(char::to_uppercase).collect();
     match account.strip_prefix("IBAN") {

@@ -25,7 +25,7 @@ use crate::{
 };
 
 /// The publisher of the built-in skills.
-const BUILT_IN: &str = "core";
+pub(crate) const BUILT_IN: &str = "core";
 
 #[derive(Debug)]
 pub struct Engine {
@@ -33,6 +33,9 @@ pub struct Engine {
     pub(crate) thresholds: BTreeMap<String, i64>,
     pub(crate) autonomous: Slices,
     pub(crate) assisted: Slices,
+    /// The permits that [reclassify](crate::reclassification) the calls that they match.
+    pub(crate) reclassifying: Slices,
+    pub(crate) trial: BTreeSet<String>,
     pub(crate) policies: BTreeMap<String, LoadedPolicy>,
     /// The IDs of the publishers in the bundle's trust document.
     pub(crate) publishers: BTreeSet<String>,
@@ -78,6 +81,8 @@ pub(crate) struct Ruling {
     pub denied_by: BTreeSet<String>,
     /// The policies that would let the step run automatically, unless something else prevents that.
     pub automatic_by: BTreeSet<String>,
+    /// The policies that lowered the declared risk. Empty unless it was lowered for every value.
+    pub lowered_by: BTreeSet<String>,
     /// Reasons that do not come from a policy's `@reason`.
     pub reasons: Vec<String>,
 }
@@ -93,17 +98,18 @@ impl Ruling {
             assisted_by: Vec::new(),
             denied_by: BTreeSet::new(),
             automatic_by: BTreeSet::new(),
+            lowered_by: BTreeSet::new(),
             reasons: Vec::new(),
         }
     }
 }
 
 /// The result of one Cedar authorization request.
-struct AuthorizationResult {
+pub(crate) struct AuthorizationResult {
     allowed: bool,
     /// The IDs of the policies that determined the result: the matching `permit` policies if allowed, otherwise the
     /// matching `forbid` policies.
-    deciding: BTreeSet<String>,
+    pub deciding: BTreeSet<String>,
     /// Policies that failed to evaluate. Cedar skips them, so a failing `forbid` would otherwise fail open.
     failed: BTreeMap<String, String>,
 }
@@ -396,7 +402,7 @@ impl Engine {
         }
     }
 
-    fn authorize(
+    pub(crate) fn authorize(
         &self,
         prepared: &PreparedRequest,
         cedar_action: CedarAction,

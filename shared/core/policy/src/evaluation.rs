@@ -4,6 +4,7 @@
 //!
 //! * Tier `high` is never autonomous, and tier `blocked` is always blocked.
 //! * In mode `assist`, every step requires approval.
+//! * Trial mode waives only an approval below tier `high` that policy requires.
 //! * A skill runs only while the active bundle trusts its publisher.
 //! * Only compensations run for a requester that has lost the grant to submit intents.
 //! * Text with hidden content cannot be approved.
@@ -25,9 +26,12 @@ use crate::{
     approval,
     dependencies::InputFact,
     engine::{Engine, Ruling},
+    exemptions::is_on_trial,
     flow,
     limits::describe,
-    reason_text, tasks, tier,
+    reason_text,
+    resource::resource_id,
+    tasks, tier,
 };
 
 /// The verdict on a plan, which is that of its strictest step.
@@ -96,9 +100,12 @@ pub fn evaluate_step(
     let mut verdict = evaluate_cached(engine, plan_facts, step_id, step, false);
     // A pinned skill version cannot change its effect. If the catalog now reports a weaker effect, block the step
     // instead of lowering its risk tier.
-    let floor =
-        tier::for_effect(planned.effect).max(tier::for_declared_risk(planned.declared_risk));
-    if verdict.tier < floor {
+    let tier = if verdict.lowered_by.is_empty() {
+        verdict.tier
+    } else {
+        tier::for_declaration(step)
+    };
+    if tier < tier::for_declaration(planned) {
         return blocked(
             planned,
             vec![
@@ -110,6 +117,7 @@ pub fn evaluate_step(
     if provisional.verdict == Verdict::Blocked && verdict.verdict != Verdict::Blocked {
         verdict.verdict = Verdict::Blocked;
         verdict.approval = None;
+        verdict.waived = None;
         verdict.reasons.push(
             "the step was already blocked; only a new plan can get a different verdict".to_owned(),
         );
@@ -142,6 +150,8 @@ pub(crate) fn initial_verdict(
             dynamic: false,
             excludes_standing: false,
             excludes_batch: false,
+            lowered_by: Vec::new(),
+            waived: None,
         };
     };
     if step.uses != planned.uses || step.action != planned.action {
@@ -246,7 +256,7 @@ fn evaluate_uncached(
 }
 
 /// Turns the policies' ruling into a verdict, tightening it where the tier, mode or approval rule requires.
-fn verdict_from_ruling(
+pub(crate) fn verdict_from_ruling(
     engine: &Engine,
     facts: &Facts,
     step: &StepFacts,
@@ -254,14 +264,14 @@ fn verdict_from_ruling(
     ruling: &Ruling,
 ) -> StepVerdict {
     let blind = engine.undeterminable_totals(step);
-    let mut causes = tier::causes_from_facts(facts, step);
+    let mut causes = tier::causes_of_call(facts, step, !ruling.lowered_by.is_empty());
     causes.extend(tier::cause_from_limits(&blind));
     causes.extend(tier::causes_from_policies(engine, ruling));
     let tier = tier::highest(&causes);
 
     let mut verdict = ruling.verdict;
     let mut reasons = ruling.reasons.clone();
-    reasons.extend(describe::step_usage(engine, &facts.actor, step));
+    reasons.extend(describe::step_usage(engine, &facts.actor, step, ruling));
     reasons.extend(tier::text_signals(facts, step).map(reason_text::describe_signal));
     if tier == RiskTier::Blocked {
         verdict = Verdict::Blocked;
@@ -315,7 +325,10 @@ fn verdict_from_ruling(
             }
         }
     }
-    StepVerdict {
+    let lowered = ruling.lowered_by.iter();
+    reasons
+        .extend(lowered.map(|id| format!("policy `{id}` lowers the declared risk of this call")));
+    let decided = StepVerdict {
         verdict,
         tier,
         reasons: tasks::context::with_task_reasons(
@@ -337,7 +350,31 @@ fn verdict_from_ruling(
         dynamic,
         excludes_standing: false,
         excludes_batch: false,
+        lowered_by: ruling.lowered_by.iter().cloned().collect(),
+        waived: None,
+    };
+    apply_trial(engine, facts, step, decided)
+}
+
+/// Lets a step in trial mode run without the approval that policy requires, and records that approval.
+fn apply_trial(
+    engine: &Engine,
+    facts: &Facts,
+    step: &StepFacts,
+    mut verdict: StepVerdict,
+) -> StepVerdict {
+    if verdict.verdict == Verdict::Assist
+        && verdict.tier < RiskTier::High
+        && facts.mode == Mode::Autonomous
+        && !step.requires_approval
+        && is_on_trial(&engine.trial, &resource_id(&step.uses.key, &step.action))
+    {
+        verdict.verdict = Verdict::Autonomous;
+        verdict.waived = verdict.approval.take().map(Box::new);
+        let reason = "without trial mode, this call would require approval";
+        verdict.reasons.insert(0, reason.to_owned());
     }
+    verdict
 }
 
 /// Returns the strictest approval rule of the deciding policies. If the rule cannot be satisfied, policies that
@@ -362,6 +399,17 @@ fn approval_rule(
     // A policy that matches one value must not relax the rule for the others.
     rule.edit_and_approve &= !ruling.is_mixed;
     Ok(rule)
+}
+
+/// Describes why nobody could give the approval that a ruling requires, if that is so.
+pub(crate) fn unsatisfiable_approval(
+    engine: &Engine,
+    facts: &Facts,
+    ruling: &Ruling,
+    tier: RiskTier,
+) -> Option<String> {
+    let error = approval_rule(engine, facts, ruling, tier).err()?;
+    Some(describe_unsatisfiable(engine, ruling, &error))
 }
 
 fn describe_unsatisfiable(
@@ -417,12 +465,14 @@ fn policy_reasons(engine: &Engine, ruling: &Ruling, verdict: Verdict) -> Vec<Str
 fn blocked(step: &StepFacts, reasons: Vec<String>) -> StepVerdict {
     StepVerdict {
         verdict: Verdict::Blocked,
-        tier: tier::for_effect(step.effect).max(tier::for_declared_risk(step.declared_risk)),
+        tier: tier::for_declaration(step),
         reasons,
         policy_ids: Vec::new(),
         approval: None,
         dynamic: false,
         excludes_standing: false,
         excludes_batch: false,
+        lowered_by: Vec::new(),
+        waived: None,
     }
 }

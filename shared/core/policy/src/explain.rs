@@ -96,7 +96,7 @@ pub fn explain_step(
             policy: engine.and_then(|engine| policy_text(engine, id)),
         })
         .collect();
-    let mut causes = tier::causes_from_facts(plan_facts, step);
+    let mut causes = tier::causes_of_call(plan_facts, step, !verdict.lowered_by.is_empty());
     // The facts of a whole batch contain no budget usage.
     let unknown_totals = if step.batch.is_none() {
         engine.map(|engine| engine.undeterminable_totals(step))

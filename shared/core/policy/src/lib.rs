@@ -14,6 +14,8 @@
 //! * [`bundle_error`]: bundle validation errors
 //! * [`bounds`]: size limits for a submitted bundle
 //! * [`annotations`]: the risk, approval and reason annotations of policies
+//! * [`reclassification`]: permits that lower a declared risk; [`exemptions`]: the second person that they require
+//! * [`survey`]: what a bundle decides for every kind of call
 //! * [`evaluation`]: verdicts on plans and steps
 //! * [`approval`], [`tier`]: a step's required approvers and risk tier
 //! * [`mod@explain`]: the explanation of a verdict
@@ -32,6 +34,7 @@ mod dependencies;
 pub mod effect;
 pub mod engine;
 pub mod evaluation;
+pub mod exemptions;
 pub mod explain;
 pub mod facts;
 mod flow;
@@ -42,11 +45,13 @@ mod nesting;
 pub mod overlay;
 mod probe;
 mod reason_text;
+pub mod reclassification;
 mod references;
 mod request;
 mod resource;
 pub mod signals;
 mod slices;
+pub mod survey;
 mod task_context;
 pub mod tasks;
 pub mod tier;

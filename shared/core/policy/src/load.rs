@@ -18,6 +18,7 @@ use crate::{
     defaults,
     dependencies::{self, InputFact},
     engine::{Engine, LoadedPolicy},
+    exemptions,
     limits::{check, window},
     nesting,
     overlay::{self, Overlay},
@@ -66,6 +67,7 @@ fn build_engine(bundle: &Bundle) -> Result<Engine, Vec<BundleFinding>> {
     findings.extend(overlay::check::findings(bundle));
     findings.extend(tasks::check::findings(&bundle.tasks));
     findings.extend(trust::findings(&bundle.trust));
+    findings.extend(exemptions::findings(bundle));
     let schema = load_schema(bundle)
         .map_err(|finding| findings.push(finding))
         .ok();
@@ -411,6 +413,17 @@ fn assemble(
     };
     let autonomous = slices(CedarAction::RunAutonomous)?;
     let assisted = slices(CedarAction::RunAssisted)?;
+    let reclassifying = found
+        .iter()
+        .filter(|(found, _)| found.annotations.reclassifies());
+    let reclassifying = reclassifying.map(|(found, _)| &found.policy);
+    let reclassifying = Slices::new(
+        reclassifying,
+        CedarAction::RunAutonomous,
+        &vocabulary,
+        &actions,
+    )
+    .map_err(|error| incompatible_schema(&error))?;
     Ok(Engine {
         vocabulary: vocabulary.with_actions(actions),
         thresholds: bundle.thresholds.clone(),
@@ -428,6 +441,8 @@ fn assemble(
         verdict_cache: VerdictCache::default(),
         autonomous,
         assisted,
+        reclassifying,
+        trial: bundle.trial.clone(),
         publishers: bundle
             .trust
             .publishers

@@ -13,7 +13,7 @@ pub(crate) mod context;
 mod email;
 mod extract;
 mod literals;
-mod path;
+pub mod path;
 pub(crate) mod rulings;
 mod url;
 
@@ -54,6 +54,10 @@ impl Overlay {
     /// Returns whether applying the overlay requires the inputs of steps.
     pub fn reads_inputs(&self) -> bool {
         !self.visible.is_empty()
+    }
+
+    pub(crate) fn input(&self, name: &str) -> Option<&VisibleInput> {
+        self.visible.get(name)
     }
 
     pub(crate) fn names(&self) -> impl Iterator<Item = &String> {
@@ -125,7 +129,7 @@ impl Overlay {
         assigned.into_iter().filter(is_added).cloned().collect()
     }
 
-    fn read(
+    pub(crate) fn read(
         &self,
         step: &StepFacts,
         inputs: &Value,

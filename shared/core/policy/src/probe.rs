@@ -154,7 +154,7 @@ pub(crate) fn incompatible_schema(error: &dyn std::fmt::Display) -> BundleError 
 }
 
 /// Returns sample facts, with either all optional fields or none.
-fn sample(
+pub(crate) fn sample(
     kind: ActorType,
     full: bool,
     pin: &Pin,

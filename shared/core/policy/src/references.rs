@@ -6,17 +6,21 @@ use std::collections::BTreeSet;
 use contracts::facts::Eligible;
 
 use crate::{
+    annotations::Annotations,
     approval::APPROVE_GRANT,
     dependencies::{self, InputFact},
     engine::Engine,
 };
 
 impl Engine {
-    /// Returns the quorum and the eligible approvers of each policy that specifies either.
+    /// Returns the quorum and the eligible approvers of each policy that specifies either, or a high risk.
     pub fn approvers(&self) -> impl Iterator<Item = (&str, u32, BTreeSet<Eligible>)> {
         self.policies.iter().filter_map(|(id, policy)| {
             let annotations = &policy.annotations;
-            if annotations.quorum.is_none() && annotations.approvers.is_none() {
+            if annotations.quorum.is_none()
+                && annotations.approvers.is_none()
+                && annotations.risk != Some(contracts::plan::RiskTier::High)
+            {
                 return None;
             }
             let default_approvers = || BTreeSet::from([Eligible::Grant(APPROVE_GRANT.to_owned())]);
@@ -26,6 +30,16 @@ impl Engine {
                 .unwrap_or_else(default_approvers);
             Some((id.as_str(), annotations.quorum.unwrap_or(1), eligible))
         })
+    }
+
+    pub fn threshold(&self, name: &str) -> Option<i64> {
+        self.thresholds.get(name).copied()
+    }
+
+    /// Returns the name of the file that contains a policy, and the policy's annotations.
+    pub fn source(&self, id: &str) -> Option<(&str, &Annotations)> {
+        let policy = self.policies.get(id)?;
+        Some((&policy.file, &policy.annotations))
     }
 
     /// Returns the skills and actions that policies reference, such as `shop` and `shop/refund`, each with the

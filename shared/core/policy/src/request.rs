@@ -52,6 +52,7 @@ pub struct PreparedRequest {
 }
 
 /// A principal as policies see it.
+#[derive(Clone)]
 pub struct Principal<'a> {
     actor: &'a Actor,
     grants: BTreeSet<String>,

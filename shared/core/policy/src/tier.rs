@@ -13,7 +13,7 @@ use serde::Serialize;
 use crate::{
     dependencies::InputFact,
     engine::{Engine, Ruling},
-    flow, request,
+    flow, reclassification, request,
 };
 
 /// A minimum risk tier for a step, with the reason for it.
@@ -47,6 +47,20 @@ pub const fn for_declared_risk(risk: DeclaredRisk) -> RiskTier {
         DeclaredRisk::Low => RiskTier::Low,
         DeclaredRisk::Medium => RiskTier::Medium,
         DeclaredRisk::High => RiskTier::High,
+    }
+}
+
+/// Returns the minimum tier that an action's declaration implies.
+pub(crate) fn for_declaration(step: &StepFacts) -> RiskTier {
+    for_effect(step.effect).max(for_declared_risk(step.declared_risk))
+}
+
+/// Like [`causes_from_facts`], for a call whose declared risk may have been lowered.
+pub(crate) fn causes_of_call(facts: &Facts, step: &StepFacts, is_lowered: bool) -> Vec<Cause> {
+    if is_lowered {
+        causes_from_facts(facts, &reclassification::lowered(step.clone()))
+    } else {
+        causes_from_facts(facts, step)
     }
 }
 

@@ -31,7 +31,7 @@ use contracts::{
 };
 use domain::{
     catalogue::Catalogue,
-    policy::Policy,
+    policy::{Policy, Request as ActivationRequest},
     skill::{Skill, VerificationResult},
 };
 use skills::verify::{Request, Runtime, verify_on};
@@ -40,7 +40,11 @@ pub use self::{
     ledger::{Budgets, MissingBudgets},
     tasks::TaskCitation,
 };
-use crate::{ENGINE_VERSION, engine::Engine};
+use crate::{
+    ENGINE_VERSION,
+    engine::Engine,
+    exemptions::{Exemptions, is_second_person},
+};
 
 /// The number of loaded bundles to cache. In most deployments, this is enough for the active bundle of every
 /// workspace.
@@ -126,14 +130,48 @@ impl PolicyEvaluator {
         now: Timestamp,
         engine_version: &str,
     ) -> Vec<Event> {
-        state
-            .pending_requests()
-            .into_iter()
-            .map(|request| {
-                let findings = self.findings(&request.event);
-                domain::policy::decide_activation(&request.event, findings, engine_version, now)
-            })
-            .collect()
+        let mut is_production = state.is_production;
+        let mut active = state.active.and_then(|hash| state.requests.get(&hash));
+        let mut events = Vec::new();
+        for request in state.pending_requests() {
+            let event = &request.event;
+            let will_be_production = is_production || !event.bundle.trust.is_development();
+            let mut findings = self.findings(event);
+            if findings.is_empty() && will_be_production {
+                // Nobody has confirmed the exemptions that a workspace got during development.
+                let confirmed = if is_production { active } else { None };
+                findings.extend(self.unconfirmed_exemptions(request, confirmed));
+            }
+            if findings.is_empty() {
+                active = Some(request);
+                is_production = will_be_production;
+            }
+            events.push(domain::policy::decide_activation(
+                event,
+                findings,
+                engine_version,
+                now,
+            ));
+        }
+        events
+    }
+
+    /// Rejects the exemptions that a request adds to those of `confirmed`, unless a second person has requested them.
+    fn unconfirmed_exemptions(
+        &self,
+        request: &ActivationRequest,
+        confirmed: Option<&ActivationRequest>,
+    ) -> Option<BundleFinding> {
+        let current = (&request.event.by, request.event.requested_at);
+        let earlier = request.rejected_before.as_ref();
+        if earlier.is_some_and(|it| is_second_person((&it.by, it.requested_at), current)) {
+            return None;
+        }
+        let exemptions = |it: &ActivationRequest| {
+            let engine = self.load_cached(it.event.hash, &it.event.bundle).ok()?;
+            Some(Exemptions::of(&it.event.bundle, &engine))
+        };
+        exemptions(request)?.require(&confirmed.and_then(exemptions).unwrap_or_default())
     }
 
     fn findings(&self, request: &PolicyActivationRequested) -> Vec<BundleFinding> {

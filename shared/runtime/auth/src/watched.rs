@@ -33,7 +33,20 @@ struct State<T> {
 type Stamps = Vec<Option<Stamp>>;
 
 /// A file's modification time, length and inode, which together detect a change.
-type Stamp = (SystemTime, u64, u64);
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Stamp(SystemTime, u64, u64);
+
+impl Stamp {
+    /// Returns `None` if the file does not exist.
+    pub fn of(path: &std::path::Path) -> Option<Self> {
+        let metadata = fs::metadata(path).ok()?;
+        Some(Self(
+            metadata.modified().ok()?,
+            metadata.len(),
+            metadata.ino(),
+        ))
+    }
+}
 
 impl<T> Watched<T> {
     /// Performs the initial load.
@@ -108,9 +121,5 @@ impl<T> Watched<T> {
 }
 
 fn stamps(paths: &[PathBuf]) -> Stamps {
-    let stamp = |path: &PathBuf| {
-        let metadata = fs::metadata(path).ok()?;
-        Some((metadata.modified().ok()?, metadata.len(), metadata.ino()))
-    };
-    paths.iter().map(stamp).collect()
+    paths.iter().map(|it| Stamp::of(it)).collect()
 }

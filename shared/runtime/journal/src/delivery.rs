@@ -163,6 +163,7 @@ pub const fn triggering_events(service: Service) -> &'static [(Purpose, &'static
                     EventName::StepCorrected,
                     EventName::StepResolved,
                     EventName::ExecutionCommented,
+                    EventName::StepCompared,
                     EventName::ExecutionStopping,
                 ],
             ),

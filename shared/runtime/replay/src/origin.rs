@@ -51,6 +51,7 @@ pub fn requested_at(event: &Event) -> Option<Timestamp> {
         Event::ExecutionSignalled(event) => event.signalled_at,
         Event::ExecutionCommented(event) => event.commented_at,
         Event::CallerReported(event) => event.reported_at,
+        Event::StepCompared(event) => event.compared_at,
         Event::StepClaimed(event) => event.claimed_at,
         Event::CancelRequested(event) => event.requested_at,
         Event::Paused(event) => event.paused_at,

@@ -16,6 +16,7 @@ use domain::{
     catalogue::Catalogue,
     execution::{
         Execution, ExecutionState,
+        comparison::{self, Comparison},
         intake::{
             self, Ballot, Decision, Rejection, Report, ReportedFailure, ResolutionRequest, Retry,
             RetryChanges, Submission,
@@ -115,6 +116,7 @@ pub fn derive(
         Event::CallerReported(event) => derive_request(state, |execution| {
             intake::report_caller(execution, event.state, &event.by, event.reported_at)
         }),
+        Event::StepCompared(event) => derive_compared(state, event),
         Event::StepClaimed(event) => derive_request(state, |execution| {
             intake::claim(execution, event.token_hash, &event.by, event.claimed_at)
         }),
@@ -133,6 +135,22 @@ pub fn derive(
         _ => return None,
     };
     Some(derived)
+}
+
+fn derive_compared(
+    state: &Execution,
+    event: &contracts::events::projector::StepCompared,
+) -> Derivation {
+    derive_request(state, |execution| {
+        let found = Comparison {
+            step: event.step_id.clone(),
+            block: event.block_id,
+            alike_count: event.alike_count,
+            sent_count: event.sent_count,
+            rejection_count: event.rejection_count,
+        };
+        Ok(comparison::record(execution, &found, event.compared_at))
+    })
 }
 
 fn derive_corrected(state: &Execution, event: &StepCorrected, catalogue: &Catalogue) -> Derivation {

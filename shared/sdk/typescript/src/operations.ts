@@ -1351,6 +1351,8 @@ export interface StepSummary {
   startedAt?: string;
   status: StepStatus;
   tier?: RiskTier;
+  /** Present if the step would require approval without trial mode. */
+  trial?: boolean;
   /** The step that this one compensates for, if the run fails or is cancelled after that step was performed. */
   undoes?: string;
   uses: string;
@@ -2348,6 +2350,8 @@ export interface Limit {
    * and `ann` share a total.
    */
   exactKeys?: boolean;
+  /** The IDs of policies. If there are any, only steps that one of them matches are counted. */
+  matching?: string[];
   /** The actions to count: `skill.key` for all actions of a skill, or `skill.key/action` for one. */
   of: string[];
   per: Window;
@@ -2416,7 +2420,7 @@ export interface Trust {
 }
 
 /** How the values of a visible input are parsed and normalized. */
-export type ValueType = "string" | "integer" | "boolean" | "path" | "url" | "email" | "command";
+export type ValueType = "string" | "integer" | "boolean" | "path" | "url" | "email" | "account" | "command";
 
 /** An input that policies read as `context.inputs.<name>`, without a change to any manifest. */
 export interface VisibleInput {
@@ -2451,6 +2455,8 @@ export interface Bundle {
   limits?: Record<string, Limit>;
   /** Cedar policies, keyed by file name. */
   policies?: Record<string, string>;
+  /** What a project file manages in this workspace. Policies cannot read it. */
+  project?: Record<string, unknown>;
   /** A Cedar schema in Cedar syntax. If empty, the schema included in this build is used. */
   schema?: string;
   /**
@@ -2464,6 +2470,11 @@ export interface Bundle {
   thresholds?: Record<string, number>;
   /** The time zone for `context.time` and budgets, such as `Europe/Berlin`. Defaults to UTC. */
   timeZone?: string;
+  /**
+   * The tools in trial mode: `*`, `skill.key` or `skill.key/action`. Their calls below high risk run even if policy
+   * requires approval.
+   */
+  trial?: string[];
   trust?: Trust;
   /** Inputs that this bundle locates itself, by name. Policies and budgets use them like those in `inputs`. */
   visible?: Record<string, VisibleInput>;
@@ -2735,11 +2746,15 @@ export interface StepVerdict {
    * budget or an input is unreadable. Set only for steps in a task.
    */
   excludesStanding?: boolean;
+  /** The IDs of the policies that lowered the declared risk of this call before it was evaluated. */
+  loweredBy?: string[];
   /** The IDs of the policies that determined the verdict, sorted. */
   policyIds: string[];
   reasons: string[];
   tier: RiskTier;
   verdict: Verdict;
+  /** The approval that the step would require without trial mode. */
+  waived?: ApprovalRule;
 }
 
 /** A step's recorded and simulated verdicts. If the step was re-evaluated, the later verdict is used. */

@@ -221,7 +221,8 @@ const COMMANDS: [&str; 14] = [
 ];
 
 /// Events that no service emits yet, or that the simulation never causes.
-const UNREACHABLE_EVENTS: [EventName; 7] = [
+const UNREACHABLE_EVENTS: [EventName; 8] = [
+    EventName::StepCompared,
     EventName::StepOffered,
     EventName::StepClaimed,
     EventName::WorkspaceCreated,

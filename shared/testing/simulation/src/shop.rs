@@ -218,6 +218,20 @@ pub fn scope(target: HoldTarget) -> HoldScope {
 const PUBLISHER_SEED: [u8; 32] = [7; 32];
 const UNTRUSTED_SEED: [u8; 32] = [8; 32];
 
+/// Adds annotations to the default policies for irreversible actions, high-risk actions and sensitive data.
+fn annotate_high_risk(mut text: String, annotations: &str) -> String {
+    let ids = [
+        "irreversible-effects-need-another-human",
+        "high-risk-needs-another-human",
+        "sensitive-data-leaves-only-by-a-human",
+        "sensitive-data-leaves-a-task-only-with-approval",
+    ];
+    for id in ids.map(|it| format!("@id(\"{it}\")")) {
+        text = text.replace(&id, &format!("{id}\n{annotations}"));
+    }
+    text
+}
+
 fn bundle(kind: Bundle) -> bundle::Bundle {
     let shipped = policy::defaults::default_bundle();
     let policies = shipped.policies.into_iter().map(|(name, text)| {
@@ -226,11 +240,10 @@ fn bundle(kind: Bundle) -> bundle::Bundle {
             &format!("@expires(\"{}s\")\n@reason(", EXPIRES_MS / 1000),
         );
         let text = match kind {
-            Bundle::Strict => text.replace("@approvers(", "@quorum(\"2\")\n@approvers("),
-            Bundle::Deputies | Bundle::BudgetedDeputies => text.replace(
-                "@approvers(\"grant:execution.approve\")",
-                DEPUTY_ANNOTATIONS,
-            ),
+            Bundle::Strict => annotate_high_risk(text, "@quorum(\"2\")"),
+            Bundle::Deputies | Bundle::BudgetedDeputies => {
+                annotate_high_risk(text, DEPUTY_ANNOTATIONS)
+            }
             Bundle::Base
             | Bundle::Closed
             | Bundle::Limited
@@ -265,6 +278,7 @@ fn bundle(kind: Bundle) -> bundle::Bundle {
                 per: Window::Day,
                 autonomous: false,
                 exact_keys: false,
+                matching: [].into(),
             };
             limits.insert("notes".to_owned(), limit);
         }

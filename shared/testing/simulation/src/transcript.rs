@@ -184,6 +184,7 @@ fn describe_payload(event: &Event) -> String {
         Event::ExecutionSignalled(e) => by(&e.by, format!("sends the signal `{}`", e.name)),
         Event::ExecutionCommented(e) => by(&e.by, format!("comments: {}", e.text)),
         Event::CallerReported(e) => by(&e.by, format!("reports: {:?}", e.state)),
+        Event::StepCompared(e) => format!("`{}` is compared with other requests", e.step_id),
         Event::CancelRequested(e) => by(&e.by, "cancels the execution"),
         Event::Paused(e) => by(&e.by, "pauses the run"),
         Event::Resumed(e) => by(&e.by, "resumes the run"),

@@ -3,7 +3,7 @@
 use contracts::{
     facts::{Actor, StepFacts},
     ids::{ExecutionId, StepId, WorkspaceId},
-    operations::{approval::ApprovalSummary, execution::OpenApproval},
+    operations::{approval::ApprovalSummary, execution::OpenApproval, similar::SimilarRequests},
     time::Timestamp,
 };
 use futures::TryStreamExt as _;
@@ -106,6 +106,18 @@ impl Reader {
             }
         }
         Ok(page)
+    }
+
+    /// Returns the requests that resemble a pending one.
+    pub async fn similar_requests(
+        &self,
+        workspace: &WorkspaceId,
+        (execution, step): (ExecutionId, &StepId),
+        now: Timestamp,
+    ) -> Result<SimilarRequests, ReadError> {
+        let (mut snapshot, _) = self.snapshot().await?;
+        let mut search = Search::new(workspace, now);
+        search.find(&mut snapshot, execution, step).await
     }
 
     /// Passes every pending approval of a workspace to `visit`, ordered by earliest expiry.

@@ -7,7 +7,7 @@ use super::push_owner;
 use crate::{database::write::normalize_for_search, search_terms::amount_term};
 
 /// A shorter prefix would match unrelated executions whenever somebody searches for a number.
-const ID_CHARS_MIN: usize = 8;
+const ID_CHARS_MIN: usize = contracts::ids::ExecutionId::SHORT_CHARS;
 
 #[derive(Debug, Clone)]
 pub struct Search {

@@ -15,6 +15,19 @@ pub const REJECTION_DAYS: i64 = 30;
 /// The number of matches that are described for one step, and the number of items that a text describes.
 pub const LISTED_MAX: usize = 10;
 
+/// How long a Slack message waits for its comparison with other requests, in milliseconds.
+pub const COMPARISON_WAIT_MS: u64 = 5000;
+
+/// Summarizes the possible duplicates. `subject` is their number, such as `2 similar requests`.
+pub fn duplicate_headline(subject: &str) -> String {
+    format!("{subject} in the last {ALIKE_DAYS} days")
+}
+
+/// Like [`duplicate_headline`], for earlier rejections.
+pub fn rejection_headline(subject: &str) -> String {
+    format!("{subject} rejected in the last {REJECTION_DAYS} days")
+}
+
 /// The fields of an [`ApprovalSummary`] that describe other requests.
 #[derive(Debug, Clone, Default)]
 pub struct SimilarRequests {
@@ -79,10 +92,7 @@ impl SimilarRequests {
             }
             (it.item.as_ref(), line)
         });
-        Some(Warning::new(
-            format!("{headline} in the last {ALIKE_DAYS} days"),
-            lines,
-        ))
+        Some(Warning::new(duplicate_headline(&headline), lines))
     }
 
     /// Describes the earlier rejections. `when` formats a time.
@@ -103,10 +113,7 @@ impl SimilarRequests {
             let _ = write!(line, " by `{}` {}: {}", it.by, when(it.at), it.reason);
             (it.item.as_ref(), line)
         });
-        Some(Warning::new(
-            format!("{headline} rejected in the last {REJECTION_DAYS} days"),
-            lines,
-        ))
+        Some(Warning::new(rejection_headline(&headline), lines))
     }
 }
 

@@ -124,6 +124,7 @@ impl Stage {
             | EventName::StepProposed
             | EventName::StepJudged => Self::Policy,
             EventName::StepBlocked
+            | EventName::StepCompared
             | EventName::VoteLapsed
             | EventName::ExecutionApproved
             | EventName::ExecutionRejected => Self::Approval,

@@ -76,6 +76,7 @@ fn required_by_reference(event: EventName) -> Option<&'static [&'static str]> {
         | EventName::ExecutionSignalled
         | EventName::ExecutionCommented
         | EventName::CallerReported
+        | EventName::StepCompared
         | EventName::SkillInstallRequested
         | EventName::SkillDisabled
         | EventName::PolicyActivationRequested

@@ -70,6 +70,7 @@ fn fields(event: EventName) -> Value {
         | EventName::StepReopened
         | EventName::ExecutionSignalled
         | EventName::ExecutionCommented
+        | EventName::StepCompared
         | EventName::CallerReported => interventions(event),
         EventName::SkillInstallRequested
         | EventName::SkillDisabled
@@ -327,6 +328,9 @@ fn interventions(event: EventName) -> Value {
             "by": ada(),
             "commentedAt": AT,
         })),
+        EventName::StepCompared => of_execution(json!({
+            "stepId": "refund", "blockId": EXECUTION, "alikeCount": 2, "sentCount": 1, "rejectionCount": 1, "comparedAt": AT,
+        })),
         EventName::CallerReported => of_execution(json!({
             "state": "collected",
             "by": ada(),
@@ -459,6 +463,8 @@ fn plans(event: EventName) -> Value {
                 "counts": ["refundsPerDay"],
                 "excludesStanding": true,
                 "excludesBatch": true,
+                "loweredBy": ["rule-1"],
+                "waived": approval(),
                 "policyVersion": digest(&bundle()),
                 "engineVersion": "cedar-4.14.1",
                 "judgedAt": AT,

@@ -146,7 +146,7 @@ fn only_two_events_have_more_than_one_writer() {
     );
     assert_eq!(
         Service::Projector.writable_events().collect::<Vec<_>>(),
-        [EventName::IncidentRaised]
+        [EventName::StepCompared, EventName::IncidentRaised]
     );
 }
 

@@ -63,8 +63,8 @@ pub(super) fn get<'a>(inputs: &'a Value, pointer: &str, indexes: &[usize]) -> Op
     })
 }
 
-/// Returns a name in `unknownIf` under which the inputs set a field that is not counted. `null` and an empty array set
-/// nothing.
+/// Returns a name in `unknownIf` under which the inputs set a field that is not counted. `null`, zero and an empty
+/// array set nothing.
 pub(super) fn find_uncounted<'a>(amount: &'a AmountPointer, inputs: &Value) -> Option<&'a String> {
     if amount.unknown_if.is_empty() {
         return None;
@@ -83,7 +83,9 @@ pub(super) fn find_uncounted<'a>(amount: &'a AmountPointer, inputs: &Value) -> O
     while let Some((value, pointers)) = rest.pop() {
         for (name, field) in value.as_object().into_iter().flatten() {
             let remaining = advance(&pointers, |token| token == name);
-            let is_set = !field.is_null() && field.as_array().is_none_or(|it| !it.is_empty());
+            let is_set = !field.is_null()
+                && !is_zero(field)
+                && field.as_array().is_none_or(|it| !it.is_empty());
             if remaining.is_empty() && is_set {
                 found.extend(listed.get(&fold_name(name)).copied());
             }
@@ -97,6 +99,13 @@ pub(super) fn find_uncounted<'a>(amount: &'a AmountPointer, inputs: &Value) -> O
         }
     }
     found.pop_first()
+}
+
+fn is_zero(value: &Value) -> bool {
+    let is_zero_text =
+        |text: &str| text.starts_with('0') && text.bytes().all(|it| it == b'0' || it == b'.');
+    value.as_str().is_some_and(is_zero_text)
+        || (value.is_number() && is_zero_text(&value.to_string()))
 }
 
 fn advance<'a>(pointers: &[&'a [String]], selects: impl Fn(&str) -> bool) -> Vec<&'a [String]> {

@@ -115,7 +115,7 @@ pub fn simulate_usage(
         let verdict = evaluation::evaluate_resolved(engine, plan, &step.id, &facts);
         let authorizer = step.authorization(verdict.verdict);
         for (counter, limit) in &counters {
-            let counts = authorizer.is_some_and(|it| counts_toward(limit, it));
+            let counts = authorizer.is_some_and(|it| counts_toward(limit, &verdict, it));
             let did_count = step.reserved_budgets.contains(&counter.name);
             // A verdict can be unchanged and still count differently, because the limit's definition decides
             // whether it covers the step and whether approved steps count.
@@ -129,7 +129,7 @@ pub fn simulate_usage(
             }
         }
         if let Some(authorizer) = authorizer {
-            forecast.assume_started(engine, &plan.actor, &facts, *at, authorizer);
+            forecast.assume_started(engine, &plan.actor, &facts, *at, (&verdict, authorizer));
         }
         usage.insert((step.execution, step.id), facts.limits);
     }

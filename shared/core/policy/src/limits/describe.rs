@@ -46,9 +46,16 @@ pub fn bundle_budgets(bundle: &Bundle) -> Vec<String> {
     bundle.limits.iter().map(description).collect()
 }
 
-/// Describes a step's usage of each budget that covers it.
-pub(crate) fn step_usage(engine: &Engine, actor: &Actor, step: &StepFacts) -> Vec<String> {
-    let limits = engine.covering_limits(step);
+/// Describes a step's usage of each budget that covers it, except those that count only what other policies match.
+pub(crate) fn step_usage(
+    engine: &Engine,
+    actor: &Actor,
+    step: &StepFacts,
+    ruling: &Ruling,
+) -> Vec<String> {
+    let limits = engine.covering_limits(step).filter(|(_, limit)| {
+        limit.matching.is_empty() || !limit.matching.is_disjoint(&ruling.automatic_by)
+    });
     let description = limits.filter_map(|(name, limit)| {
         let usage = step.limits.get(name)?;
         Some(self::describe_usage(

@@ -11,7 +11,7 @@ use crate::cedar_values::{RequestBuildError, pair, record, string_value};
 
 pub(crate) const fn cedar_type(kind: ValueType) -> &'static str {
     match kind {
-        ValueType::String => "String",
+        ValueType::String | ValueType::Account => "String",
         ValueType::Integer => "Long",
         ValueType::Boolean => "Bool",
         ValueType::Path => {
@@ -135,7 +135,7 @@ fn strings(items: impl IntoIterator<Item = impl AsRef<str>>) -> Value {
 /// Returns a value of the type, for validating a bundle's schema.
 pub(crate) fn sample(kind: ValueType) -> NormalizedValue {
     match kind {
-        ValueType::String => NormalizedValue::String(String::new()),
+        ValueType::String | ValueType::Account => NormalizedValue::String(String::new()),
         ValueType::Integer => NormalizedValue::Integer(1),
         ValueType::Boolean => NormalizedValue::Boolean(true),
         ValueType::Path => NormalizedValue::Path("/a".to_owned()),

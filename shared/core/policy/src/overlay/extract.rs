@@ -150,6 +150,9 @@ impl Reader<'_> {
         };
         let normalized = match self.input.kind {
             ValueType::String => NormalizedValue::String(text()?.to_owned()),
+            ValueType::Account => {
+                NormalizedValue::String(crate::effect::normalize_account(text()?))
+            }
             ValueType::Integer => {
                 NormalizedValue::Integer(value.as_i64().ok_or("it is not an integer")?)
             }

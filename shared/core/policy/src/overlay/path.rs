@@ -6,7 +6,7 @@ use unicode_normalization::UnicodeNormalization as _;
 const DEPTH_MAX: usize = 64;
 
 /// Returns the absolute path, in Unicode NFC and without `.`, `..` and repeated or trailing slashes.
-pub(super) fn normalize(text: &str, base: Option<&str>) -> Result<String, &'static str> {
+pub fn normalize(text: &str, base: Option<&str>) -> Result<String, &'static str> {
     let is_trimmed = |c: char| c.is_whitespace() || matches!(c, '"' | '\'' | '\u{feff}');
     let lowercase = text.to_ascii_lowercase();
     if text.contains(|c: char| c.is_control() || c == '\\') {

@@ -79,7 +79,7 @@ impl Engine {
         provisional: bool,
     ) -> Result<Ruling, RequestBuildError> {
         let evaluate =
-            |principal| self.evaluate_policies((facts, principal), moved, step, provisional);
+            |principal| self.evaluate_reclassified((facts, principal), moved, step, provisional);
         let first = evaluate(Principal::requester(facts, step.0))?;
         let Some(drafter) = step.0.drafter.as_deref() else {
             return Ok(first);
@@ -143,6 +143,7 @@ impl Engine {
             ),
         };
         ruling.verdict = ruling.verdict.max(verdict);
+        ruling.lowered_by.clear();
         ruling.reasons.insert(0, reason);
         ruling.denied_by.extend(dependent);
         let applicable = self
@@ -186,7 +187,11 @@ fn strictest(rulings: Vec<Ruling>) -> Ruling {
         .iter()
         .zip(rulings.iter().skip(1))
         .any(|(a, b)| a.definite != b.definite);
+    let is_lowered = rulings.iter().all(|it| !it.lowered_by.is_empty());
     for ruling in rulings {
+        if is_lowered {
+            merged.lowered_by.extend(ruling.lowered_by);
+        }
         merged.assisted_by.extend(ruling.assisted_by);
         merged.constraining.extend(ruling.constraining);
         merged.is_mixed |= ruling.is_mixed;

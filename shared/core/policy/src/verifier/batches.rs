@@ -320,7 +320,7 @@ impl BatchEvaluation<'_> {
                 } else {
                     Authorizer::Policy
                 };
-                forecast.assume_started(engine, actor, &item, now, authorizer);
+                forecast.assume_started(engine, actor, &item, now, (&verdict, authorizer));
             }
             Group::add(
                 &mut groups,

@@ -140,8 +140,16 @@ fn lowered_actions(
         )
     });
     // Check `state` as well as the catalog, which may not contain the latest installations yet.
+    let in_workspace = catalogue
+        .skills(workspace)
+        .filter(|it| it.pin.key == *request.skill_key);
+    let known: BTreeSet<&str> = in_workspace.map(|it| it.pin.version.as_str()).collect();
     let own = state.installations.values().filter_map(|installation| {
         let install_request = &installation.request;
+        // Parsing every earlier manifest again would make each installation slower than the last.
+        if known.contains(install_request.version.as_str()) {
+            return None;
+        }
         let metadata = matches!(installation.outcome, Some(InstallOutcome::Installed(_)))
             .then(|| install_request.manifest.skill_metadata().ok())??;
         Some((install_request.version.to_string(), Cow::Owned(metadata)))

@@ -421,12 +421,15 @@ impl EvaluationContext<'_> {
         )?;
         let mut counts = BTreeSet::new();
         if let Some(engine) = &engine {
-            ledgers
-                .budgets
-                .settle((engine, actor), (step, &mut facts), authorizer, now);
+            ledgers.budgets.settle(
+                (engine, actor),
+                (step, &mut facts),
+                (&verdict, authorizer),
+                now,
+            );
             let limits = engine.covering_limits(&facts).filter(|(name, limit)| {
                 facts.limits.contains_key(*name)
-                    && authorizer.is_some_and(|it| ledger::counts_toward(limit, it))
+                    && authorizer.is_some_and(|it| ledger::counts_toward(limit, &verdict, it))
             });
             counts.extend(limits.map(|(name, _)| name.clone()));
         }
@@ -508,5 +511,7 @@ fn blocked(reason: String) -> StepVerdict {
         dynamic: false,
         excludes_standing: false,
         excludes_batch: false,
+        lowered_by: Vec::new(),
+        waived: None,
     }
 }

@@ -62,10 +62,10 @@ impl Forecast {
         actor: &Actor,
         step: &StepFacts,
         now: Timestamp,
-        authorizer: Authorizer,
+        (verdict, authorizer): (&StepVerdict, Authorizer),
     ) {
         for (counter, limit) in engine.counters(actor, step, now) {
-            if counts_toward(limit, authorizer)
+            if counts_toward(limit, verdict, authorizer)
                 && let Some(usage) = step.limits.get(&counter.name)
             {
                 // Recorded totals may arrive out of order, so keep the one with the highest count.
@@ -114,16 +114,13 @@ pub(super) fn accumulate(
         let step = forecast.predict(engine, &facts.actor, step, now);
         facts.steps.insert(planned.id.clone(), step.clone());
         let verdict = evaluation::initial_verdict(Some(engine), facts, planned);
-        let authorizer = match verdicts
-            .entry(planned.id.clone())
-            .or_insert(verdict)
-            .verdict
-        {
+        let verdict = &*verdicts.entry(planned.id.clone()).or_insert(verdict);
+        let authorizer = match verdict.verdict {
             Verdict::Autonomous => Authorizer::Policy,
             Verdict::Assist => Authorizer::Approvers,
             Verdict::Blocked => continue,
         };
-        forecast.assume_started(engine, &facts.actor, &step, now, authorizer);
+        forecast.assume_started(engine, &facts.actor, &step, now, (verdict, authorizer));
     }
     verdicts
 }

@@ -9,7 +9,7 @@ use contracts::{
     canonical::Digest,
     event::Event,
     events::verifier::StepJudged,
-    facts::{Actor, StepFacts},
+    facts::{Actor, StepFacts, StepVerdict},
     limit::{BudgetVersion, Limit, LimitStanding, Reservation},
     time::Timestamp,
 };
@@ -44,9 +44,11 @@ impl BudgetCounter {
     }
 }
 
-/// Returns whether a step that starts with this authorization counts toward the limit.
-pub(crate) fn counts_toward(limit: &Limit, authorizer: Authorizer) -> bool {
-    !limit.autonomous || authorizer == Authorizer::Policy
+/// Returns whether a step that starts with this verdict and authorization counts toward the limit.
+pub(crate) fn counts_toward(limit: &Limit, verdict: &StepVerdict, authorizer: Authorizer) -> bool {
+    let mut policies = verdict.policy_ids.iter();
+    let matches = limit.matching.is_empty() || policies.any(|id| limit.matching.contains(id));
+    matches && (!limit.autonomous || authorizer == Authorizer::Policy)
 }
 
 /// Adds the time and the totals that a recorded verdict was based on.
@@ -159,7 +161,7 @@ impl Ledger {
         &mut self,
         (engine, actor): (&Engine, &Actor),
         (step, facts): (EffectiveStep<'_>, &mut StepFacts),
-        authorizer: Option<Authorizer>,
+        (verdict, authorizer): (&StepVerdict, Option<Authorizer>),
         now: Timestamp,
     ) {
         let reservation = step.reservation(facts.share());
@@ -168,7 +170,7 @@ impl Ledger {
             .map(|(counter, limit)| {
                 (
                     counter,
-                    authorizer.is_some_and(|authorizer| counts_toward(limit, authorizer)),
+                    authorizer.is_some_and(|authorizer| counts_toward(limit, verdict, authorizer)),
                 )
             })
             .collect();

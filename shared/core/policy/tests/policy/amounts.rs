@@ -241,6 +241,7 @@ fn every_counted_field_is_added_and_any_other_makes_the_amount_unknown() {
     for (fields, expected) in [
         (json!({}), "120 USD"),
         (json!({ "tip": { "amount": 3 } }), "123 USD"),
+        (json!({ "fee": 0, "parts": { "fee": "0.00" } }), "120 USD"),
         (
             json!({ "tip": { "amount": 3, "currency": "usd" } }),
             "123 USD",

@@ -25,6 +25,9 @@ use crate::http::{HttpRejection, body};
 /// How long a sign-in link remains valid after it is printed.
 const CODE_TTL: Duration = Duration::from_mins(10);
 
+/// Beyond this number, a new code replaces the oldest.
+const CODES_MAX: usize = 64;
+
 /// The codes that have been issued but not yet redeemed.
 #[derive(Clone, Default)]
 pub struct Codes(Arc<Mutex<Vec<UnredeemedCode>>>);
@@ -48,7 +51,11 @@ impl Codes {
 
     /// Adds a code, or restores one after a failed sign-in.
     pub fn insert(&self, code: UnredeemedCode) {
-        self.lock().push(code);
+        let mut codes = self.lock();
+        if codes.len() >= CODES_MAX {
+            codes.remove(0);
+        }
+        codes.push(code);
     }
 
     /// Replaces the code in a sign-in request with its token. Also returns the consumed code, if there was one.
@@ -66,7 +73,7 @@ impl Codes {
                 let minutes = CODE_TTL.as_secs() / 60;
                 let detail = format!(
                     "the link has already been used or is more than {minutes} minutes old: sign in with a \
-                     token, or restart the control plane to get a new link"
+                     token, or get a new link with `controlplane open`"
                 );
                 Problem::new(Code::Unauthenticated, detail)
             })?;
@@ -90,7 +97,7 @@ impl Codes {
         let is_match = |code: &UnredeemedCode| bool::from(code.hash.bytes().ct_eq(hash.bytes()));
         let found = codes.iter().map(is_match).collect::<Vec<_>>();
         let at = found.into_iter().position(|is_match| is_match)?;
-        Some(codes.swap_remove(at))
+        Some(codes.remove(at))
     }
 
     fn lock(&self) -> MutexGuard<'_, Vec<UnredeemedCode>> {

@@ -82,6 +82,8 @@ async fn the_histories_contain_every_event_that_has_a_decider() {
         EventName::StepAccepted,
         EventName::StepCompensated,
         EventName::SlotsUpdated,
+        // The notifier's tests replay this one.
+        EventName::StepCompared,
         EventName::NoticesReported,
         EventName::IncidentRaised,
     ];

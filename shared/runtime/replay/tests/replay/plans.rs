@@ -154,10 +154,21 @@ fn describe(record: &ExecutionRecord) -> String {
 
 #[tokio::test]
 async fn the_policy_examples_page_shows_the_actual_results() {
+    expect_file!["../../../../docs/reference/policy-examples.md"]
+        .assert_eq(&with_actual_results(PAGE).await);
+}
+
+#[tokio::test]
+async fn conditions_lists_and_invalid_drafts_have_the_recorded_results() {
+    expect_file!["drafts.md"].assert_eq(&with_actual_results(include_str!("drafts.md")).await);
+}
+
+/// Runs each example of a page, and replaces its result.
+async fn with_actual_results(written: &str) -> String {
     let mut page = String::new();
     let mut example = Example::default();
     let mut count = 0;
-    let mut lines = PAGE.lines();
+    let mut lines = written.lines();
     while let Some(line) = lines.next() {
         writeln!(page, "{line}").unwrap();
         if line.starts_with('#') {
@@ -188,6 +199,6 @@ async fn the_policy_examples_page_shows_the_actual_results() {
             _ => {}
         }
     }
-    assert!(count >= 60, "{count} examples");
-    expect_file!["../../../../docs/reference/policy-examples.md"].assert_eq(&page);
+    assert!(count >= 25, "{count} examples");
+    page
 }

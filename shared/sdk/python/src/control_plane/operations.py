@@ -1342,6 +1342,8 @@ class StepSummary(TypedDict):
     startedAt: NotRequired[str]
     status: StepStatus
     tier: NotRequired[RiskTier]
+    # Present if the step would require approval without trial mode.
+    trial: NotRequired[bool]
     # The step that this one compensates for, if the run fails or is cancelled after that step was performed.
     undoes: NotRequired[str]
     uses: str
@@ -2265,6 +2267,8 @@ class Limit(TypedDict):
     # Whether input values are compared exactly. By default, case, whitespace and Unicode forms are normalized, so `Ann
     # ` and `ann` share a total.
     exactKeys: NotRequired[bool]
+    # The IDs of policies. If there are any, only steps that one of them matches are counted.
+    matching: NotRequired[list[str]]
     # The actions to count: `skill.key` for all actions of a skill, or `skill.key/action` for one.
     of: list[str]
     per: Window
@@ -2322,7 +2326,7 @@ class Trust(TypedDict):
     publishers: NotRequired[list[TrustedPublisher]]
 
 # How the values of a visible input are parsed and normalized.
-ValueType = Literal["string", "integer", "boolean", "path", "url", "email", "command"]
+ValueType = Literal["string", "integer", "boolean", "path", "url", "email", "account", "command"]
 
 VisibleInput = TypedDict("VisibleInput", {
     "base": "NotRequired[str]",
@@ -2346,6 +2350,8 @@ class Bundle(TypedDict):
     limits: NotRequired[dict[str, Limit]]
     # Cedar policies, keyed by file name.
     policies: NotRequired[dict[str, str]]
+    # What a project file manages in this workspace. Policies cannot read it.
+    project: NotRequired[dict[str, Any]]
     # A Cedar schema in Cedar syntax. If empty, the schema included in this build is used.
     schema: NotRequired[str]
     # The highest risk tier that can be approved in Slack. Defaults to `medium`, so that high risk requires the console,
@@ -2357,6 +2363,9 @@ class Bundle(TypedDict):
     thresholds: NotRequired[dict[str, int]]
     # The time zone for `context.time` and budgets, such as `Europe/Berlin`. Defaults to UTC.
     timeZone: NotRequired[str]
+    # The tools in trial mode: `*`, `skill.key` or `skill.key/action`. Their calls below high risk run even if policy
+    # requires approval.
+    trial: NotRequired[list[str]]
     trust: NotRequired[Trust]
     # Inputs that this bundle locates itself, by name. Policies and budgets use them like those in `inputs`.
     visible: NotRequired[dict[str, VisibleInput]]
@@ -2619,11 +2628,15 @@ class StepVerdict(TypedDict):
     # Whether a standing approval can neither cover the step nor result from its votes, because a deciding policy reads
     # a budget or an input is unreadable. Set only for steps in a task.
     excludesStanding: NotRequired[bool]
+    # The IDs of the policies that lowered the declared risk of this call before it was evaluated.
+    loweredBy: NotRequired[list[str]]
     # The IDs of the policies that determined the verdict, sorted.
     policyIds: list[str]
     reasons: list[str]
     tier: RiskTier
     verdict: Verdict
+    # The approval that the step would require without trial mode.
+    waived: NotRequired[ApprovalRule]
 
 
 class ChangedStep(TypedDict):

@@ -225,6 +225,7 @@ impl Execution {
             }
             Event::ExecutionCommented(_)
             | Event::CallerReported(_)
+            | Event::StepCompared(_)
             | Event::StepOffered(_)
             | Event::StepClaimed(_) => Ok(()),
             Event::Paused(_) => self.set_paused(true),

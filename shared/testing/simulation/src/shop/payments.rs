@@ -24,6 +24,7 @@ pub(super) fn limit() -> Limit {
         per: Window::Day,
         autonomous: false,
         exact_keys: false,
+        matching: [].into(),
     }
 }
 

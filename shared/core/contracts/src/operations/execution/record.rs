@@ -139,6 +139,8 @@ message! {
         tier: RiskTier,
         /// The reasons for the verdict.
         reasons: Vec<String>,
+        /// Present if the step would require approval without trial mode.
+        trial: bool,
         inputs_digest: Digest,
         /// Present while the step is waiting for approval.
         approval: OpenApproval,

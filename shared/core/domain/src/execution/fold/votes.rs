@@ -12,6 +12,7 @@ use contracts::{
     events::{
         executor::{FailureCode, StepBlocked, VoteLapsed},
         intake::{ExecutionApproved, ExecutionRejected},
+        projector::StepCompared,
     },
     operations::execution::DroppedItem,
     record::RecordedEvent,
@@ -47,11 +48,28 @@ pub(super) fn blocked(known: &mut ExecutionState, event: &Arc<StepBlocked>) -> F
                 opened: Arc::clone(event),
                 tier,
                 votes: BTreeMap::new(),
+                comparison: None,
             });
             Ok(())
         }
         _ => Err("the step is not waiting to start".to_owned()),
     }
+}
+
+pub(super) fn compared(known: &mut ExecutionState, event: &Arc<StepCompared>) -> FoldResult {
+    let block = known.step(&event.step_id).and_then(|it| it.open_block());
+    let run = block
+        .filter(|it| {
+            it.opened.block_id == event.block_id
+                && crate::execution::comparison::is_news(it, (event.alike_count, event.sent_count))
+        })
+        .ok_or("no approval request is waiting for a comparison")?
+        .opened
+        .run_id;
+    if let Some(block) = &mut runnable_step(known, run, &event.step_id)?.block {
+        block.comparison = Some(Arc::clone(event));
+    }
+    Ok(())
 }
 
 /// Applies an approval. The vote counts if the approval request (`Block`) is still open, the vote was recorded

@@ -4,8 +4,8 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use compiler::rules::Rules;
 use contracts::{
-    events::executor::StepBlocked, facts::Actor, ids::PrincipalId, plan::RiskTier,
-    task::StandingRequest, time::Timestamp,
+    events::executor::StepBlocked, events::projector::StepCompared, facts::Actor, ids::PrincipalId,
+    plan::RiskTier, task::StandingRequest, time::Timestamp,
 };
 
 #[derive(Debug, Clone, PartialEq)]
@@ -17,6 +17,7 @@ pub struct Block {
     pub policy_ids: Vec<String>,
     /// Votes that count, by voter.
     pub votes: BTreeMap<PrincipalId, CountedVote>,
+    pub comparison: Option<Arc<StepCompared>>,
 }
 
 #[derive(Debug, Clone, PartialEq)]

@@ -126,6 +126,8 @@ impl FakeVerifier {
             dynamic,
             excludes_standing: false,
             excludes_batch: false,
+            lowered_by: Vec::new(),
+            waived: None,
         }
     }
 

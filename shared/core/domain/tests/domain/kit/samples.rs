@@ -443,6 +443,17 @@ pub fn sample(name: EventName, world: &World) -> Event {
             rules,
         }
         .into(),
+        EventName::StepCompared => contracts::events::projector::StepCompared {
+            execution_id,
+            step_id,
+            block_id,
+            alike_count: 1,
+            sent_count: 0,
+            rejection_count: 0,
+            compared_at: time,
+            rules,
+        }
+        .into(),
         EventName::VoteLapsed => executor::VoteLapsed {
             approver: None,
             execution_id,

@@ -85,6 +85,10 @@ pub(super) fn combine(
     let policies: BTreeSet<_> = deciding()
         .flat_map(|it| it.verdict.policy_ids.iter().cloned())
         .collect();
+    let lowered_by: BTreeSet<_> = groups
+        .iter()
+        .flat_map(|it| &it.verdict.lowered_by)
+        .collect();
     let rounds = (rules.len() > 1).then(|| {
         format!(
             "the items have {} different approval rules, which are requested one after another",
@@ -107,6 +111,8 @@ pub(super) fn combine(
         dynamic: false,
         excludes_standing: false,
         excludes_batch: false,
+        lowered_by: lowered_by.into_iter().cloned().collect(),
+        waived: deciding().find_map(|it| it.verdict.waived.clone()),
     };
     (combined, rules)
 }

@@ -8,6 +8,7 @@
 use std::collections::BTreeSet;
 
 use contracts::{
+    bundle::DEVELOPMENT,
     events::intake::SkillInstallRequested,
     facts::ActorType,
     ids::{ActionName, WorkspaceId},
@@ -19,11 +20,7 @@ use domain::{
 };
 use skills::verify::Request;
 
-/// How long the first administrator's request remains valid for confirmation.
-const CONFIRM_WITHIN_MS: u64 = 7 * 24 * 60 * 60 * 1000;
-
-/// The provenance of skills that are signed with a development key.
-const DEVELOPMENT: &str = "development";
+use crate::exemptions::is_second_person;
 
 /// Describes what this request still needs before it may lower an action's effect or risk. Returns `None` if all
 /// requirements are met.
@@ -64,9 +61,10 @@ pub(super) fn unmet_requirement(
 /// Returns whether `current` confirms the `earlier` request by a different person.
 fn confirms(current: &SkillInstallRequested, earlier: &SkillInstallRequested) -> bool {
     earlier.lowering_reason.is_some()
-        && earlier.by.kind != ActorType::Agent
-        && !earlier.by.shares_principal_with(&current.by)
-        && current.requested_at.since_ms(earlier.requested_at) <= CONFIRM_WITHIN_MS
+        && is_second_person(
+            (&earlier.by, earlier.requested_at),
+            (&current.by, current.requested_at),
+        )
         && earlier.manifest == current.manifest
 }
 
