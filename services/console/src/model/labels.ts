@@ -401,6 +401,8 @@ export function describeEvent(entry: HistoryEvent): string {
         : data.state === 'waiting'
           ? 'reconnected'
           : 'disconnected';
+    case 'execution.step.compared':
+      return 'Compared with other requests';
     case 'execution.commented':
       return data.text === undefined ? 'commented' : `commented: ${String(data.text)}`;
     case 'execution.step.proposed':

@@ -15,6 +15,7 @@ import { pageAt } from './pages';
 import { Shortcuts } from './shortcuts';
 import { ThemeSwitch } from './theme';
 import { Timestamp, useNow } from './time';
+import { TrialMode } from './trial-mode';
 import { WorkspaceMenu } from './workspaces';
 
 /** The number of steps that are waiting for the user's vote. */
@@ -112,6 +113,7 @@ export function Shell({ children }: { children: ComponentChildren }) {
         </div>
       </header>
       {may('execution.read') && <Holds round={holdsPlaced} />}
+      {may('policy.read') && <TrialMode />}
       <Banner />
       <main id="content" tabIndex={-1}>
         {children}
