@@ -1,6 +1,6 @@
 //! Argument parsers that several commands share.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use client::{failure::Failure, input::InputText};
 use contracts::{canonical::parsing::Reader, duration, plan::Status, time::Timestamp};
@@ -19,8 +19,22 @@ pub fn parse_status(text: &str) -> Result<Status, String> {
     parse_enum(text, STATUSES)
 }
 
-/// Parses a date in UTC, a timestamp, or a duration before now.
+#[derive(Debug, clap::Args)]
+pub struct ProjectArgs {
+    /// Project file
+    #[arg(long = "project", value_name = "FILE", default_value = project::FILE_NAME)]
+    pub file: PathBuf,
+}
+
+/// Parses a date in UTC, `today`, `yesterday`, a timestamp, or a duration before now.
 pub fn parse_timestamp(text: &str) -> Result<Timestamp, String> {
+    const DAY_MS: i64 = 24 * 60 * 60 * 1000;
+    for (name, days_ago) in [("today", 0), ("yesterday", 1)] {
+        if text.eq_ignore_ascii_case(name) {
+            let day = System.now().as_millis().div_euclid(DAY_MS) - days_ago;
+            return Ok(Timestamp::from_millis(day * DAY_MS));
+        }
+    }
     parse_time(text, |ms| {
         Timestamp::from_millis(System.now().as_millis().saturating_sub_unsigned(ms))
     })

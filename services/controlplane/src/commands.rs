@@ -18,11 +18,14 @@ pub mod inbox;
 pub mod incident;
 pub mod install;
 pub mod intent;
+pub mod log;
 pub mod login;
 pub mod mcp;
 pub mod notice;
+pub mod open;
 pub mod plan;
 pub mod policy;
+pub mod project;
 pub mod replay;
 pub mod report;
 pub mod restore;
@@ -30,16 +33,17 @@ pub mod retention;
 pub mod schedule;
 pub mod service;
 pub mod skill;
+pub mod status;
 pub mod task;
 pub mod trace;
 pub mod up;
 pub mod user;
 pub mod workspace;
 
-use std::process::ExitCode;
+use std::{ffi::OsString, process::ExitCode};
 
 use apidocs::{asyncapi, capabilities, openapi};
-use clap::{CommandFactory as _, Parser, Subcommand, ValueEnum};
+use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand, ValueEnum};
 use clap_complete::Shell;
 use client::failure::{EXIT_CODES, Failure};
 use contracts::{bundle::Bundle, draft::Draft, manifest::SkillManifest};
@@ -49,8 +53,9 @@ use terminal::{
     session::GlobalArgs,
 };
 
-/// Govern the actions of AI agents and people: compile intents into plans, check them against policy, collect
-/// approvals, run them, and keep an audit trail.
+use crate::prefixes::{PLACEHOLDER, Prefix};
+
+/// Govern the tool calls of AI agents: allow, ask or deny each one, and keep an audit trail.
 #[derive(Debug, Parser)]
 #[command(
     name = "controlplane",
@@ -67,8 +72,28 @@ pub struct CommandLine {
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Run a complete control plane on this machine until Ctrl-C
+    /// Create controlplane.yaml from the configuration of your MCP client
+    Init(project::init::Args),
+    /// Run a control plane on this machine, and apply controlplane.yaml, until Ctrl-C
     Up(Box<local::up::Args>),
+    /// Show what the rules decide for each tool, and fail on a rule that cannot work
+    Check(project::check::Args),
+    /// Show the tools, and what is waiting for you
+    Status,
+    /// Open the console in a browser, signed in
+    Open,
+    /// List calls with their arguments, outcomes and approvers, newest first
+    Log(log::Args),
+    /// Review and approve a waiting call
+    Approve(execution::vote::Approve),
+    /// Review and reject a waiting call
+    Reject(execution::vote::Reject),
+    /// Show what `apply` would change, and which recent verdicts would differ
+    Diff(project::remote::Diff),
+    /// Make the workspace of another control plane match the project file
+    Apply(project::remote::Apply),
+    /// Write a project file that describes a workspace
+    Export(project::export::Args),
     /// Run a demo: a control plane, a worker, and a refund that requires approval
     Demo(demo::Args),
     /// Benchmark executions on this machine
@@ -183,6 +208,8 @@ enum Document {
     Asyncapi,
     /// Capabilities, operations and events, with their versions
     Capabilities,
+    /// JSON Schema of a project file
+    Project,
     /// JSON Schema of a plan draft
     Draft,
     /// JSON Schema of a skill manifest
@@ -194,11 +221,20 @@ enum Document {
 }
 
 /// Runs one command, reports any error, and returns the exit code.
-pub async fn run(line: CommandLine) -> ExitCode {
+pub async fn run(arguments: Vec<OsString>) -> ExitCode {
     // Installation fails only if a crypto provider is already installed, so the error can be ignored.
     let _ = rustls::crypto::ring::default_provider().install_default();
-    let CommandLine { global, command } = line;
-    match Box::pin(dispatch(command, &global)).await {
+    let (line, prefixes) = parse(arguments.clone());
+    let global = line.global;
+    let result = async {
+        let command = if prefixes.is_empty() {
+            line.command
+        } else {
+            complete(arguments, &prefixes, &global).await?
+        };
+        Box::pin(dispatch(command, &global)).await
+    };
+    match Box::pin(result).await {
         Ok(code) => match stdout_error() {
             None => code,
             Some(error) => {
@@ -213,9 +249,50 @@ pub async fn run(line: CommandLine) -> ExitCode {
     }
 }
 
+/// Exits on a usage error. Each shortened execution ID is parsed as a placeholder, and returned.
+fn parse(mut arguments: Vec<OsString>) -> (CommandLine, Vec<Prefix>) {
+    let mut prefixes = Vec::new();
+    loop {
+        let matches =
+            crate::help::with_groups(CommandLine::command()).try_get_matches_from(&arguments);
+        let error = match matches.and_then(|it| CommandLine::from_arg_matches(&it)) {
+            Ok(line) => return (line, prefixes),
+            Err(error) => error,
+        };
+        let Some(prefix) = Prefix::of(&error, &arguments) else {
+            error.exit()
+        };
+        prefix.replace(&mut arguments, PLACEHOLDER);
+        prefixes.push(prefix);
+    }
+}
+
+/// Returns the command with the whole execution IDs.
+async fn complete(
+    mut arguments: Vec<OsString>,
+    prefixes: &[Prefix],
+    global: &GlobalArgs,
+) -> Result<Command, Failure> {
+    let api = global.session("admin")?.api;
+    for prefix in prefixes {
+        prefix.replace(&mut arguments, &prefix.resolve(&api).await?.to_string());
+    }
+    Ok(parse(arguments).0.command)
+}
+
 async fn dispatch(command: Command, global: &GlobalArgs) -> Result<ExitCode, Failure> {
     match command {
         Command::Up(args) => Box::pin(up::run(*args, global)).await?,
+        Command::Init(args) => project::init::run(&args, global)?,
+        Command::Check(args) => Box::pin(project::check::run(args, global)).await?,
+        Command::Diff(args) => Box::pin(project::remote::diff(args, global)).await?,
+        Command::Apply(args) => Box::pin(project::remote::apply(args, global)).await?,
+        Command::Export(args) => Box::pin(project::export::run(args, global)).await?,
+        Command::Status => status::run(global).await?,
+        Command::Open => open::run(global).await?,
+        Command::Log(args) => log::run(args, global).await?,
+        Command::Approve(args) => execution::vote::approve(args, global).await?,
+        Command::Reject(args) => execution::vote::reject(args, global).await?,
         Command::Bench(args) => Box::pin(bench::harness::run(*args, global)).await?,
         Command::Demo(args) => Box::pin(demo::run(args, global)).await?,
         Command::Replay(args) => return replay::run(args, global).await,
@@ -259,6 +336,7 @@ async fn dispatch(command: Command, global: &GlobalArgs) -> Result<ExitCode, Fai
                 Document::Openapi => openapi::document(),
                 Document::Asyncapi => asyncapi::document(),
                 Document::Capabilities => capabilities::document(),
+                Document::Project => ::project::file::ProjectFile::schema(),
                 Document::Draft => Draft::schema(),
                 Document::Manifest => SkillManifest::complete_schema(),
                 Document::Bundle => Bundle::schema(),

@@ -5,12 +5,15 @@
 //! * [`arguments`]: argument parsers that several commands share
 //! * [`bundle_files`], [`manifests`], [`offline_files`]: the files that several commands read or write
 //! * [`base_version`]: the version that exported files are based on
+//! * `help`: the list of commands; `prefixes`: shortened execution IDs
 //! * [`output`]: output that several commands share
 
 pub mod arguments;
 pub mod base_version;
 pub mod bundle_files;
 pub mod commands;
+mod help;
 pub mod manifests;
 pub mod offline_files;
 pub mod output;
+mod prefixes;

@@ -2,8 +2,7 @@
 
 use std::process::ExitCode;
 
-use clap::Parser as _;
-use controlplane::commands::{CommandLine, service};
+use controlplane::commands::service;
 
 // INVARIANT: single-threaded runtime. Child processes are killed when the thread that started them exits
 // (`up::child`), so that thread must live as long as the process.
@@ -12,6 +11,6 @@ async fn main() -> ExitCode {
     apidocs::build::set_commit(env!("BUILT_COMMIT"));
     match service::invoked_service() {
         Some(service) => service::run(service).await,
-        None => controlplane::commands::run(CommandLine::parse()).await,
+        None => controlplane::commands::run(std::env::args_os().collect()).await,
     }
 }

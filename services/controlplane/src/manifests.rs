@@ -7,8 +7,7 @@ use contracts::{
     canonical::Digest,
     manifest::{CALLER_ENTRY_POINT, SkillManifest, SkillMetadata},
 };
-use ops::keys::DEVELOPMENT;
-use serde_json::json;
+use ops::manifest::development_manifest;
 use terminal::session::GlobalArgs;
 
 /// Returns the unsigned manifest of a skill that runs in its caller.
@@ -25,24 +24,6 @@ pub fn caller_manifest(
         (CALLER_ENTRY_POINT, digest),
         metadata,
     )
-}
-
-/// Returns an unsigned manifest that a development key may sign. `digest` identifies the code at the entry point.
-pub fn development_manifest(
-    (key, version): (&str, &str),
-    publisher: &str,
-    (entry_point, digest): (&str, Digest),
-    metadata: &impl serde::Serialize,
-) -> Result<SkillManifest, Failure> {
-    let manifest = json!({
-        "schemaVersion": "1.0.0",
-        "skill": { "key": key, "version": version, "entryPoint": entry_point },
-        "publisher": { "id": publisher, "provenance": DEVELOPMENT },
-        "artifact": { "digest": format!("sha256:{digest}") },
-        "compatibility": {},
-        "metadata": metadata,
-    });
-    Ok(serde_json::from_value(manifest).map_err(anyhow::Error::new)?)
 }
 
 pub fn publisher_key(global: &GlobalArgs, publisher: &str) -> Result<PathBuf, Failure> {

@@ -6,6 +6,8 @@ pub mod ballot;
 pub mod bundle_findings;
 pub mod execution;
 pub mod policy_references;
+pub mod rules;
+pub mod simulation;
 pub mod watch;
 
 pub const REVEAL_HINT: &str =

@@ -85,6 +85,8 @@ mod operator_mode;
 mod ownership;
 #[path = "controlplane_it/policy_commands.rs"]
 mod policy_commands;
+#[path = "controlplane_it/projects.rs"]
+mod projects;
 #[path = "controlplane_it/queries.rs"]
 mod queries;
 #[path = "controlplane_it/reference_pages.rs"]

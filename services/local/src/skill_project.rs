@@ -23,7 +23,10 @@ use tokio::process::Command;
 use crate::up::child::die_with_parent;
 
 /// The interval between scans for changes. File notifications do not work in the shared folders of virtual machines.
-const SCAN_INTERVAL: Duration = Duration::from_millis(400);
+pub(crate) const SCAN_INTERVAL: Duration = Duration::from_millis(400);
+
+/// The end of the line with which `skill dev` reports that it serves a skill.
+pub const READY: &str = "edit the code to reload it, or press Ctrl-C to stop";
 
 const SOURCE_FILES_MAX: usize = 2000;
 
@@ -40,6 +43,13 @@ pub enum Language {
 }
 
 impl Language {
+    fn of(directory: &Path) -> Result<Self, Failure> {
+        let mut languages = [Self::Python, Self::Typescript].into_iter();
+        languages.find(|it| directory.join(it.skill_file()).is_file()).ok_or_else(|| {
+            Failure::Usage(format!("`{}` has no `skill.py` or `skill.ts`: specify a directory that `skill new` created", directory.display()))
+        })
+    }
+
     /// Returns the file that declares the skill.
     pub const fn skill_file(self) -> &'static str {
         match self {
@@ -67,10 +77,7 @@ pub struct Project {
 impl Project {
     pub fn open(directory: &Path) -> Result<Self, Failure> {
         let shown = directory.display();
-        let language = [Language::Python, Language::Typescript]
-            .into_iter()
-            .find(|it| directory.join(it.skill_file()).is_file());
-        let language = language.ok_or_else(|| Failure::Usage(format!("`{shown}` has no `skill.py` or `skill.ts`: specify a directory that `skill new` created")))?;
+        let language = Language::of(directory)?;
         let root = directory
             .canonicalize()
             .with_context(|| format!("cannot resolve `{shown}`"))?;
@@ -85,48 +92,8 @@ impl Project {
         })
     }
 
-    /// Returns the digest of the source files and the list of dependencies.
     pub fn digest(&self) -> anyhow::Result<Digest> {
-        let mut files = BTreeSet::from([PathBuf::from(self.language.dependencies().0)]);
-        let mut directories = vec![PathBuf::new()];
-        while let Some(directory) = directories.pop() {
-            // An editor may remove a file or directory during the scan.
-            for entry in fs::read_dir(self.root.join(&directory))
-                .into_iter()
-                .flatten()
-                .flatten()
-            {
-                let name = entry.file_name();
-                let path = directory.join(&name);
-                if name.as_encoded_bytes().starts_with(b".")
-                    || IGNORED_DIRECTORIES.iter().any(|it| name == *it)
-                {
-                    continue;
-                }
-                if entry.file_type().is_ok_and(|it| it.is_dir()) {
-                    directories.push(path);
-                } else if path
-                    .extension()
-                    .is_some_and(|it| SOURCE_EXTENSIONS.iter().any(|known| it == *known))
-                {
-                    files.insert(path);
-                }
-            }
-            ensure!(
-                files.len() <= SOURCE_FILES_MAX,
-                "the project has more than {SOURCE_FILES_MAX} source files: give the skill its own directory"
-            );
-        }
-        let digest = |path: &PathBuf| {
-            Digest::of_parts([
-                path.as_os_str().as_encoded_bytes(),
-                &fs::read(self.root.join(path)).unwrap_or_default(),
-            ])
-        };
-        let digests: Vec<_> = files.iter().map(digest).collect();
-        Ok(Digest::of_parts(
-            digests.iter().map(|it| it.bytes().as_slice()),
-        ))
+        source_digest(&self.root, self.language)
     }
 
     /// Waits until the sources differ from `known` and have stopped changing, and returns their digest.
@@ -228,4 +195,57 @@ impl Project {
         );
         Ok(())
     }
+}
+
+/// Returns the digest of the source files and the list of dependencies.
+fn source_digest(root: &Path, language: Language) -> anyhow::Result<Digest> {
+    let mut files = BTreeSet::from([PathBuf::from(language.dependencies().0)]);
+    let mut directories = vec![PathBuf::new()];
+    while let Some(directory) = directories.pop() {
+        // An editor may remove a file or directory during the scan.
+        for entry in fs::read_dir(root.join(&directory))
+            .into_iter()
+            .flatten()
+            .flatten()
+        {
+            let name = entry.file_name();
+            let path = directory.join(&name);
+            if name.as_encoded_bytes().starts_with(b".")
+                || IGNORED_DIRECTORIES.iter().any(|it| name == *it)
+            {
+                continue;
+            }
+            if entry.file_type().is_ok_and(|it| it.is_dir()) {
+                directories.push(path);
+            } else if path
+                .extension()
+                .is_some_and(|it| SOURCE_EXTENSIONS.iter().any(|known| it == *known))
+            {
+                files.insert(path);
+            }
+        }
+        ensure!(
+            files.len() <= SOURCE_FILES_MAX,
+            "the project has more than {SOURCE_FILES_MAX} source files: give the skill its own directory"
+        );
+    }
+    let digest = |path: &PathBuf| {
+        Digest::of_parts([
+            path.as_os_str().as_encoded_bytes(),
+            &fs::read(root.join(path)).unwrap_or_default(),
+        ])
+    };
+    let digests: Vec<_> = files.iter().map(digest).collect();
+    Ok(Digest::of_parts(
+        digests.iter().map(|it| it.bytes().as_slice()),
+    ))
+}
+
+/// Returns whether a manifest describes the current code in a directory.
+pub fn is_described_by(
+    directory: &Path,
+    manifest: &contracts::manifest::SkillManifest,
+) -> Result<bool, Failure> {
+    let code = source_digest(directory, Language::of(directory)?)?;
+    Ok(manifest.artifact.digest == format!("sha256:{code}"))
 }

@@ -12,6 +12,7 @@
 //! * [`maintenance`]: erasure runs; `erasure_schedule`: their schedule
 //! * [`child`]: process supervision; [`readiness`]: readiness checks; [`services`]: starts the services
 //! * [`bridges`]: workers that call external tools; [`drafter`]: the optional drafter
+//! * [`project`]: applies the project file, and runs its servers
 //! * [`gateway`]: a single address for commands and queries
 //! * [`tenants`]: the broker's users; `tenant_updates`: updates them when workspaces and principals change
 //! * [`bootstrap`]: the initial policy and its trusted publishers
@@ -32,6 +33,7 @@ mod erasure_schedule;
 pub mod gateway;
 pub mod identities;
 pub mod maintenance;
+pub mod project;
 pub mod readiness;
 pub mod services;
 pub mod setup;
@@ -89,6 +91,33 @@ pub struct LocalControlPlane {
     pub intakes: Vec<SocketAddr>,
     /// Absent with an external broker.
     pub maintenance: Option<Maintenance>,
+    bridges: Vec<bridges::RunningBridge>,
+    notifier: Notifier,
+}
+
+/// Where the notifier's destinations come from.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Notifier {
+    Absent,
+    Project,
+    /// The file of `--notices`.
+    Configured,
+}
+
+impl Notifier {
+    /// Also returns the destinations file.
+    fn select(
+        directory: &Directory,
+        settings: &directory::Settings,
+    ) -> (Self, Option<std::path::PathBuf>) {
+        match &settings.notices {
+            Some(file) => (Self::Configured, Some(file.clone())),
+            None if directory.project_notices().exists() => {
+                (Self::Project, Some(directory.project_notices()))
+            }
+            None => (Self::Absent, None),
+        }
+    }
 }
 
 /// Starts the broker, the services and the gateway. On failure, `children` holds the processes that were already
@@ -99,8 +128,6 @@ pub async fn start(
     screen: Screen,
     children: &mut Children,
 ) -> Result<LocalControlPlane, Failure> {
-    // Report an invalid file before any process starts.
-    args.drafter.as_deref().map(drafter::load).transpose()?;
     let setup = LocalSetup::resolve(directory, args, screen).await?;
     let broker = match &args.nats_url {
         Some(url) => Broker {
@@ -153,7 +180,7 @@ pub async fn start_on(
         }
     };
     let directory = setup.directory;
-    let drafter = match &setup.args.drafter {
+    let drafter = match setup.settings.drafter.clone() {
         Some(file) => Some((
             file,
             identities::drafter(directory.root(), &setup.settings.workspace)?,
@@ -162,7 +189,7 @@ pub async fn start_on(
     };
     let plane = Box::pin(start_services(setup, broker, inboxes, children)).await?;
     if let Some((file, identity)) = drafter {
-        drafter::start(file, identity, &plane.context, directory, children).await?;
+        drafter::start(&file, identity, &plane.context, directory, children).await?;
     }
     if let Some(updater) = updater {
         updater
@@ -211,9 +238,10 @@ async fn start_services(
     let installer = options(&nats_url, INSTALLER, streams, passwords.as_ref())?.tls(tls.clone());
     // On an external broker, leave the republish setting unchanged unless `--republish` is passed.
     let own = is_managed.then_some(settings.republish);
+    let republish = own.or_else(|| args.republish.map(Switch::is_on));
     let install_options = InstallOptions {
         replicas,
-        republish: own.or_else(|| args.republish.map(Switch::is_on)),
+        republish,
         inboxes,
         ..InstallOptions::new(streams)
     };
@@ -223,12 +251,11 @@ async fn start_services(
         staging.keep_in_memory(children);
     }
 
-    if let Some(passwords) = &passwords {
-        assign_broker_users(&mut identities, &settings.workspace, passwords);
-    }
+    assign_broker_users(&mut identities, &settings.workspace, passwords.as_ref());
     let url = public_url(listener.local_addr(), encryption.is_some())?;
     let checkpoint_key = keys::checkpoint_verifier(&directory.checkpoint_key())?;
     ensure_session_key(directory)?;
+    let (notifier, notices) = Notifier::select(directory, &settings);
     let addresses = services::start(
         &services::ServiceSettings {
             directory,
@@ -238,7 +265,7 @@ async fn start_services(
             durability: settings.durability,
             passwords: passwords.as_ref(),
             has_principal_users,
-            notices: settings.notices.as_deref(),
+            notices: notices.as_deref(),
             slack: settings.slack.as_deref(),
             extra_instances: args.extra_instances,
             console_url: args.console_url.as_deref().unwrap_or(&url),
@@ -248,19 +275,12 @@ async fn start_services(
     .await?;
     note_ready(screen, settings.notices.is_some());
 
-    let bridge_settings = bridges::ConnectionSettings {
-        nats_url: &nats_url,
-        nats_tls: &nats_tls,
-        passwords: passwords.as_ref(),
-        workspace: &settings.workspace,
-    };
-    bridges::start(&args.bridges, directory, &bridge_settings, children, screen).await?;
-
     let codes = Codes::default();
     let upstreams = addresses.upstreams;
-    let known = codes.clone();
     let mcp = upstreams.mcp_endpoint(&url)?;
-    children.start_task(|stop| gateway::serve(known, listener, encryption, upstreams, mcp, stop));
+    children.start_task(|stop| {
+        gateway::serve(codes.clone(), listener, encryption, upstreams, mcp, stop)
+    });
 
     let context = Context {
         url,
@@ -278,6 +298,7 @@ async fn start_services(
         checkpoint_key: Some(checkpoint_key.to_string()),
         keys: Some(directory.keys()),
     };
+    let bridges = bridges::start(&settings.bridges, directory, &context, children).await?;
     let reader = options(&context.nats_url, OPERATOR, streams, passwords.as_ref())?.tls(tls);
     bootstrap::policy(directory, &context, &reader, &args.trust, screen).await?;
     let approver = context.identities.get(Role::Approver.as_str());
@@ -287,6 +308,8 @@ async fn start_services(
         passwords,
         intakes: addresses.intakes,
         maintenance: None,
+        bridges,
+        notifier,
         metrics: addresses.all.into_iter().map(metrics_url).collect(),
     })
 }
@@ -331,8 +354,9 @@ fn note_ready(screen: Screen, has_notifier: bool) {
 fn assign_broker_users(
     local_identities: &mut BTreeMap<String, Identity>,
     workspace: &WorkspaceId,
-    passwords: &Passwords,
+    passwords: Option<&Passwords>,
 ) {
+    let Some(passwords) = passwords else { return };
     for identity in local_identities.values_mut() {
         let user = broker_user(&caller_name(workspace, &identity.id), passwords);
         identity.broker = Some(user).filter(|user| user.password_file.exists());

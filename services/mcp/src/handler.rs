@@ -23,6 +23,7 @@ use crate::{
     call::Request,
     call_id::{check_call_id_spelling, may_have_call_id},
     catalogue::{self, protocol_error},
+    connection::{Connection, SKILL_CHANGES},
     declaration, plans,
     requests::{self, Requests, SessionKey},
     resources,
@@ -37,14 +38,12 @@ const INSTRUCTIONS: &str = "Policy evaluates every tool call before it has an ef
     execution id and an approval link: get its result with `wait_for_result`, and do not call the tool \
     again. Use `submit_plan` for several steps that belong together, so that approvers see the whole plan.";
 
-/// The feed of events that change the set of installed actions.
-const SKILL_CHANGES: &str = "/v1/events?type=skill.installed,skill.disabled";
+const NOT_RUNNING: &str = "The control plane is not running, so nothing was done. Ask the user to run `controlplane up`, \
+    and then call the tool again.";
 
 #[derive(Clone)]
 pub struct AgentServer {
     pub transport: Transport,
-    /// The base URL of approval links.
-    pub console_url: String,
     /// How long a call waits for approval.
     pub wait: Duration,
     pub requests: Arc<Requests>,
@@ -54,9 +53,13 @@ pub struct AgentServer {
 #[derive(Clone)]
 pub enum Transport {
     /// A single session with a single identity.
-    Stdio(Arc<Api>),
+    Stdio(Arc<Connection>),
     /// Each request has an [`HttpCaller`].
-    Http { stop: CancellationToken },
+    Http {
+        stop: CancellationToken,
+        /// The base URL of approval links.
+        console_url: String,
+    },
 }
 
 /// The caller of one HTTP request.
@@ -69,27 +72,64 @@ pub struct HttpCaller {
 
 impl AgentServer {
     fn request(&self, context: RequestContext<RoleServer>) -> Result<Request, ErrorData> {
-        let (api, session, wait, server_stop) = match &self.transport {
-            Transport::Stdio(api) => (Api::clone(api), Some(SessionKey::new(api, "")), None, None),
-            Transport::Http { stop } => {
+        let (caller, console_url, server_stop) = match &self.transport {
+            Transport::Stdio(connection) => {
+                let api = connection
+                    .api()
+                    .map_err(|failure| protocol_error(&failure))?;
+                let console_url = api.console_url("");
+                let session = Some(SessionKey::new(&api, ""));
+                (
+                    HttpCaller {
+                        api,
+                        session,
+                        wait: None,
+                    },
+                    console_url,
+                    None,
+                )
+            }
+            Transport::Http { stop, console_url } => {
                 let parts = context.extensions.get::<axum::http::request::Parts>();
                 let caller = parts.and_then(|parts| parts.extensions.get::<HttpCaller>());
                 let unknown =
                     || ErrorData::invalid_request("the caller is not authenticated", None);
-                let HttpCaller { api, session, wait } = caller.cloned().ok_or_else(unknown)?;
-                (api, session, wait, Some(stop.clone()))
+                (
+                    caller.cloned().ok_or_else(unknown)?,
+                    console_url.clone(),
+                    Some(stop.clone()),
+                )
             }
         };
+        let HttpCaller { api, session, wait } = caller;
         Ok(Request {
             api,
             context,
             session,
             requests: Arc::clone(&self.requests),
             server_stop,
-            console_url: self.console_url.clone(),
+            console_url,
             received: Instant::now(),
             wait: wait.unwrap_or(self.wait),
         })
+    }
+
+    async fn is_down(&self) -> bool {
+        match &self.transport {
+            Transport::Stdio(connection) => connection.is_down().await,
+            Transport::Http { .. } => false,
+        }
+    }
+
+    /// Returns an empty list during an outage. After an error, a client would give up on this server.
+    async fn list<T: Default>(
+        &self,
+        listed: impl Future<Output = Result<T, ErrorData>>,
+    ) -> Result<T, ErrorData> {
+        match listed.await {
+            Err(_) if self.is_down().await => Ok(T::default()),
+            listed => listed,
+        }
     }
 
     async fn call_action(
@@ -129,8 +169,13 @@ impl AgentServer {
 
     /// Returns this server's instructions, followed by those of the imported MCP servers. If the control plane is
     /// unavailable, returns only this server's instructions.
-    async fn instructions(&self, context: RequestContext<RoleServer>) -> Result<String, ErrorData> {
-        let imports = catalogue::fetch_mcp_imports(&self.request(context)?.api).await;
+    async fn instructions(&self, context: RequestContext<RoleServer>) -> String {
+        let imports = async {
+            catalogue::fetch_mcp_imports(&self.request(context).ok()?.api)
+                .await
+                .ok()
+        }
+        .await;
         let mut all = INSTRUCTIONS.to_owned();
         for (skill, instructions) in imports.unwrap_or_default().instructions {
             let prefix = catalogue::qualify_name(&skill, "x");
@@ -140,7 +185,7 @@ impl AgentServer {
                 "\n\nInstructions for the tools whose names begin with `{prefix}`:\n\n{instructions}"
             );
         }
-        Ok(all)
+        all
     }
 }
 
@@ -172,31 +217,31 @@ impl ServerHandler for AgentServer {
         // Announce list changes only over stdio. Over HTTP, notifications can be sent only through
         // `subscriptions/listen`.
         info.capabilities = capabilities(matches!(self.transport, Transport::Stdio(_)));
-        Ok(info.with_instructions(self.instructions(context).await?))
+        Ok(info.with_instructions(self.instructions(context).await))
     }
 
     async fn discover(
         &self,
         context: RequestContext<RoleServer>,
     ) -> Result<DiscoverResult, ErrorData> {
-        let instructions = self.instructions(context).await?;
+        let instructions = self.instructions(context).await;
         let info = self.get_info().with_instructions(instructions);
         let versions = self.supported_protocol_versions().into_owned();
         Ok(DiscoverResult::from_server_info(versions, info))
     }
 
     async fn on_initialized(&self, context: NotificationContext<RoleServer>) {
-        let Transport::Stdio(api) = self.transport.clone() else {
+        let Transport::Stdio(connection) = self.transport.clone() else {
             return;
         };
         tokio::spawn(async move {
-            let mut changes = Feed::endless(&api, SKILL_CHANGES.to_owned(), false);
-            while let Ok(Some(_)) = changes.next().await {
+            let announce = || async {
                 // Sending fails only after the client disconnects, which also ends the process.
                 let _ = context.peer.notify_tool_list_changed().await;
                 let _ = context.peer.notify_prompt_list_changed().await;
                 let _ = context.peer.notify_resource_list_changed().await;
-            }
+            };
+            connection.follow_changes(announce).await;
         });
     }
 
@@ -211,6 +256,18 @@ impl ServerHandler for AgentServer {
     }
 
     async fn listen(&self, context: SubscriptionContext) -> Result<(), ErrorData> {
+        let announce = || async {
+            // Ignore errors: the sink rejects notifications that the client did not subscribe to.
+            let _ = context.sink().notify_tool_list_changed().await;
+            let _ = context.sink().notify_prompt_list_changed().await;
+            let _ = context.sink().notify_resource_list_changed().await;
+        };
+        if let Transport::Stdio(connection) = &self.transport {
+            tokio::select! {
+                () = context.cancelled() => return Ok(()),
+                () = connection.follow_changes(announce) => {}
+            }
+        }
         let api = self.request(context.request_context().clone())?.api;
         let mut changes = Feed::endless(&api, SKILL_CHANGES.to_owned(), false);
         loop {
@@ -218,10 +275,7 @@ impl ServerHandler for AgentServer {
                 () = context.cancelled() => return Ok(()),
                 change = changes.next() => change.map_err(|failure| protocol_error(&failure))?,
             };
-            // Ignore errors: the sink rejects notifications that the client did not subscribe to.
-            let _ = context.sink().notify_tool_list_changed().await;
-            let _ = context.sink().notify_prompt_list_changed().await;
-            let _ = context.sink().notify_resource_list_changed().await;
+            announce().await;
         }
     }
 
@@ -230,9 +284,11 @@ impl ServerHandler for AgentServer {
         params: CancelledNotificationParam,
         _: NotificationContext<RoleServer>,
     ) {
-        if let Transport::Stdio(api) = &self.transport {
-            let session = SessionKey::new(api, "");
-            self.requests.cancel(api, session, params).await;
+        if let Transport::Stdio(connection) = &self.transport
+            && let Ok(api) = connection.api()
+        {
+            let session = SessionKey::new(&api, "");
+            self.requests.cancel(&api, session, params).await;
         }
     }
 
@@ -262,8 +318,11 @@ impl ServerHandler for AgentServer {
         page: Option<PaginatedRequestParams>,
         context: RequestContext<RoleServer>,
     ) -> Result<ListToolsResult, ErrorData> {
-        let request = self.request(context)?;
-        tools::list(&request.api, page.and_then(|page| page.cursor)).await
+        let cursor = page.and_then(|page| page.cursor);
+        self.list(Box::pin(async {
+            tools::list(&self.request(context)?.api, cursor).await
+        }))
+        .await
     }
 
     async fn call_tool(
@@ -271,7 +330,10 @@ impl ServerHandler for AgentServer {
         params: CallToolRequestParams,
         context: RequestContext<RoleServer>,
     ) -> Result<CallToolResponse, ErrorData> {
-        let request = self.request(context)?;
+        let request = match self.request(context) {
+            Err(_) if self.is_down().await => return Ok(result::error(NOT_RUNNING).into()),
+            request => request?,
+        };
         let name = params.name;
         let arguments = params.arguments.unwrap_or_default();
         if plans::is_built_in(&name) {
@@ -290,7 +352,10 @@ impl ServerHandler for AgentServer {
         _: Option<PaginatedRequestParams>,
         context: RequestContext<RoleServer>,
     ) -> Result<ListPromptsResult, ErrorData> {
-        resources::list_prompts(&self.request(context)?.api).await
+        self.list(Box::pin(async {
+            resources::list_prompts(&self.request(context)?.api).await
+        }))
+        .await
     }
 
     async fn get_prompt(
@@ -307,7 +372,10 @@ impl ServerHandler for AgentServer {
         _: Option<PaginatedRequestParams>,
         context: RequestContext<RoleServer>,
     ) -> Result<ListResourcesResult, ErrorData> {
-        resources::list(&self.request(context)?).await
+        self.list(Box::pin(async {
+            resources::list(&self.request(context)?).await
+        }))
+        .await
     }
 
     async fn list_resource_templates(
@@ -315,7 +383,10 @@ impl ServerHandler for AgentServer {
         _: Option<PaginatedRequestParams>,
         context: RequestContext<RoleServer>,
     ) -> Result<ListResourceTemplatesResult, ErrorData> {
-        resources::list_templates(&self.request(context)?.api).await
+        self.list(Box::pin(async {
+            resources::list_templates(&self.request(context)?.api).await
+        }))
+        .await
     }
 
     async fn read_resource(

@@ -107,8 +107,10 @@ impl McpEndpoint {
     /// Returns the server's routes. Tool input is validated by the API, not by these routes.
     pub fn routes(self, stop: CancellationToken) -> Router {
         let agents = AgentServer {
-            transport: Transport::Http { stop: stop.clone() },
-            console_url: self.url.clone(),
+            transport: Transport::Http {
+                stop: stop.clone(),
+                console_url: self.url.clone(),
+            },
             wait: self.wait,
             requests: Arc::clone(&self.requests),
             tools: Arc::default(),

@@ -9,7 +9,8 @@
 //! * [`plans`], `declaration`: the built-in tools
 //! * [`resources`]: resources and prompts of imported MCP servers
 //! * [`requests`]: cancelled requests and closed sessions
-//! * [`http`]: the HTTP endpoint, where each caller has its own token; [`stdio`]: a single local client
+//! * [`http`]: the HTTP endpoint, where each caller has its own token; [`stdio`]: a single local client;
+//!   [`connection`]: finds its control plane
 //!
 //! Results do not depend on in-memory state, so any replica can serve any request. By design, there is no tool for
 //! voting: an agent never approves.
@@ -17,6 +18,7 @@
 pub mod call;
 mod call_id;
 pub mod catalogue;
+pub mod connection;
 mod declaration;
 pub mod handler;
 pub mod http;

@@ -2,21 +2,22 @@
 
 use std::{sync::Arc, time::Duration};
 
-use client::{api::Api, failure::Failure};
+use client::failure::Failure;
 use rmcp::ServiceExt as _;
 
 use crate::{
+    connection::Connection,
     handler::{AgentServer, Transport},
     numbers,
     requests::{Requests, SessionKey},
 };
 
 /// Serves until the client disconnects. `wait` is how long a call waits for an approval.
-pub async fn serve(api: Api, wait: Duration) -> Result<(), Failure> {
+pub async fn serve(connection: Connection, wait: Duration) -> Result<(), Failure> {
     let requests = Arc::new(Requests::default());
+    let connection = Arc::new(connection);
     let server = AgentServer {
-        transport: Transport::Stdio(Arc::new(api.clone())),
-        console_url: api.console_url(""),
+        transport: Transport::Stdio(Arc::clone(&connection)),
         wait,
         requests: Arc::clone(&requests),
         tools: Arc::default(),
@@ -27,7 +28,9 @@ pub async fn serve(api: Api, wait: Duration) -> Result<(), Failure> {
         Failure::Unsuccessful(format!("the MCP handshake with the client failed: {error}"))
     })?;
     let result = running.waiting().await;
-    requests.close(&api, &SessionKey::new(&api, "")).await;
+    if let Ok(api) = connection.api() {
+        requests.close(&api, &SessionKey::new(&api, "")).await;
+    }
     // Ignore write errors: a disconnected client cannot read the last responses.
     let _ = writing.await;
     result.map_err(anyhow::Error::new)?;

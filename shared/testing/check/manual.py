@@ -4,10 +4,10 @@
 `links` verifies that every relative link and anchor resolves, that the manual's index links to every page, and that
 every path to a manual page in the repository exists.
 
-`tutorials` runs each tutorial in its own temporary directory, against its own `controlplane up` on free ports. The
-`sh` blocks run in order in one shell. A `text` block lists lines that the preceding block must print, in order, where
-`…` matches anything. `shell` blocks are not run. The tutorials download packages from npm and PyPI, as they do for a
-reader. The check stops only the processes that it started.
+`tutorials` runs each tutorial in its own temporary directory, and starts `controlplane up` on free ports where the
+reader does. The `sh` blocks run in order in one shell. A `text` block lists lines that the preceding block must print,
+in order, where `…` matches anything. `shell` blocks are not run. The tutorials download packages from npm and PyPI, as
+they do for a reader. The check stops only the processes that it started.
 
 Exit code 0: all checks passed; 1: a check failed.
 """
@@ -140,10 +140,8 @@ class Tutorial(Check):
         binary = self.binaries / "controlplane"
         expect(binary.is_file(), f"{binary} not found: run `cargo build --bin controlplane`")
         up_log, log, script = (self.root.parent / name for name in ("up.log", "shell.log", "commands"))
-        up = self.processes.start(
-            ["controlplane", "up", "--listen", "127.0.0.1:0"], up_log, cwd=self.root, env=self.env
-        )
-        self.processes.until(up, up_log, "Ctrl-C")
+        up_line = self.page.read_text().splitlines().index("controlplane up")
+        up = None
 
         os.mkfifo(script)
         # Opening a FIFO for both reading and writing does not block until the shell opens it.
@@ -151,6 +149,10 @@ class Tutorial(Check):
             shell = self.processes.start(["bash", "-euo", "pipefail", str(script)], log, cwd=self.root, env=self.env)
             submitted = 0
             for where, commands, wanted in blocks:
+                if up is None and int(where.rpartition(":")[2]) > up_line:
+                    command = ["controlplane", "up", "--listen", "127.0.0.1:0"]
+                    up = self.processes.start(command, up_log, cwd=self.root, env=self.env)
+                    self.processes.until(up, up_log, "Ctrl-C")
                 start, mark = log.stat().st_size, secrets.token_hex(8)
                 terminal.write(f"{commands}echo {mark}\n".encode())
                 try:

@@ -138,6 +138,8 @@ def end_to_end() -> list[Check]:
         check("skill-projects", f"{CHECK}/skill_projects.py", sdk, examples, "services/local/src/skill_project*"),
         check("tutorials", f"{CHECK}/manual.py tutorials", "shared/docs/start/*", examples,
               "services/controlplane/src/*"),
+        check("project", f"{CHECK}/project_story.py", *agents, local, "services/project/src/*",
+              "services/controlplane/src/*"),
         check("sdk", "python3 shared/sdk/check.py", sdk, "schemas/http/*", "deploy/sdk",
               "deploy/demo/clients/desk.json"),
         check("packages", f"{CHECK}/packages.py wheel archive chart", "deploy/packages/*", "deploy/production/*",

@@ -1,6 +1,9 @@
 //! `bridge`: serves skills by calling existing tools.
 
-use std::{fs, path::PathBuf};
+use std::{
+    fs,
+    path::{Path, PathBuf},
+};
 
 use bridge::{
     file::{BridgeFile, BridgeFileError, Tools},
@@ -10,9 +13,12 @@ use client::{context::NatsTls, failure::Failure};
 use contracts::ids::WorkspaceId;
 use local::up::bridges::{READY, read};
 use ops::users::WORKER;
+use project::{loaded::Project, tools::skills::Server};
 use telemetry::logging::{self, LogFormat};
-use terminal::{session::GlobalArgs, stop::Stop};
+use terminal::{screen::Screen, session::GlobalArgs, stop::Stop};
 use worker::{Limits, Tls, Worker};
+
+use crate::arguments::ProjectArgs;
 
 /// The bridge's log filter. At `info`, the MCP client would log each server's entire self-description.
 const LOG_FILTER: &str = "info,rmcp=warn,async_nats=warn";
@@ -23,6 +29,13 @@ pub enum Command {
     Mcp(Box<Args>),
     /// Serve skills by calling HTTP APIs
     Http(Box<Args>),
+    /// Serve the MCP servers and HTTP APIs of a project file, after `apply`
+    Project {
+        #[command(flatten)]
+        project: ProjectArgs,
+        #[command(flatten)]
+        connection: Box<ConnectionArgs>,
+    },
 }
 
 #[derive(Debug, clap::Args)]
@@ -30,6 +43,12 @@ pub struct Args {
     /// Bridge files to serve, as written by `skill import`
     #[arg(required = true, value_name = "FILE")]
     files: Vec<PathBuf>,
+    #[command(flatten)]
+    connection: ConnectionArgs,
+}
+
+#[derive(Debug, clap::Args)]
+pub struct ConnectionArgs {
     /// Broker URL [default: from the context]
     #[arg(long, value_name = "URL")]
     nats_url: Option<String>,
@@ -59,6 +78,13 @@ pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
     let (args, is_wanted): (_, fn(&Tools) -> bool) = match command {
         Command::Mcp(args) => (args, |tools| matches!(tools, Tools::Mcp(_))),
         Command::Http(args) => (args, |tools| matches!(tools, Tools::Http(_))),
+        Command::Project {
+            project,
+            connection,
+        } => {
+            let files = project_bridges(&project.file, global.screen())?;
+            return serve(files, &connection.connection_settings(global)?).await;
+        }
     };
     let mut files = Vec::new();
     for path in &args.files {
@@ -73,8 +99,30 @@ pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
         }
         files.push(file);
     }
-    let settings = args.connection_settings(global)?;
+    let settings = args.connection.connection_settings(global)?;
     serve(files, &settings).await
+}
+
+fn project_bridges(file: &Path, screen: Screen) -> Result<Vec<BridgeFile>, Failure> {
+    let project = Project::load(file)?;
+    let mut files = Vec::new();
+    for entry in project.entries() {
+        let server = entry.skills().and_then(|it| entry.server(&it));
+        match server.map_err(|problem| project.source.failure(&[problem]))? {
+            Server::Bridge(bridge) => files.push(bridge),
+            Server::Functions(_) => screen.note(
+                "note",
+                &format!("`{}` is not served here: deploy its worker as the guide to skill projects describes", entry.name),
+            ),
+        }
+    }
+    if files.is_empty() {
+        return Err(Failure::Usage(format!(
+            "`{}` has no MCP server or HTTP API",
+            file.display()
+        )));
+    }
+    Ok(files)
 }
 
 async fn serve(files: Vec<BridgeFile>, settings: &ConnectionSettings) -> Result<(), Failure> {
@@ -101,7 +149,7 @@ async fn serve(files: Vec<BridgeFile>, settings: &ConnectionSettings) -> Result<
     served.map_err(|error| Failure::Other(anyhow::Error::new(error)))
 }
 
-impl Args {
+impl ConnectionArgs {
     fn connection_settings(&self, global: &GlobalArgs) -> Result<ConnectionSettings, Failure> {
         let context = match global.context() {
             Ok(context) => Some(context),

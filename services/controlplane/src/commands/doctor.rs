@@ -79,6 +79,13 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<ExitCode, Failure> {
                 findings: publishers::check(&setup).await,
             },
             Group {
+                about: "policy",
+                findings: ops::doctor::trial::check(&setup)
+                    .await
+                    .into_iter()
+                    .collect(),
+            },
+            Group {
                 about: "workers",
                 findings: workers::check(&setup).await,
             },

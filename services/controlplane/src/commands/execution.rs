@@ -7,9 +7,11 @@
 //! * [`resolve`]: records the actual outcome of a step
 //! * [`correct`]: replaces a step's inputs
 //! * [`messages`]: signals and comments
+//! * [`choice`]: the execution and the voter of a vote
 //! * [`bulk`]: bulk operations
 
 mod bulk;
+mod choice;
 mod correct;
 mod explain;
 pub mod list;

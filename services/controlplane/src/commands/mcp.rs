@@ -1,7 +1,13 @@
 //! `mcp`: serves installed actions to agents over the Model Context Protocol.
 
-use std::{net::SocketAddr, path::PathBuf, time::Duration};
+use std::{
+    net::SocketAddr,
+    path::PathBuf,
+    sync::{Mutex, PoisonError},
+    time::Duration,
+};
 
+use auth::watched::Stamp;
 use client::{
     api::{Api, TokenClient, client_at},
     failure::Failure,
@@ -13,6 +19,7 @@ use local::{
 };
 use mcp::{
     call::{WAIT_S_DEFAULT, WAIT_S_MAX},
+    connection::Connection,
     http::{self, ListenSettings},
 };
 use terminal::{session::GlobalArgs, stop::Stop};
@@ -76,11 +83,40 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
         };
         return http::serve(endpoint, settings, global.screen(), stop.graceful_token()).await;
     }
-    // A context from an earlier release has no agent identity.
-    let identities = global.context()?.identities;
-    let name = [MCP_CLIENT, DESKTOP_AGENT]
-        .into_iter()
-        .find(|name| identities.contains_key(*name));
-    let session = global.session(name.unwrap_or("submitter"))?;
-    mcp::stdio::serve(session.api, wait).await
+    let connection = Connection::new(current_api(global.clone()));
+    match connection.api() {
+        Ok(_) => mcp::stdio::serve(connection, wait).await,
+        Err(failure @ Failure::Unreachable { .. }) => {
+            global.screen().with_notes_to_stderr().note(
+                "waiting",
+                &format!("{failure}: the tools appear once `controlplane up` runs"),
+            );
+            mcp::stdio::serve(connection, wait)
+                .await
+                .map_err(|_| failure)
+        }
+        Err(failure) => Err(failure),
+    }
+}
+
+/// Returns a function that reads the context again whenever it has changed, as it does at each start of `up`.
+fn current_api(global: GlobalArgs) -> impl Fn() -> Result<Api, Failure> {
+    let cached: Mutex<Option<(Stamp, Api)>> = Mutex::default();
+    move || {
+        let stamp = Stamp::of(&global.context_file());
+        let mut cached = cached.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some((known, api)) = &*cached
+            && Some(*known) == stamp
+        {
+            return Ok(api.clone());
+        }
+        // A context from an earlier release has no agent identity.
+        let identities = global.context()?.identities;
+        let name = [MCP_CLIENT, DESKTOP_AGENT]
+            .into_iter()
+            .find(|name| identities.contains_key(*name));
+        let api = global.session(name.unwrap_or("submitter"))?.api;
+        *cached = stamp.map(|it| (it, api.clone()));
+        Ok(api)
+    }
 }

@@ -165,7 +165,16 @@ async fn activate(
     let api = &session.api;
     let screen = session.screen;
     let path = Path::new(name);
-    let bundle = load_bundle(api, name).await?;
+    let written = load_bundle(api, name).await?;
+    let mut bundle = written.clone();
+    if path.exists()
+        && let Some(keys) = global.context()?.keys
+        && local::up::bootstrap::adopt_bundle(&mut bundle, &keys)?
+    {
+        let text =
+            "the bundle is for development, so it also trusts this control plane's development key";
+        screen.with_notes_to_stderr().note("trust", text);
+    }
     let unknown = policy_references::warnings(api, &bundle).await;
     for warning in warnings(&bundle, global).await.into_iter().chain(unknown) {
         screen.line(&screen.waiting(&format!("warning: {warning}")));
@@ -177,7 +186,7 @@ async fn activate(
         .map(|found| found.as_ref().map_or(NO_POLICY, |it| it.summary.hash));
     let based_on = match based_on {
         Some(hash) => Some(hash),
-        None => exported_base(api, path, &bundle).await?,
+        None => exported_base(api, path, &written).await?,
     };
     let based_on = based_on.or(current);
     let output = activate_policy(api, bundle.clone(), based_on)
@@ -186,6 +195,11 @@ async fn activate(
     base_version::advance(screen, path, output.hash);
     if let Some(replaced) = active.flatten() {
         warn_about_removed_files(screen, &replaced, &bundle);
+        for call in policy_references::newly_automatic(api, &replaced.bundle, &bundle).await {
+            screen
+                .with_notes_to_stderr()
+                .note("automatic", &format!("now runs without approval: {call}"));
+        }
     }
     screen.print_result(&output, || {
         format!("{}  {}", screen.success("activated"), output.hash)

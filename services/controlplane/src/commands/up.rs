@@ -1,5 +1,7 @@
 //! `up`: runs a complete control plane on this machine.
 
+use std::path::Path;
+
 use client::failure::Failure;
 use local::up::{
     LocalControlPlane,
@@ -7,7 +9,13 @@ use local::up::{
     child::Children,
     directory::Directory,
     identities::{AGENT_HOST, DESKTOP_AGENT, MCP_CLIENT},
+    project::{Reloader, Startup},
     shut_down, start,
+};
+use project::{
+    clients::{Draft, configuration::Configuration},
+    plan::Plan,
+    source::Source,
 };
 use serde_json::{Map, json};
 use terminal::{
@@ -16,36 +24,69 @@ use terminal::{
     stop::Stop,
 };
 
+use crate::output::rules;
+
 pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
     let screen = global.screen();
-    let directory = Directory::open(&args.data)?;
     let stop = Stop::on_signals()?;
+    let startup = stop
+        .run_until_stopped(Box::pin(Startup::check(&args, screen)))
+        .await?;
+    let directory = Directory::open(&args.data)?;
+    startup.prepare(&directory)?;
     let mut children = Children::new(screen, stop.force_token());
     let result = async {
         let plane = stop
             .run_until_stopped(Box::pin(start(&directory, &args, screen, &mut children)))
             .await?;
-        print_summary(screen, &directory, &plane, global);
-        let Some(maintenance) = plane.maintenance else {
-            stop.wait().await;
-            return Ok(());
+        let mut reloader = Reloader::new(&startup, &directory, &plane, &children)?;
+        let serving = async {
+            let plan = Box::pin(reloader.start(startup)).await;
+            for warning in reloader
+                .file()
+                .and_then(|it| bypassing_clients(it, global))
+                .unwrap_or_default()
+            {
+                screen.note("warning", &warning);
+            }
+            print_summary(
+                &directory,
+                &plane,
+                reloader.file().is_some(),
+                plan.as_ref(),
+                global,
+            );
+            let maintenance = async {
+                match plane.maintenance {
+                    Some(maintenance) => Box::pin(maintenance.run(&directory, &children)).await,
+                    None => std::future::pending().await,
+                }
+            };
+            tokio::select! {
+                Err(failure) = maintenance => failure,
+                never = Box::pin(reloader.run()) => match never {},
+            }
         };
-        tokio::select! {
+        let result = tokio::select! {
             () = stop.wait() => Ok(()),
-            Err(failure) = Box::pin(maintenance.run(&directory, &children)) => Err(failure),
-        }
+            failure = Box::pin(serving) => Err(failure),
+        };
+        reloader.stop().await;
+        result
     }
     .await;
     shut_down(&directory, screen, children).await;
     result
 }
 
-pub fn print_summary(
-    screen: Screen,
+fn print_summary(
     directory: &Directory,
     plane: &LocalControlPlane,
+    has_project: bool,
+    plan: Option<&Plan>,
     global: &GlobalArgs,
 ) {
+    let screen = global.screen();
     let context = &plane.context;
     let metrics = plane.metrics.iter();
     let report = json!({
@@ -62,6 +103,9 @@ pub fn print_summary(
     });
     let command_prefix = global.command_prefix_for(&directory.context());
     screen.print_result(&report, || {
+        if has_project {
+            return project_summary(screen, plane, plan, &command_prefix);
+        }
         let submit = format!(
             "{command_prefix} intent submit \"Say hello\" --draft {} --watch",
             shell_quote(&directory.example().to_string_lossy())
@@ -88,4 +132,47 @@ pub fn print_summary(
             context = directory.context().display(),
         )
     });
+}
+
+/// Describes the MCP clients that still start one of the project's servers themselves.
+fn bypassing_clients(file: &Path, global: &GlobalArgs) -> Option<Vec<String>> {
+    let root = file.with_file_name(".").canonicalize().ok()?;
+    let configurations = Configuration::find(&root, global.home()).ok()?;
+    let mut draft = Draft::of(&configurations, &root);
+    draft.keep_only(&Source::read(file).and_then(|it| it.parse()).ok()?);
+    let bypassing = configurations
+        .iter()
+        .zip(&draft.converted)
+        .filter(|it| !it.1.is_empty());
+    let describe = |(client, names): (&Configuration, &Vec<String>)| {
+        format!(
+            "{} uses {} without the control plane: run `controlplane init`",
+            client.path.display(),
+            names.join(", ")
+        )
+    };
+    Some(bypassing.map(describe).collect())
+}
+
+/// `plan` is absent if the project file has not been applied.
+fn project_summary(
+    screen: Screen,
+    plane: &LocalControlPlane,
+    plan: Option<&Plan>,
+    command_prefix: &str,
+) -> String {
+    let mut parts = Vec::new();
+    if let Some(plan) = plan {
+        parts.push(rules::render(screen, &plan.rows));
+        let trial = contracts::wording::trial_warning(&plan.bundle.trial);
+        parts.extend(trial.map(|it| screen.waiting(&format!("warning: {it}"))));
+    }
+    parts.push(format!(
+        "{up}\n  {link}  (opens the console, once)\n\nIn another terminal:\n  \
+         {command_prefix} status     what is waiting\n  {command_prefix} approve    decide\n  \
+         {command_prefix} log        what was called\n\nEdits of the project file apply when you save it. Press Ctrl-C to stop.",
+        up = screen.success("The control plane is up."),
+        link = plane.sign_in.as_ref().unwrap_or(&plane.context.url),
+    ));
+    format!("\n{}", parts.join("\n\n"))
 }

@@ -5,10 +5,32 @@ use contracts::{
     time::Timestamp,
     wording::format_money,
 };
-use terminal::screen::{Screen, single_line_json};
+use terminal::screen::{Screen, sanitize_text, single_line_json, truncate_text};
 
 /// Items per page: the server's maximum.
 pub const PAGE_SIZE: u32 = 500;
+
+const BRIEF_CHARS_MAX: usize = 116;
+
+/// Identifies a pending call on one line.
+pub fn render_brief(item: &ApprovalSummary) -> String {
+    let action = item
+        .uses
+        .as_ref()
+        .filter(|it| it.key.as_str() != "core.echo")
+        .zip(item.action.as_ref());
+    let subject = action.map_or_else(
+        || item.text.clone().unwrap_or_default(),
+        |(skill, action)| format!("{}/{action}", skill.key),
+    );
+    let inputs = item
+        .inputs
+        .as_ref()
+        .map(ToString::to_string)
+        .unwrap_or_default();
+    let line = format!("{}  {subject}  {inputs}", item.execution_id.short());
+    truncate_text(&sanitize_text(&line), BRIEF_CHARS_MAX)
+}
 
 /// Formats the context of an approval: the amount, input changes, earlier effects, comments, warnings, and
 /// possible duplicates.

@@ -33,6 +33,22 @@ pub fn render_ballot(screen: Screen, ballot: &Ballot, listed: Option<&ApprovalSu
         item: _,
         details: seen,
     } = ballot;
+    if project::is_confirmation(record, step)
+        && let Some(changes) = seen
+            .as_ref()
+            .and_then(|it| it.inputs.get("changes")?.as_array())
+    {
+        let request = screen.labeled("request", record.text.as_deref().unwrap_or_default());
+        let changes = changes
+            .iter()
+            .filter_map(Value::as_str)
+            .map(|it| screen.labeled("", it));
+        return [request]
+            .into_iter()
+            .chain(changes)
+            .collect::<Vec<_>>()
+            .join("\n");
+    }
     let mut lines = Vec::new();
     let mut add_line = |topic: &str, text: String| lines.push(screen.labeled(topic, &text));
     add_line("request", record.text.clone().unwrap_or_default());

@@ -62,23 +62,32 @@ pub async fn warnings(api: &Api, bundle: &Bundle) -> Vec<String> {
     warnings
 }
 
-/// Returns a warning for each rule that can never match. `actions` is awaited only if the bundle refers to any.
+/// Returns a warning for each rule that can never match, has no effect, or leaves nobody able to approve.
 pub async fn unmatched_rule_warnings(
     actions: impl Future<Output = Option<Vec<ActionSummary>>>,
     bundle: &Bundle,
 ) -> Vec<String> {
-    let Some(engine) = Engine::load(bundle)
-        .ok()
-        .filter(|it| references::has_any(it, bundle))
-    else {
+    let Ok(engine) = Engine::load(bundle) else {
         return Vec::new();
     };
     match actions.await {
         Some(installed) => {
-            references::warnings(&engine, bundle, &installed, catalogue::action_tool_name)
+            let mut warnings =
+                references::warnings(&engine, bundle, &installed, catalogue::action_tool_name);
+            warnings.extend(project::report::bundle_warnings(&engine, &installed));
+            warnings
         }
         None => unchecked_warnings(bundle),
     }
+}
+
+/// Describes the calls that run automatically under `new`, but not under `old`.
+pub async fn newly_automatic(api: &Api, old: &Bundle, new: &Bundle) -> Vec<String> {
+    let installed = fetch_installed_actions(api).await.unwrap_or_default();
+    let engines = Engine::load(old).ok().zip(Engine::load(new).ok());
+    engines.map_or_else(Vec::new, |(old, new)| {
+        project::report::newly_automatic(&old, &new, &installed)
+    })
 }
 
 /// Returns warnings for the rules of the active policy that can never match.

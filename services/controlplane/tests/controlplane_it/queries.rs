@@ -82,7 +82,7 @@ async fn executions_can_be_filtered() {
         ["--status", "sleeping"],
         ["--waiting-for", "godot"],
         ["--mode", "asleep"],
-        ["--since", "yesterday"],
+        ["--since", "lately"],
         ["--all", "--limit=3"],
     ] {
         let answer = world.type_in(&[&["execution", "list"][..], &words].concat());

@@ -16,8 +16,9 @@ fn help_matches_the_committed_text() {
          rely on; the text for people may change between releases.\n\n\
          A duration combines the units `w`, `d`, `h`, `m` and `s`, as in `1h30m`. Options in seconds or minutes also accept one.\n\
          A point in time is a date (`2030-01-31`, which starts at midnight UTC unless the option states otherwise), a timestamp\n\
-         (`2030-01-31T09:00:00+01:00`), or a duration. That duration counts back from now for `--since` and `--until`, and\n\
-         forward for deadlines, lifetimes and expiries.",
+         (`2030-01-31T09:00:00+01:00`), or a duration. That duration counts back from now for `--since` and `--until`, which\n\
+         also accept `today` and `yesterday`, and forward for deadlines, lifetimes and expiries. The start of an execution ID\n\
+         can replace it.",
     );
     let mut pages: Vec<Vec<String>> = vec![vec![]];
     while let Some(path) = pages.pop() {
@@ -129,7 +130,9 @@ fn completions_are_generated_for_every_shell() {
 fn subcommands(help: &str) -> Vec<String> {
     let list = help.lines().skip_while(|line| *line != "Commands:").skip(1);
     let rows = list.take_while(|line| !line.is_empty());
-    rows.filter_map(|row| row.split_whitespace().next())
+    // The heading of a group is indented less.
+    rows.filter(|row| row.starts_with("  "))
+        .filter_map(|row| row.split_whitespace().next())
         .map(str::to_owned)
         .collect()
 }

@@ -7,8 +7,9 @@ use std::{
 };
 
 use anyhow::{Context as _, bail};
-use client::context::Context;
-use contracts::ids::SkillKey;
+use client::{context::Context, failure::Failure};
+use contracts::{bundle::DEVELOPMENT, canonical::Digest, ids::SkillKey, manifest::SkillManifest};
+use ops::manifest::development_manifest;
 use serde::Deserialize;
 use serde_json::Value;
 use tokio::{
@@ -30,27 +31,40 @@ pub struct Description {
     pub metadata: Value,
 }
 
+impl Description {
+    /// Returns the unsigned manifest. `code` is the digest of the sources.
+    pub fn manifest(&self, version: &str, code: Digest) -> Result<SkillManifest, Failure> {
+        let key = self.key.as_str();
+        // The SDKs derive the same entry point from the key.
+        let entry_point = format!("nats:{}", key.replace('.', "-"));
+        development_manifest(
+            (key, version),
+            DEVELOPMENT,
+            (&entry_point, code),
+            &self.metadata,
+        )
+    }
+}
+
 pub struct WorkerProcess(Child);
 
 impl WorkerProcess {
-    /// Starts the worker. It receives no calls until [`Self::serve`], and is killed if it is dropped.
+    /// Starts the worker. It receives no calls until [`Self::serve`], and is killed if it is dropped. Without a
+    /// context, it can only describe itself.
     pub async fn start(
         project: &Project,
-        context: &Context,
+        context: Option<&Context>,
     ) -> anyhow::Result<(Self, Description)> {
         let mut command = project.worker_command();
-        command
-            .env("CONTROL_PLANE_DESCRIBE", MARKER)
-            .env("CONTROL_PLANE_NATS_URL", &context.nats_url)
-            .env("CONTROL_PLANE_WORKSPACE", context.workspace.as_str())
-            .envs(
-                context
-                    .nats_tls
-                    .ca_file
-                    .iter()
-                    .map(|it| ("CONTROL_PLANE_NATS_CA_FILE", it)),
-            );
-        if let Some(user) = &context.worker {
+        command.env("CONTROL_PLANE_DESCRIBE", MARKER);
+        if let Some(context) = context {
+            let ca_file = context.nats_tls.ca_file.iter();
+            command
+                .env("CONTROL_PLANE_NATS_URL", &context.nats_url)
+                .env("CONTROL_PLANE_WORKSPACE", context.workspace.as_str())
+                .envs(ca_file.map(|it| ("CONTROL_PLANE_NATS_CA_FILE", it)));
+        }
+        if let Some(user) = context.and_then(|it| it.worker.as_ref()) {
             command.env("CONTROL_PLANE_NATS_USER", &user.user).env(
                 "CONTROL_PLANE_NATS_PASSWORD_FILE",
                 std::path::absolute(&user.password_file)?,

@@ -15,6 +15,12 @@ use crate::listener::{TlsArgs, parse_listen_address};
 
 #[derive(Debug, Clone, Default, clap::Args)]
 pub struct Args {
+    /// Project file to apply, now and whenever it is saved [default: controlplane.yaml, if it exists]
+    #[arg(long, value_name = "FILE")]
+    pub project: Option<PathBuf>,
+    /// Apply the project file at this start without a confirmation
+    #[arg(long, short)]
+    pub yes: bool,
     /// Data directory
     #[arg(
         long,
@@ -66,12 +72,14 @@ pub struct Args {
     /// Workspace of the generated identities [default: demo]
     #[arg(long)]
     pub workspace: Option<WorkspaceId>,
-    /// Serve the skills in this bridge file, as written by `skill import`; may be repeated, and is not saved for later starts
+    /// Serve the skills in this bridge file, as written by `skill import`; or `off`; may be repeated, and is
+    /// saved for later starts
     #[arg(long = "bridge", value_name = "FILE")]
-    pub bridges: Vec<PathBuf>,
-    /// Draft plans for plain-text intents with the language model that this file specifies
+    pub bridges: Vec<FileOrOff>,
+    /// Draft plans for plain-text intents with the language model that this file specifies, or `off`; saved for later
+    /// starts
     #[arg(long, value_name = "FILE")]
-    pub drafter: Option<PathBuf>,
+    pub drafter: Option<FileOrOff>,
     /// Entry point that the worker's broker user may serve. Accepted for compatibility and has no effect, because
     /// that user may serve every skill in the workspace
     #[arg(long, value_name = "NAME", hide = true)]
@@ -111,9 +119,13 @@ impl From<OsString> for FileOrOff {
 }
 
 impl FileOrOff {
+    pub fn is_off(&self) -> bool {
+        self.0.as_os_str() == "off"
+    }
+
     /// Returns the absolute path of the file, or `None` for `off`. The path is absolute because it is also used
     /// from other working directories.
     pub fn file(&self) -> Result<Option<PathBuf>, Failure> {
-        absolute(Some(self.0.as_path()).filter(|file| file.as_os_str() != "off"))
+        absolute((!self.is_off()).then_some(self.0.as_path()))
     }
 }

@@ -87,6 +87,17 @@ pub fn initial_bundle(keys: Option<&std::path::Path>) -> Result<Bundle, Failure>
     Ok(bundle)
 }
 
+/// Adds this control plane's development key to a bundle that trusts only those of others, such as one from git.
+/// Returns true if the bundle changed.
+pub fn adopt_bundle(bundle: &mut Bundle, keys: &std::path::Path) -> Result<bool, Failure> {
+    let key = keys.join(format!("{PUBLISHER}.pem"));
+    let is_for_development =
+        bundle.trust.publishers.iter().any(|it| {
+            it.id == PUBLISHER && !it.keys.is_empty() && it.provenances.contains(PUBLISHER)
+        });
+    Ok(is_for_development && key.exists() && add_trusted_key(bundle, PUBLISHER, &key)?)
+}
+
 /// Adds a publisher's key to the keys that the bundle trusts. Returns true if the bundle changed.
 fn add_trusted_key(
     bundle: &mut Bundle,

@@ -3,11 +3,10 @@
 use std::{fs, path::PathBuf};
 
 use bridge::file::{BridgeFile, Tools};
-use client::{context::NatsTls, failure::Failure, input::InputText};
-use contracts::ids::WorkspaceId;
-use ops::users::{Passwords, WORKER};
-use terminal::screen::Screen;
+use client::{context::Context, failure::Failure, input::InputText};
+use contracts::ids::SkillKey;
 use tokio::process::Command;
+use tokio_util::sync::CancellationToken;
 
 use super::{
     child::{ChildSpec, Children, current_executable},
@@ -27,43 +26,51 @@ pub fn read(path: &std::path::Path) -> Result<BridgeFile, Failure> {
     Ok(file)
 }
 
-/// The broker that bridges connect to, and the workspace that they serve.
-pub struct ConnectionSettings<'a> {
-    pub nats_url: &'a str,
-    pub nats_tls: &'a NatsTls,
-    pub passwords: Option<&'a Passwords>,
-    pub workspace: &'a WorkspaceId,
+/// The bridge of one file.
+#[derive(Clone)]
+pub struct RunningBridge {
+    pub skills: Vec<SkillKey>,
+    pub stop: CancellationToken,
+}
+
+/// Returns the subcommand of `bridge` that serves a file.
+pub fn kind(file: &BridgeFile) -> &'static str {
+    let is_mcp = file
+        .skills
+        .iter()
+        .any(|it| matches!(it.tools, Tools::Mcp(_)));
+    if is_mcp { "mcp" } else { "http" }
 }
 
 /// Starts a bridge for each file and waits until it is ready.
 pub async fn start(
     files: &[PathBuf],
     directory: &Directory,
-    settings: &ConnectionSettings<'_>,
+    context: &Context,
     children: &mut Children,
-    screen: Screen,
-) -> Result<(), Failure> {
+) -> Result<Vec<RunningBridge>, Failure> {
+    let screen = children.screen();
+    let mut running = Vec::new();
     for (index, path) in files.iter().enumerate() {
-        let skills = read(path)?.skills;
-        let is_mcp = skills
-            .iter()
-            .any(|skill| matches!(skill.tools, Tools::Mcp(_)));
+        let bridge = read(path)?;
         let read_error =
             |error| Failure::Usage(format!("cannot read `{}`: {error}", path.display()));
         let file = fs::canonicalize(path).map_err(read_error)?;
         let mut arguments = vec![
             "bridge".to_owned(),
-            if is_mcp { "mcp" } else { "http" }.to_owned(),
+            kind(&bridge).to_owned(),
             file.display().to_string(),
-            format!("--nats-url={}", settings.nats_url),
-            format!("--workspace={}", settings.workspace),
+            format!("--nats-url={}", context.nats_url),
+            format!("--workspace={}", context.workspace),
         ];
-        if let Some(passwords) = settings.passwords {
-            arguments.push(format!("--nats-user={WORKER}"));
-            let file = passwords.file(WORKER);
-            arguments.push(format!("--nats-password-file={}", file.display()));
+        if let Some(worker) = &context.worker {
+            arguments.push(format!("--nats-user={}", worker.user));
+            arguments.push(format!(
+                "--nats-password-file={}",
+                worker.password_file.display()
+            ));
         }
-        arguments.extend(settings.nats_tls.cli_args());
+        arguments.extend(context.nats_tls.cli_args());
         let name = format!("bridge-{}", index + 1);
         let program = current_executable()?;
         let spec = ChildSpec::new(directory, &name, ReadinessCheck::Logged(READY), move || {
@@ -71,12 +78,22 @@ pub async fn start(
             command.args(&arguments);
             command
         });
-        children.start_other(spec).ready().await?;
-        let skills: Vec<String> = skills
+        let child = children.start_other(spec);
+        child.ready().await.map_err(|failure| {
+            Failure::Unsuccessful(format!(
+                "{failure}\nto start without it, pass `--bridge off`"
+            ))
+        })?;
+        running.push(RunningBridge {
+            skills: bridge.skills.iter().map(|it| it.key.clone()).collect(),
+            stop: child.stop_token(),
+        });
+        let skills: Vec<String> = bridge
+            .skills
             .iter()
             .map(|it| format!("{}@{}", it.key, it.version))
             .collect();
         screen.note("bridge", &format!("serving {}", skills.join(", ")));
     }
-    Ok(())
+    Ok(running)
 }

@@ -247,6 +247,11 @@ impl Children {
 }
 
 impl Child {
+    /// Returns the token that stops this child for good.
+    pub fn stop_token(&self) -> CancellationToken {
+        self.stop.clone()
+    }
+
     pub fn reloader(&self) -> Reloader {
         Reloader {
             requests: Arc::clone(&self.reload_requests),

@@ -28,6 +28,7 @@ const EXAMPLE: &str = r#"{
 "#;
 
 const LOCK: &str = "lock";
+const PROJECT: &str = "project";
 const SECRETS: &str = "secrets";
 const SETTINGS: &str = "settings.json";
 
@@ -42,8 +43,9 @@ pub const CREDENTIALS: &str = "credentials.json";
 pub const PRINCIPALS: &str = "principals.json";
 
 /// Files that an interrupted first start may leave before the settings are written.
-const BEFORE_SETTINGS: [&str; 9] = [
+const BEFORE_SETTINGS: [&str; 10] = [
     LOCK,
+    PROJECT,
     SECRETS,
     "keys",
     "logs",
@@ -80,6 +82,10 @@ pub struct Settings {
     /// The file that enables votes from Slack.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub slack: Option<PathBuf>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub bridges: Vec<PathBuf>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub drafter: Option<PathBuf>,
     /// The schedule of erasure runs, unless it is the default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub erase_at: Option<String>,
@@ -207,6 +213,20 @@ impl Directory {
         self.root.join("addresses.json")
     }
 
+    /// Returns the path of the project's servers, as they were last applied.
+    pub(super) fn project_servers(&self) -> PathBuf {
+        self.root.join(PROJECT).join("servers.json")
+    }
+
+    /// Returns the path of the destinations file that is generated from the project.
+    pub(super) fn project_notices(&self) -> PathBuf {
+        self.root.join(PROJECT).join("notices.json")
+    }
+
+    pub(super) fn create_project(&self) -> Result<(), Failure> {
+        make_private(&self.root.join(PROJECT))
+    }
+
     pub fn example(&self) -> PathBuf {
         self.examples().join("hello.json")
     }
@@ -271,6 +291,8 @@ impl Settings {
             republish: false,
             notices: None,
             slack: None,
+            bridges: Vec::new(),
+            drafter: None,
             erase_at: None,
             format: first_format(),
         });
@@ -298,6 +320,13 @@ impl Settings {
         if let Some(notices) = &args.notices {
             settings.notices = notices.file()?;
         }
+        if !args.bridges.is_empty() {
+            let files = args.bridges.iter().filter_map(|it| it.file().transpose());
+            settings.bridges = files.collect::<Result<_, _>>()?;
+        }
+        if let Some(drafter) = &args.drafter {
+            settings.drafter = drafter.file()?;
+        }
         settings.erase_at = args.erase_at.clone().or(settings.erase_at);
         settings.serves.extend(args.serves.iter().cloned());
         settings.serves.sort();
@@ -306,6 +335,12 @@ impl Settings {
             write_private_json(&file, &settings).context("cannot write the settings")?;
         }
         Ok(settings)
+    }
+
+    /// Returns the bridge files that `up` serves for the data directory `data`.
+    pub fn saved_bridges(data: &Path) -> Vec<PathBuf> {
+        let saved: Option<Self> = read_json(&data.join(SETTINGS)).unwrap_or_default();
+        saved.map(|it| it.bridges).unwrap_or_default()
     }
 
     /// Saves the directory format that an encrypted or unencrypted store requires.

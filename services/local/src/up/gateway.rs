@@ -14,13 +14,13 @@ use axum::{
     http::{
         HeaderMap, HeaderName, HeaderValue, Method, StatusCode, Uri,
         header::{
-            CONNECTION, CONTENT_LENGTH, PROXY_AUTHENTICATE, PROXY_AUTHORIZATION, TE, TRAILER,
-            TRANSFER_ENCODING, UPGRADE,
+            AUTHORIZATION, CONNECTION, CONTENT_LENGTH, PROXY_AUTHENTICATE, PROXY_AUTHORIZATION, TE,
+            TRAILER, TRANSFER_ENCODING, UPGRADE,
         },
         uri::{Authority, PathAndQuery, Scheme},
     },
     response::{IntoResponse as _, Response},
-    routing::get,
+    routing::{get, post},
 };
 use client::{
     api::{self, TokenClient},
@@ -97,10 +97,12 @@ struct Gateway {
 impl Upstreams {
     /// Creates the MCP endpoint, which calls the services like any other client. `url` is the gateway's URL.
     pub fn mcp_endpoint(&self, url: &str) -> Result<McpEndpoint, Failure> {
+        McpEndpoint::new(self.token_client()?, url, Vec::new())
+    }
+
+    fn token_client(&self) -> Result<TokenClient, Failure> {
         let [commands, queries] = [self.intake, self.projector].map(|it| format!("http://{it}"));
-        let token_client =
-            TokenClient::new(api::client()?, commands, queries).with_gate(self.gate.clone());
-        McpEndpoint::new(token_client, url, Vec::new())
+        Ok(TokenClient::new(api::client()?, commands, queries).with_gate(self.gate.clone()))
     }
 }
 
@@ -111,6 +113,31 @@ pub fn sign_in_link(codes: &Codes, url: &str, token: &str) -> String {
     let code = random_secret();
     codes.add(&code, token);
     format!("{url}/sign-in#code={code}")
+}
+
+/// Returns the path of a sign-in link for the caller's token, once the projector has accepted that token.
+async fn issue_link(
+    State(gateway): State<Gateway>,
+    headers: HeaderMap,
+) -> Result<Json<String>, HttpRejection> {
+    let token = headers
+        .get(AUTHORIZATION)
+        .and_then(|it| it.to_str().ok()?.strip_prefix("Bearer "));
+    let token = token.unwrap_or_default();
+    let accepted = async {
+        gateway
+            .upstreams
+            .token_client()?
+            .with_token(token)
+            .current_principal()
+            .await
+    };
+    let code = match accepted.await {
+        Ok(_) => return Ok(Json(sign_in_link(&gateway.codes, "", token))),
+        Err(failure) if failure.is_outcome_unknown() => Code::ServiceUnavailable,
+        Err(_) => Code::Unauthenticated,
+    };
+    Err(Problem::new(code, code.advice()).into())
 }
 
 /// Serves until `stop` is cancelled, and then waits for open requests to drain.
@@ -141,6 +168,7 @@ pub async fn serve(
             get(|| async { Json(json!({ "status": "alive" })) }),
         )
         .route("/readyz", get(ready))
+        .route(api::SIGN_IN_LINKS, post(issue_link))
         .fallback(forward)
         .with_state(gateway)
         .merge(mcp_endpoint.routes(stop.clone()));

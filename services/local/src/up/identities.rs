@@ -31,7 +31,7 @@ pub const AGENT_HOST: &str = "agent-host";
 pub const MCP_CLIENT: &str = "mcp";
 
 /// The name, type and roles of each generated principal.
-const DEFAULTS: [(&str, ActorType, &[Role]); 5] = [
+pub(super) const DEFAULTS: [(&str, ActorType, &[Role]); 5] = [
     ("submitter", ActorType::User, &[Role::Submitter]),
     ("approver", ActorType::User, &[Role::Approver]),
     ("admin", ActorType::User, &[Role::Admin, Role::UserAdmin]),

@@ -21,8 +21,9 @@ use tokio::net::TcpListener;
 use super::{
     addresses::{self, Component},
     args::Args,
+    bridges,
     directory::{Directory, Settings},
-    identities,
+    drafter, identities,
 };
 
 /// The default address of a local control plane, if it is free.
@@ -57,7 +58,14 @@ impl<'a> LocalSetup<'a> {
         if let Some(slack) = &args.slack {
             check_slack_file(slack.file()?.as_deref())?;
         }
-        let settings = Settings::load_or_create(directory, args)?;
+        for bridge in &args.bridges {
+            bridge.file()?.as_deref().map(bridges::read).transpose()?;
+        }
+        if let Some(file) = &args.drafter {
+            file.file()?.as_deref().map(drafter::load).transpose()?;
+        }
+        let mut settings = Settings::load_or_create(directory, args)?;
+        omit_unusable(&mut settings, screen);
         check_slack_file(settings.slack.as_deref())?;
         if check_destinations(settings.notices.as_deref())?.has_slack_app()
             && settings.slack.is_none()
@@ -92,6 +100,25 @@ impl<'a> LocalSetup<'a> {
             principals,
         })
     }
+}
+
+/// Omits the saved files that have been moved or damaged since. They do not keep the rest from starting.
+fn omit_unusable(settings: &mut Settings, screen: Screen) {
+    let is_usable = |option: &str, failure: Option<Failure>| {
+        let Some(failure) = failure else { return true };
+        let text = format!(
+            "a saved `{option}` is not started: {}; to forget it, pass `{option} off`",
+            failure.chain()
+        );
+        screen.note("warning", &text);
+        false
+    };
+    settings
+        .bridges
+        .retain(|it| is_usable("--bridge", bridges::read(it).err()));
+    settings
+        .drafter
+        .take_if(|it| !is_usable("--drafter", drafter::load(it).err()));
 }
 
 fn check_slack_file(file: Option<&Path>) -> Result<(), Failure> {

@@ -82,6 +82,14 @@ impl TokenClient {
         principal.map_err(|error| invalid_response(&url, error))
     }
 
+    /// Requests the path of a link that signs a browser in with the token, once. Only `up` issues links.
+    pub async fn sign_in_link(&self) -> Result<String, Failure> {
+        let url = format!("{}{SIGN_IN_LINKS}", self.commands_url);
+        let request = self.http.post(&url).timeout(REQUEST_TIMEOUT);
+        let path = self.send(&url, request).await?.json().await;
+        path.map_err(|error| invalid_response(&url, error))
+    }
+
     /// Looks up the token's principal and returns a client for it.
     pub async fn identify(self) -> Result<Api, Failure> {
         let me = self.current_principal().await?;
@@ -122,6 +130,9 @@ impl TokenClient {
         Err(rejection(status.as_u16(), &url, &body, retry_after))
     }
 }
+
+/// The path at which the gateway of `up` issues sign-in links.
+pub const SIGN_IN_LINKS: &str = "/sign-in-links";
 
 /// The request timeout. The server may wait 10 s for a command's outcome before it reports the command as pending.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);

@@ -10,8 +10,33 @@ use contracts::{
     position::Positions,
     registry::OperationName,
 };
+use serde::{Deserialize, de::DeserializeOwned};
+use serde_json::{Value, json};
 
 use crate::{api::Api, failure::Failure};
+
+/// Returns the items of all pages of a list. `input` is an object.
+pub async fn all_items<T: DeserializeOwned>(
+    api: &Api,
+    operation: OperationName,
+    mut input: Value,
+) -> Result<Vec<T>, Failure> {
+    #[derive(Deserialize)]
+    #[serde(rename_all = "camelCase")]
+    struct Page<T> {
+        items: Vec<T>,
+        next_cursor: Option<Value>,
+    }
+    let mut all = Vec::new();
+    loop {
+        let page: Page<T> = api.call(operation, &input).await?;
+        all.extend(page.items);
+        match (page.next_cursor, input.as_object_mut()) {
+            (Some(cursor), Some(fields)) => drop(fields.insert("cursor".to_owned(), cursor)),
+            _ => return Ok(all),
+        }
+    }
+}
 
 /// Fetches an execution. The response includes all events up to the log position `at_least`.
 pub async fn execution(
@@ -164,18 +189,14 @@ pub async fn principals(
     api: &Api,
     include_revoked: bool,
 ) -> Result<Vec<principal::PrincipalSummary>, Failure> {
-    let mut input = principal::ListInput {
-        include_revoked: Some(include_revoked),
-        limit: None,
-        cursor: None,
-    };
-    let mut all = Vec::new();
-    loop {
-        let page: principal::ListOutput = api.call(OperationName::PrincipalList, &input).await?;
-        all.extend(page.items);
-        input.cursor = page.next_cursor;
-        if input.cursor.is_none() {
-            return Ok(all);
-        }
+    let input = json!({ "includeRevoked": include_revoked });
+    all_items(api, OperationName::PrincipalList, input).await
+}
+
+/// Returns `None` if the caller lacks the grant for a query.
+pub fn if_permitted<T>(result: Result<T, Failure>) -> Result<Option<T>, Failure> {
+    match result {
+        Err(failure) if failure.status() == Some(403) => Ok(None),
+        result => result.map(Some),
     }
 }

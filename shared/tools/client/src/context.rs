@@ -196,6 +196,17 @@ impl Context {
     }
 
     pub fn read(path: &Path) -> Result<Self, Failure> {
+        let data = path.with_file_name("");
+        if !path.exists() && path.ends_with("context.json") && data.join("settings.json").exists() {
+            let what = format!(
+                "the control plane in `{}` is not running",
+                data.components().as_path().display()
+            );
+            return Err(Failure::unreachable(
+                what,
+                "start it with `controlplane up`",
+            ));
+        }
         let document = contracts::canonical::parsing::file::read(path).map_err(|source| {
             Failure::unreachable(
                 format!("cannot read the context `{}`", path.display()),

@@ -134,6 +134,11 @@ impl<'a> Feed<'a> {
         }
     }
 
+    /// Returns a feed that fails soon after it is disconnected, so that its caller can look for another address.
+    pub fn until_disconnected(api: &'a Api, path: String) -> Self {
+        Self::with_path(api, path, Some(2))
+    }
+
     fn with_path(api: &'a Api, path: String, reconnects_max: Option<u32>) -> Self {
         Self {
             api,

@@ -10,7 +10,7 @@
 //! * [`clocks`]: clock skew
 //! * [`access`]: tokens, and the approvers that policies require
 //! * [`agents`]: agents that can reach the work of others
-//! * [`publishers`]: whether installed skills are still trusted
+//! * [`publishers`]: whether installed skills are still trusted; [`trial`]: whether trial mode is on
 //! * [`workers`]: whether a worker is connected for each skill
 //! * [`notices`]: whether notifications reach their destinations
 //! * [`incidents`]: open incidents
@@ -30,4 +30,5 @@ pub mod permissions;
 pub mod planners;
 pub mod publishers;
 pub mod setup;
+pub mod trial;
 pub mod workers;

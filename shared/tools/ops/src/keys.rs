@@ -27,8 +27,7 @@ pub fn checkpoint_verifier(file: &Path) -> Result<Verifier, Failure> {
     Ok(CheckpointSigner::new(name, read_key(file)?).verifier())
 }
 
-/// The `provenance` of the manifests that a development key may sign.
-pub const DEVELOPMENT: &str = "development";
+pub use contracts::bundle::DEVELOPMENT;
 
 /// Builds a trust document from a key directory. Each key is trusted as a development key of the publisher that its
 /// file is named after.

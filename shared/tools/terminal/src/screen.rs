@@ -145,6 +145,12 @@ impl Screen {
         format!("{topic} {}", lines.join(&below))
     }
 
+    /// Formats an item of a list, wrapped to `COLUMNS`.
+    pub fn item(self, name: &str, text: &str) -> String {
+        let lines = wrap_text(&sanitize_text(&format!("{name}: {text}")), COLUMNS - 4);
+        format!("  {}", lines.join("\n    ")).replacen(name, &self.bold(name), 1)
+    }
+
     /// Formats a table, sizing each column to its contents.
     pub fn table(self, headings: &[&str], rows: &[Vec<String>]) -> String {
         let clean = |cell: &String| truncate_text(&sanitize_text(cell), CELL_CHARS_MAX);

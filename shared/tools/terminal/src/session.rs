@@ -10,7 +10,7 @@ use clap::{Args, builder::FalseyValueParser};
 use client::{
     api::{Api, ApiTransport},
     context::{
-        Context, DEFAULT_FILE, WorkspaceCredentials, has_local_control_plane,
+        Context, DEFAULT_FILE, Identity, WorkspaceCredentials, has_local_control_plane,
         store::{ContextStore, is_valid_name},
     },
     failure::Failure,
@@ -23,7 +23,7 @@ use crate::screen::{Screen, shell_quote};
 const COMMON_HEADING: &str = "Common options";
 
 /// Options accepted by every command.
-#[derive(Debug, Args)]
+#[derive(Debug, Clone, Args)]
 pub struct GlobalArgs {
     /// Print output as JSON
     #[arg(long, global = true, help_heading = COMMON_HEADING)]
@@ -52,8 +52,8 @@ pub struct GlobalArgs {
     config_home: Option<PathBuf>,
     #[arg(long, global = true, hide = true, env = "HOME", hide_env = true)]
     home: Option<PathBuf>,
-    /// Identity to act as: `submitter`, `approver`, `admin`, `desktop-agent` or `agent-host` [default: the one
-    /// suited to the command, or the only one]
+    /// Identity to act as: a person or agent of the project, `submitter`, `approver`, `admin`, `desktop-agent` or
+    /// `agent-host` [default: the one suited to the command, or the only one]
     #[arg(long = "as", global = true, help_heading = COMMON_HEADING, value_name = "IDENTITY")]
     identity: Option<String>,
     /// Transport for API calls; live feeds always use HTTP
@@ -210,10 +210,23 @@ impl GlobalArgs {
         self.identity.is_some()
     }
 
+    /// Returns the specified identity, or the command's default one.
+    pub fn identity<'a>(
+        &self,
+        context: &'a Context,
+        default_identity: &str,
+    ) -> Result<&'a Identity, Failure> {
+        context.select_identity(self.identity.as_deref(), default_identity)
+    }
+
+    pub fn home(&self) -> Option<&Path> {
+        self.home.as_deref()
+    }
+
     /// Opens a session as the specified identity, or as the command's default identity.
     pub fn session(&self, default_identity: &str) -> Result<Session, Failure> {
         let context = self.context()?;
-        let identity = context.select_identity(self.identity.as_deref(), default_identity)?;
+        let identity = self.identity(&context, default_identity)?;
         Ok(Session {
             api: Api::for_identity(&context, identity, self.over)?,
             screen: self.screen(),

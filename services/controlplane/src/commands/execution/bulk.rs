@@ -246,6 +246,11 @@ impl Request {
             unknown,
             ..
         } = *tally;
+        if tally.done > 0 && matches!(self.operation, BulkOperation::Cancel) {
+            self.session.screen.line(
+                "calls that had already been sent still finish: `controlplane log` shows which did",
+            );
+        }
         if unknown > 0 {
             self.print_retry_hint();
             return Err(Failure::Unsuccessful(format!(

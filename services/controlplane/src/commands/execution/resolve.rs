@@ -8,9 +8,9 @@ use contracts::{
     plan::Status,
     registry::OperationName,
 };
-use terminal::session::GlobalArgs;
+use terminal::{prompt, session::GlobalArgs};
 
-use super::run::{can_prompt, is_confirmed};
+use super::run::is_confirmed;
 use crate::arguments::parse_reason;
 
 #[derive(Debug, clap::Args)]
@@ -102,7 +102,7 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
         .iter()
         .flatten()
         .any(|it| it.batch.is_some());
-    if may_resume && has_batch && !others.is_empty() && can_prompt(screen) {
+    if may_resume && has_batch && !others.is_empty() && prompt::is_possible(screen) {
         let warning = format!(
             "resuming also retries {}, which another execution may have done since",
             others.join(", ")
@@ -113,6 +113,19 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
             ));
         }
     }
+    let mut steps = execution.steps.iter().flatten();
+    let sends_again = input.resolution == Resolution::NotDone
+        && !is_compensation
+        && steps.any(|it| it.id == input.step_id && it.continued.is_none());
+    if may_resume && sends_again && prompt::is_possible(screen) {
+        let question = format!("this may send `{}` again; continue", input.step_id);
+        prompt::confirm(
+            screen,
+            &question,
+            "nothing was recorded: pass `--no-resume` to only record the outcome",
+            "",
+        )?;
+    }
     let output: ResolveOutput = api.call(OperationName::ExecutionResolve, &input).await?;
     screen.print_result(&output, || {
         let step = &output.step_id;
@@ -121,6 +134,7 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
             (Some(run), _) if !others.is_empty() => {
                 format!("recorded  the execution continues as run {run}, which also retries {}", others.join(", "))
             }
+            (Some(run), _) if sends_again => format!("recorded  the execution continues as run {run}, and sends `{step}` again: to prevent that, cancel it"),
             (Some(run), _) => format!("recorded  the execution continues as run {run}, with status {status}"),
             (None, _) if is_compensation && output.resolution != Resolution::Done => format!(
                 "recorded  `{step}` has not run again: use `execution retry --from {step}` once the \

@@ -2,7 +2,7 @@
 
 use std::{
     collections::BTreeMap,
-    io::{self, IsTerminal as _, Write as _},
+    io::{self, Write as _},
 };
 
 use client::{calls, failure::Failure, input::InputText};
@@ -118,12 +118,12 @@ pub async fn retry(
             "the caller has received this failure, and may already have repeated the request";
         // The remaining items of a batch may run without a new vote. Other retries proceed, as in earlier releases.
         let has_batch = failed.steps.iter().flatten().any(|it| it.batch.is_some());
-        if has_batch && !yes && !can_prompt(screen) {
+        if has_batch && !yes && !terminal::prompt::is_possible(screen) {
             return Err(Failure::Usage(format!(
                 "{warning}\ncheck that the remaining items have not run in another execution, then pass `--yes`"
             )));
         }
-        if yes || !can_prompt(screen) {
+        if yes || !terminal::prompt::is_possible(screen) {
             screen.with_notes_to_stderr().note("warning", warning);
         } else if !is_confirmed(screen, &[warning.to_owned()]) {
             return Err(Failure::Unsuccessful("retry cancelled".to_owned()));
@@ -155,7 +155,7 @@ pub async fn retry(
             if is_outcome_unknown(&failure)
                 && failed.may_have_been_done.is_some()
                 && input.confirm.is_none()
-                && can_prompt(screen) =>
+                && terminal::prompt::is_possible(screen) =>
         {
             let warnings: Vec<_> = unknown_outcome_warnings(&failed).collect();
             if !is_confirmed(screen, &warnings) {
@@ -187,10 +187,6 @@ pub async fn retry(
 
 fn is_outcome_unknown(failure: &Failure) -> bool {
     matches!(failure, Failure::Rejected(rejection) if rejection.code == Code::MayHaveBeenDone.as_str())
-}
-
-pub(super) fn can_prompt(screen: Screen) -> bool {
-    !screen.is_json() && io::stdin().is_terminal() && io::stdout().is_terminal()
 }
 
 /// Warns that steps may already have taken effect, and returns whether the user wants to run them again.

@@ -23,9 +23,12 @@ use contracts::{
     wording::count,
 };
 
-use terminal::session::{GlobalArgs, Session};
+use terminal::{
+    prompt,
+    session::{GlobalArgs, Session},
+};
 
-use super::task_context;
+use super::{choice, task_context};
 use crate::{
     arguments::{parse_lifetime_ms, parse_reason},
     output::{approval::PAGE_SIZE, ballot::render_ballot},
@@ -33,8 +36,8 @@ use crate::{
 
 #[derive(Debug, clap::Args)]
 pub struct Approve {
-    /// Execution ID, as shown by `execution list --status blocked`
-    execution: ExecutionId,
+    /// Execution ID or its start, as shown by `status`; in a terminal, you can choose instead
+    execution: Option<ExecutionId>,
     /// Step to approve; optional if only one step is pending
     step: Option<StepId>,
     /// Approve every step of the execution that is waiting for your vote
@@ -84,26 +87,44 @@ impl Terms {
 
 #[derive(Debug, clap::Args)]
 pub struct Reject {
-    /// Execution ID, as shown by `execution list --status blocked`
-    execution: ExecutionId,
+    /// Execution ID or its start, as shown by `status`; in a terminal, you can choose instead
+    execution: Option<ExecutionId>,
     /// Step to reject, or batch item to drop (`pay-17`); optional if only one step is pending
     step: Option<StepId>,
-    /// Reason for the rejection, recorded in the audit trail and shown to the requester
+    /// Reason for the rejection, recorded in the audit trail and shown to the requester; prompted for in a terminal
     #[arg(long, alias = "note", value_parser = parse_reason)]
-    reason: String,
+    reason: Option<String>,
     /// Skip the confirmation prompt; required with `--json` or without a terminal
     #[arg(long, short)]
     yes: bool,
 }
 
-pub async fn approve(approve: Approve, global: &GlobalArgs) -> Result<(), Failure> {
+/// Returns the voter's session, and the execution to vote on.
+async fn select(
+    global: &GlobalArgs,
+    named: Option<ExecutionId>,
+    verb: &str,
+    yes: bool,
+) -> Result<(Session, ExecutionId), Failure> {
     let session = global.session("approver")?;
+    let execution = match named {
+        Some(execution) => execution,
+        None => choice::execution(&session, verb, yes).await?,
+    };
+    Ok((
+        choice::voter(global, session, execution, yes).await?,
+        execution,
+    ))
+}
+
+pub async fn approve(approve: Approve, global: &GlobalArgs) -> Result<(), Failure> {
+    let (session, execution) = select(global, approve.execution, "approve", approve.yes).await?;
     if approve.all {
-        return approve_all(approve, &session).await;
+        return approve_all(approve, execution, &session).await;
     }
     let ballot = find(
         &session.api,
-        approve.execution,
+        execution,
         approve.step.as_ref(),
         TraceDetail::payloads(approve.reveal),
         None,
@@ -134,6 +155,12 @@ pub async fn approve(approve: Approve, global: &GlobalArgs) -> Result<(), Failur
     } else {
         None
     };
+    let is_outdated = !screen.is_json()
+        && output.status == Status::Running
+        && has_policy_changed(&session, &ballot).await;
+    let obstacle = obstacle
+        .or(is_outdated
+            .then_some("is evaluated again under the new policy: see `controlplane log`"));
     let status = obstacle.map_or_else(
         || screen.state(output.status.as_str()),
         |it| screen.waiting(it),
@@ -165,28 +192,26 @@ fn obstacle(item: &ApprovalSummary) -> Option<&'static str> {
 
 /// Approves every step that is waiting for the caller's vote, after a single confirmation. Each vote is tied to the
 /// inputs that were shown, so a step that has changed since is not approved.
-async fn approve_all(approve: Approve, session: &Session) -> Result<(), Failure> {
+async fn approve_all(
+    approve: Approve,
+    execution: ExecutionId,
+    session: &Session,
+) -> Result<(), Failure> {
     let api = &session.api;
     let screen = session.screen;
-    let mut waiting = fetch_approvals(api, approve.execution, None, false).await?;
+    let mut waiting = fetch_approvals(api, execution, None, false).await?;
     waiting.retain(|item| item.may_vote);
     waiting.sort_by_cached_key(|it| list_order(&it.step_id));
     let steps: Vec<StepId> = waiting.iter().map(|item| item.step_id.clone()).collect();
     if steps.is_empty() {
         return Err(Failure::Unsuccessful(format!(
-            "no step is waiting for your vote: run `approvals --execution {} --all` to see steps waiting \
-             for other approvers",
-            approve.execution
+            "no step is waiting for your vote: run `approvals --execution {execution} --all` to see steps waiting \
+             for other approvers"
         )));
     }
-    let found = calls::execution(api, approve.execution, None).await?;
-    let entries = readable_entries(
-        api,
-        approve.execution,
-        TraceDetail::payloads(approve.reveal),
-        None,
-    )
-    .await?;
+    let found = calls::execution(api, execution, None).await?;
+    let entries =
+        readable_entries(api, execution, TraceDetail::payloads(approve.reveal), None).await?;
     let ballots = steps
         .iter()
         .map(|id| ballot(&found, entries.as_deref(), id));
@@ -227,7 +252,7 @@ async fn approve_all(approve: Approve, session: &Session) -> Result<(), Failure>
         screen.line(&format!(
             "still waiting for other approvers: {}; run `approvals --execution {} --all` to list them",
             count(others as u64, "step"),
-            approve.execution
+            execution
         ));
     }
     let later = found.execution.steps.iter().flatten().filter(|it| {
@@ -249,17 +274,28 @@ async fn approve_all(approve: Approve, session: &Session) -> Result<(), Failure>
 }
 
 pub async fn reject(reject: Reject, global: &GlobalArgs) -> Result<(), Failure> {
-    let session = global.session("approver")?;
+    if reject.reason.is_none() && !prompt::is_possible(global.screen()) {
+        return Err(Failure::Usage(
+            "a rejection needs a reason, which the agent is told: pass `--reason`".to_owned(),
+        ));
+    }
+    let (session, execution) = select(global, reject.execution, "reject", reject.yes).await?;
     let ballot = find(
         &session.api,
-        reject.execution,
+        execution,
         reject.step.as_ref(),
         TraceDetail::Payloads,
         None,
     )
     .await?;
     show_and_confirm(&session, &ballot, None, "reject", reject.yes).await?;
-    let output = cast_rejection(&session.api, &ballot, reject.reason).await?;
+    let reason = reject
+        .reason
+        .or_else(|| prompt::ask("reason, which the agent is told:"));
+    let reason = reason.ok_or_else(|| {
+        Failure::Unsuccessful("no vote was cast, because a rejection needs a reason".to_owned())
+    })?;
+    let output = cast_rejection(&session.api, &ballot, reason).await?;
     let screen = session.screen;
     screen.print_result(&output, || {
         if ballot.item.is_some() {
@@ -345,13 +381,17 @@ async fn show_and_confirm(
                 &format!("you also approve {}", terms.describe()),
             ));
         }
-        let active = client::calls::policy(&session.api, None, None).await;
-        if active.is_ok_and(|it| it.summary.answered_at > ballot.step.blocked_at) {
+        if has_policy_changed(session, ballot).await {
             let warning = "policy has changed since this request, so it may still deny the step or require other votes";
             screen.line(&screen.waiting(&format!("warning: {warning}")));
         }
     }
     confirm(session, verb, "this", yes).map(|()| shown)
+}
+
+async fn has_policy_changed(session: &Session, ballot: &Ballot) -> bool {
+    let active = calls::policy(&session.api, None, None).await;
+    active.is_ok_and(|it| it.summary.answered_at > ballot.step.blocked_at)
 }
 
 /// Shows whose vote will be cast, and prompts for confirmation unless `yes` is set.
@@ -361,7 +401,7 @@ fn confirm(session: &Session, verb: &str, subject: &str, yes: bool) -> Result<()
     if yes {
         return Ok(());
     }
-    terminal::prompt::confirm(
+    prompt::confirm(
         screen,
         &format!("{verb} {subject}"),
         "no vote was cast",

@@ -20,7 +20,7 @@ use contracts::{
     registry::OperationName,
 };
 use local::{
-    skill_project::{Project, process::WorkerProcess},
+    skill_project::{Project, READY, process::WorkerProcess},
     up::{self, child::Children, directory::Directory},
 };
 use serde_json::{Map, Value, json};
@@ -176,7 +176,7 @@ impl Reloader<'_> {
     /// Replaces the worker, but only once the new code has started and its manifest is installed.
     async fn load(&mut self, digest: Digest) -> Result<SkillKey, Failure> {
         self.project.install_dependencies(self.screen).await?;
-        let (worker, description) = WorkerProcess::start(self.project, &self.context).await?;
+        let (worker, description) = WorkerProcess::start(self.project, Some(&self.context)).await?;
         let version = self
             .installer
             .install(
@@ -189,10 +189,7 @@ impl Reloader<'_> {
         self.worker.insert(worker).serve().await?;
         self.screen.note(
             "skill",
-            &format!(
-                "loaded {}@{version}; edit the code to reload it, or press Ctrl-C to stop",
-                description.key
-            ),
+            &format!("loaded {}@{version}; {READY}", description.key),
         );
         Ok(description.key)
     }

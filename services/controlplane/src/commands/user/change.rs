@@ -68,10 +68,14 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
         }
         Target::File(location, api) => {
             let new = change_in_file(&location, api.as_ref(), &input).await?;
+            let is_replaced = || location.permissions(id).is_ok_and(|it| it != new);
             confirm(api.as_ref(), id, global, |it| {
-                it.roles == new.roles && it.grants == new.grants
+                (it.roles == new.roles && it.grants == new.grants) || is_replaced()
             })
             .await?;
+            if is_replaced() {
+                return Err(changed_concurrently(id));
+            }
             (new.roles, new.grants)
         }
     };
@@ -93,12 +97,16 @@ async fn change_in_file(
     input: &ChangeInput,
 ) -> Result<Permissions, Failure> {
     let id = &input.principal_id;
+    let seen = location.permissions(id)?;
     let recorded = target::recorded(api).await;
     let own = recorded.iter().flatten().find(|it| it.id == *id);
     let revocations = own.and_then(|it| it.revocations).unwrap_or(0);
     let mut new = Permissions::default();
     location.edit(id, |credentials| {
         let old = permissions_of(credentials.iter());
+        if old != seen {
+            return Err(changed_concurrently(id));
+        }
         for credential in &mut *credentials {
             apply(input, credential)?;
         }
@@ -115,6 +123,12 @@ async fn change_in_file(
         }
     })?;
     Ok(new)
+}
+
+fn changed_concurrently(id: &PrincipalId) -> Failure {
+    Failure::Unsuccessful(format!(
+        "someone else changed `{id}` at the same time, and their change applies: check `user list`, and repeat yours if it is still needed"
+    ))
 }
 
 fn apply(input: &ChangeInput, credential: &mut Credential) -> Result<(), Failure> {

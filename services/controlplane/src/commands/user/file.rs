@@ -55,6 +55,15 @@ impl Location {
         self.write(&document)
     }
 
+    pub fn permissions(&self, id: &PrincipalId) -> Result<Permissions, Failure> {
+        let principals = self.read()?.principals;
+        Ok(permissions_of(
+            principals
+                .iter()
+                .filter(|it| it.belongs_to(&self.workspace, id)),
+        ))
+    }
+
     /// Adds `token`, and makes the earlier tokens expire after `overlap_ms`.
     pub fn rotate(
         &self,

@@ -37,6 +37,7 @@ when {
   context has inputs.coding_path &&
   (context.inputs.coding_path.parts.containsAny(
      [".git", ".gitconfig", ".claude", ".codex", ".mcp.json", ".vscode", ".husky",
+      "controlplane.yaml", "controlplane.lock",
       ".bashrc", ".bash_profile", ".zshrc", ".zshenv", ".zprofile", ".profile"]) ||
    // A file named `HEAD` makes its directory a repository, whose settings can make `git status` run a command.
    (context.inputs.coding_path.parts.contains("head") && context.inputs.coding_path.extension == ""))

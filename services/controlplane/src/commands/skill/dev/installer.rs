@@ -21,7 +21,7 @@ use skills::{canonical::canonical_bytes, review::full_review, signature::Validit
 use terminal::session::{GlobalArgs, Session};
 
 use crate::commands::skill::{print_findings, versions_since};
-use crate::manifests::{development_manifest, publisher_key};
+use crate::manifests::publisher_key;
 
 pub struct Installer {
     session: Session,
@@ -55,16 +55,7 @@ impl Installer {
         file: &Path,
     ) -> Result<String, Failure> {
         let key = skill.key.as_str();
-        // The SDKs derive the same entry point from the key.
-        let entry_point = format!("nats:{}", key.replace('.', "-"));
-        let build = |version: &Version| {
-            development_manifest(
-                (key, &version.to_string()),
-                DEVELOPMENT,
-                (&entry_point, code),
-                &skill.metadata,
-            )
-        };
+        let build = |version: &Version| skill.manifest(&version.to_string(), code);
         let listed = versions_since(&self.session.api, self.position.clone()).await?;
         let own = listed
             .iter()

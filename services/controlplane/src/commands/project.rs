@@ -1,0 +1,61 @@
+//! The commands for the project file.
+//!
+//! * [`init`]: creates it from an MCP client's configuration; [`export`]: from a workspace
+//! * [`check`]: shows what its rules decide
+//! * [`remote`]: `diff` and `apply`
+
+pub mod check;
+pub mod export;
+pub mod init;
+pub mod remote;
+
+use std::{
+    collections::BTreeMap,
+    fs::{self, DirBuilder, File},
+    io::Write as _,
+    os::unix::fs::DirBuilderExt as _,
+    path::{Path, PathBuf},
+};
+
+use anyhow::Context as _;
+use client::{failure::Failure, secrets::write_private};
+use local::up::project::{absolute, status::Status};
+use project::PRIVATE_DIRECTORY;
+use terminal::session::GlobalArgs;
+
+/// Returns whether the selected control plane is an `up` that applies this file itself.
+fn is_supervised(global: &GlobalArgs, file: &Path) -> bool {
+    let status = Status::read(&global.context_sibling(""));
+    global.selected_workspace().is_none() && status.is_some_and(|it| it.file == absolute(file))
+}
+
+/// Returns the absolute directory of a project file.
+fn root_of(file: &Path) -> Result<PathBuf, Failure> {
+    let directory = file.with_file_name(".");
+    Ok(directory
+        .canonicalize()
+        .with_context(|| format!("cannot use the directory `{}`", directory.display()))?)
+}
+
+/// Writes files, by their path relative to the project, to the directory that git ignores.
+fn write_private_files(
+    root: &Path,
+    files: &BTreeMap<PathBuf, impl AsRef<[u8]>>,
+) -> anyhow::Result<()> {
+    let directory = root.join(PRIVATE_DIRECTORY);
+    for (path, content) in files {
+        let created = DirBuilder::new()
+            .recursive(true)
+            .mode(0o700)
+            .create(&directory);
+        let written = created.and_then(|()| fs::write(directory.join(".gitignore"), "*\n"));
+        let written = written.and_then(|()| write_private(&root.join(path), content.as_ref()));
+        written.with_context(|| format!("cannot write `{}`", path.display()))?;
+    }
+    Ok(())
+}
+
+fn create(file: &Path, text: &str) -> anyhow::Result<()> {
+    let written = File::create_new(file).and_then(|mut it| it.write_all(text.as_bytes()));
+    written.with_context(|| format!("cannot create `{}`", file.display()))
+}

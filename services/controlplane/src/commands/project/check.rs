@@ -1,0 +1,121 @@
+//! `check`: shows what happens to the calls of each tool, and fails on a rule that cannot work.
+
+use client::failure::Failure;
+use local::up::project::{
+    new_workspace,
+    pinning::{self, Which, pin},
+    prepared::{self, Checked},
+};
+use project::{
+    loaded::Project,
+    plan::Plan,
+    workspace::{Location, Workspace},
+};
+use serde_json::json;
+use terminal::{
+    screen::{count, sanitize_text},
+    session::GlobalArgs,
+};
+
+use crate::{arguments::ProjectArgs, output::rules};
+
+#[derive(Debug, clap::Args)]
+pub struct Args {
+    #[command(flatten)]
+    project: ProjectArgs,
+    /// Ask all servers for their tools again, and update the lock file
+    #[arg(long)]
+    update: bool,
+    /// Start no server, and fail if the lock file is out of date
+    #[arg(long, conflicts_with = "update")]
+    locked: bool,
+}
+
+pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
+    let screen = global.screen();
+    let notes = screen.with_notes_to_stderr();
+    let file = &args.project.file;
+    let mut project = Project::load(file)?;
+    if !args.locked {
+        pin(
+            &mut project,
+            if args.update {
+                Which::All
+            } else {
+                Which::Unpinned
+            },
+            notes,
+        )
+        .await?;
+    }
+    let is_supervised = super::is_supervised(global, file);
+    // Under `up`, the worker keeps the manifest current.
+    if args.locked && !is_supervised {
+        pinning::require_current_functions(&project)?;
+    } else if !is_supervised {
+        for directory in pinning::changed_functions(&project) {
+            pinning::describe_functions(&directory, notes).await?;
+        }
+    }
+    let live = if is_supervised {
+        fetch(global).await?
+    } else {
+        None
+    };
+    let is_live = live.is_some();
+    let plan = Plan::new(&project, &live.unwrap_or_else(new_workspace))?;
+    if !plan.ineffective.is_empty() {
+        return Err(project.source.failure(&plan.ineffective));
+    }
+    prepared::destinations(&project, false, Checked::Fields)?;
+    let mut warnings = plan.warnings.clone();
+    // Rules can be checked on a machine that lacks the secrets.
+    let local = [
+        prepared::servers(&project, &plan).err(),
+        prepared::destinations(&project, false, Checked::Everything).err(),
+    ];
+    let is_runnable = local.iter().all(Option::is_none);
+    for failure in local.into_iter().flatten() {
+        warnings.extend(failure.chain().lines().map(str::to_owned));
+    }
+    let unapplied = if is_live {
+        plan.changes.as_slice()
+    } else {
+        &[]
+    };
+    let report =
+        json!({ "file": file, "tools": plan.rows, "warnings": warnings, "changes": unapplied });
+    screen.print_result(&report, || {
+        let mut lines = vec![rules::render(screen, &plan.rows), String::new()];
+        lines.extend(
+            warnings
+                .iter()
+                .map(|it| screen.waiting(&format!("warning: {}", sanitize_text(it)))),
+        );
+        let state = if !is_runnable {
+            "; `up` cannot apply it on this machine, because of the last warnings"
+        } else if unapplied.is_empty() {
+            ""
+        } else {
+            "; `up` has not applied this version yet: see `controlplane status`"
+        };
+        let rules = count(project.file.rules.len() as u64, "rule");
+        lines.push(format!(
+            "{}  {}, {rules}{state}",
+            screen.success("valid"),
+            file.display()
+        ));
+        lines.join("\n")
+    });
+    Ok(())
+}
+
+/// Returns `None` if the control plane is not running.
+async fn fetch(global: &GlobalArgs) -> Result<Option<Workspace>, Failure> {
+    let fetched =
+        async { Workspace::fetch(&global.session("admin")?.api, Location::Local, None).await };
+    match fetched.await {
+        Err(Failure::Unreachable { .. }) => Ok(None),
+        fetched => fetched.map(Some),
+    }
+}

@@ -1,0 +1,290 @@
+//! `diff` and `apply`: compare a project file with a workspace, and make the workspace match it. Neither starts a
+//! server.
+
+use std::{
+    collections::BTreeMap,
+    path::{Path, PathBuf},
+};
+
+use client::failure::Failure;
+use contracts::{
+    bundle::{DEVELOPMENT, Trust},
+    ids::PrincipalId,
+    manifest::SkillManifest,
+    time::Timestamp,
+};
+use ops::keys;
+use project::{
+    PRIVATE_DIRECTORY,
+    apply::{Applier, Host},
+    loaded::Project,
+    plan::Plan,
+    workspace::{Location, Workspace},
+};
+use serde_json::json;
+use skills::{
+    key::{public_key_from_text, public_key_text},
+    signature::Validity,
+};
+use terminal::{
+    screen::{Screen, sanitize_text},
+    session::{GlobalArgs, Session},
+};
+
+use crate::{
+    arguments::{ProjectArgs, parse_timestamp},
+    manifests::publisher_key,
+    output::simulation,
+};
+
+/// The number of changed verdicts that `diff` describes.
+const EXAMPLES_MAX: usize = 5;
+
+/// The publisher of the keys that `--trust` adds.
+const PUBLISHER: &str = "project";
+
+#[derive(Debug, clap::Args)]
+pub struct Diff {
+    #[command(flatten)]
+    project: ProjectArgs,
+    /// Evaluate the calls since this time against the new rules
+    #[arg(long, value_name = "WHEN", default_value = "7d", value_parser = parse_timestamp)]
+    since: Timestamp,
+}
+
+#[derive(Debug, clap::Args)]
+pub struct Apply {
+    #[command(flatten)]
+    project: ProjectArgs,
+    /// Private key of a publisher that the workspace trusts, to sign new tools [default: the development key]
+    #[arg(long, value_name = "FILE")]
+    key: Option<PathBuf>,
+    /// First make the workspace trust that key, and generate the key if its file does not exist
+    #[arg(long, requires = "key")]
+    trust: bool,
+    /// Skip the confirmation prompt; required with `--json` or without a terminal
+    #[arg(long, short)]
+    yes: bool,
+}
+
+struct Comparison {
+    session: Session,
+    project: Project,
+    workspace: Workspace,
+    plan: Plan,
+}
+
+impl Comparison {
+    /// Also prints the changes.
+    async fn new(file: &Path, location: Location, global: &GlobalArgs) -> Result<Self, Failure> {
+        let project = Project::load(file)?;
+        if location == Location::Remote {
+            local::up::project::pinning::require_current_functions(&project)?;
+        }
+        let session = global.session("admin")?;
+        let workspace = Workspace::fetch(&session.api, location, None).await?;
+        let plan = Plan::new(&project, &workspace)?;
+        let screen = session.screen;
+        screen.print_json_page(&json!({ "changes": plan.changes, "warnings": plan.warnings }));
+        for warning in &plan.warnings {
+            screen.line(&screen.waiting(&format!("warning: {}", sanitize_text(warning))));
+        }
+        for change in &plan.changes {
+            screen.line(&sanitize_text(&change.text));
+        }
+        if plan.changes.is_empty() {
+            screen.line(&format!(
+                "workspace `{}` matches {}",
+                session.api.workspace,
+                file.display()
+            ));
+        }
+        Ok(Self {
+            session,
+            project,
+            workspace,
+            plan,
+        })
+    }
+}
+
+pub async fn diff(args: Diff, global: &GlobalArgs) -> Result<(), Failure> {
+    let file = &args.project.file;
+    let location = if super::is_supervised(global, file) {
+        Location::Local
+    } else {
+        Location::Remote
+    };
+    let Comparison {
+        session,
+        plan,
+        workspace,
+        ..
+    } = Comparison::new(file, location, global).await?;
+    if plan.changes.is_empty() {
+        return Ok(());
+    }
+    session.screen.line("");
+    let mut input = simulation::input(plan.bundle);
+    input.created_from = Some(args.since);
+    simulation::run(&session, input, Some(workspace.bundle), EXAMPLES_MAX).await?;
+    Err(Failure::Unsuccessful(
+        "the workspace differs from the file".to_owned(),
+    ))
+}
+
+pub async fn apply(args: Apply, global: &GlobalArgs) -> Result<(), Failure> {
+    let file = &args.project.file;
+    if super::is_supervised(global, file) {
+        let message = "`up` applies this file whenever you save it: see `controlplane status`, or select another control plane with `--context`";
+        return Err(Failure::Usage(message.to_owned()));
+    }
+    if args.trust
+        && let Some(key) = &args.key
+    {
+        trust(&global.session("admin")?, key).await?;
+    }
+    let Comparison {
+        session,
+        project,
+        workspace,
+        plan,
+    } = Comparison::new(file, Location::Remote, global).await?;
+    let screen = session.screen;
+    if !plan.changes.is_empty() && !args.yes {
+        let question = format!("apply this to workspace `{}`", session.api.workspace);
+        terminal::prompt::confirm(screen, &question, "nothing was changed", "apply the file")?;
+    }
+    let host = RemoteHost {
+        key: args.key.or_else(|| publisher_key(global, DEVELOPMENT).ok()),
+        trust: &workspace.bundle.trust,
+        root: &project.root,
+        screen,
+    };
+    let scheduler = if project.file.schedules.is_empty() {
+        session.api.clone()
+    } else {
+        global.session("submitter")?.api
+    };
+    let mut position = None;
+    let applier = Applier {
+        project: &project,
+        plan: &plan,
+        workspace: &workspace,
+        admin: &session.api,
+        scheduler: &scheduler,
+        host: &host,
+        position: &mut position,
+    };
+    // Even without changes, this finishes a run that was interrupted.
+    applier.run().await?;
+    // The next command must see the result.
+    client::calls::policy(&session.api, None, position.clone()).await?;
+    screen.print_result(&json!({ "applied": true, "position": position }), || {
+        let next = if plan.tools.is_empty() {
+            ""
+        } else {
+            ": on a host that can reach the broker, serve its MCP servers and APIs with `controlplane bridge project`"
+        };
+        format!("{}  {}{next}", screen.success("applied"), file.display())
+    });
+    Ok(())
+}
+
+/// Adds a key to the trusted publishers. A workspace for development stays one.
+async fn trust(session: &Session, key: &Path) -> Result<(), Failure> {
+    if !key.exists() {
+        keys::generate_key(key)?;
+        session.screen.note(
+            "created",
+            &format!("{}: keep it secret, and out of git", key.display()),
+        );
+    }
+    let active = client::calls::policy(&session.api, None, None).await?;
+    let mut bundle = active.bundle;
+    let mut added = keys::trusted_publisher(PUBLISHER, key)?;
+    if !bundle.trust.is_development() || bundle.trust.publishers.is_empty() {
+        added.provenances = [PUBLISHER.to_owned()].into();
+    }
+    let publishers = &mut bundle.trust.publishers;
+    if publishers.iter().flat_map(|it| &it.keys).any(|known| {
+        added
+            .keys
+            .iter()
+            .any(|it| it.public_key == known.public_key)
+    }) {
+        return Ok(());
+    }
+    match publishers.iter_mut().find(|it| it.id == PUBLISHER) {
+        Some(known) => known.keys.extend(added.keys),
+        None => publishers.push(added),
+    }
+    let output =
+        client::calls::activate_policy(&session.api, bundle, Some(active.summary.hash)).await?;
+    client::calls::policy(&session.api, None, output.position).await?;
+    session.screen.note(
+        "trust",
+        &format!(
+            "the workspace now trusts {} as the publisher `{PUBLISHER}`",
+            key.display()
+        ),
+    );
+    Ok(())
+}
+
+struct RemoteHost<'a> {
+    key: Option<PathBuf>,
+    trust: &'a Trust,
+    root: &'a Path,
+    screen: Screen,
+}
+
+impl Host for RemoteHost<'_> {
+    /// Signs as the publisher that the workspace trusts the key for.
+    fn sign(&self, manifest: &SkillManifest) -> Result<SkillManifest, Failure> {
+        let Some(file) = &self.key else {
+            return Err(Failure::Usage(format!(
+                "`{}` must be signed: pass `--key FILE`, and `--trust` to create and trust a new key",
+                manifest.skill.key
+            )));
+        };
+        let own = public_key_text(&keys::read_key(file)?.verifying_key());
+        let own = own
+            .and_then(|it| public_key_from_text(&it))
+            .map_err(anyhow::Error::new)?;
+        let is_own = |text: &str| public_key_from_text(text).is_ok_and(|it| it == own);
+        let mut publishers = self.trust.publishers.iter();
+        let Some(publisher) =
+            publishers.find(|it| it.keys.iter().any(|key| is_own(&key.public_key)))
+        else {
+            return Err(Failure::Usage(format!(
+                "the workspace does not trust the key `{}`: to change that, add `--trust`",
+                file.display()
+            )));
+        };
+        let mut manifest = manifest.clone();
+        manifest.publisher.id.clone_from(&publisher.id);
+        if let Some(provenance) = publisher.provenances.first() {
+            manifest.publisher.provenance.clone_from(provenance);
+        }
+        keys::sign_manifest(&manifest, file, Validity::default())
+    }
+
+    /// A token is not printed, because the output of CI is often public.
+    fn save_token(&self, id: &PrincipalId, token: Option<&str>) -> Result<(), Failure> {
+        if let Some(token) = token {
+            let file = Path::new(PRIVATE_DIRECTORY)
+                .join(format!("{}.token", id.as_str().replace('/', "_")));
+            super::write_private_files(self.root, &BTreeMap::from([(file.clone(), token)]))?;
+            self.screen.note(
+                "token",
+                &format!("the token of `{id}` is in {}", file.display()),
+            );
+        }
+        Ok(())
+    }
+
+    fn warn(&self, text: &str) {
+        self.screen.note("warning", text);
+    }
+}

@@ -1,0 +1,207 @@
+//! `status`: whether the control plane is running, and what needs attention.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use client::{api::Api, calls, failure::Failure};
+use contracts::{
+    ids::SkillKey,
+    operations::{action::ActionSummary, approval, execution, hold, incident},
+    registry::OperationName,
+};
+use local::up::project::status::{State, Status};
+use serde::{Serialize, de::DeserializeOwned};
+use serde_json::{Value, json};
+use skills::entry_point::is_reserved;
+use terminal::{
+    screen::{Screen, count},
+    session::GlobalArgs,
+};
+
+use crate::output::approval::render_brief;
+
+const LISTED_MAX: u32 = 10;
+
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Report {
+    url: String,
+    workspace: String,
+    project: Option<Status>,
+    tools: BTreeMap<SkillKey, Tools>,
+    /// Each of these is absent if the caller may not read it.
+    trial: Option<BTreeSet<String>>,
+    holds: Option<hold::ListOutput>,
+    approvals: Option<approval::ListOutput>,
+    incidents: Option<u64>,
+    unknown_outcomes: Option<u64>,
+    /// The executions that are running or on hold.
+    unfinished: Option<u64>,
+}
+
+#[derive(Default, Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Tools {
+    count: u64,
+    is_unserved: bool,
+    has_changed: bool,
+}
+
+pub async fn run(global: &GlobalArgs) -> Result<(), Failure> {
+    let session = global.session("admin")?;
+    let api = &session.api;
+    let mut tools: BTreeMap<SkillKey, Tools> = BTreeMap::new();
+    let actions: Option<Vec<ActionSummary>> =
+        calls::if_permitted(calls::all_items(api, OperationName::ActionList, json!({})).await)?;
+    for action in actions
+        .into_iter()
+        .flatten()
+        .filter(|it| !is_reserved(it.skill_key.as_str()))
+    {
+        let entry = tools.entry(action.skill_key).or_default();
+        entry.count += 1;
+        entry.is_unserved |= action.is_served == Some(false);
+        entry.has_changed |= action.is_tool_changed == Some(true);
+    }
+    let incidents: Option<incident::ListOutput> =
+        query(api, OperationName::IncidentList, json!({ "limit": 1 })).await?;
+    let unknown: Option<execution::ListOutput> = query(
+        api,
+        OperationName::ExecutionList,
+        json!({ "mayHaveBeenDone": true, "limit": 1 }),
+    )
+    .await?;
+    let active: Option<execution::ListOutput> = query(
+        api,
+        OperationName::ExecutionList,
+        json!({ "statuses": ["running", "stopping"], "limit": 1 }),
+    )
+    .await?;
+    let policy = calls::policy(api, None, None).await.ok();
+    let report = Report {
+        url: api.console_url(""),
+        workspace: api.workspace.to_string(),
+        project: global
+            .selected_workspace()
+            .map_or_else(|| Status::read(&global.context_sibling("")), |_| None),
+        tools,
+        trial: policy.map(|it| it.bundle.trial),
+        holds: query(api, OperationName::HoldList, json!({})).await?,
+        approvals: query(
+            api,
+            OperationName::ApprovalList,
+            json!({ "all": true, "limit": LISTED_MAX }),
+        )
+        .await?,
+        incidents: incidents.map(|it| it.open),
+        unknown_outcomes: unknown.map(|it| it.total),
+        unfinished: active.map(|it| it.total),
+    };
+    session
+        .screen
+        .print_result(&report, || report.render(session.screen));
+    Ok(())
+}
+
+async fn query<T: DeserializeOwned>(
+    api: &Api,
+    operation: OperationName,
+    input: Value,
+) -> Result<Option<T>, Failure> {
+    calls::if_permitted(api.call(operation, &input).await)
+}
+
+impl Report {
+    fn render(&self, screen: Screen) -> String {
+        let mut lines = vec![screen.labeled(
+            "running",
+            &format!("{}, workspace {}", self.url, self.workspace),
+        )];
+        if let Some(project) = &self.project {
+            let state = match project.state {
+                State::Applied => "is applied",
+                State::Waiting => "has an edit that is not applied yet:",
+                State::Failed => "is not applied:",
+            };
+            let name = project.file.file_name().unwrap_or_default();
+            lines.push(screen.labeled("project", &format!("{} {state}", name.display())));
+            lines.extend(
+                project
+                    .detail
+                    .lines()
+                    .map(|it| screen.waiting(&screen.labeled("", it))),
+            );
+        }
+        if let Some(warning) = self
+            .trial
+            .iter()
+            .find_map(contracts::wording::trial_warning)
+        {
+            lines.push(screen.waiting(&screen.labeled("warning", &warning)));
+        }
+        for (index, (name, tools)) in self.tools.iter().enumerate() {
+            let state = match (tools.is_unserved, tools.has_changed) {
+                (true, _) if self.project.is_some() => {
+                    ", still starting; if this lasts, see `.control-plane/logs`"
+                }
+                (true, _) => ", but nothing serves them: see `controlplane doctor`",
+                (false, true) => {
+                    ", some changed by the server: review them with `controlplane check --update`"
+                }
+                (false, false) => "",
+            };
+            let topic = if index == 0 { "tools" } else { "" };
+            lines.push(screen.labeled(
+                topic,
+                &format!("{name}: {}{state}", count(tools.count, "tool")),
+            ));
+        }
+        for hold in self.holds.iter().flat_map(|it| &it.holds) {
+            lines.push(screen.alert(&screen.labeled(
+                "on hold",
+                &format!("{}: see `controlplane hold list`", hold.scope),
+            )));
+        }
+        if let Some(open @ 1..) = self.incidents {
+            lines.push(screen.labeled(
+                "incidents",
+                &format!("{open} open: see `controlplane incident list`"),
+            ));
+        }
+        if let Some(number @ 1..) = self.unfinished {
+            lines.push(screen.labeled(
+                "unfinished",
+                &format!(
+                    "{} running or on hold: see `controlplane log`",
+                    count(number, "call")
+                ),
+            ));
+        }
+        if let Some(number @ 1..) = self.unknown_outcomes {
+            let text = format!(
+                "{} may or may not have run: see `controlplane execution list --outcome-unknown`",
+                count(number, "call")
+            );
+            lines.push(screen.alert(&screen.labeled("unknown", &text)));
+        }
+        match &self.approvals {
+            None => {}
+            Some(pending) if pending.items.is_empty() => {
+                lines.push(screen.labeled("waiting", "nothing"));
+            }
+            Some(pending) => {
+                let text = format!(
+                    "{}: decide with `controlplane approve` or `reject`",
+                    count(pending.total, "call")
+                );
+                lines.push(screen.labeled("waiting", &text));
+                lines.extend(
+                    pending
+                        .items
+                        .iter()
+                        .map(|it| format!("  {}", render_brief(it))),
+                );
+            }
+        }
+        lines.join("\n")
+    }
+}

@@ -1,0 +1,71 @@
+//! What a project's rules decide for each tool.
+
+use contracts::plan::Verdict;
+use project::report::{DEFAULT, Row};
+use terminal::screen::{Screen, sanitize_text};
+
+/// Lists the rows of each tool that a rule affects, and then the other tools by their result.
+pub fn render(screen: Screen, rows: &[Row]) -> String {
+    let tools = rows.chunk_by(|one, other| one.tool == other.tool);
+    let (plain, ruled): (Vec<_>, Vec<_>) =
+        tools.partition(|it| matches!(it, [only] if only.by == DEFAULT && only.when.is_empty()));
+    let mut lines = Vec::new();
+    for rows in ruled {
+        lines.extend(rows.first().map(|it| screen.bold(&sanitize_text(&it.tool))));
+        for (index, row) in rows.iter().enumerate() {
+            let when = match (row.when.as_str(), index) {
+                ("", 0) => String::new(),
+                ("", _) => ", otherwise".to_owned(),
+                (when, _)
+                    if ["up to", "for example", "but "]
+                        .iter()
+                        .any(|it| when.starts_with(it)) =>
+                {
+                    format!(", {when}")
+                }
+                (when, _) => format!(", if {when}"),
+            };
+            let by = screen.faint(&sanitize_text(&format!("[{}]", row.by)));
+            lines.push(format!(
+                "  {}{}  {by}",
+                result(screen, row),
+                sanitize_text(&when)
+            ));
+        }
+    }
+    let mut plain: Vec<_> = plain.into_iter().flatten().collect();
+    plain.sort_by_key(|it| (it.verdict, &it.result));
+    for rows in plain.chunk_by(|one, other| one.result == other.result) {
+        lines.extend(
+            rows.first()
+                .map(|it| format!("{} {}", screen.bold("No rule:"), result(screen, it))),
+        );
+        for own in rows.chunk_by(|one, other| server(one) == server(other)) {
+            let names: Vec<_> = own
+                .iter()
+                .filter_map(|it| Some(it.tool.split_once('/')?.1))
+                .collect();
+            lines.extend(
+                own.first()
+                    .map(|it| screen.item(server(it), &names.join(", "))),
+            );
+        }
+    }
+    if lines.is_empty() {
+        lines.push("the file has no tools yet".to_owned());
+    }
+    lines.join("\n")
+}
+
+fn server(row: &Row) -> &str {
+    row.tool.split('/').next().unwrap_or_default()
+}
+
+fn result(screen: Screen, row: &Row) -> String {
+    let text = sanitize_text(&row.result);
+    match row.verdict {
+        Verdict::Autonomous => screen.success(&text),
+        Verdict::Assist => screen.waiting(&text),
+        Verdict::Blocked => screen.alert(&text),
+    }
+}

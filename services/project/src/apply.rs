@@ -1,0 +1,330 @@
+//! Makes a workspace match a plan, through the public API.
+//!
+//! Each step compares the wanted state with the actual one, so an interrupted run is finished by the next. What is
+//! removed goes first, and the policy is active before a new tool is, so no call is ever decided by the wrong rules.
+
+use client::{api::Api, calls, failure::Failure};
+use contracts::{
+    ids::{PrincipalId, SkillKey, SkillVersion},
+    manifest::SkillManifest,
+    notice::{NoticeRule, Trigger},
+    operations::{principal::TokenOutput, skill::SkillStatus},
+    position::Positions,
+    registry::OperationName,
+};
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+use crate::{FILE_NAME, loaded::Project, people::roles_of, plan::Plan, workspace::Workspace};
+
+/// What applying needs from its caller.
+pub trait Host {
+    /// Sets a manifest's publisher, and signs it.
+    fn sign(&self, manifest: &SkillManifest) -> Result<SkillManifest, Failure>;
+
+    /// Receives the token of a new principal, which cannot be retrieved later, or `None` for a revoked one.
+    fn save_token(&self, id: &PrincipalId, token: Option<&str>) -> Result<(), Failure>;
+
+    fn warn(&self, text: &str);
+}
+
+pub struct Applier<'a, H> {
+    pub project: &'a Project,
+    pub plan: &'a Plan,
+    pub workspace: &'a Workspace,
+    pub admin: &'a Api,
+    /// The principal whose permissions scheduled runs have.
+    pub scheduler: &'a Api,
+    pub host: &'a H,
+    /// The log position of the last change so far.
+    pub position: &'a mut Option<Positions>,
+}
+
+impl<H: Host> Applier<'_, H> {
+    pub async fn run(mut self) -> Result<(), Failure> {
+        // A missing key must be reported before anything changes.
+        let installations = self.signed_manifests()?;
+        self.remove().await?;
+        self.set_notifications().await?;
+        if self.plan.bundle != self.workspace.bundle {
+            let based_on = Some(self.workspace.version);
+            let activated =
+                calls::activate_policy(self.admin, self.plan.bundle.clone(), based_on).await;
+            let output = activated.map_err(explain_second_person)?;
+            *self.position = output.position;
+        }
+        for manifest in installations {
+            self.install(manifest).await?;
+        }
+        self.disable_other_versions().await?;
+        self.cancel_stranded().await?;
+        self.set_principals().await?;
+        self.set_schedules().await
+    }
+
+    async fn send(
+        &mut self,
+        api: &Api,
+        operation: OperationName,
+        input: &Value,
+    ) -> Result<(), Failure> {
+        #[derive(Deserialize)]
+        struct Output {
+            position: Option<Positions>,
+        }
+        let output: Output = api.call(operation, input).await?;
+        *self.position = output.position.or(self.position.take());
+        Ok(())
+    }
+
+    fn status(&self, key: &str, version: &SkillVersion) -> Option<SkillStatus> {
+        let mut skills = self.workspace.skills.iter();
+        skills
+            .find(|it| it.skill_key.as_str() == key && it.version == *version)
+            .map(|it| it.status)
+    }
+
+    fn is_reloaded(&self, name: &SkillKey) -> bool {
+        crate::plan::is_reloaded(self.project, self.workspace, name)
+    }
+
+    fn signed_manifests(&self) -> Result<Vec<SkillManifest>, Failure> {
+        let mut signed = Vec::new();
+        for (name, skills) in self.plan.tools.iter().filter(|it| !self.is_reloaded(it.0)) {
+            let is_unchanged = self
+                .plan
+                .earlier
+                .tools
+                .get(name)
+                .is_some_and(|it| it.version == skills.version);
+            for manifest in &skills.manifests {
+                let key = &manifest.skill.key;
+                match self.status(key, &skills.version) {
+                    Some(SkillStatus::Installed) => {}
+                    Some(SkillStatus::Disabled) if is_unchanged => self.host.warn(&format!(
+                        "`{key}` stays disabled: to enable it, remove it from the file, apply that, and add it again"
+                    )),
+                    Some(SkillStatus::Disabled | SkillStatus::Requested | SkillStatus::Rejected) | None => {
+                        signed.push(self.host.sign(manifest)?);
+                    }
+                }
+            }
+        }
+        Ok(signed)
+    }
+
+    async fn remove(&mut self) -> Result<(), Failure> {
+        let plan = self.plan;
+        let workspace = self.workspace;
+        let reason = format!("removed from {FILE_NAME}");
+        for key in plan
+            .earlier
+            .skills()
+            .filter(|key| plan.record.skills().all(|it| it != *key))
+        {
+            if workspace
+                .skills
+                .iter()
+                .any(|it| it.skill_key == *key && it.status == SkillStatus::Installed)
+            {
+                let input = json!({ "skillKey": key, "disabledBy": self.admin.principal, "reason": reason });
+                self.send(self.admin, OperationName::SkillDisable, &input)
+                    .await?;
+            }
+        }
+        for id in plan.earlier.principals.difference(&plan.record.principals) {
+            if workspace
+                .principal(id.as_str())
+                .is_none_or(|it| it.revoked_at.is_none())
+            {
+                let input = json!({ "principalId": id, "reason": reason });
+                ignore_missing(
+                    self.send(self.admin, OperationName::PrincipalRevoke, &input)
+                        .await,
+                )?;
+            }
+            self.host.save_token(id, None)?;
+        }
+        for id in plan
+            .earlier
+            .schedules
+            .keys()
+            .filter(|it| !plan.record.schedules.contains_key(*it))
+        {
+            let input = json!({ "scheduleId": id, "reason": reason });
+            ignore_missing(
+                self.send(self.admin, OperationName::ScheduleDisable, &input)
+                    .await,
+            )?;
+        }
+        Ok(())
+    }
+
+    async fn install(&mut self, manifest: SkillManifest) -> Result<(), Failure> {
+        let digest = manifest.artifact.digest.clone();
+        let installed = match calls::request_install(
+            self.admin,
+            manifest.clone(),
+            digest.clone(),
+            None,
+        )
+        .await
+        {
+            // The log shows a reason only for an installation that lowers a risk. The server decides whether a
+            // second administrator must confirm it.
+            Err(Failure::Rejected(rejection)) if rejection.describe().contains("--lower") => {
+                let reason = format!("set in {FILE_NAME}");
+                calls::request_install(self.admin, manifest, digest, Some(reason)).await
+            }
+            installed => installed,
+        };
+        *self.position = installed?.position;
+        Ok(())
+    }
+
+    /// Calls that wait for approval of an earlier version must not reach a different server.
+    async fn disable_other_versions(&mut self) -> Result<(), Failure> {
+        let plan = self.plan;
+        for (name, tool) in &plan.record.tools {
+            if self.is_reloaded(name) {
+                continue;
+            }
+            let others = self.workspace.skills.iter().filter(|it| {
+                tool.skills.contains(&it.skill_key)
+                    && it.version != tool.version
+                    && it.status == SkillStatus::Installed
+                    && it.shared != Some(true)
+            });
+            for other in others {
+                let input = json!({
+                    "skillKey": other.skill_key, "version": other.version, "disabledBy": self.admin.principal,
+                    "reason": format!("replaced by an edit of {FILE_NAME}"),
+                });
+                self.send(self.admin, OperationName::SkillDisable, &input)
+                    .await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Lets their agents and approvers know at once, instead of after a vote that has no effect.
+    async fn cancel_stranded(&mut self) -> Result<(), Failure> {
+        for id in crate::changes::stranded(self.project, self.workspace) {
+            let reason = format!("its tool was changed in {FILE_NAME}: call it again");
+            let input =
+                json!({ "executionId": id, "cancelledBy": self.admin.principal, "reason": reason });
+            match self
+                .send(self.admin, OperationName::ExecutionCancel, &input)
+                .await
+            {
+                Err(failure) if failure.status() == Some(409) => {}
+                cancelled => cancelled?,
+            }
+        }
+        Ok(())
+    }
+
+    async fn set_principals(&mut self) -> Result<(), Failure> {
+        let people = &self.plan.people;
+        for (id, account) in &people.managed {
+            let existing = self
+                .workspace
+                .principal(id.as_str())
+                .filter(|it| it.revoked_at.is_none());
+            match existing {
+                _ if people.revoked.contains(id) => {
+                    self.host.warn(&format!(
+                        "`{id}` stays revoked: remove the name from the file"
+                    ));
+                }
+                None => {
+                    let input =
+                        json!({ "principalId": id, "type": account.kind, "roles": account.roles });
+                    let output: TokenOutput =
+                        self.admin.call(OperationName::PrincipalAdd, &input).await?;
+                    self.host.save_token(id, Some(&output.token))?;
+                }
+                Some(existing) if roles_of(existing) != account.roles => {
+                    let input = json!({ "principalId": id, "roles": account.roles, "basedOn": existing.version });
+                    self.send(self.admin, OperationName::PrincipalChange, &input)
+                        .await?;
+                }
+                Some(_) => {}
+            }
+        }
+        Ok(())
+    }
+
+    /// Replaces the rules of the destinations in the file, and keeps those of all others.
+    async fn set_notifications(&mut self) -> Result<(), Failure> {
+        let declared = &self.project.file.notifications;
+        let earlier = &self.plan.earlier.notifications;
+        if declared.is_empty() && earlier.is_empty() {
+            return Ok(());
+        }
+        let current: contracts::operations::notice::ListOutput = self
+            .admin
+            .call(OperationName::NoticeList, &json!({}))
+            .await?;
+        let mut rules = current.rules.clone();
+        for rule in &mut rules {
+            rule.to
+                .retain(|it| !declared.contains_key(it) && !earlier.contains_key(it));
+        }
+        rules.retain(|it| !it.to.is_empty());
+        rules.extend(declared.iter().map(|(name, it)| NoticeRule {
+            on: it.on.as_ref().map_or(vec![Trigger::ApprovalWaits], |it| {
+                it.iter().copied().collect()
+            }),
+            to: vec![name.clone()],
+            minutes_before: None,
+        }));
+        if rules == current.rules {
+            return Ok(());
+        }
+        let input = json!({ "rules": rules, "basedOn": current.version });
+        self.send(self.admin, OperationName::NoticeSet, &input)
+            .await
+    }
+
+    async fn set_schedules(&mut self) -> Result<(), Failure> {
+        let plan = self.plan;
+        for input in &plan.schedules {
+            let id = &input.schedule_id;
+            let mut existing = self.workspace.schedules.iter().flatten();
+            let is_disabled = existing.any(|it| it.schedule_id == *id && it.disabled_at.is_some());
+            if is_disabled && plan.earlier.schedules.get(id) == plan.record.schedules.get(id) {
+                self.host.warn(&format!(
+                    "the schedule `{id}` stays disabled until its entry changes"
+                ));
+                continue;
+            }
+            // The server leaves an identical schedule unchanged.
+            let _: Value = self
+                .scheduler
+                .call(OperationName::ScheduleCreate, input)
+                .await?;
+        }
+        Ok(())
+    }
+}
+
+/// A request that waits for a second administrator is no error in the file.
+fn explain_second_person(failure: Failure) -> Failure {
+    if let Failure::Rejected(rejection) = &failure
+        && let Some(found) = rejection
+            .findings
+            .iter()
+            .find(|it| it.code == policy::exemptions::SECOND_PERSON_REQUIRED)
+    {
+        return Failure::Unsuccessful(found.message.clone());
+    }
+    failure
+}
+
+fn ignore_missing(result: Result<(), Failure>) -> Result<(), Failure> {
+    match result {
+        Err(failure) if failure.status() == Some(404) => Ok(()),
+        result => result,
+    }
+}

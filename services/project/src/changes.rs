@@ -1,0 +1,416 @@
+//! How a project differs from a workspace, and which differences a person must confirm. An edit needs no confirmation
+//! only if it is known to make no call easier.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use contracts::{bundle::Bundle, ids::ExecutionId, operations::skill::SkillStatus, plan::Verdict};
+use policy::{engine::Engine, exemptions::is_on_trial, survey::Survey};
+use serde::Serialize;
+use serde_json::json;
+
+use crate::{
+    file::Rule,
+    loaded::Project,
+    plan::{Plan, declared_record, settings},
+    record::Record,
+    report::Subject,
+    rules::is_protection,
+    workspace::Workspace,
+};
+
+/// The number of changed actions that one line names.
+const LISTED_MAX: usize = 12;
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Change {
+    /// It starts with `+`, `-` or `~`, or with `!` for a consequence.
+    pub text: String,
+    pub needs_confirmation: bool,
+}
+
+impl Change {
+    fn confirmed(text: String) -> Self {
+        Self {
+            text,
+            needs_confirmation: true,
+        }
+    }
+
+    fn listed(text: String) -> Self {
+        Self {
+            text,
+            needs_confirmation: false,
+        }
+    }
+}
+
+/// Returns the changes that are known before any server has been started, so that one confirmation covers them all.
+pub fn before_pinning(project: &Project, workspace: &Workspace) -> Vec<Change> {
+    let earlier = Record::of(&workspace.bundle);
+    let repinned = project.entries().filter(|entry| {
+        let versions = earlier.tools.get(entry.name).zip(entry.skills().ok());
+        entry.tool.functions.is_none()
+            && versions.is_some_and(|(old, new)| old.version != new.version)
+    });
+    let repinned = repinned.map(|it| {
+        Change::confirmed(format!(
+            "~ the pinned tools of {}: review them in git",
+            it.name
+        ))
+    });
+    declared(project, workspace)
+        .into_iter()
+        .chain(repinned)
+        .collect()
+}
+
+fn declared(project: &Project, workspace: &Workspace) -> Vec<Change> {
+    let earlier = Record::of(&workspace.bundle);
+    let file = &project.file;
+    let old = &earlier.declared;
+    let mut changes = Vec::new();
+    for entry in project.entries() {
+        let name = entry.name;
+        let sign = match earlier.tools.get(name) {
+            None if workspace
+                .skills
+                .iter()
+                .any(|it| it.skill_key == *name && it.status == SkillStatus::Installed) =>
+            {
+                "~"
+            }
+            None => "+",
+            Some(it) if it.entry != entry.digest() || !entry.is_pinned() => "~",
+            Some(_) => continue,
+        };
+        changes.push(Change::confirmed(format!(
+            "{sign} tool {name}: {}",
+            entry.summary()
+        )));
+    }
+    let removed = earlier
+        .tools
+        .keys()
+        .filter(|it| !file.tools.contains_key(*it));
+    changes.extend(removed.map(|it| Change::confirmed(format!("- tool {it}"))));
+
+    let agents = |ids: &[_]| {
+        ids.iter()
+            .cloned()
+            .map(|it| (it, serde_json::Value::Null))
+            .collect::<BTreeMap<_, _>>()
+    };
+    let record = declared_record(file);
+    let mut confirmed = compare("team", (&old.teams, &file.teams), &file.teams);
+    for (team, members) in &old.teams {
+        let left = members
+            .iter()
+            .filter(|id| file.teams.get(team).is_some_and(|it| !it.contains(id)));
+        confirmed.extend(left.map(|id| format!("- {id} from team {team}")));
+    }
+    confirmed.extend(compare("person", (&old.people, &file.people), &file.people));
+    confirmed.extend(compare(
+        "agent",
+        (&agents(&old.agents), &agents(&file.agents)),
+        &agents(&file.agents),
+    ));
+    confirmed.extend(compare(
+        "notification",
+        (&earlier.notifications, &record.notifications),
+        &file.notifications,
+    ));
+    confirmed.extend(compare(
+        "schedule",
+        (&earlier.schedules, &record.schedules),
+        &file.schedules,
+    ));
+    confirmed.extend(written_changes(project, &workspace.bundle, &earlier));
+    if let number @ 1.. = stranded(project, workspace).len() {
+        let calls = contracts::wording::count(number as u64, "waiting call");
+        confirmed.push(format!("! this cancels {calls} to the changed tools"));
+    }
+    changes.extend(confirmed.into_iter().map(Change::confirmed));
+
+    let mut listed = rule_changes(&old.rules, &file.rules);
+    listed.extend(compare(
+        "budget",
+        (&old.budgets, &file.budgets),
+        &file.budgets,
+    ));
+    if old.trial != file.trial {
+        listed.push(format!(
+            "~ trial mode: {}",
+            file.trial.as_ref().map_or(json!(false), |it| json!(it))
+        ));
+    }
+    changes.extend(listed.into_iter().map(Change::listed));
+    changes
+}
+
+/// Returns the executions that wait for approval of a tool that is replaced or removed. They could never run.
+pub(crate) fn stranded(project: &Project, workspace: &Workspace) -> BTreeSet<ExecutionId> {
+    let mut stranded = BTreeSet::new();
+    for (name, tool) in Record::of(&workspace.bundle).tools {
+        let pending = workspace
+            .approvals
+            .iter()
+            .filter_map(|it| Some((it.execution_id, it.uses.as_ref()?)));
+        let pending: Vec<_> = pending
+            .filter(|it| tool.skills.contains(&it.1.key))
+            .collect();
+        if pending.is_empty() || crate::plan::is_reloaded(project, workspace, &name) {
+            continue;
+        }
+        let version = project
+            .entries()
+            .find(|it| *it.name == name)
+            .and_then(|it| Some(it.skills().ok()?.version));
+        stranded.extend(
+            pending
+                .iter()
+                .filter(|it| Some(&it.1.version) != version.as_ref())
+                .map(|it| it.0),
+        );
+    }
+    stranded
+}
+
+/// Compares two tables. `shown` has the new entries as they are written.
+fn compare<K: Ord + std::fmt::Display, V: PartialEq>(
+    noun: &str,
+    (old, new): (&BTreeMap<K, V>, &BTreeMap<K, V>),
+    shown: &BTreeMap<K, impl Serialize>,
+) -> Vec<String> {
+    let changed = new.iter().filter(|(name, it)| old.get(name) != Some(it));
+    let changed = changed.map(|(name, _)| {
+        let sign = if old.contains_key(name) { '~' } else { '+' };
+        let value = json!(shown.get(name));
+        if value.is_null() {
+            format!("{sign} {noun} {name}")
+        } else {
+            format!("{sign} {noun} {name}: {value}")
+        }
+    });
+    let removed = old.keys().filter(|it| !new.contains_key(it));
+    changed
+        .chain(removed.map(|it| format!("- {noun} {it}")))
+        .collect()
+}
+
+fn rule_changes(old: &[Rule], new: &[Rule]) -> Vec<String> {
+    let removed = old.iter().filter(|it| !new.contains(it));
+    let added = new.iter().enumerate().filter(|(_, it)| !old.contains(it));
+    let mut lines: Vec<_> = removed
+        .map(|it| format!("- rule: {}", it.describe()))
+        .collect();
+    lines.extend(added.map(|(index, it)| format!("+ rule {}: {}", index + 1, it.describe())));
+    if !old
+        .iter()
+        .filter(|it| new.contains(it))
+        .eq(new.iter().filter(|it| old.contains(it)))
+    {
+        lines.push("~ the order of the rules".to_owned());
+    }
+    lines
+}
+
+/// Hand-written policies can read facts that no sample covers, so any change to them may loosen something.
+fn written_changes(project: &Project, active: &Bundle, earlier: &Record) -> Vec<String> {
+    let current: BTreeMap<_, _> = settings(active).into_iter().collect();
+    let wanted: BTreeMap<_, _> = settings(&crate::plan::written_bundle(project))
+        .into_iter()
+        .collect();
+    let name = |at: &str| {
+        contracts::pointer::tokens(at)
+            .collect::<Vec<_>>()
+            .join(" ")
+            .replace("policies ", "policy file ")
+    };
+    let changed = wanted
+        .iter()
+        .filter(|(at, it)| current.get(*at) != Some(it));
+    let removed = earlier
+        .written
+        .iter()
+        .filter(|at| !wanted.contains_key(*at));
+    changed
+        .map(|(at, _)| format!("~ {}", name(at)))
+        .chain(removed.map(|at| format!("- {}", name(at))))
+        .collect()
+}
+
+pub(crate) fn all(subject: &Subject<'_>, plan: &Plan, workspace: &Workspace) -> Vec<Change> {
+    let mut changes = declared(subject.project, workspace);
+    changes.extend(pinned_changes(subject, plan, workspace));
+    for (id, account) in plan
+        .people
+        .managed
+        .iter()
+        .filter(|it| !plan.people.revoked.contains(it.0))
+    {
+        let existing = workspace
+            .principal(id.as_str())
+            .filter(|it| it.revoked_at.is_none());
+        if plan.earlier.principals.contains(id)
+            && existing.is_none_or(|it| crate::people::roles_of(it) != account.roles)
+        {
+            changes.push(Change::confirmed(format!(
+                "~ the roles of {id}: {}",
+                json!(account.roles)
+            )));
+        }
+    }
+    for id in plan.earlier.principals.difference(&plan.record.principals) {
+        changes.push(Change::confirmed(format!("! {id} loses all access")));
+    }
+    let old = &workspace.bundle;
+    if settings(old) == settings(&plan.bundle) {
+        return changes;
+    }
+    for scope in plan
+        .bundle
+        .trial
+        .iter()
+        .filter(|it| !is_on_trial(&old.trial, it))
+    {
+        changes.push(Change::confirmed(format!(
+            "! trial mode starts for {scope}: calls below high risk run without approval"
+        )));
+    }
+    for (name, limit) in &old.limits {
+        let new = plan.bundle.limits.get(name);
+        if new.is_some_and(|it| {
+            (it.per, &it.by) != (limit.per, &limit.by) || !it.of.is_superset(&limit.of)
+        }) {
+            changes.push(Change::confirmed(format!(
+                "! {name} counts other calls than before"
+            )));
+        }
+    }
+    changes.extend(
+        looser_calls(subject, workspace)
+            .into_iter()
+            .map(Change::confirmed),
+    );
+    if changes.is_empty() {
+        changes.push(Change::listed("~ the generated policy".to_owned()));
+    }
+    changes
+}
+
+/// Describes how the actions in the lock file differ from the installed ones.
+fn pinned_changes(subject: &Subject<'_>, plan: &Plan, workspace: &Workspace) -> Vec<Change> {
+    let mut changes = Vec::new();
+    for entry in subject.project.entries() {
+        let name = entry.name;
+        let Some(earlier) = plan.earlier.tools.get(name) else {
+            continue;
+        };
+        if crate::plan::is_reloaded(subject.project, workspace, name)
+            || plan
+                .tools
+                .get(name)
+                .is_some_and(|it| it.version == earlier.version)
+        {
+            continue;
+        }
+        let installed: Vec<_> = workspace
+            .actions
+            .iter()
+            .filter(|it| earlier.skills.contains(&it.skill_key))
+            .collect();
+        let pinned = subject
+            .skills
+            .iter()
+            .filter(|it| it.name == *name)
+            .flat_map(|it| &it.actions);
+        let pinned: Vec<_> = pinned.map(|it| &it.listed).collect();
+        let mut details = Vec::new();
+        for new in &pinned {
+            let class = |it: &contracts::operations::action::ActionSummary| {
+                json!([it.effect, it.risk, it.labels])
+            };
+            match installed.iter().find(|it| it.action == new.action) {
+                None => details.push(format!("adds {}", new.action)),
+                // These come first, because a long list is truncated.
+                Some(old) if class(old) != class(new) => {
+                    details.insert(0, format!("{} becomes {}", new.action, class(new)));
+                }
+                Some(old) if old.input != new.input || old.description != new.description => {
+                    details.push(format!("changes {}", new.action));
+                }
+                Some(_) => {}
+            }
+        }
+        let removed = installed
+            .iter()
+            .filter(|old| pinned.iter().all(|it| it.action != old.action));
+        details.extend(removed.map(|it| format!("removes {}", it.action)));
+        if details.len() > LISTED_MAX {
+            let more = details.split_off(LISTED_MAX).len();
+            details.push(format!("and {more} more"));
+        }
+        if details.is_empty() && entry.tool.functions.is_some() {
+            details.push("its code has changed: review it in git".to_owned());
+        } else if details.is_empty() && earlier.entry == entry.digest() {
+            details.push(format!(
+                "changes how {} is called: review it in git",
+                entry.summary()
+            ));
+        }
+        if !details.is_empty() {
+            changes.push(Change::confirmed(format!(
+                "~ the pinned tools of {name}: {}",
+                details.join(", ")
+            )));
+        }
+    }
+    changes
+}
+
+/// Describes the calls to installed tools that become automatic, possible, or approvable by more people.
+fn looser_calls(subject: &Subject<'_>, workspace: &Workspace) -> Vec<String> {
+    let Ok(old) = Engine::load(&workspace.bundle) else {
+        return vec!["! the active policy is invalid, so it cannot be compared".to_owned()];
+    };
+    let old = Survey::new(&old, is_protection);
+    let new = Survey::new(subject.engine, is_protection);
+    let installed: BTreeSet<_> = workspace
+        .actions
+        .iter()
+        .map(|it| it.uses.as_str())
+        .collect();
+    let mut lines = Vec::new();
+    let tools = subject
+        .skills
+        .iter()
+        .flat_map(|it| &it.actions)
+        .map(|it| &it.tool);
+    for tool in tools.filter(|it| installed.contains(it.name().as_str())) {
+        let looser = new.looser_than(&old, tool);
+        if !looser.is_complete {
+            lines.push(format!(
+                "! {} has too many combinations of conditions to compare",
+                tool.name()
+            ));
+        }
+        for row in subject.rows(tool, &looser.all) {
+            let kind = if row.verdict == Verdict::Autonomous {
+                "more calls run automatically"
+            } else {
+                "looser"
+            };
+            let when = if row.when.is_empty() {
+                String::new()
+            } else {
+                format!(", if {}", row.when)
+            };
+            lines.push(format!(
+                "! {kind}: {}: {} by {}{when}",
+                row.tool, row.result, row.by
+            ));
+        }
+    }
+    lines
+}

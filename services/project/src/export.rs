@@ -1,0 +1,314 @@
+//! Describes an existing workspace as a project file. The control plane does not know how its tools are started, so
+//! they come from the files of their bridges.
+
+use std::{
+    collections::BTreeMap,
+    path::{Path, PathBuf},
+};
+
+use bridge::file::{BridgeFile, McpServer, Process, Remote, Setting, Tools};
+use client::{failure::Failure, input::InputText};
+use contracts::{
+    bundle::Bundle,
+    facts::ActorType,
+    ids::SkillKey,
+    notice::NoticeRule,
+    operations::{schedule::ScheduleSummary, several::Several, skill::SkillStatus},
+    principal::PrincipalSource,
+    registry::Role,
+};
+use policy::defaults::default_bundle;
+use serde_json::{Value, json};
+
+use crate::{
+    clients::conversion::Converter,
+    file::{ProjectFile, Schedule, Text, Tool},
+    lock::Lock,
+    people::roles_of,
+    plan::{set, settings},
+    record::Record,
+    tools::{Entry, skills::read_imported},
+    workspace::Workspace,
+};
+
+/// The directory for the policies that are not rules.
+pub const CEDAR_DIRECTORY: &str = "policy";
+
+#[derive(Debug, Default)]
+pub struct Export {
+    pub file: ProjectFile,
+    pub lock: Lock,
+    /// The policies and settings that are neither generated nor the default.
+    pub cedar: Bundle,
+    /// Secrets that a bridge file contains as plain text, by their new path.
+    pub secrets: BTreeMap<PathBuf, String>,
+    /// What the file does not describe.
+    pub notes: Vec<String>,
+    /// Whether the rules name tools that only the applied project file describes.
+    pub is_incomplete: bool,
+}
+
+impl Export {
+    /// `root` is the absolute directory of the new file.
+    pub fn of(
+        workspace: &Workspace,
+        notices: &[NoticeRule],
+        bridges: &[PathBuf],
+        root: &Path,
+    ) -> Result<Self, Failure> {
+        let record = Record::of(&workspace.bundle);
+        let mut export = Self {
+            file: record.declared.clone(),
+            ..Self::default()
+        };
+        export.add_policy(&workspace.bundle, &record)?;
+        for path in bridges {
+            export.add_bridge(path, workspace, root)?;
+        }
+        let installed = workspace
+            .skills
+            .iter()
+            .filter(|it| it.status == SkillStatus::Installed);
+        for key in installed.map(|it| &it.skill_key) {
+            let is_described = |name: &SkillKey| {
+                name == key || domain::skill::part_number(name, key.as_str()).is_some()
+            };
+            let note = if record.skills().any(|it| it == key) {
+                format!(
+                    "`{key}` is omitted, because a control plane stores no commands or addresses: copy its entry from the project file that was applied"
+                )
+            } else {
+                format!(
+                    "`{key}` is omitted: add its entry under `tools`, or pass its bridge file with `--bridge`"
+                )
+            };
+            if !skills::entry_point::is_reserved(key.as_str())
+                && !export.file.tools.keys().any(is_described)
+                && !export.notes.contains(&note)
+            {
+                export.notes.push(note);
+            }
+        }
+        export.is_incomplete = record
+            .tools
+            .keys()
+            .any(|it| !export.file.tools.contains_key(it));
+        export.add_people(workspace);
+        for rule in notices {
+            for name in &rule.to {
+                let entry = export.file.notifications.entry(name.clone()).or_default();
+                entry.on = Several::of(
+                    entry
+                        .on
+                        .iter()
+                        .flat_map(Several::iter)
+                        .chain(&rule.on)
+                        .copied(),
+                );
+            }
+        }
+        for schedule in workspace
+            .schedules
+            .iter()
+            .flatten()
+            .filter(|it| it.disabled_at.is_none())
+        {
+            export.add_schedule(schedule);
+        }
+        Ok(export)
+    }
+
+    pub fn text(&self) -> anyhow::Result<String> {
+        Ok(yaml_serde::to_string(&self.file)?)
+    }
+
+    fn add_policy(&mut self, active: &Bundle, record: &Record) -> Result<(), Failure> {
+        let defaults = json!(default_bundle());
+        let mut own = json!({});
+        for (at, value) in settings(active) {
+            if !record.generated.contains(&at) && defaults.pointer(&at) != Some(&value) {
+                set(&mut own, &at, Some(value));
+            }
+        }
+        self.cedar = serde_json::from_value(own).map_err(anyhow::Error::new)?;
+        self.file.time_zone = self.cedar.time_zone.take();
+        self.file.cedar =
+            (self.cedar != Bundle::default()).then(|| format!("./{CEDAR_DIRECTORY}").into());
+        for name in default_bundle()
+            .policies
+            .keys()
+            .filter(|it| !active.policies.contains_key(*it))
+        {
+            // An empty file replaces the default one, which a new control plane would otherwise have.
+            self.cedar.policies.insert(name.clone(), String::new());
+            self.file.cedar = Some(format!("./{CEDAR_DIRECTORY}").into());
+        }
+        Ok(())
+    }
+
+    fn add_bridge(
+        &mut self,
+        path: &Path,
+        workspace: &Workspace,
+        root: &Path,
+    ) -> Result<(), Failure> {
+        let bridge: BridgeFile = InputText::read_file(path)?.document(&BridgeFile::schema())?;
+        let Some(key) = bridge.skills.first().map(|it| it.key.clone()) else {
+            return Ok(());
+        };
+        if !workspace.actions.iter().any(|it| it.skill_key == key) {
+            return Ok(());
+        }
+        let path = path.canonicalize().map_err(anyhow::Error::new)?;
+        let found = match read_imported(&path, &key) {
+            Ok(found) => found,
+            Err(failure) => {
+                self.notes.push(failure.to_string());
+                return Ok(());
+            }
+        };
+        let mut converter = Converter {
+            key: &key,
+            root,
+            secrets: BTreeMap::new(),
+            notes: Vec::new(),
+        };
+        let mut resolved = bridge;
+        resolved.resolve_paths(&path.with_file_name(""));
+        let tool = match resolved.skills.first().map(|it| &it.tools) {
+            Some(Tools::Mcp(tools)) => match &tools.server {
+                McpServer::Process(process) => process_tool(process, &mut converter),
+                McpServer::Http(remote) => remote_tool(remote, &mut converter),
+            },
+            // The bridge file does not name the API's document.
+            Some(Tools::Http(_)) | None => Tool {
+                imported: Some(converter.relative(&path.to_string_lossy()).into()),
+                ..Tool::default()
+            },
+        };
+        self.secrets.extend(converter.secrets);
+        self.notes.extend(converter.notes);
+        if tool.imported.is_none() {
+            let entry = Entry {
+                name: &key,
+                tool: &tool,
+                root,
+                pinned: None,
+            };
+            self.lock.tools.insert(key.clone(), entry.to_pinned(found));
+        }
+        self.file.tools.insert(key, tool);
+        Ok(())
+    }
+
+    /// Adds the principals, except those of an identity provider.
+    fn add_people(&mut self, workspace: &Workspace) {
+        let active = workspace
+            .principals
+            .iter()
+            .flatten()
+            .filter(|it| it.revoked_at.is_none());
+        for principal in
+            active.filter(|it| [PrincipalSource::Api, PrincipalSource::File].contains(&it.source))
+        {
+            let id = &principal.id;
+            let roles = roles_of(principal);
+            let is_member = self.file.teams.values().any(|it| it.contains(id));
+            match if principal.grants.is_empty() {
+                principal.kind
+            } else {
+                None
+            } {
+                _ if self.file.agents.contains(id)
+                    || (is_member && roles == [Role::Approver].into()) => {}
+                Some(ActorType::Agent) if roles == [Role::Agent].into() => {
+                    self.file.agents.push(id.clone());
+                }
+                Some(ActorType::User) if !roles.is_empty() => {
+                    self.file.people.insert(id.clone(), Several::of(roles));
+                }
+                Some(_) | None => self.notes.push(format!(
+                    "`{id}` is omitted: manage it with `controlplane user`"
+                )),
+            }
+        }
+    }
+
+    fn add_schedule(&mut self, schedule: &ScheduleSummary) {
+        let document = json!(schedule);
+        let text = |at| {
+            document
+                .pointer(at)
+                .and_then(Value::as_str)
+                .map(str::to_owned)
+        };
+        let arguments = ["/draft/steps/0/with", "/metadata/params"]
+            .iter()
+            .find_map(|it| document.pointer(it)?.as_object());
+        let entry = Schedule {
+            cron: schedule.cron.clone(),
+            call: text("/draft/steps/0/uses"),
+            playbook: text("/metadata/playbook"),
+            with: arguments.cloned().unwrap_or_default(),
+        };
+        let id = &schedule.schedule_id;
+        let is_simple = entry.call.is_some() != entry.playbook.is_some()
+            && document.pointer("/draft/steps/1").is_none()
+            && schedule.mode == contracts::plan::Mode::Autonomous
+            && schedule.start == contracts::plan::Start::Auto
+            && schedule.deadline_after_ms.is_none()
+            && !document.to_string().contains("[MASKED")
+            && schedule.time_zone == self.file.time_zone.as_deref().unwrap_or("UTC");
+        if is_simple {
+            self.file.schedules.insert(id.clone(), entry);
+        } else {
+            self.notes.push(format!(
+                "the schedule `{id}` is omitted: manage it with `controlplane schedule`"
+            ));
+        }
+    }
+}
+
+fn process_tool(process: &Process, converter: &mut Converter<'_>) -> Tool {
+    let directory = process
+        .directory
+        .as_ref()
+        .map(|it| converter.relative(&it.to_string_lossy()));
+    Tool {
+        command: Some(converter.command(&process.command)),
+        directory: directory.filter(|it| it != "."),
+        env: references(&process.environment, converter),
+        ..Tool::default()
+    }
+}
+
+fn remote_tool(remote: &Remote, converter: &mut Converter<'_>) -> Tool {
+    Tool {
+        url: Some(converter.value("url", &remote.url)),
+        headers: references(&remote.headers, converter),
+        query: references(&remote.query, converter),
+        auth: remote.auth.clone(),
+        tls: remote.tls.clone(),
+        private: remote.private,
+        ..Tool::default()
+    }
+}
+
+fn references(
+    settings: &BTreeMap<String, Setting>,
+    converter: &mut Converter<'_>,
+) -> BTreeMap<String, Text> {
+    let reference = |(name, setting): (&String, &Setting)| {
+        let text = match setting {
+            Setting::Text(text) => converter.value(name, text),
+            Setting::File(it) => format!(
+                "{}${{file:{}}}",
+                it.prefix,
+                converter.relative(&it.file.to_string_lossy())
+            ),
+            Setting::Variable(it) => format!("{}${{{}}}", it.prefix, it.variable),
+        };
+        (name.clone(), Text::String(text))
+    };
+    settings.iter().map(reference).collect()
+}

@@ -1,0 +1,270 @@
+//! The format of the project file. Its JSON Schema is generated from these types.
+
+use std::{collections::BTreeMap, fmt, path::PathBuf};
+
+use bridge::file::{Auth, Tls};
+use contracts::{
+    ids::{ActionName, DestinationName, PrincipalId, ScheduleId, SkillKey},
+    limit::InputValue,
+    manifest::{AmountPointer, DeclaredRisk, Effect},
+    notice::Trigger,
+    operations::several::Several,
+    registry::Role,
+    task::FieldKinds,
+};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value};
+
+/// A workspace: its tools, its people, and the rules for calls. Relative paths start at this file's directory.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase", deny_unknown_fields)]
+pub struct ProjectFile {
+    /// The MCP servers, HTTP APIs and function projects, by the name that rules use.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub tools: BTreeMap<SkillKey, Tool>,
+    /// The first rule that matches a call decides. The default policy decides all other calls.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub rules: Vec<Rule>,
+    /// The members of each team. They can approve calls.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub teams: BTreeMap<String, Vec<PrincipalId>>,
+    /// The roles of each person. The default is `approver`.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub people: BTreeMap<PrincipalId, Option<Several<Role>>>,
+    /// The agents that get their own token.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub agents: Vec<PrincipalId>,
+    /// Limits that no approval can exceed.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub budgets: BTreeMap<String, Budget>,
+    /// Runs calls below high risk without the approval that they require: `true` for all tools, or their names.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub trial: Option<Trial>,
+    /// A directory with `.cedar` files, and optionally `bundle.json`, to apply together with the rules.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub cedar: Option<PathBuf>,
+    /// The time zone of limits and schedules, such as `Europe/Berlin`. The default is UTC.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub time_zone: Option<String>,
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub notifications: BTreeMap<DestinationName, Notification>,
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub schedules: BTreeMap<ScheduleId, Schedule>,
+}
+
+impl ProjectFile {
+    pub fn schema() -> Value {
+        schemars::schema_for!(Self).to_value()
+    }
+}
+
+/// A source of tools. Set one of `command`, `url`, `openapi`, `functions` and `imported`. In strings, `${NAME}` is an
+/// environment variable, and `${file:PATH}` is the content of a file.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase", deny_unknown_fields)]
+pub struct Tool {
+    /// The command that starts an MCP server. No shell interprets it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub command: Option<CommandLine>,
+    /// Where the command runs. Rules resolve the relative paths in calls against this directory.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub directory: Option<String>,
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub env: BTreeMap<String, Text>,
+    /// The address of an MCP server or, with `openapi`, of the API.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub url: Option<String>,
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub headers: BTreeMap<String, Text>,
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub query: BTreeMap<String, Text>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub auth: Option<Auth>,
+    #[serde(skip_serializing_if = "Tls::is_default")]
+    pub tls: Tls,
+    /// Allows the server's name to resolve to a private address.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub private: bool,
+    /// The Swagger or OpenAPI document of an HTTP API.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub openapi: Option<PathBuf>,
+    /// The operations to use from the document. The default is all.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub only: Vec<String>,
+    /// A directory that `skill new` created.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub functions: Option<PathBuf>,
+    /// A bridge file that `skill import` wrote. Its manifests must be next to it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub imported: Option<PathBuf>,
+    /// Corrections to what the source declares, by tool.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub overrides: BTreeMap<ActionName, Override>,
+}
+
+/// A command with its arguments.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(untagged)]
+pub enum CommandLine {
+    Line(String),
+    Words(Vec<Text>),
+}
+
+/// A string. A number or a boolean needs no quotes.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(untagged)]
+pub enum Text {
+    String(String),
+    Integer(i64),
+    Boolean(bool),
+}
+
+impl fmt::Display for Text {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::String(it) => it.fmt(f),
+            Self::Integer(it) => it.fmt(f),
+            Self::Boolean(it) => it.fmt(f),
+        }
+    }
+}
+
+/// Fields that replace those of an action in the manifest.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase", deny_unknown_fields)]
+pub struct Override {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub effect: Option<Effect>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub risk: Option<DeclaredRisk>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub labels: Option<Vec<String>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub amount: Option<AmountPointer>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub sensitive_inputs: Option<FieldKinds>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub trusted_outputs: Option<FieldKinds>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub timeout_ms: Option<u64>,
+}
+
+/// A rule. Set one of `allow`, `ask` and `deny` to tools such as `files/write_file`, `files/read_*` or `"*"`. All other
+/// conditions must hold too.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase", deny_unknown_fields)]
+pub struct Rule {
+    /// Runs the calls automatically.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub allow: Option<Several<String>>,
+    /// Requires approval.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub ask: Option<Several<String>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub deny: Option<Several<String>>,
+    /// Matches only the tools that read, or only all others.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub only: Option<Access>,
+    /// Conditions by argument. `body.country` is a nested argument.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub when: BTreeMap<String, Condition>,
+    /// `up to 50 EUR`, or `over 50 EUR`, which also matches other currencies and unknown amounts.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub amount: Option<Text>,
+    /// The agents or people that make the call.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub agent: Option<Several<PrincipalId>>,
+    /// The end users that the agent acts for.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub user: Option<Several<String>>,
+    /// For `allow`: `20 per hour`, `500 EUR per day` or `5 per month per agent`. Further calls do not match.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub limit: Option<Text>,
+    /// For `ask`: the teams and people who decide. The default is any approver.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub approvers: Option<Several<String>>,
+    /// For `ask`: the number of approvers who must agree.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1, max = 20))]
+    pub quorum: Option<u32>,
+    /// The explanation that agents and approvers see.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 250))]
+    pub reason: Option<String>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub enum Access {
+    Reads,
+    Writes,
+}
+
+/// A value, a list of values, or tests. An argument that is absent does not match.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(untagged)]
+pub enum Condition {
+    Values(Several<InputValue>),
+    Tests(Tests),
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase", deny_unknown_fields)]
+pub struct Tests {
+    /// A path that is one of these folders, or inside one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub under: Option<Several<String>>,
+    /// A URL or an email address in one of these domains, or in a subdomain.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub domain: Option<Several<String>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub starts_with: Option<Several<String>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub min: Option<i64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub max: Option<i64>,
+}
+
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub struct Budget {
+    /// The tools whose calls count, as in a rule.
+    pub tools: Several<String>,
+    /// As in a rule, but approved calls count too, and further calls are denied.
+    pub limit: Text,
+}
+
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(untagged)]
+pub enum Trial {
+    All(bool),
+    Tools(Several<String>),
+}
+
+/// What to send to a destination. All fields except `on` define the destination, as in the notifier's own file. Without
+/// them, the operator must have defined it.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+pub struct Notification {
+    /// The default is `approval.waits`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub on: Option<Several<Trigger>>,
+    #[serde(flatten)]
+    pub destination: Map<String, Value>,
+}
+
+/// A call or a playbook that runs at set times.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub struct Schedule {
+    pub cron: String,
+    /// The tool to call, such as `files/list_directory`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub call: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub playbook: Option<String>,
+    /// The arguments of the call, or the parameters of the playbook.
+    #[serde(default, skip_serializing_if = "Map::is_empty")]
+    pub with: Map<String, Value>,
+}

@@ -1,0 +1,51 @@
+//! The project file, `controlplane.yaml`, which describes a workspace. It compiles to what the API already accepts:
+//! signed skills, a policy bundle, principals, notification rules and schedules.
+//!
+//! * [`file`]: the file's format; [`source`]: its text, and errors with line numbers; `variables`: `${…}`
+//! * [`lock`]: the pinned tools; [`loaded`]: both files together
+//! * [`tools`]: from a tool's entry to its manifests and its server
+//! * `rules`: from rules and budgets to Cedar; [`people`]: users, agents and teams
+//! * [`workspace`]: the current state of a workspace; [`record`]: what the file manages in it
+//! * [`plan`]: the wanted state; [`changes`]: how it differs; [`report`]: what it decides for each tool
+//! * [`apply`]: makes the changes
+//! * [`clients`]: creates a file from an MCP client's configuration; [`export`]: from a workspace
+//! * [`bundle_directory`]: a policy bundle as files
+
+pub mod apply;
+pub mod bundle_directory;
+pub mod changes;
+pub mod clients;
+pub mod export;
+pub mod file;
+pub mod loaded;
+pub mod lock;
+pub mod people;
+pub mod plan;
+pub mod record;
+pub mod report;
+mod rules;
+pub mod source;
+pub mod tools;
+mod variables;
+pub mod workspace;
+
+use contracts::operations::execution::{ExecutionRecord, StepSummary};
+
+pub const FILE_NAME: &str = "controlplane.yaml";
+pub const LOCK_NAME: &str = "controlplane.lock";
+
+/// The directory for secrets and backups next to the project file. Git ignores it.
+pub const PRIVATE_DIRECTORY: &str = ".control-plane-private";
+
+/// The channel of the intents that request confirmation of an edit.
+pub const CONFIRMATION_CHANNEL: &str = "project";
+
+/// The identity of the person who runs `up`.
+pub const LOCAL_APPROVER: &str = "approver";
+
+/// Returns whether a step requests the confirmation of an edit. An agent can name any channel, but cannot disguise a
+/// call with it, because `core.echo` has no effect.
+pub fn is_confirmation(record: &ExecutionRecord, step: &StepSummary) -> bool {
+    record.channel_key.as_deref() == Some(CONFIRMATION_CHANNEL)
+        && step.uses.key.as_str() == "core.echo"
+}

@@ -1,0 +1,123 @@
+//! A project: the project file, its lock file and its Cedar files, as they were at one moment.
+
+use std::path::{Path, PathBuf};
+
+use anyhow::Context as _;
+use client::failure::Failure;
+use contracts::{bundle::Bundle, ids::SkillKey};
+
+use crate::{
+    bundle_directory,
+    file::ProjectFile,
+    lock::Lock,
+    source::{Problem, Source},
+    tools::{Entry, discovery},
+};
+
+#[derive(Debug, Clone)]
+pub struct Project {
+    pub source: Source,
+    pub file: ProjectFile,
+    /// The absolute directory of the project file, without symbolic links.
+    pub root: PathBuf,
+    pub lock: Lock,
+    /// The content of the directory that `cedar` specifies.
+    pub cedar: Bundle,
+}
+
+impl Project {
+    /// Reads the files, and checks everything that depends on neither the servers nor a workspace.
+    pub fn load(path: &Path) -> Result<Self, Failure> {
+        let source = Source::read(path)?;
+        let file = source.parse()?;
+        let directory = path.with_file_name(".");
+        let root = directory.canonicalize();
+        let root = root.with_context(|| format!("cannot resolve `{}`", directory.display()))?;
+        let cedar = file
+            .cedar
+            .as_ref()
+            .map(|it| bundle_directory::read(&root.join(it)));
+        let cedar = cedar.transpose();
+        let cedar = cedar
+            .map_err(|failure| source.failure(&[Problem::new("/cedar", failure.to_string())]))?;
+        let project = Self {
+            lock: Lock::read(&lock_path(path))?,
+            cedar: cedar.unwrap_or_default(),
+            source,
+            file,
+            root,
+        };
+        let entries = project.entries().filter_map(|it| it.validate().err());
+        let problems: Vec<_> = entries
+            .chain(crate::rules::validate(&project.file))
+            .collect();
+        if problems.is_empty() {
+            Ok(project)
+        } else {
+            Err(project.source.failure(&problems))
+        }
+    }
+
+    pub fn entries(&self) -> impl Iterator<Item = Entry<'_>> {
+        self.file.tools.iter().map(|(name, tool)| Entry {
+            name,
+            tool,
+            root: &self.root,
+            pinned: self.lock.tools.get(name),
+        })
+    }
+
+    /// Returns the tools whose actions are not known yet.
+    pub fn unpinned(&self) -> impl Iterator<Item = Entry<'_>> {
+        self.entries().filter(|it| !it.is_pinned())
+    }
+
+    /// Lists the actions of a server or an API, which runs the server's command. Returns notes for the reviewer.
+    pub async fn pin(&mut self, name: &SkillKey) -> Result<Vec<String>, Failure> {
+        let Some(entry) = self.entries().find(|it| it.name == name) else {
+            return Ok(Vec::new());
+        };
+        let found = discovery::discover(entry).await;
+        let (pinned, notes) = found.map_err(|problem| self.source.failure(&[problem]))?;
+        self.lock.tools.insert(name.clone(), pinned);
+        Ok(notes)
+    }
+
+    /// Writes the lock file if its content has changed. Returns whether it has.
+    pub fn write_lock(&mut self) -> Result<bool, Failure> {
+        self.lock
+            .tools
+            .retain(|name, _| self.file.tools.contains_key(name));
+        let path = lock_path(&self.source.path);
+        if Lock::read(&path).is_ok_and(|it| it == self.lock) {
+            return Ok(false);
+        }
+        self.lock.write(&path)?;
+        Ok(true)
+    }
+
+    /// Returns the files and directories that the project reads, other than its own two.
+    pub fn referenced_paths(&self) -> Vec<PathBuf> {
+        let documents = self
+            .file
+            .tools
+            .values()
+            .flat_map(|it| [&it.openapi, &it.imported]);
+        let mut paths: Vec<_> = documents.flatten().map(|it| self.root.join(it)).collect();
+        if let Some(directory) = &self.file.cedar {
+            let directory = self.root.join(directory);
+            let names = self.cedar.policies.keys().map(String::as_str);
+            paths.extend(
+                names
+                    .chain(bundle_directory::SETTINGS_FILES)
+                    .map(|it| directory.join(it)),
+            );
+            paths.push(directory);
+        }
+        paths
+    }
+}
+
+pub fn lock_path(project_file: &Path) -> PathBuf {
+    project_file.with_extension("lock")
+}

@@ -1,0 +1,437 @@
+//! The state that a project file describes for one workspace.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use client::failure::Failure;
+use contracts::{
+    bundle::{Bundle, BundleFinding},
+    facts::facts_digest,
+    ids::{ScheduleId, SkillKey},
+    manifest::SkillManifest,
+    operations::schedule::CreateInput,
+    pointer,
+};
+use domain::schedule::timing::{self, Timing};
+use policy::{defaults::default_bundle, survey::Tool};
+use serde_json::{Value, json};
+
+use crate::{
+    changes::{self, Change},
+    file::ProjectFile,
+    loaded::Project,
+    people::People,
+    record::{Record, RecordedTool},
+    report::{self, Row},
+    rules::{self, Action, Compiled, POLICY_FILE, Skill},
+    source::{Problem, alternatives},
+    tools::{Paths, skills::Skills},
+    workspace::{Location, Workspace},
+};
+
+/// In the default policies of earlier releases, this line kept other policies from naming approvers.
+const DEFAULT_APPROVERS: &str = "@approvers(\"grant:execution.approve\")\n";
+
+#[derive(Debug)]
+pub struct Plan {
+    pub bundle: Bundle,
+    pub tools: BTreeMap<SkillKey, Skills>,
+    pub people: People,
+    pub(crate) schedules: Vec<CreateInput>,
+    pub(crate) record: Record,
+    /// What the file managed when it was last applied.
+    pub(crate) earlier: Record,
+    /// What happens to the calls of each tool.
+    pub rows: Vec<Row>,
+    pub changes: Vec<Change>,
+    pub warnings: Vec<String>,
+    /// The earlier rules that a stricter edit leaves without effect. They are among the warnings.
+    pub ineffective: Vec<Problem>,
+}
+
+impl Plan {
+    /// Fails with every error in the file, including rules that cannot work.
+    pub fn new(project: &Project, workspace: &Workspace) -> Result<Self, Failure> {
+        Self::build(project, workspace).map_err(|problems| project.source.failure(&problems))
+    }
+
+    fn build(project: &Project, workspace: &Workspace) -> Result<Self, Vec<Problem>> {
+        let earlier = Record::of(&workspace.bundle);
+        let tools = collect(
+            project
+                .entries()
+                .map(|it| Ok((it.name.clone(), it.skills()?))),
+        )?;
+        let tools: BTreeMap<_, _> = tools.into_iter().collect();
+        let skills = known_skills(project, &tools, workspace, &earlier);
+        let people = People::of(&project.file, workspace, &earlier)?;
+        let compiled = rules::compile(project, &skills, &people, workspace.location)?;
+        let schedules = collect(
+            project
+                .file
+                .schedules
+                .keys()
+                .map(|id| schedule(project, id, &skills)),
+        )?;
+        let mut record = record(project, &tools, &people);
+        let bundle = merge(project, &compiled, &workspace.bundle, &earlier, &mut record)?;
+        let engine = offline::diagnostics::load(&bundle).map_err(|findings| {
+            findings
+                .iter()
+                .map(|it| locate(it, &bundle, &compiled))
+                .collect::<Vec<_>>()
+        })?;
+        let subject = report::Subject {
+            project,
+            engine: &engine,
+            origins: &compiled.origins,
+            skills: &skills,
+            people: &people,
+            location: workspace.location,
+        };
+        let report = report::review(&subject)?;
+        let secrets = project.entries().flat_map(|it| it.literal_secrets());
+        let warnings = secrets
+            .chain(compiled.warnings.clone())
+            .map(|it| project.source.describe(&it));
+        let mut plan = Self {
+            warnings: warnings.chain(report.warnings).collect(),
+            rows: report.rows,
+            ineffective: Vec::new(),
+            changes: Vec::new(),
+            bundle: bundle.clone(),
+            tools,
+            people: people.clone(),
+            schedules,
+            record,
+            earlier,
+        };
+        plan.changes = changes::all(&subject, &plan, workspace);
+        let mut ineffective = report.ineffective;
+        ineffective.extend(compiled.ineffective.clone());
+        // A `deny` that is added in an emergency must take effect, even though it shadows other rules.
+        let is_unchanged = |index: &usize| {
+            project
+                .file
+                .rules
+                .get(*index)
+                .is_some_and(|it| plan.earlier.declared.rules.contains(it))
+        };
+        let is_tolerated = !plan.needs_confirmation() && ineffective.keys().all(is_unchanged);
+        plan.ineffective = ineffective.into_values().collect();
+        if !plan.ineffective.is_empty() && !is_tolerated {
+            return Err(plan.ineffective);
+        }
+        plan.warnings.extend(
+            plan.ineffective
+                .iter()
+                .map(|it| project.source.describe(it)),
+        );
+        Ok(plan)
+    }
+
+    pub fn needs_confirmation(&self) -> bool {
+        self.changes.iter().any(|it| it.needs_confirmation)
+    }
+}
+
+/// Returns whether `skill dev` installs each edit of a tool, instead of `apply`.
+pub(crate) fn is_reloaded(project: &Project, workspace: &Workspace, name: &SkillKey) -> bool {
+    let tool = project.file.tools.get(name);
+    workspace.location == Location::Local && tool.is_some_and(|it| it.functions.is_some())
+}
+
+fn collect<T>(results: impl Iterator<Item = Result<T, Problem>>) -> Result<Vec<T>, Vec<Problem>> {
+    let mut values = Vec::new();
+    let mut problems = Vec::new();
+    for result in results {
+        match result {
+            Ok(value) => values.push(value),
+            Err(problem) => problems.push(problem),
+        }
+    }
+    if problems.is_empty() {
+        Ok(values)
+    } else {
+        Err(problems)
+    }
+}
+
+/// Returns the project's skills, and those in the workspace that the file does not manage.
+fn known_skills(
+    project: &Project,
+    tools: &BTreeMap<SkillKey, Skills>,
+    workspace: &Workspace,
+    earlier: &Record,
+) -> Vec<Skill> {
+    let mut known: BTreeMap<SkillKey, Skill> = BTreeMap::new();
+    for (entry, skills) in project.entries().zip(tools.values()) {
+        for manifest in &skills.manifests {
+            let actions = actions_of(manifest);
+            if let Some(key) = actions.first().map(|it| it.tool.skill.clone()) {
+                let skill = Skill {
+                    key: key.clone(),
+                    name: entry.name.clone(),
+                    paths: entry.paths(),
+                    actions,
+                };
+                known.insert(key, skill);
+            }
+        }
+    }
+    let managed: BTreeSet<SkillKey> = known.keys().chain(earlier.skills()).cloned().collect();
+    for listed in workspace
+        .actions
+        .iter()
+        .filter(|it| !managed.contains(&it.skill_key))
+    {
+        let key = &listed.skill_key;
+        let whole = known
+            .keys()
+            .find(|it| domain::skill::part_number(it, key.as_str()).is_some());
+        let name = whole.unwrap_or(key).clone();
+        let skill = known.entry(key.clone()).or_insert_with(|| Skill {
+            key: key.clone(),
+            name,
+            paths: Paths::default(),
+            actions: Vec::new(),
+        });
+        skill.actions.push(Action {
+            tool: Tool::of(listed),
+            listed: listed.clone(),
+        });
+    }
+    known.into_values().collect()
+}
+
+fn actions_of(manifest: &SkillManifest) -> Vec<Action> {
+    let skill = &manifest.skill;
+    let actions = manifest
+        .skill_metadata()
+        .map(|it| it.actions)
+        .unwrap_or_default();
+    let actions = actions.into_iter().filter_map(|(name, action)| {
+        let listed = json!({
+            "uses": format!("{}/{name}", skill.key), "skillKey": skill.key, "version": skill.version, "action": name,
+            "input": action.input, "output": action.output, "effect": action.effect, "risk": action.risk,
+            "labels": action.labels, "description": action.description, "visible": action.visible.keys().collect::<Vec<_>>(),
+        });
+        let listed = serde_json::from_value(listed).ok()?;
+        let tool = Tool {
+            sensitive_inputs: action.sensitive_inputs.unwrap_or_default(),
+            ..Tool::of(&listed)
+        };
+        Some(Action { tool, listed })
+    });
+    actions.collect()
+}
+
+fn schedule(project: &Project, id: &ScheduleId, skills: &[Skill]) -> Result<CreateInput, Problem> {
+    let problem = |message: String| {
+        Problem::new(
+            pointer::join("/schedules", id.as_str()),
+            format!("schedule `{id}`: {message}"),
+        )
+    };
+    let Some(schedule) = project.file.schedules.get(id) else {
+        unreachable!("the ID comes from the file")
+    };
+    let zone = project.file.time_zone.as_deref().unwrap_or("UTC");
+    let time_zone =
+        timing::zone(zone).map_err(|error| Problem::new("/timeZone", error.to_string()))?;
+    Timing::for_new_schedule(&schedule.cron, time_zone)
+        .map_err(|error| problem(error.to_string()))?;
+    let mut input = json!({
+        "scheduleId": id, "cron": schedule.cron, "timeZone": zone, "text": format!("Run the schedule {id}"), "replace": true,
+    });
+    let (field, value) = match (&schedule.call, &schedule.playbook) {
+        (Some(call), None) => {
+            let names = || {
+                skills
+                    .iter()
+                    .flat_map(|it| &it.actions)
+                    .map(|it| it.tool.name())
+            };
+            if !names().any(|it| it == *call) && !call.starts_with("core.") {
+                return Err(problem(format!(
+                    "unknown tool `{call}`: {}",
+                    alternatives(call, names())
+                )));
+            }
+            (
+                "draft",
+                json!({ "steps": [{ "id": "call", "uses": call, "with": schedule.with }] }),
+            )
+        }
+        (None, Some(playbook)) => (
+            "metadata",
+            json!({ "playbook": playbook, "params": schedule.with }),
+        ),
+        _ => {
+            return Err(problem(
+                "set exactly one of `call` and `playbook`".to_owned(),
+            ));
+        }
+    };
+    if let Some(fields) = input.as_object_mut() {
+        fields.insert(field.to_owned(), value);
+    }
+    serde_json::from_value(input).map_err(|error| problem(error.to_string()))
+}
+
+fn record(project: &Project, tools: &BTreeMap<SkillKey, Skills>, people: &People) -> Record {
+    let tools = project
+        .entries()
+        .zip(tools.values())
+        .map(|(entry, skills)| {
+            let keys = skills
+                .manifests
+                .iter()
+                .filter_map(|it| it.skill.key.parse().ok());
+            let recorded = RecordedTool {
+                entry: entry.digest(),
+                version: skills.version.clone(),
+                skills: keys.collect(),
+            };
+            (entry.name.clone(), recorded)
+        });
+    Record {
+        tools: tools.collect(),
+        principals: people.managed.keys().cloned().collect(),
+        ..declared_record(&project.file)
+    }
+}
+
+/// Returns the part of the record that follows from the file alone.
+pub(crate) fn declared_record(file: &ProjectFile) -> Record {
+    let notifications = file.notifications.iter();
+    let schedules = file.schedules.iter();
+    Record {
+        declared: ProjectFile {
+            tools: BTreeMap::new(),
+            notifications: BTreeMap::new(),
+            schedules: BTreeMap::new(),
+            ..file.clone()
+        },
+        notifications: notifications
+            .map(|(name, it)| (name.clone(), facts_digest(it)))
+            .collect(),
+        schedules: schedules
+            .map(|(id, it)| (id.clone(), facts_digest(it)))
+            .collect(),
+        ..Record::default()
+    }
+}
+
+/// Replaces the parts of the active bundle that the file manages, and notes the new ones in `record`.
+fn merge(
+    project: &Project,
+    compiled: &Compiled,
+    active: &Bundle,
+    earlier: &Record,
+    record: &mut Record,
+) -> Result<Bundle, Vec<Problem>> {
+    let defaults = default_bundle();
+    let default_values = json!(defaults);
+    let mut merged = json!(active);
+    for at in earlier.generated.iter().chain(&earlier.written) {
+        set(&mut merged, at, default_values.pointer(at).cloned());
+    }
+    let written = written_bundle(project);
+    for (part, pointers) in [
+        (&written, &mut record.written),
+        (&compiled.bundle, &mut record.generated),
+    ] {
+        for (at, value) in settings(part) {
+            set(&mut merged, &at, Some(value));
+            pointers.insert(at);
+        }
+    }
+    let mut bundle: Bundle = serde_json::from_value(merged)
+        .map_err(|error| vec![Problem::new("/cedar", error.to_string())])?;
+    if project.file.rules.iter().any(|it| it.approvers.is_some()) {
+        let own = bundle
+            .policies
+            .iter_mut()
+            .filter(|(name, _)| defaults.policies.contains_key(*name));
+        for (_, text) in own {
+            *text = text.replace(DEFAULT_APPROVERS, "");
+        }
+    }
+    bundle.project = record.to_fields();
+    Ok(bundle)
+}
+
+/// Returns the policies and settings that the project specifies directly.
+pub(crate) fn written_bundle(project: &Project) -> Bundle {
+    Bundle {
+        time_zone: project
+            .file
+            .time_zone
+            .clone()
+            .or_else(|| project.cedar.time_zone.clone()),
+        ..project.cedar.clone()
+    }
+}
+
+/// Returns the entries of a bundle by JSON pointer. The trusted keys belong to a control plane, and are never shared.
+pub(crate) fn settings(bundle: &Bundle) -> Vec<(String, Value)> {
+    let mut entries = Vec::new();
+    for (field, value) in json!(bundle).as_object().cloned().unwrap_or_default() {
+        let at = pointer::join("", &field);
+        match value {
+            _ if field == "trust" || field == "project" => {}
+            Value::Object(table) => entries.extend(
+                table
+                    .into_iter()
+                    .map(|(name, it)| (pointer::join(&at, &name), it)),
+            ),
+            Value::Null
+            | Value::Bool(_)
+            | Value::Number(_)
+            | Value::String(_)
+            | Value::Array(_) => entries.push((at, value)),
+        }
+    }
+    entries
+}
+
+/// Sets or removes a field of a bundle, or an entry in one of its tables.
+pub(crate) fn set(bundle: &mut Value, at: &str, value: Option<Value>) {
+    let mut tokens: Vec<String> = pointer::tokens(at).collect();
+    let name = tokens.pop().unwrap_or_default();
+    let mut table = bundle.as_object_mut();
+    for token in tokens {
+        table = table.and_then(|it| it.entry(token).or_insert_with(|| json!({})).as_object_mut());
+    }
+    if let Some(table) = table {
+        match value {
+            Some(value) => table.insert(name, value),
+            None => table.remove(&name),
+        };
+    }
+}
+
+/// Attributes an error in the bundle to the part of the file that caused it.
+fn locate(finding: &BundleFinding, bundle: &Bundle, compiled: &Compiled) -> Problem {
+    let (found, _) = offline::diagnostics::locate(bundle, finding);
+    let message = &found.message;
+    match found.file.as_deref() {
+        Some(POLICY_FILE) => {
+            let text = bundle.policies.get(POLICY_FILE).map_or("", String::as_str);
+            let before = text.lines().take(found.line.unwrap_or(0) as usize);
+            let id = before
+                .filter_map(|it| it.strip_prefix("@id(\"")?.strip_suffix("\")"))
+                .last();
+            match id.and_then(|it| compiled.origins.get(it)) {
+                Some(origin) => origin.problem(message),
+                None => Problem::new("/rules", format!("cannot compile the rules: {message}")),
+            }
+        }
+        Some(file) => Problem::new("/cedar", format!("`{file}`: {message}")),
+        None if found.path == "/timeZone" => Problem::new("/timeZone", message),
+        None => Problem::new(
+            "/rules",
+            format!("`{}` in the policy: {message}", found.path),
+        ),
+    }
+}

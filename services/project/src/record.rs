@@ -1,0 +1,54 @@
+//! What a project file manages in a workspace. The record is part of the policy bundle, so the log has every version of
+//! it, and any machine can tell what an edit removes. It contains digests instead of commands and addresses.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use contracts::{
+    bundle::Bundle,
+    canonical::Digest,
+    ids::{DestinationName, PrincipalId, ScheduleId, SkillKey, SkillVersion},
+};
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value, json};
+
+use crate::file::ProjectFile;
+
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct Record {
+    /// The file, without its tools, notifications and schedules.
+    pub declared: ProjectFile,
+    pub tools: BTreeMap<SkillKey, RecordedTool>,
+    pub principals: BTreeSet<PrincipalId>,
+    pub notifications: BTreeMap<DestinationName, Digest>,
+    pub schedules: BTreeMap<ScheduleId, Digest>,
+    /// The JSON pointers to the parts of the bundle that come from rules, budgets and trial mode.
+    pub generated: BTreeSet<String>,
+    /// The JSON pointers to the parts that come from the Cedar directory.
+    pub written: BTreeSet<String>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RecordedTool {
+    pub entry: Digest,
+    pub version: SkillVersion,
+    pub skills: BTreeSet<SkillKey>,
+}
+
+impl Record {
+    /// A bundle without a readable record has no managed parts.
+    pub fn of(bundle: &Bundle) -> Self {
+        let record = bundle.project.clone().map(Value::Object);
+        record
+            .and_then(|it| serde_json::from_value(it).ok())
+            .unwrap_or_default()
+    }
+
+    pub fn to_fields(&self) -> Option<Map<String, Value>> {
+        json!(self).as_object().cloned()
+    }
+
+    pub fn skills(&self) -> impl Iterator<Item = &SkillKey> {
+        self.tools.values().flat_map(|it| &it.skills)
+    }
+}

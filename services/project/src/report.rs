@@ -1,0 +1,480 @@
+//! What a bundle decides for each tool, and the rules in it that cannot work. The real engine evaluates a sample of
+//! every kind of call, so generated and hand-written policies are treated alike.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use contracts::{
+    facts::StepVerdict,
+    manifest::Effect,
+    operations::action::ActionSummary,
+    plan::{RiskTier, Verdict},
+};
+use policy::{
+    defaults::default_bundle,
+    engine::Engine,
+    survey::{Preview, Previews, Survey, Tool},
+};
+use serde::Serialize;
+use skills::entry_point::is_reserved;
+
+use crate::{
+    loaded::Project,
+    people::{People, describe_approvers},
+    rules::{Action, Decision, Origin, POLICY_FILE, Skill, is_protection},
+    source::Problem,
+    workspace::Location,
+};
+
+/// What decides a call that no rule or hand-written policy matches.
+pub const DEFAULT: &str = "default";
+
+/// One kind of call to a tool.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct Row {
+    pub tool: String,
+    pub verdict: Verdict,
+    /// `automatic`, `ask …` or `denied`.
+    pub result: String,
+    /// The rule, budget or policy that decides.
+    pub by: String,
+    /// The conditions. Empty for all calls, or for those that the earlier rows leave.
+    pub when: String,
+}
+
+/// A project's bundle, and what is needed to describe it.
+pub(crate) struct Subject<'a> {
+    pub project: &'a Project,
+    pub engine: &'a Engine,
+    pub origins: &'a BTreeMap<String, Origin>,
+    pub skills: &'a [Skill],
+    pub people: &'a People,
+    pub location: Location,
+}
+
+pub(crate) struct Report {
+    pub rows: Vec<Row>,
+    pub warnings: Vec<String>,
+    /// The rules that have no effect, by index.
+    pub ineffective: BTreeMap<usize, Problem>,
+}
+
+type Surveyed<'a> = [(&'a Tool, Previews)];
+
+/// Fails if a rule or a Cedar file of the project cannot work. Errors in other policies are only warnings.
+pub(crate) fn review(subject: &Subject<'_>) -> Result<Report, Vec<Problem>> {
+    let survey = Survey::new(subject.engine, is_protection);
+    let surveyed: Vec<_> = subject
+        .tools()
+        .map(|it| (it, survey.previews(it)))
+        .collect();
+    let mut problems = Vec::new();
+    let mut warnings = Vec::new();
+    let found = defects(&survey, &surveyed)
+        .into_iter()
+        .chain(subject.cedar_defects());
+    for (id, message) in found {
+        let file = subject.engine.source(&id).map_or("", |it| it.0);
+        if let Some(origin) = subject.origins.get(&id) {
+            let advice = if message.contains("high risk") {
+                ": to lower its risk, name the tool without `*`"
+            } else {
+                ""
+            };
+            problems.push(origin.problem(format!("it {message}{advice}")));
+        } else if subject.project.cedar.policies.contains_key(file) {
+            problems.push(Problem::new(
+                "/cedar",
+                format!("`{file}`: policy `{id}` {message}"),
+            ));
+        } else {
+            warnings.push(format!("the workspace's policy `{id}` {message}"));
+        }
+    }
+    if !problems.is_empty() {
+        return Err(problems);
+    }
+    let partial = surveyed.iter().filter(|it| !it.1.is_complete);
+    warnings.extend(partial.map(|it| {
+        format!(
+            "`{}` has too many combinations of conditions to check them all",
+            it.0.name()
+        )
+    }));
+    let rows = surveyed
+        .iter()
+        .flat_map(|(tool, previews)| subject.rows(tool, &previews.all));
+    let rows: Vec<_> = rows.collect();
+    warnings.extend(
+        subject
+            .bypasses(&rows)
+            .iter()
+            .map(|it| subject.project.source.describe(it)),
+    );
+    Ok(Report {
+        ineffective: subject.unused_rules(&surveyed),
+        rows,
+        warnings,
+    })
+}
+
+/// Returns the policies that leave nobody able to approve or that can never let a call run, each with a predicate.
+fn defects(survey: &Survey<'_>, surveyed: &Surveyed<'_>) -> BTreeMap<String, String> {
+    let engine = survey.engine();
+    let all = || {
+        surveyed
+            .iter()
+            .flat_map(|(tool, previews)| previews.all.iter().map(move |it| (*tool, it)))
+    };
+    let defaults = default_policies();
+    let mut found = BTreeMap::new();
+    for (tool, preview) in all() {
+        let Some(cause) = &preview.unapprovable else {
+            continue;
+        };
+        let names_approvers =
+            |id: &&String| engine.source(id).is_some_and(|it| it.1.approvers.is_some());
+        let naming: Vec<_> = preview
+            .verdict
+            .policy_ids
+            .iter()
+            .filter(names_approvers)
+            .collect();
+        if let Some(id) = naming
+            .iter()
+            .find(|it| !defaults.contains(**it))
+            .or(naming.first())
+        {
+            let message = format!(
+                "leaves nobody able to approve `{}`, so its calls are denied: {cause}",
+                tool.name()
+            );
+            found.entry((*id).clone()).or_insert(message);
+        }
+    }
+    for id in engine.automatic_permit_ids().difference(&defaults) {
+        if let Some(cause) = survey.why_ineffective(id, all()) {
+            found.insert(id.clone(), format!("has no effect: {cause}"));
+        }
+    }
+    found
+}
+
+/// Returns the IDs of the default policies.
+fn default_policies() -> BTreeSet<String> {
+    let texts = default_bundle().policies.into_values().collect::<String>();
+    let ids = texts
+        .lines()
+        .filter_map(|it| it.strip_prefix("@id(\"")?.strip_suffix("\")"));
+    ids.map(str::to_owned).collect()
+}
+
+fn installed_tools(actions: &[ActionSummary]) -> Vec<Tool> {
+    actions
+        .iter()
+        .filter(|it| !is_reserved(it.skill_key.as_str()))
+        .map(Tool::of)
+        .collect()
+}
+
+/// Describes the policies of any bundle that cannot work with the installed actions.
+pub fn bundle_warnings(engine: &Engine, actions: &[ActionSummary]) -> Vec<String> {
+    let survey = Survey::new(engine, is_protection);
+    let tools = installed_tools(actions);
+    let surveyed: Vec<_> = tools.iter().map(|it| (it, survey.previews(it))).collect();
+    let found = defects(&survey, &surveyed).into_iter();
+    found
+        .map(|(id, message)| format!("policy `{id}` {message}"))
+        .collect()
+}
+
+/// Describes the calls that run automatically under `new`, but not under `old`.
+pub fn newly_automatic(old: &Engine, new: &Engine, actions: &[ActionSummary]) -> Vec<String> {
+    let old = Survey::new(old, is_protection);
+    let new = Survey::new(new, is_protection);
+    let describe = |tool: &Tool| {
+        let mut looser = new.looser_than(&old, tool).all.into_iter();
+        let example = looser
+            .find(|it| it.verdict.verdict == Verdict::Autonomous)?
+            .sample
+            .describe();
+        Some(if example.is_empty() {
+            tool.name()
+        } else {
+            format!("{}, for example if {example}", tool.name())
+        })
+    };
+    installed_tools(actions)
+        .iter()
+        .filter_map(describe)
+        .collect()
+}
+
+impl Subject<'_> {
+    pub fn tools(&self) -> impl Iterator<Item = &Tool> {
+        let installed = self
+            .skills
+            .iter()
+            .filter(|it| !is_reserved(it.key.as_str()));
+        installed.flat_map(|it| &it.actions).map(|it| &it.tool)
+    }
+
+    /// Finds the rules that match no call, and the conditions that make no difference.
+    fn unused_rules(&self, surveyed: &Surveyed<'_>) -> BTreeMap<usize, Problem> {
+        if surveyed.iter().any(|it| !it.1.is_complete) {
+            return BTreeMap::new();
+        }
+        let mut problems = BTreeMap::new();
+        for (index, rule) in self.project.file.rules.iter().enumerate() {
+            let origin = Origin::Rule(index);
+            let Some((decision, patterns)) = rule.decision() else {
+                continue;
+            };
+            let is_own = |it: &Preview| self.rule_of(it) == Some(&origin);
+            let covered: Vec<_> = surveyed
+                .iter()
+                .filter(|it| it.1.all.iter().any(is_own))
+                .collect();
+            // Built-in skills are not surveyed, and `*` may be meant for tools that are added later.
+            let is_surveyed = !patterns
+                .iter()
+                .any(|it| it.starts_with("core.") || (it == "*" && surveyed.is_empty()));
+            if covered.is_empty() && is_surveyed {
+                problems.insert(index, origin.problem("it has no effect, because no call that earlier rules leave can match it: move it up, or remove it"));
+                continue;
+            }
+            let others = covered
+                .iter()
+                .flat_map(|it| &it.1.all)
+                .filter(|it| !is_own(it));
+            let mut others = others
+                .filter(|it| self.rule_of(it) != Some(&Origin::OverLimit(index)))
+                .peekable();
+            let runs_by_default = |it: &Preview| {
+                it.verdict.verdict == Verdict::Autonomous
+                    && it.verdict.waived.is_none()
+                    && self.rule_of(it).is_none()
+            };
+            if decision == Decision::Allow
+                && rule.is_conditional()
+                && others.peek().is_some()
+                && others.all(runs_by_default)
+            {
+                let tools: Vec<_> = patterns.iter().map(String::as_str).collect();
+                problems.insert(index, origin.problem(format!(
+                    "its conditions have no effect, because all other calls run automatically too: add `- ask: {0}` or \
+                     `- deny: {0}` after it",
+                    tools.join(", ")
+                )));
+            }
+        }
+        problems
+    }
+
+    /// Finds the hand-written policies that name unknown tools or too few approvers.
+    fn cedar_defects(&self) -> Vec<(String, String)> {
+        let is_written = |id: &str| {
+            self.engine
+                .source(id)
+                .is_some_and(|it| self.project.cedar.policies.contains_key(it.0))
+        };
+        let mut found = Vec::new();
+        for (id, name) in self
+            .engine
+            .referenced_resources()
+            .filter(|it| is_written(it.0))
+        {
+            let is_known = |it: &Tool| it.skill.as_str() == name || it.name() == name;
+            if !is_reserved(name.split('/').next().unwrap_or_default())
+                && !self.tools().any(is_known)
+            {
+                found.push((
+                    id.to_owned(),
+                    format!("has no effect: there is no tool `{name}`"),
+                ));
+            }
+        }
+        for (id, quorum, eligible) in self.engine.approvers().filter(|it| is_written(it.0)) {
+            if self.location == Location::Local && self.people.voters(&eligible) < quorum as usize {
+                let approvers = describe_approvers(&eligible);
+                found.push((
+                    id.to_owned(),
+                    format!(
+                        "leaves too few people able to approve: it requires {quorum} of {approvers}"
+                    ),
+                ));
+            }
+        }
+        found
+    }
+
+    /// Returns the rule that matches a call first.
+    fn rule_of(&self, preview: &Preview) -> Option<&Origin> {
+        let rules = self
+            .origins
+            .iter()
+            .filter(|(_, origin)| !matches!(origin, Origin::Budget(_)));
+        rules
+            .filter(|(id, _)| preview.matches(id))
+            .map(|it| it.1)
+            .min()
+    }
+
+    /// Returns the policy that explains a verdict best, unless only default policies apply.
+    fn deciding_policy(
+        &self,
+        tool: &Tool,
+        preview: &Preview,
+        defaults: &BTreeSet<String>,
+    ) -> Option<String> {
+        let verdict = &preview.verdict;
+        let candidates = verdict
+            .policy_ids
+            .iter()
+            .chain(&preview.allowed_by)
+            .filter(|id| {
+                let is_auxiliary = !self.origins.contains_key(*id)
+                    && self.engine.source(id).is_some_and(|it| it.0 == POLICY_FILE);
+                let action = (&tool.skill, &tool.action);
+                let is_decisive = verdict.waived.is_some()
+                    || self.engine.is_decisive(id, action, verdict.verdict);
+                !is_auxiliary && !defaults.contains(*id) && is_decisive
+            });
+        candidates
+            .min_by_key(|id| (!self.origins.contains_key(*id), self.origins.get(*id)))
+            .cloned()
+    }
+
+    pub fn rows(&self, tool: &Tool, previews: &[Preview]) -> Vec<Row> {
+        let defaults = default_policies();
+        let mut rows: Vec<(_, Row)> = Vec::new();
+        for preview in previews {
+            let verdict = &preview.verdict;
+            let policy = self.deciding_policy(tool, preview, &defaults);
+            let origin = policy.as_ref().and_then(|it| self.origins.get(it));
+            let description = policy
+                .as_ref()
+                .and_then(|it| self.engine.source(it)?.1.description.clone());
+            let mut row = Row {
+                tool: tool.name(),
+                verdict: verdict.verdict,
+                result: self.describe_result(verdict),
+                by: origin
+                    .map(Origin::label)
+                    .or(policy.clone())
+                    .unwrap_or_else(|| DEFAULT.to_owned()),
+                when: description.unwrap_or_default(),
+            };
+            let is_overridden = policy
+                .as_ref()
+                .is_some_and(|it| preview.allowed_by.contains(it))
+                && verdict.approval.is_some();
+            if is_overridden {
+                let cause = verdict.reasons.first().map_or("", String::as_str);
+                let separator = if row.when.is_empty() { "" } else { ", " };
+                row.when = format!("{}{separator}but {cause}", row.when);
+            }
+            let is_raised = verdict.tier == RiskTier::High
+                && verdict.approval.is_some()
+                && !tool.is_declared_high()
+                && !is_overridden;
+            if is_raised && tool.moves_money() {
+                let separator = if row.when.is_empty() { "" } else { ", and " };
+                row.when = format!("{}{separator}{}", row.when, self.large_amount());
+            }
+            let example = preview.sample.describe();
+            if origin.is_none() && policy.is_some() && row.when.is_empty() && !example.is_empty() {
+                row.when = format!("for example if {example}");
+            }
+            if !rows
+                .iter()
+                .any(|(_, it)| it.result == row.result && it.by == row.by)
+            {
+                rows.push((
+                    (
+                        policy.is_none(),
+                        origin.is_none(),
+                        origin.cloned(),
+                        !is_raised,
+                        row.verdict,
+                    ),
+                    row,
+                ));
+            }
+        }
+        rows.sort_by(|one, other| one.0.cmp(&other.0));
+        rows.into_iter().map(|it| it.1).collect()
+    }
+
+    fn large_amount(&self) -> String {
+        match self.engine.threshold("large_amount_minor") {
+            Some(minor) => format!(
+                "the amount is unknown or above {}.{:02}",
+                minor / 100,
+                minor % 100
+            ),
+            None => "the amount is unknown".to_owned(),
+        }
+    }
+
+    /// Finds the tools that change things through the same argument as one that a rule restricts, but have no rule.
+    fn bypasses(&self, rows: &[Row]) -> Vec<Problem> {
+        let has_rule = |name: &str| rows.iter().any(|it| it.tool == name && it.by != DEFAULT);
+        let mut problems = Vec::new();
+        let mut reported = BTreeSet::new();
+        for (index, rule) in self.project.file.rules.iter().enumerate() {
+            let origin = Origin::Rule(index);
+            for skill in self.skills {
+                let is_restricted = |name: &str| {
+                    rows.iter()
+                        .any(|it| it.tool == name && it.by == origin.label())
+                };
+                let writes = skill
+                    .actions
+                    .iter()
+                    .filter(|it| it.tool.effect != Effect::Read);
+                let has_argument = |it: &&Action| {
+                    rule.when.keys().any(|name| {
+                        it.listed
+                            .input
+                            .pointer("/properties")
+                            .is_some_and(|it| it.get(name).is_some())
+                    })
+                };
+                let names: Vec<_> = writes
+                    .filter(has_argument)
+                    .map(|it| it.tool.name())
+                    .collect();
+                if names.iter().any(|it| is_restricted(it)) {
+                    let open: Vec<_> = names
+                        .into_iter()
+                        .filter(|it| !has_rule(it) && reported.insert(it.clone()))
+                        .collect();
+                    problems.extend((!open.is_empty()).then(|| origin.problem(format!(
+                        "no rule covers these tools, which write with the same argument: {}; to include them, list several tools in [ ]",
+                        open.join(", ")
+                    ))));
+                }
+            }
+        }
+        problems
+    }
+
+    fn describe_result(&self, verdict: &StepVerdict) -> String {
+        let ask = |rule: &contracts::facts::ApprovalRule| {
+            let approvers = self.people.describe(&rule.eligible);
+            match rule.quorum {
+                1 => format!("ask {approvers}"),
+                quorum => format!("ask {quorum} of {approvers}"),
+            }
+        };
+        match (&verdict.approval, &verdict.waived) {
+            (Some(rule), _) if verdict.tier == RiskTier::High => {
+                format!("{} (high risk)", ask(rule))
+            }
+            (Some(rule), _) => ask(rule),
+            (None, Some(rule)) => format!("automatic (trial; else {})", ask(rule)),
+            (None, None) if verdict.verdict == Verdict::Autonomous => "automatic".to_owned(),
+            (None, None) => "denied".to_owned(),
+        }
+    }
+}

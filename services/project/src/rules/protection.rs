@@ -1,0 +1,156 @@
+//! The policies that every project has, whatever its rules. They keep an agent from granting itself more through a tool
+//! that can reach the project's files.
+
+use std::{collections::BTreeSet, path::Path};
+
+use contracts::{manifest::Effect, visible::ValueType};
+
+use super::{
+    Compiler,
+    arguments::{Argument, field_names},
+    cedar::{AUTOMATICALLY, Policy, WITH_APPROVAL, any, literal, set},
+};
+use crate::{
+    CONFIRMATION_CHANNEL, LOCAL_APPROVER, PRIVATE_DIRECTORY, loaded::lock_path, workspace::Location,
+};
+
+const PREFIX: &str = "project-";
+
+/// The directories that contain tokens and secrets.
+const SECRET_DIRECTORIES: [&str; 2] = [".control-plane", PRIVATE_DIRECTORY];
+
+/// The words in the names of tools that can replace a whole directory.
+const DIRECTORY_VERBS: [&str; 4] = ["move", "rename", "delete", "copy"];
+
+/// The number of pointers that a visible input can have for one action.
+const ARGUMENTS_MAX: usize = 16;
+
+pub fn is_protection(policy: &str) -> bool {
+    policy.starts_with(PREFIX)
+}
+
+impl Compiler<'_> {
+    pub(super) fn add_protections(&mut self) {
+        let root = &self.project.root;
+        let mut writes = BTreeSet::new();
+        let mut reads = BTreeSet::new();
+        for skill in self.skills.iter().filter(|it| it.paths.is_local) {
+            let reaches_project = skill
+                .paths
+                .directories
+                .iter()
+                .any(|it| root.starts_with(it));
+            let base = match self.location {
+                Location::Local => skill.paths.base.as_ref().unwrap_or(root).as_path(),
+                Location::Remote => Path::new("/"),
+            };
+            for action in &skill.actions {
+                let (label, inputs) = match action.tool.effect {
+                    Effect::Read if reaches_project => ("read", &mut reads),
+                    Effect::Read => continue,
+                    Effect::Write | Effect::External | Effect::Money | Effect::Irreversible => {
+                        ("written", &mut writes)
+                    }
+                };
+                let schema = &action.listed.input;
+                let arguments = field_names(schema)
+                    .into_iter()
+                    .filter_map(|it| Argument::find(schema, it));
+                for argument in arguments.filter(Argument::is_path).take(ARGUMENTS_MAX) {
+                    let reading = (ValueType::Path, Some(base.display().to_string()));
+                    let label = format!("{label} by any tool");
+                    inputs.insert(self.inputs.add(
+                        &label,
+                        reading,
+                        action.tool.name(),
+                        argument.pointer,
+                    ));
+                }
+            }
+        }
+        for input in writes {
+            let test = self.protected_paths(&format!("context.inputs.{input}"));
+            self.add_high_risk(
+                &input,
+                &test,
+                "the call could change the control plane's own configuration",
+            );
+        }
+        for input in reads {
+            let test = format!(
+                "context.inputs.{input}.parts.containsAny({})",
+                set(SECRET_DIRECTORIES)
+            );
+            self.add_high_risk(
+                &input,
+                &test,
+                "the call could read the control plane's tokens",
+            );
+        }
+        if self.location == Location::Local {
+            self.add_confirmation();
+        }
+    }
+
+    fn protected_paths(&self, value: &str) -> String {
+        let project = self.project;
+        let own = [project.source.path.clone(), lock_path(&project.source.path)];
+        let own = own
+            .iter()
+            .filter_map(|it| Some(it.file_name()?.to_str()?.to_lowercase()));
+        let usual = [crate::FILE_NAME, crate::LOCK_NAME]
+            .into_iter()
+            .chain(SECRET_DIRECTORIES);
+        let names: BTreeSet<_> = own.chain(usual.map(str::to_owned)).collect();
+        let mut tests = vec![format!("{value}.parts.containsAny({})", set(names))];
+        if self.location == Location::Remote {
+            return any(tests);
+        }
+        let tools = project.file.tools.values();
+        let referenced = tools.flat_map(|it| [&it.functions, &it.openapi, &it.imported]);
+        let referenced = referenced.chain([&project.file.cedar]).flatten();
+        let referenced: Vec<_> = referenced
+            .filter_map(|it| {
+                policy::overlay::path::normalize(project.root.join(it).to_str()?, None).ok()
+            })
+            .collect();
+        if !referenced.is_empty() {
+            tests.push(format!("{value}.within.containsAny({})", set(referenced)));
+        }
+        let is_move = any(DIRECTORY_VERBS.map(|it| format!("resource.name like \"*{it}*\"")));
+        let ancestors = set(project.root.ancestors().map(Path::to_string_lossy));
+        tests.push(format!("({is_move} && {ancestors}.contains({value}.text))"));
+        any(tests)
+    }
+
+    fn add_high_risk(&mut self, input: &str, test: &str, reason: &str) {
+        let policy = Policy {
+            id: format!("{PREFIX}files-{}", input.split('_').next().unwrap_or(input)),
+            annotations: vec![("reason", reason.to_owned()), ("risk", "high".to_owned())],
+            is_permit: false,
+            action: AUTOMATICALLY,
+            resource: "resource".to_owned(),
+            when: vec![format!("context has inputs.{input} && {test}")],
+            unless: Vec::new(),
+        };
+        self.add(&policy, None);
+    }
+
+    /// `up` requests the confirmation of an edit like any other approval. A team's members cannot give it.
+    fn add_confirmation(&mut self) {
+        let policy = Policy {
+            id: format!("{PREFIX}changes"),
+            annotations: vec![
+                ("reason", "an agent may be able to edit the project file, so its owner confirms each such edit".to_owned()),
+                ("risk", "high".to_owned()),
+                ("approvers", format!("principal:{LOCAL_APPROVER}, grant:policy.activate")),
+            ],
+            is_permit: true,
+            action: WITH_APPROVAL,
+            resource: "resource == SkillAction::\"core.echo/echo\"".to_owned(),
+            when: vec![format!("context has channel && context.channel == {}", literal(CONFIRMATION_CHANNEL))],
+            unless: Vec::new(),
+        };
+        self.add(&policy, None);
+    }
+}

@@ -1,0 +1,214 @@
+//! The tools that a pattern such as `files/read_*` names.
+
+use contracts::{
+    bundle::ALL_TOOLS,
+    ids::SkillKey,
+    operations::{action::ActionSummary, several::Several},
+};
+use policy::survey::Tool;
+use skills::entry_point::is_reserved;
+
+use super::cedar::literal;
+use crate::{source::alternatives, tools::Paths};
+
+/// Matches every skill that is not built in.
+const IS_INSTALLED: &str = r#"!(resource.skill like "core.*")"#;
+
+/// A skill that rules can name.
+#[derive(Debug, Clone)]
+pub struct Skill {
+    pub key: SkillKey,
+    /// The name in rules. The parts of a large API share it.
+    pub name: SkillKey,
+    pub paths: Paths,
+    pub actions: Vec<Action>,
+}
+
+#[derive(Debug, Clone)]
+pub struct Action {
+    pub tool: Tool,
+    pub listed: ActionSummary,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Scope {
+    /// Every skill that is not built in, including those that are installed later.
+    All,
+    /// The actions of a skill whose names match a pattern.
+    Pattern(SkillKey, String),
+    Action(SkillKey, String),
+}
+
+impl Scope {
+    pub fn resolve_all(patterns: &Several<String>, skills: &[Skill]) -> Result<Vec<Self>, String> {
+        let mut scopes = Vec::new();
+        for pattern in patterns.iter() {
+            scopes.extend(Self::resolve(pattern, skills)?);
+        }
+        Ok(scopes)
+    }
+
+    fn resolve(pattern: &str, skills: &[Skill]) -> Result<Vec<Self>, String> {
+        if pattern == ALL_TOOLS || pattern == "*/*" {
+            return Ok(vec![Self::All]);
+        }
+        // Agents see `files/write_file` as `files__write_file`.
+        let split = pattern.split_once('/').or_else(|| pattern.split_once("__"));
+        let (server, action) = split.unwrap_or((pattern, "*"));
+        let matching = skills.iter().filter(|it| {
+            it.name.as_str() == server
+                || it.key.as_str() == server
+                || (server == "*" && !is_reserved(it.key.as_str()))
+        });
+        let matching: Vec<_> = matching.collect();
+        if matching.is_empty() {
+            let names = skills
+                .iter()
+                .map(|it| it.name.as_str())
+                .filter(|it| !is_reserved(it));
+            return Err(format!(
+                "unknown tool `{server}`: {}",
+                alternatives(server, names)
+            ));
+        }
+        let scope = |skill: &&Skill| {
+            if action.contains('*') {
+                Self::Pattern(skill.key.clone(), action.to_owned())
+            } else {
+                Self::Action(skill.key.clone(), action.to_owned())
+            }
+        };
+        let scopes: Vec<_> = matching
+            .iter()
+            .map(scope)
+            .filter(|it| it.actions(skills).next().is_some())
+            .collect();
+        if scopes.is_empty() {
+            let names = matching
+                .iter()
+                .flat_map(|it| &it.actions)
+                .map(|it| &it.tool.action);
+            return Err(format!(
+                "`{server}` has no tool `{action}`: {}",
+                alternatives(action, names)
+            ));
+        }
+        Ok(scopes)
+    }
+
+    /// Replaces `*` with the skills that are known now.
+    pub fn by_skill(self, skills: &[Skill]) -> Vec<Self> {
+        if self != Self::All {
+            return vec![self];
+        }
+        let installed = skills.iter().filter(|it| !is_reserved(it.key.as_str()));
+        installed
+            .map(|it| Self::Pattern(it.key.clone(), "*".to_owned()))
+            .collect()
+    }
+
+    fn contains(&self, skill: &SkillKey, action: &str) -> bool {
+        match self {
+            Self::All => !is_reserved(skill.as_str()),
+            Self::Pattern(key, pattern) => key == skill && matches(pattern, action),
+            Self::Action(key, name) => key == skill && name == action,
+        }
+    }
+
+    pub fn actions<'a>(
+        &self,
+        skills: &'a [Skill],
+    ) -> impl Iterator<Item = (&'a Skill, &'a Action)> {
+        let all = skills
+            .iter()
+            .flat_map(|skill| skill.actions.iter().map(move |it| (skill, it)));
+        all.filter(|(skill, action)| self.contains(&skill.key, action.tool.action.as_str()))
+    }
+
+    /// Returns whether every action of `other` is in this scope, including those that a later version adds.
+    pub fn covers(&self, other: &Self) -> bool {
+        match other {
+            Self::All => *self == Self::All,
+            // A `*` in the other pattern can be matched only by a `*` in this one.
+            Self::Pattern(key, action) | Self::Action(key, action) => self.contains(key, action),
+        }
+    }
+
+    pub fn may_overlap(&self, other: &Self) -> bool {
+        match (self, other) {
+            (Self::Pattern(one, _), Self::Pattern(other, _)) => one == other,
+            _ => self.covers(other) || other.covers(self),
+        }
+    }
+
+    /// Returns the entries that select these actions in a bundle's settings.
+    pub fn bundle_entries(&self, skills: &[Skill]) -> Vec<String> {
+        match self {
+            Self::All => self
+                .clone()
+                .by_skill(skills)
+                .iter()
+                .flat_map(|it| it.bundle_entries(skills))
+                .collect(),
+            Self::Pattern(key, pattern) if pattern == "*" => vec![key.to_string()],
+            Self::Pattern(..) | Self::Action(..) => {
+                self.actions(skills).map(|it| it.1.tool.name()).collect()
+            }
+        }
+    }
+
+    /// Returns the resource constraint of a policy, which lets the engine skip it for other skills.
+    pub fn constraint(&self) -> String {
+        match self {
+            Self::All => "resource".to_owned(),
+            Self::Pattern(key, _) => format!("resource in Skill::{}", literal(key.as_str())),
+            Self::Action(key, action) => format!(
+                "resource == SkillAction::{}",
+                literal(&format!("{key}/{action}"))
+            ),
+        }
+    }
+
+    /// Returns the test that a policy needs in addition to [`Self::constraint`].
+    pub fn remaining_test(&self) -> Option<String> {
+        match self {
+            Self::All => Some(IS_INSTALLED.to_owned()),
+            Self::Pattern(_, pattern) if pattern != "*" => {
+                Some(format!("resource.name like {}", literal(pattern)))
+            }
+            Self::Pattern(..) | Self::Action(..) => None,
+        }
+    }
+
+    /// Returns the whole scope as one test.
+    pub fn test(&self) -> String {
+        match self {
+            Self::All => IS_INSTALLED.to_owned(),
+            Self::Pattern(key, action) | Self::Action(key, action) => {
+                format!(
+                    "resource.skill == {} && resource.name like {}",
+                    literal(key.as_str()),
+                    literal(action)
+                )
+            }
+        }
+    }
+}
+
+/// Matches a name against a pattern in which `*` stands for any text.
+fn matches(pattern: &str, name: &str) -> bool {
+    let mut parts = pattern.split('*');
+    let Some(mut rest) = name.strip_prefix(parts.next().unwrap_or_default()) else {
+        return false;
+    };
+    let Some(last) = parts.next_back() else {
+        return rest.is_empty();
+    };
+    for part in parts {
+        match rest.split_once(part) {
+            Some((_, after)) => rest = after,
+            None => return false,
+        }
+    }
+    rest.ends_with(last)
+}

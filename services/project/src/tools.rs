@@ -1,0 +1,227 @@
+//! An entry under `tools`.
+//!
+//! * `command`: the process of an MCP server, and the directories that it uses
+//! * [`discovery`]: lists a server's actions
+//! * [`skills`]: the manifests and the bridge file of pinned actions
+
+mod command;
+pub mod discovery;
+pub mod skills;
+
+use std::{collections::BTreeMap, fs, path::Path};
+
+use bridge::file::{McpServer, Remote, Setting};
+use contracts::{canonical::Digest, facts::facts_digest, ids::SkillKey, pointer};
+
+pub use self::command::{Paths, is_filesystem_server, join_words};
+use crate::{
+    file::{Text, Tool},
+    lock::Pinned,
+    source::Problem,
+    variables,
+};
+
+/// The file in which `skill dev` describes a function project.
+pub const FUNCTIONS_MANIFEST: &str = "manifest.json";
+
+/// How long a server may take to start. `npx` and `uvx` download it first.
+const START_TIMEOUT_MS: u64 = 120_000;
+
+#[derive(Debug, Clone, Copy)]
+pub struct Entry<'a> {
+    pub name: &'a SkillKey,
+    pub tool: &'a Tool,
+    pub root: &'a Path,
+    pub pinned: Option<&'a Pinned>,
+}
+
+impl Entry<'_> {
+    /// Reports a problem with a field, or with the whole entry if `field` is empty.
+    pub fn problem(&self, field: &str, message: impl std::fmt::Display) -> Problem {
+        let at = pointer::join("/tools", self.name.as_str());
+        let at = if field.is_empty() {
+            at
+        } else {
+            format!("{at}/{field}")
+        };
+        Problem::new(at, format!("tool `{}`: {message}", self.name))
+    }
+
+    pub(crate) fn validate(&self) -> Result<(), Problem> {
+        let tool = self.tool;
+        let is_plain = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || "_-.".contains(c);
+        if !self.name.as_str().chars().all(is_plain)
+            || ::skills::entry_point::is_reserved(self.name.as_str())
+        {
+            return Err(self.problem(
+                "",
+                "use lowercase letters, digits, `_` and `-` in the name, and not `core`",
+            ));
+        }
+        let is_remote = tool.url.is_some() || tool.openapi.is_some();
+        let kinds = [
+            tool.command.is_some(),
+            is_remote,
+            tool.functions.is_some(),
+            tool.imported.is_some(),
+        ];
+        if kinds.iter().filter(|it| **it).count() != 1 {
+            return Err(self.problem(
+                "",
+                "set exactly one of `command`, `url`, `openapi`, `functions` and `imported`",
+            ));
+        }
+        let misplaced = [
+            ("env", !tool.env.is_empty() && tool.command.is_none()),
+            (
+                "directory",
+                tool.directory.is_some() && tool.command.is_none(),
+            ),
+            ("headers", !tool.headers.is_empty() && !is_remote),
+            ("query", !tool.query.is_empty() && !is_remote),
+            ("auth", tool.auth.is_some() && !is_remote),
+            ("tls", !tool.tls.is_default() && !is_remote),
+            ("only", !tool.only.is_empty() && tool.openapi.is_none()),
+            (
+                "overrides",
+                !tool.overrides.is_empty() && tool.functions.is_some(),
+            ),
+        ];
+        if let Some((field, _)) = misplaced.iter().find(|it| it.1) {
+            return Err(self.problem(
+                field,
+                format!("`{field}` does not apply to this kind of tool"),
+            ));
+        }
+        self.words().map(drop)
+    }
+
+    /// Returns a warning for each value that appears to be a secret, because the file belongs in git.
+    pub fn literal_secrets(&self) -> Vec<Problem> {
+        let tool = self.tool;
+        let mut problems = Vec::new();
+        for (field, values) in [
+            ("env", &tool.env),
+            ("headers", &tool.headers),
+            ("query", &tool.query),
+        ] {
+            for (name, value) in values {
+                let value = value.to_string();
+                if !variables::has_reference(&value) && variables::is_secret(name, &value) {
+                    let message = format!(
+                        "`{name}` appears to be a secret: write `${{NAME}}` or `${{file:PATH}}` instead"
+                    );
+                    problems.push(self.problem(field, message));
+                }
+            }
+        }
+        problems
+    }
+
+    /// Identifies the whole entry.
+    pub fn digest(&self) -> Digest {
+        facts_digest(self.tool)
+    }
+
+    /// Identifies the settings that determine which actions the source offers.
+    pub fn source_digest(&self) -> Digest {
+        let tool = self.tool;
+        let document = tool
+            .openapi
+            .as_ref()
+            .and_then(|it| fs::read(self.root.join(it)).ok());
+        // Git may change line endings in a clone.
+        let document = document.map(|mut bytes| {
+            bytes.retain(|it| *it != b'\r');
+            Digest::of(&bytes)
+        });
+        let words = self.words().unwrap_or_default();
+        facts_digest(&(
+            words,
+            &tool.directory,
+            &tool.env,
+            &tool.url,
+            &tool.only,
+            document,
+        ))
+    }
+
+    pub fn is_pinned(&self) -> bool {
+        match &self.tool.functions {
+            Some(directory) => self.root.join(directory).join(FUNCTIONS_MANIFEST).exists(),
+            None => {
+                self.tool.imported.is_some()
+                    || self
+                        .pinned
+                        .is_some_and(|it| it.source == self.source_digest())
+            }
+        }
+    }
+
+    /// Describes everything that the entry runs or connects to, as it is written.
+    pub fn summary(&self) -> String {
+        let mut tool = self.tool.clone();
+        let command = tool
+            .command
+            .take()
+            .map(|_| join_words(&self.words().unwrap_or_default()));
+        let url = tool.url.take().or_else(|| self.pinned?.url.clone());
+        let others = (tool != Tool::default()).then(|| serde_json::json!(tool).to_string());
+        let parts: Vec<_> = [command, url, others].into_iter().flatten().collect();
+        parts.join(" ")
+    }
+
+    fn settings(
+        &self,
+        field: &str,
+        values: &BTreeMap<String, Text>,
+    ) -> Result<BTreeMap<String, Setting>, Problem> {
+        let setting = |(name, value): (&String, &Text)| {
+            let setting = variables::setting(name, &value.to_string(), self.root);
+            let setting =
+                setting.map_err(|error| self.problem(&pointer::join(field, name), error))?;
+            Ok((name.clone(), setting))
+        };
+        values.iter().map(setting).collect()
+    }
+
+    fn expanded_url(&self) -> Result<Option<String>, Problem> {
+        let url = self
+            .tool
+            .url
+            .as_ref()
+            .map(|it| variables::expand(it, self.root));
+        url.transpose().map_err(|error| self.problem("url", error))
+    }
+
+    /// Returns the address and the credentials. `documented` is the address in an API's document.
+    fn remote(&self, documented: Option<&str>) -> Result<Remote, Problem> {
+        let tool = self.tool;
+        let written = self.expanded_url()?;
+        let parsed = written.as_deref().and_then(|it| url::Url::parse(it).ok());
+        // A private address needs no second permission if the file itself spells it out.
+        let host = parsed.as_ref().and_then(url::Url::host_str);
+        let is_private =
+            host.is_some_and(|it| it == "localhost" || outbound::address::is_private_literal(it));
+        let mut remote = Remote {
+            url: written
+                .or(documented.map(str::to_owned))
+                .unwrap_or_default(),
+            headers: self.settings("headers", &tool.headers)?,
+            query: self.settings("query", &tool.query)?,
+            auth: tool.auth.clone(),
+            tls: tool.tls.clone(),
+            private: tool.private || is_private,
+        };
+        remote.resolve_paths(self.root);
+        Ok(remote)
+    }
+
+    fn mcp_server(&self) -> Result<McpServer, Problem> {
+        if self.tool.command.is_some() {
+            self.process().map(McpServer::Process)
+        } else {
+            self.remote(None).map(McpServer::Http)
+        }
+    }
+}

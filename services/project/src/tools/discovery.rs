@@ -1,0 +1,138 @@
+//! Lists the actions of an MCP server or an HTTP API, for the lock file.
+
+use std::{collections::BTreeMap, path::PathBuf};
+
+use bridge::{
+    file::Tools,
+    http, mcp,
+    proposal::{Access, DiscoveredActions, Size, SkillIdentity},
+};
+use client::failure::Failure;
+use contracts::{
+    canonical::{Digest, parsing::Reader},
+    ids::ActionName,
+    manifest::{Optional, SkillManifest},
+};
+use serde_json::{Map, Value, json};
+use skills::review;
+
+use super::{Entry, START_TIMEOUT_MS};
+use crate::{lock::Pinned, source::Problem};
+
+/// Returns the entry's actions, and notes for the reviewer.
+pub(crate) async fn discover(entry: Entry<'_>) -> Result<(Pinned, Vec<String>), Problem> {
+    let mut notes = Vec::new();
+    let mut found = if let Some(document) = &entry.tool.openapi {
+        // The importer omits the parameters that a credential supplies. It needs only their names.
+        let names = |it: &BTreeMap<String, _>| {
+            it.keys()
+                .map(|name| (name.clone(), PathBuf::new()))
+                .collect()
+        };
+        let options = http::import::Options {
+            only: entry.tool.only.clone(),
+            url: entry.expanded_url()?,
+            access: Access {
+                headers: names(&entry.tool.headers),
+                query: names(&entry.tool.query),
+                allow_private: true,
+                ..Access::default()
+            },
+            ..http::import::Options::default()
+        };
+        let imported = http::import::read(&entry.root.join(document), &options);
+        let imported = imported.map_err(|error| {
+            entry.problem("openapi", error.to_string().replace("`--url`", "`url`"))
+        })?;
+        for note in imported.notes {
+            notes.extend(
+                note.action
+                    .map(|it| format!("{}/{it}: {}", entry.name, note.message)),
+            );
+        }
+        imported.discovered
+    } else {
+        let timeouts = mcp::import::Timeouts {
+            start_ms: Some(START_TIMEOUT_MS),
+            call_ms: None,
+        };
+        let imported = mcp::import::discover(entry.mcp_server()?, timeouts).await;
+        imported
+            .map_err(|error| entry.problem("", error))?
+            .discovered
+    };
+    let names = entry.identity(Digest::of(b""));
+    skip_uninstallable(&mut found, &names).map_err(|failure| entry.problem("", failure))?;
+    let skipped = found.skipped.iter();
+    notes.extend(skipped.map(|it| format!("{}/{} is omitted: {}", entry.name, it.name, it.reason)));
+    if found.actions.is_empty() {
+        return Err(entry.problem(
+            "",
+            format!("it offers no usable tools\n{}", notes.join("\n")),
+        ));
+    }
+    Ok((entry.to_pinned(found), notes))
+}
+
+impl Entry<'_> {
+    pub(crate) fn to_pinned(self, found: DiscoveredActions) -> Pinned {
+        let mut pinned = Pinned {
+            source: self.source_digest(),
+            description: found.description,
+            actions: found.actions,
+            mcp: BTreeMap::new(),
+            http: BTreeMap::new(),
+            url: None,
+            routes: Vec::new(),
+        };
+        match found.tools {
+            Tools::Mcp(tools) => pinned.mcp = tools.actions,
+            Tools::Http(api) => {
+                pinned.http = api.actions;
+                pinned.routes = api.routes;
+                pinned.url = self.tool.url.is_none().then_some(api.server.url);
+            }
+        }
+        pinned
+    }
+}
+
+/// Skips the actions that cannot be installed, so that the rest can be. Each action is reviewed separately, because
+/// a manifest that is too large as a whole is later split into several skills.
+pub fn skip_uninstallable(
+    found: &mut DiscoveredActions,
+    names: &SkillIdentity,
+) -> Result<(), Failure> {
+    let mut manifest = found.proposal(names).map_err(anyhow::Error::new)?.manifest;
+    manifest.metadata = Optional::Absent;
+    if let Some(error) = review::full_review(&manifest).errors.first() {
+        let message = format!("{}: {}", error.path, error.message);
+        return Err(Failure::Unsuccessful(message));
+    }
+    let problem = |(name, action): (&ActionName, _)| {
+        let problem = find_install_problem(&mut manifest, json!({ name.as_str(): action }))?;
+        Some((name.clone(), problem))
+    };
+    let problems: Vec<_> = found.actions.iter().filter_map(problem).collect();
+    for (name, reason) in problems {
+        found.skip(&name, reason);
+    }
+    Ok(())
+}
+
+/// Returns the reason why a manifest with these actions cannot be installed, if any.
+fn find_install_problem(manifest: &mut SkillManifest, actions: Value) -> Option<String> {
+    if !Size::of(&actions).is_installable() {
+        return Some(format!(
+            "its schemas are too large for a manifest, which is limited to {}",
+            Size::describe_limits()
+        ));
+    }
+    let request = json!({ "manifest": { "metadata": { "actions": actions } } });
+    if let Err(error) = Reader::INPUT.value(request.to_string().as_bytes()) {
+        return Some(error.to_string());
+    }
+    manifest.metadata = Optional::Present(Map::from_iter([("actions".to_owned(), actions)]));
+    let fault = review::full_review(manifest).errors.into_iter().next();
+    fault.map(|fault| fault.message)
+}

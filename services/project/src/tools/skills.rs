@@ -1,0 +1,235 @@
+//! Turns pinned actions into manifests, and into the bridge file that serves them.
+//!
+//! The version is a digest of the entry and its actions. Every machine derives the same one, and an edit that is
+//! reverted installs nothing new.
+
+use std::{
+    collections::BTreeMap,
+    path::{Path, PathBuf},
+};
+
+use bridge::{
+    file::{BridgeFile, HttpApi, McpServer, McpTools, Remote, Tools},
+    proposal::{DiscoveredActions, PreviousImport, SkillIdentity, revise},
+    serving::Bridge,
+};
+use client::{failure::Failure, input::InputText};
+use contracts::{
+    bundle::DEVELOPMENT,
+    canonical::Digest,
+    facts::facts_digest,
+    ids::{Fingerprint, SkillKey, SkillVersion},
+    manifest::{ActionDefinition, SkillManifest},
+};
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use super::{Entry, FUNCTIONS_MANIFEST, START_TIMEOUT_MS};
+use crate::source::{Problem, alternatives};
+
+/// The skills of one entry. A large API is split into several.
+#[derive(Debug, Clone)]
+pub struct Skills {
+    pub version: SkillVersion,
+    /// Unsigned.
+    pub manifests: Vec<SkillManifest>,
+    /// Its addresses and credentials are empty, unless the entry is `imported`.
+    bridge: Option<BridgeFile>,
+}
+
+/// What serves an entry's calls.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub enum Server {
+    Bridge(BridgeFile),
+    Functions(PathBuf),
+}
+
+impl Entry<'_> {
+    pub(super) fn identity(&self, content: Digest) -> SkillIdentity {
+        // The letter keeps the identifier from being numeric, which must not have a leading zero.
+        let Ok(version) = format!("1.0.0-p{}", Fingerprint::short(content)).parse() else {
+            unreachable!("a letter and hexadecimal digits are a valid pre-release identifier")
+        };
+        SkillIdentity {
+            key: self.name.clone(),
+            version,
+            publisher: DEVELOPMENT.to_owned(),
+            provenance: DEVELOPMENT.to_owned(),
+        }
+    }
+
+    /// Needs none of the entry's variables or secrets.
+    pub fn skills(&self) -> Result<Skills, Problem> {
+        if !self.is_pinned() {
+            return Err(self.problem("", "its tools are not pinned yet: run `controlplane check`"));
+        }
+        if let Some(directory) = &self.tool.functions {
+            return self.functions(&self.root.join(directory));
+        }
+        let mut found = self.discovered()?;
+        for (name, fields) in &self.tool.overrides {
+            let at = format!("overrides/{name}");
+            let Some(action) = found.actions.get_mut(name) else {
+                let known = alternatives(name.as_str(), found.actions.keys());
+                return Err(self.problem(&at, format!("it has no tool `{name}`: {known}")));
+            };
+            *action =
+                overridden(action, &json!(fields)).map_err(|error| self.problem(&at, error))?;
+        }
+        let content = facts_digest(&(
+            self.digest(),
+            &found.description,
+            &found.actions,
+            &found.tools,
+        ));
+        let names = self.identity(content);
+        let proposal = found
+            .proposal(&names)
+            .map_err(|error| self.problem("", error))?;
+        let revision = revise(&proposal, &PreviousImport::default(), true);
+        let revision = revision.map_err(|error| self.problem("", error))?;
+        if !self.tool.overrides.is_empty() {
+            let mut errors = revision
+                .manifests
+                .iter()
+                .flat_map(|it| skills::review::full_review(it).errors);
+            if let Some(error) = errors.next() {
+                return Err(
+                    self.problem("overrides", format!("`{}`: {}", error.path, error.message))
+                );
+            }
+        }
+        Ok(Skills {
+            version: names.version,
+            manifests: revision.manifests,
+            bridge: Some(revision.bridge),
+        })
+    }
+
+    fn discovered(&self) -> Result<DiscoveredActions, Problem> {
+        if let Some(file) = &self.tool.imported {
+            let imported = read_imported(&self.root.join(file), self.name);
+            return imported.map_err(|failure| self.problem("imported", failure));
+        }
+        let Some(pinned) = self.pinned.cloned() else {
+            unreachable!("a pinned server has an entry in the lock file")
+        };
+        let server = Remote {
+            url: pinned.url.unwrap_or_default(),
+            ..Remote::default()
+        };
+        let tools = if self.tool.openapi.is_some() {
+            Tools::Http(HttpApi {
+                server,
+                actions: pinned.http,
+                routes: pinned.routes,
+            })
+        } else {
+            Tools::Mcp(McpTools {
+                server: McpServer::Http(server),
+                start_timeout_ms: Some(START_TIMEOUT_MS),
+                actions: pinned.mcp,
+            })
+        };
+        Ok(DiscoveredActions {
+            description: pinned.description,
+            actions: pinned.actions,
+            tools,
+            skipped: Vec::new(),
+        })
+    }
+
+    fn functions(&self, directory: &Path) -> Result<Skills, Problem> {
+        let manifest = read_manifest(&directory.join(FUNCTIONS_MANIFEST));
+        let mut manifest = manifest.map_err(|failure| self.problem("functions", failure))?;
+        let key = &manifest.skill.key;
+        if key != self.name.as_str() {
+            return Err(self.problem(
+                "functions",
+                format!("the code declares the name `{key}`: use it here too"),
+            ));
+        }
+        let content = facts_digest(&(self.digest(), &manifest.metadata, &manifest.artifact));
+        let version = self.identity(content).version;
+        manifest.skill.version = version.to_string();
+        Ok(Skills {
+            version,
+            manifests: vec![manifest],
+            bridge: None,
+        })
+    }
+
+    /// Resolves the entry's variables, and checks that a bridge could start with them.
+    pub fn server(&self, skills: &Skills) -> Result<Server, Problem> {
+        let Some(mut file) = skills.bridge.clone() else {
+            let directory = self.tool.functions.clone().unwrap_or_default();
+            return Ok(Server::Functions(
+                self.root.join(directory).components().collect(),
+            ));
+        };
+        if let Some(imported) = &self.tool.imported {
+            file.resolve_paths(&self.root.join(imported).with_file_name(""));
+        } else {
+            for skill in &mut file.skills {
+                match &mut skill.tools {
+                    Tools::Mcp(tools) => tools.server = self.mcp_server()?,
+                    Tools::Http(api) => api.server = self.remote(Some(&api.server.url))?,
+                }
+            }
+        }
+        Bridge::new([file.clone()]).map_err(|error| self.problem("", error))?;
+        Ok(Server::Bridge(file))
+    }
+}
+
+fn overridden(action: &ActionDefinition, fields: &Value) -> serde_json::Result<ActionDefinition> {
+    let mut action = json!(action);
+    if let Some(action) = action.as_object_mut() {
+        action.extend(fields.as_object().cloned().unwrap_or_default());
+    }
+    serde_json::from_value(action)
+}
+
+fn read_manifest(file: &Path) -> Result<SkillManifest, Failure> {
+    InputText::read_file(file)?.document(&SkillManifest::schema())
+}
+
+/// Reads what `skill import` wrote for a skill and its parts. Earlier versions in the bridge file are ignored.
+pub(crate) fn read_imported(file: &Path, key: &SkillKey) -> Result<DiscoveredActions, Failure> {
+    let bridge: BridgeFile = InputText::read_file(file)?.document(&BridgeFile::schema())?;
+    let mut merged: Option<DiscoveredActions> = None;
+    for skill in bridge.skills {
+        let is_own =
+            skill.key == *key || domain::skill::part_number(key, skill.key.as_str()).is_some();
+        let path = file.with_file_name(format!("{}.skill.json", skill.key));
+        if !is_own || (merged.is_some() && !path.exists()) {
+            continue;
+        }
+        let manifest = read_manifest(&path)?;
+        if manifest.skill.version != skill.version.as_str() {
+            continue;
+        }
+        let metadata = manifest.skill_metadata().map_err(anyhow::Error::new)?;
+        if !metadata.playbooks.is_empty() {
+            let message = format!(
+                "`{}` has playbooks: install it with `skill install`",
+                path.display()
+            );
+            return Err(Failure::Usage(message));
+        }
+        let all = merged.get_or_insert_with(|| DiscoveredActions {
+            description: metadata.description,
+            actions: BTreeMap::new(),
+            tools: skill.tools.clone(),
+            skipped: Vec::new(),
+        });
+        all.actions.extend(metadata.actions);
+        match (&mut all.tools, skill.tools) {
+            (Tools::Mcp(all), Tools::Mcp(part)) => all.actions.extend(part.actions),
+            (Tools::Http(all), Tools::Http(part)) => all.actions.extend(part.actions),
+            (Tools::Mcp(_) | Tools::Http(_), _) => {}
+        }
+    }
+    merged.ok_or_else(|| Failure::Usage(format!("`{}` does not serve `{key}`", file.display())))
+}

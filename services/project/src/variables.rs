@@ -1,0 +1,98 @@
+//! References in strings: `${NAME}`, `${NAME:-default}` and `${file:PATH}`.
+
+use std::path::Path;
+
+use bridge::file::{SecretFile, SecretVariable, Setting};
+
+/// The words in the name of a variable or header that mark its value as a secret.
+const SECRET_WORDS: [&str; 12] = [
+    "key",
+    "apikey",
+    "token",
+    "secret",
+    "password",
+    "pass",
+    "pat",
+    "auth",
+    "authorization",
+    "cookie",
+    "credential",
+    "credentials",
+];
+
+pub fn is_secret(name: &str, value: &str) -> bool {
+    let lowercase = name.to_lowercase();
+    let last_word = lowercase.rsplit(['_', '-']).next().unwrap_or_default();
+    // A short value is a switch, and a path only says where the secret is.
+    let may_be_secret = value.len() >= 6 && !value.starts_with(['/', '.']);
+    (may_be_secret && SECRET_WORDS.contains(&last_word)) || masking::is_credential(name, value)
+}
+
+/// A string up to the end of its first reference.
+struct Reference<'a> {
+    prefix: &'a str,
+    name: &'a str,
+    rest: &'a str,
+}
+
+impl<'a> Reference<'a> {
+    fn find(text: &'a str) -> Option<Self> {
+        let (prefix, rest) = text.split_once("${")?;
+        let (name, rest) = rest.split_once('}')?;
+        Some(Self { prefix, name, rest })
+    }
+
+    /// Returns the prefix and the reference as one setting, after checking that it can be read.
+    fn setting(&self, root: &Path) -> Result<Setting, String> {
+        let prefix = self.prefix.to_owned();
+        let (name, default) = match self.name.split_once(":-") {
+            Some((name, default)) => (name, Some(default)),
+            None => (self.name, None),
+        };
+        let setting = match name.strip_prefix("file:") {
+            Some(file) => Setting::File(SecretFile {
+                file: root.join(file).components().collect(),
+                prefix,
+            }),
+            None => Setting::Variable(SecretVariable {
+                variable: name.to_owned(),
+                prefix,
+            }),
+        };
+        match (setting.read_value(), default) {
+            (Ok(_), _) => Ok(setting),
+            (Err(_), Some(default)) => Ok(Setting::Text(format!("{}{default}", self.prefix))),
+            (Err(error), None) => Err(error.to_string()),
+        }
+    }
+}
+
+pub fn has_reference(text: &str) -> bool {
+    Reference::find(text).is_some()
+}
+
+/// Replaces every reference with its current value.
+pub fn expand(mut text: &str, root: &Path) -> Result<String, String> {
+    let mut expanded = String::new();
+    while let Some(reference) = Reference::find(text) {
+        let value = reference.setting(root)?.read_value();
+        expanded.push_str(&value.map_err(|error| error.to_string())?);
+        text = reference.rest;
+    }
+    Ok(expanded + text)
+}
+
+/// Converts the value of the variable or header `name`. A secret stays a reference, so that the bridge reads it on each
+/// use and masks it in results. Masking any other value would corrupt results.
+pub fn setting(name: &str, text: &str, root: &Path) -> Result<Setting, String> {
+    let value = expand(text, root)?;
+    if let Some(reference) = Reference::find(text)
+        && reference.rest.is_empty()
+        && (reference.name.starts_with("file:")
+            || is_secret(name, &value)
+            || is_secret(reference.name, &value))
+    {
+        return reference.setting(root);
+    }
+    Ok(Setting::Text(value))
+}

@@ -1,0 +1,23 @@
+//! The project file, without a control plane.
+
+#![allow(
+    clippy::unwrap_used,
+    clippy::panic,
+    clippy::indexing_slicing,
+    reason = "a test fails by panicking"
+)]
+#![allow(
+    clippy::needless_raw_string_hashes,
+    reason = "expectations are written by `UPDATE_EXPECT=1`"
+)]
+
+#[path = "project/changes.rs"]
+mod changes;
+#[path = "project/clients.rs"]
+mod clients;
+#[path = "project/errors.rs"]
+mod errors;
+#[path = "project/first_match.rs"]
+mod first_match;
+#[path = "project/kit.rs"]
+mod kit;

@@ -1,0 +1,105 @@
+//! Which edits need a confirmation.
+
+use crate::kit::{Files, workspace};
+
+const BEFORE: &str = "
+teams: { editors: [ann], others: [bob] }
+budgets:
+  mails: { tools: mail, limit: 100 per day }
+rules:
+  - allow: files/remove
+    when: { path: { under: /data/drafts } }
+    limit: 20 per hour
+  - ask: files/remove
+    approvers: [editors]
+  - deny: files/write
+";
+
+fn needs_confirmation(old: &str, new: &str) -> bool {
+    assert!(BEFORE.contains(old), "{old}");
+    let files = Files::new();
+    let mut workspace = workspace();
+    workspace.bundle = files.plan(BEFORE, &workspace).unwrap().bundle;
+    let principals = workspace.principals.as_mut().unwrap();
+    for name in ["ann", "bob"] {
+        let mut added = principals[0].clone();
+        added.id = name.parse().unwrap();
+        added.source = contracts::principal::PrincipalSource::Api;
+        principals.push(added);
+    }
+    files
+        .plan(BEFORE.replacen(old, new, 1), &workspace)
+        .unwrap()
+        .needs_confirmation()
+}
+
+#[test]
+fn an_edit_that_loosens_nothing_applies_at_once() {
+    let edits = [
+        ("rules:", "# A comment.\nrules:"),
+        ("rules:", "rules:\n  - deny: mail/send"),
+        // These shadow the other rules.
+        ("rules:", "rules:\n  - deny: '*'"),
+        ("rules:", "rules:\n  - deny: files\n    only: writes"),
+        ("/data/drafts", "/data/drafts/old"),
+        ("20 per hour", "10 per hour"),
+        ("100 per day", "50 per day"),
+        ("deny: files/write", "deny: [files/write, files/read]"),
+        (
+            "ask: files/remove\n    approvers: [editors]",
+            "deny: files/remove",
+        ),
+    ];
+    for (old, new) in edits {
+        assert!(!needs_confirmation(old, new), "{new}");
+    }
+}
+
+#[test]
+fn an_edit_that_loosens_anything_waits() {
+    let edits = [
+        ("/data/drafts", "/data"),
+        ("/data/drafts", "/data/other"),
+        ("20 per hour", "21 per hour"),
+        ("20 per hour", "20 per hour per agent"),
+        ("    limit: 20 per hour\n", ""),
+        ("100 per day", "100 per hour"),
+        ("mails:", "renamed:"),
+        ("deny: files/write", "ask: files/write"),
+        ("  - deny: files/write\n", ""),
+        ("[editors]", "[editors, others]"),
+        ("\n    approvers: [editors]", ""),
+        ("[ann]", "[ann, bob]"),
+        ("rules:", "agents: [new]\nrules:"),
+        ("rules:", "trial: true\nrules:"),
+        ("rules:", "timeZone: Pacific/Auckland\nrules:"),
+        (
+            "rules:",
+            "schedules:\n  often: { cron: '* * * * *', call: files/read }\nrules:",
+        ),
+    ];
+    for (old, new) in edits {
+        assert!(needs_confirmation(old, new), "{old} -> {new}");
+    }
+}
+
+#[test]
+fn what_the_file_does_not_manage_is_left_alone() {
+    let files = Files::new();
+    let mut workspace = workspace();
+    let own = r#"@id("own") forbid (principal, action, resource == SkillAction::"mail/send");"#;
+    workspace
+        .bundle
+        .policies
+        .insert("own.cedar".to_owned(), own.to_owned());
+    workspace.bundle = files
+        .plan(
+            "budgets:\n  reads: { tools: files, limit: 1 per day }",
+            &workspace,
+        )
+        .unwrap()
+        .bundle;
+    let bundle = files.plan("", &workspace).unwrap().bundle;
+    assert_eq!(bundle.policies["own.cedar"], own);
+    assert!(bundle.limits.is_empty());
+}
