@@ -9,11 +9,13 @@
 //! An execution's driver may write continuously. A request that loses a race against the driver asks it to pause (a
 //! `TurnRequest`), so that a cancellation is decided within a few rounds, however fast the steps are.
 
+use std::time::Duration;
+
 use contracts::{
     event::Event,
     ids::EventId,
     problem::{Code, Problem},
-    subject::AggregateId,
+    subject::{AggregateId, AggregateKind},
     time::Timestamp,
 };
 use host::{
@@ -43,6 +45,9 @@ const ROUNDS_MAX: usize = 50;
 /// a separate request.
 const LONG_HISTORY_EVENTS: usize = 512;
 
+/// The same for a skill or a policy, whose events are large. Each edit of a project adds some.
+const EDITED_HISTORY_EVENTS: usize = 16;
+
 /// The name of the readiness check that fails when the broker is reachable but not responding.
 const LOG: &str = "log";
 
@@ -69,6 +74,18 @@ struct Lineage<'a> {
     tracestate: Option<&'a str>,
     parent: Parent,
     cause: Option<EventId>,
+}
+
+/// Returns how long a history is kept for later requests, if it is costly to load.
+fn retention(aggregate: &AggregateId, events: usize) -> Option<Duration> {
+    if matches!(
+        aggregate.kind(),
+        AggregateKind::Skill | AggregateKind::Policy
+    ) {
+        return (events >= EDITED_HISTORY_EVENTS).then_some(Duration::from_hours(1));
+    }
+    let is_long = aggregate.execution_id().is_some() && events >= LONG_HISTORY_EVENTS;
+    is_long.then_some(Duration::from_secs(30))
 }
 
 impl Call<'_> {
@@ -275,9 +292,10 @@ impl Intake {
         let result = result.unwrap_or_else(|_| Err(error_response::violation_error()));
         turn.finish().await;
         if let Ok(committed) = &result {
-            let is_long = aggregate.execution_id().is_some()
-                && committed.history.events.len() >= LONG_HISTORY_EVENTS;
-            slot.hand_off(&committed.history, is_long);
+            slot.hand_off(
+                &committed.history,
+                retention(aggregate, committed.history.events.len()),
+            );
         }
         result
     }

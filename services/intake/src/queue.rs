@@ -14,9 +14,8 @@ use std::{
 use contracts::subject::AggregateId;
 use tokio::{sync::OwnedMutexGuard, time::Instant};
 
-/// How many costly states are kept while no request is waiting, and for how long.
-const KEPT_MAX: usize = 4;
-const KEPT_FOR: Duration = Duration::from_secs(30);
+/// How many costly states are kept while no request is waiting.
+const KEPT_MAX: usize = 6;
 
 /// The state that the previous request passed to the next.
 type Handoff = Option<Box<dyn Any + Send>>;
@@ -27,7 +26,7 @@ type AggregateLock = Arc<tokio::sync::Mutex<Handoff>>;
 #[derive(Default)]
 pub(crate) struct Queue {
     locks: Mutex<BTreeMap<AggregateId, AggregateLock>>,
-    /// The states that are kept for later requests, oldest first.
+    /// The states that are kept for later requests, oldest first, each with its expiry.
     kept: Mutex<Vec<(AggregateId, Instant, Handoff)>>,
 }
 
@@ -67,7 +66,7 @@ impl Queue {
     /// Returns the kept states that have not expired.
     fn kept(&self) -> MutexGuard<'_, Vec<(AggregateId, Instant, Handoff)>> {
         let mut kept = self.kept.lock().unwrap_or_else(PoisonError::into_inner);
-        kept.retain(|it| it.1.elapsed() < KEPT_FOR);
+        kept.retain(|it| Instant::now() < it.1);
         kept
     }
 }
@@ -85,8 +84,8 @@ impl QueueSlot<'_> {
         handoff.downcast().ok().map(|handoff| *handoff)
     }
 
-    /// Passes a state to the next request, if one is waiting. If `is_costly` to load, it is also kept for a later request.
-    pub fn hand_off<T: Clone + Send + 'static>(&mut self, state: &T, is_costly: bool) {
+    /// Passes a state to the next request, if one is waiting. Otherwise it is kept for `retention`.
+    pub fn hand_off<T: Clone + Send + 'static>(&mut self, state: &T, retention: Option<Duration>) {
         /// The reference count of the `AggregateLock` when no other request is waiting: one in the `Queue` and two
         /// in this `QueueSlot`.
         const OWN: usize = 3;
@@ -96,14 +95,14 @@ impl QueueSlot<'_> {
                 unreachable!("a slot holds its lock until it is dropped");
             };
             **handoff = Some(Box::new(state.clone()));
-        } else if is_costly {
+        } else if let Some(retention) = retention {
             let mut kept = self.queue.kept();
             if kept.len() == KEPT_MAX {
                 kept.remove(0);
             }
             kept.push((
                 self.aggregate.clone(),
-                Instant::now(),
+                Instant::now() + retention,
                 Some(Box::new(state.clone())),
             ));
         }

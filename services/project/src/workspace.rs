@@ -12,6 +12,7 @@ use contracts::{
     operations::{
         action::ActionSummary,
         approval::{self, ApprovalSummary},
+        bounds::LIMIT_MAX,
         principal::PrincipalSummary,
         schedule::ScheduleSummary,
         skill::SkillSummary,
@@ -96,13 +97,13 @@ impl Workspace {
             Err(failure) => return Err(failure),
         };
         let mut enabled = json!({});
-        let mut all = json!({ "includeDisabled": true });
+        let mut all = json!({ "includeDisabled": true, "limit": LIMIT_MAX });
         for input in [&mut enabled, &mut all] {
             if let Some(fields) = input.as_object_mut() {
                 fields.extend(at_least.iter().map(|it| ("atLeast".to_owned(), json!(it))));
             }
         }
-        let pending = json!({ "all": true, "limit": contracts::operations::bounds::LIMIT_MAX });
+        let pending = json!({ "all": true, "limit": LIMIT_MAX });
         let pending: Option<approval::ListOutput> =
             if_permitted(api.call(OperationName::ApprovalList, &pending).await)?;
         Ok(Self {

@@ -1,7 +1,7 @@
 //! A cache of the folded states of running executions, which avoids rereading an execution's history for each new
 //! event.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use contracts::{
     event::Event,
@@ -13,6 +13,7 @@ use domain::{
     catalogue::Catalogue,
     execution::{Execution, ExecutionState},
     record::progress::Progress,
+    skill::Skill,
 };
 use journal::history::{PAGE_BYTES, PAGE_EVENTS_MAX};
 use masking::SecretCollector;
@@ -29,6 +30,9 @@ const FOLDS_MAX: usize = 10_000;
 
 /// The maximum total size of the payloads that cached folds reference. The most recently used fold is exempt.
 const FOLDED_BYTES_MAX: usize = 64 * 1024 * 1024;
+
+/// The number of other aggregates whose events are cached.
+const DEFINITIONS_MAX: usize = 4;
 
 /// The result of folding the events of an execution.
 #[derive(Debug)]
@@ -139,6 +143,14 @@ impl Fold {
     }
 }
 
+/// A skill, a policy or a schedule, as far as its rows are stored.
+#[derive(Debug, Default)]
+pub struct Definition {
+    pub events: Vec<RecordedEvent>,
+    /// Empty for other kinds. Folding it again would hash every manifest.
+    pub skill: Skill,
+}
+
 /// An LRU cache of folds.
 #[derive(Debug, Default)]
 pub struct Folds {
@@ -146,6 +158,8 @@ pub struct Folds {
     by_use: BTreeMap<u64, AggregateId>,
     uses: u64,
     bytes: usize,
+    /// The skills, policies and schedules that changed last, newest first.
+    definitions: VecDeque<(AggregateId, Definition)>,
 }
 
 impl Folds {
@@ -178,6 +192,20 @@ impl Folds {
                 self.bytes -= fold.memory_size();
             }
         }
+    }
+
+    /// Returns no events if the aggregate is not cached.
+    pub fn take_definition(&mut self, aggregate: &AggregateId) -> Definition {
+        let index = self.definitions.iter().position(|it| it.0 == *aggregate);
+        index
+            .and_then(|it| self.definitions.remove(it))
+            .map(|it| it.1)
+            .unwrap_or_default()
+    }
+
+    pub fn keep_definition(&mut self, aggregate: AggregateId, definition: Definition) {
+        self.definitions.push_front((aggregate, definition));
+        self.definitions.truncate(DEFINITIONS_MAX);
     }
 
     /// Drops all folds. Needed after a failed transaction, because they include events that were not stored.

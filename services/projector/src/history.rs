@@ -75,7 +75,14 @@ pub fn check_follows(head: Option<&Head>, recorded: &RecordedEvent) -> Result<()
 
 /// Returns the intact prefix of a history, and the integrity error that ends it, if any.
 pub fn intact_prefix(stored: &[Raw]) -> (Vec<RecordedEvent>, Option<HistoryBreak>) {
-    let mut events: Vec<RecordedEvent> = Vec::with_capacity(stored.len());
+    extend_intact(Vec::with_capacity(stored.len()), stored)
+}
+
+/// Like [`intact_prefix`], for the messages that follow `events`.
+pub fn extend_intact(
+    mut events: Vec<RecordedEvent>,
+    stored: &[Raw],
+) -> (Vec<RecordedEvent>, Option<HistoryBreak>) {
     for raw in stored {
         let head = events.last().map(RecordedEvent::head);
         let next = head.map_or(1, |head| head.version + 1);

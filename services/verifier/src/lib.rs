@@ -9,10 +9,15 @@ mod tasks;
 use std::{sync::Arc, time::Duration};
 
 use async_trait::async_trait;
-use contracts::{event::Service, subject::AggregateKind};
-use domain::{execution::Execution, policy::Policy, skill::Skill};
+use contracts::{
+    event::{Event, Service},
+    subject::AggregateKind,
+    time::Timestamp,
+};
+use domain::{catalogue::Catalogue, execution::Execution, policy::Policy, skill::Skill};
 use edge::{config::Config, serve::Work};
 use host::{
+    aggregate::Aggregate,
     aggregate_cache::AggregateCache,
     engine::{self, MessageHandler},
     process::Host,
@@ -37,6 +42,9 @@ const CACHED_EXECUTIONS_MAX: usize = 2;
 const LONG_FROM_VERSION: u64 = 256;
 const LONG_EXECUTIONS_MAX: usize = 32;
 const LONG_IDLE_MAX: Duration = Duration::from_mins(1);
+
+/// The number of skills, and of policies, whose state is cached. Each edit of a project extends their histories.
+const EDITED_MAX: usize = 4;
 
 /// Starts the verifier.
 pub async fn start(host: Arc<Host>, _config: Config) -> anyhow::Result<Work> {
@@ -70,6 +78,8 @@ pub async fn start_with(
         evaluator: policy_evaluator,
         executions: AggregateCache::new(CACHED_EXECUTIONS_MAX),
         long_executions: AggregateCache::new(LONG_EXECUTIONS_MAX),
+        skills: AggregateCache::new(EDITED_MAX),
+        policies: AggregateCache::new(EDITED_MAX),
     });
     let task = tokio::spawn(async move {
         engine::run(host, specs, verifier).await?;
@@ -86,6 +96,32 @@ struct Verifier {
     task_evaluator: TaskEvaluator,
     executions: AggregateCache<Execution>,
     long_executions: AggregateCache<Execution>,
+    skills: AggregateCache<Skill>,
+    policies: AggregateCache<Policy>,
+}
+
+/// Like [`engine::settle`], without loading a long history again for each of its events.
+async fn settle_cached<A: Aggregate + Sync>(
+    host: &Host,
+    wake: &Wake,
+    received: Instant,
+    cache: &AggregateCache<A>,
+    decide: impl Fn(&A, &Catalogue, Timestamp) -> Vec<Event> + Send + Sync,
+) -> Result<(), ProcessingError> {
+    let timers = |_: &A| Vec::new();
+    if wake.event.is_none() || wake.version < CACHE_FROM_VERSION {
+        return engine::settle(host, wake, received, decide, timers).await;
+    }
+    let mut tracked = cache.lock(host, &wake.aggregate).await;
+    engine::settle_with(
+        host,
+        wake,
+        received,
+        &mut tracked,
+        &engine::PureDecider(decide),
+        timers,
+    )
+    .await
 }
 
 #[async_trait]
@@ -122,12 +158,12 @@ impl MessageHandler for Verifier {
                 let decide = |state: &Skill, catalogue: &_, now| {
                     policy_evaluator.decide_installation(workspace, state, catalogue, now)
                 };
-                engine::settle(host, &wake, received, decide, |_| Vec::new()).await
+                settle_cached(host, &wake, received, &self.skills, decide).await
             }
             AggregateKind::Policy => {
                 let decide =
                     |state: &Policy, _: &_, now| policy_evaluator.decide_activations(state, now);
-                engine::settle(host, &wake, received, decide, |_| Vec::new()).await
+                settle_cached(host, &wake, received, &self.policies, decide).await
             }
             AggregateKind::Incident
             | AggregateKind::Budget

@@ -343,7 +343,7 @@ impl SkillRow {
     /// requested again.
     pub fn all(workspace: &WorkspaceId, skill: &Skill) -> Vec<Self> {
         let version = skill.head.map_or(0, |head| head.version);
-        let mut rows: Vec<Self> = Vec::new();
+        let mut rows = BTreeMap::new();
         for installation in skill.installations_in_order() {
             let request = &installation.request;
             let current = skill.installed.get(request.version.as_str());
@@ -367,20 +367,22 @@ impl SkillRow {
                 }
             };
             // The last request for a version replaces earlier ones.
-            rows.retain(|row| row.skill_version != request.version);
-            rows.push(Self {
-                workspace: workspace.clone(),
-                key: request.skill_key.clone(),
-                skill_version: request.version.clone(),
-                version,
-                status,
-                publisher: Some(request.manifest.publisher.id.clone()),
-                provenance: Some(request.manifest.publisher.provenance.clone()),
-                manifest_digest: digest.map(|digest| digest.to_string()),
-                installed_at: at,
-            });
+            rows.insert(
+                &request.version,
+                Self {
+                    workspace: workspace.clone(),
+                    key: request.skill_key.clone(),
+                    skill_version: request.version.clone(),
+                    version,
+                    status,
+                    publisher: Some(request.manifest.publisher.id.clone()),
+                    provenance: Some(request.manifest.publisher.provenance.clone()),
+                    manifest_digest: digest.map(|digest| digest.to_string()),
+                    installed_at: at,
+                },
+            );
         }
-        rows
+        rows.into_values().collect()
     }
 }
 
@@ -440,7 +442,7 @@ impl PolicyRow {
                 Event::PolicyActivated(it) => {
                     let previous = rows
                         .iter_mut()
-                        .find(|row| row.status == BundleState::Active);
+                        .rfind(|row| row.status == BundleState::Active);
                     if let Some(previous) = previous {
                         previous.status = BundleState::Replaced;
                         previous.replaced_at = Some(it.activated_at);

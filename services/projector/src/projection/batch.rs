@@ -3,6 +3,7 @@
 //! If an aggregate violates an invariant, its events are still stored, but the rows derived from them stay as they
 //! were. Resolving the incident derives the rows of an execution again.
 
+mod definitions;
 mod rows;
 
 use std::{
@@ -32,7 +33,7 @@ use host::{
 };
 use journal::{Journal, history::HistoryError, stored::Entry};
 
-use self::rows::{execution_rows, other_rows};
+use self::{definitions::definition_rows, rows::execution_rows};
 use super::{Model, StoreOutcome, incidents};
 use crate::{
     database::{
@@ -378,7 +379,7 @@ impl<'e> Batch<'_, 'e> {
         executions.sort_unstable_by(|(one, _), (other, _)| one.cmp(other));
         execution_rows(&mut write, log, catalogue, &mut executions, &mut violations).await?;
         for aggregate in &others {
-            let written = contain_async(other_rows(&mut write, log, aggregate)).await;
+            let written = contain_async(definition_rows(&mut write, log, folds, aggregate)).await;
             note_violation(&mut violations, aggregate, written)?;
         }
         for recorded in reported {

@@ -169,7 +169,7 @@ pub trait Decide<A>: Send + Sync {
 }
 
 /// A decider that performs no reads.
-struct PureDecider<D>(D);
+pub struct PureDecider<D>(pub D);
 
 #[async_trait]
 impl<A, D> Decide<A> for PureDecider<D>

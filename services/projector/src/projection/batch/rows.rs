@@ -1,12 +1,7 @@
-//! Writes the rows of the aggregates that a batch has changed.
+//! Writes the rows of the executions that a batch has changed.
 
-use contracts::{
-    ids::WorkspaceId,
-    subject::{AggregateId, AggregateKind},
-};
-use domain::{
-    catalogue::Catalogue, execution::Execution, record, schedule::Schedule, skill::Skill,
-};
+use contracts::subject::AggregateId;
+use domain::{catalogue::Catalogue, execution::Execution, record};
 use futures::{StreamExt as _, TryStreamExt as _};
 use host::invariant::contain_async;
 use journal::Journal;
@@ -16,11 +11,11 @@ use super::{Violations, apply_event, note_violation, row};
 use crate::{
     database::{
         messages::{self, MessageRef},
-        rows::{ExecutionRow, PolicyRow, ScheduleRow, SkillRow},
+        rows::ExecutionRow,
         write::{Write, WriteError},
     },
     folds::{Fold, FoldState},
-    history::{self, HistoryBreak},
+    history::HistoryBreak,
 };
 
 /// Writes the rows of all executions with events in the batch.
@@ -165,37 +160,4 @@ async fn count_intact_events(
         count += 1;
     }
     Ok((count, None))
-}
-
-/// Writes the rows of a skill, a schedule, or a workspace's policies. There are few of these, and they rarely
-/// change.
-pub(super) async fn other_rows(
-    write: &mut Write<'_>,
-    log: &dyn Journal,
-    aggregate: &AggregateId,
-) -> Result<(), WriteError> {
-    let stored = messages::load(log, write.events_of(aggregate).await?).await?;
-    let (events, _) = history::intact_prefix(&stored);
-    let workspace: &WorkspaceId = aggregate.workspace();
-    match aggregate.kind() {
-        AggregateKind::Skill => {
-            write
-                .skills(&SkillRow::all(workspace, &Skill::fold(&events)))
-                .await
-        }
-        AggregateKind::Policy => write.policies(&PolicyRow::all(workspace, &events)).await,
-        AggregateKind::Schedule => {
-            let row = ScheduleRow::of(workspace, &Schedule::fold(&events));
-            match row {
-                Some(row) => write.schedule(&row).await,
-                None => Ok(()),
-            }
-        }
-        AggregateKind::Execution
-        | AggregateKind::Incident
-        | AggregateKind::Budget
-        | AggregateKind::Task
-        | AggregateKind::Hold
-        | AggregateKind::Principal => Ok(()),
-    }
 }
