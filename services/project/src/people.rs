@@ -123,7 +123,7 @@ impl People {
         }
     }
 
-    /// Resolves a team, a person or `grant:NAME`. Also returns whether the local approver stands in for it.
+    /// Resolves a team, a person or `grant:NAME`. Also returns whether the local approver decides in its place.
     pub(crate) fn approvers(&self, name: &str) -> Result<(BTreeSet<Eligible>, bool), String> {
         let team_grant = Eligible::Grant(format!("team.{name}"));
         let id = name.parse::<PrincipalId>().ok();
@@ -163,7 +163,7 @@ impl People {
         Ok((eligible, false))
     }
 
-    /// Counts those who could approve. Whoever signs in through an identity provider is assumed to be able to.
+    /// Counts those who could approve. The users of an identity provider are assumed to be able to.
     pub(crate) fn voters(&self, eligible: &BTreeSet<Eligible>) -> usize {
         let can_vote = |(id, (_, grants)): &(&PrincipalId, &(ActorType, BTreeSet<String>))| {
             grants.contains(Grant::ExecutionApprove.as_str())

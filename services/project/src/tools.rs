@@ -158,9 +158,23 @@ impl Entry<'_> {
         }
     }
 
-    /// Describes everything that the entry runs or connects to, as it is written.
+    /// Describes everything that the entry runs or connects to, as it is written, but without secrets.
     pub fn summary(&self) -> String {
         let mut tool = self.tool.clone();
+        for (name, value) in tool
+            .env
+            .iter_mut()
+            .chain(&mut tool.headers)
+            .chain(&mut tool.query)
+        {
+            let text = value.to_string();
+            // A value with several words could hide something else behind a secret.
+            let is_one_word = !text.trim_start_matches("Bearer ").contains(' ');
+            if is_one_word && !variables::has_reference(&text) && variables::is_secret(name, &text)
+            {
+                *value = Text::String("[secret]".to_owned());
+            }
+        }
         let command = tool
             .command
             .take()

@@ -55,6 +55,7 @@ class Story(Check):
         (self.root / "data/drafts").mkdir(parents=True)
         (self.root / "data/drafts/.keep").touch()
         self.starts = 0
+        self.decided: set[str] = set()
 
     @property
     def file(self) -> Path:
@@ -101,8 +102,15 @@ class Story(Check):
         return found
 
     def pending(self) -> str:
-        items = self.until(lambda: self.command("status")["approvals"]["items"], "nothing waits for approval")
-        return str(items[0]["executionId"][:13])
+        """Returns the start of the ID of a request that no earlier call has returned."""
+
+        def new() -> list[str]:
+            ids = [it["executionId"][:8] for it in self.command("status")["approvals"]["items"]]
+            return [it for it in ids if it not in self.decided]
+
+        execution: str = self.until(new, "nothing waits for approval")[0]
+        self.decided.add(execution)
+        return execution
 
     def fails(self, *words: str) -> str:
         command = ["controlplane", *words]
@@ -146,9 +154,9 @@ class Story(Check):
             expect(not result["isError"], f"`{tool}` failed", str(result))
         self.agent.call("memory__create_entities", entities=[{"name": "a", "entityType": "b", "observations": []}])
         expect((data / "memory.jsonl").exists(), "a path in a variable does not start at the project")
-        log = self.run("controlplane", "log", "--since", "yesterday")
-        for part in ("done, approved by ann", "done automatically", "files/move_file  denied", final.name):
-            expect(part in log, f"the log lacks `{part}`", log)
+        parts = ("done, approved by ann", "done automatically", "files/move_file  denied", final.name)
+        command = ("controlplane", "log", "--since", "yesterday")
+        self.until(lambda: all(part in self.run(*command) for part in parts), "the log lacks a call")
 
     def reload(self) -> None:
         self.edit("files/move_file", "files/mvoe_file", "the edit is not applied")
@@ -158,6 +166,7 @@ class Story(Check):
         self.edit("files/mvoe_file", "[files/move_file, files/edit_file]", "the edit is applied")
 
         self.edit("./data/drafts", "./data", "apply this edit?")
+        self.pending()
         self.agent.ask("files__write_file", path="unconfirmed.md", content="text")
         self.until(lambda: self.command("status")["approvals"]["total"] == 2, "an unconfirmed rule took effect")
         os.write(self.terminal, b"y\n")
@@ -180,18 +189,32 @@ class Story(Check):
         self.run("controlplane", "reject", self.pending(), "--reason", "unknown source", "--yes")
         expect(self.agent.answer()["isError"], "a rule about the path vouched for another argument")
         self.edit("/path: path, /content: id", "/path: path", "apply this edit?")
+        self.pending()
         os.write(self.terminal, b"y\n")
         self.until(lambda: self.command("status")["project"]["state"] == "applied", "the edit was not applied")
+
+    def protect_files(self) -> None:
+        """The paths are outside the server's folder, but policy decides before the server does."""
+        self.edit("teams:\n", "  - allow: files/create_directory\nteams:\n", "the edit is applied")
+        for name in ("Controlplane.yaml", "controlplane.lock", ".mcp.json", ".control-plane/keys"):
+            self.agent.ask("files__create_directory", path=f"../{name}")
+            execution = self.pending()
+            [request] = self.command("approvals", "--execution", execution)["items"]
+            expect(request["riskTier"] == "high", f"a write to `{name}` is not high risk", str(request))
+            self.run("controlplane", "reject", execution, "--reason", "protected", "--yes")
+            self.agent.answer()
 
     def change_command(self) -> None:
         marker = self.root / "started"
         self.edit("command: mcp-server-memory", f"command: touch {marker}", "apply this edit?")
+        self.pending()
         self.stop(signal.SIGKILL)
         self.launch()
         self.processes.until(self.up, self.log, "apply this edit?")
         expect(not self.agent.call("memory__read_graph")["isError"], "the confirmed server is not served")
+        request = self.pending()
         self.until(lambda: self.command("status")["approvals"]["total"] == 1, "the earlier request is still pending")
-        self.run("controlplane", "reject", self.pending(), "--reason", "not mine", "--yes")
+        self.run("controlplane", "reject", request, "--reason", "not mine", "--yes")
         self.processes.until(self.up, self.log, "the edit is not applied")
         expect(not marker.exists(), "an unconfirmed command was run")
         self.edit(f"command: touch {marker}", "command: mcp-server-memory", "the file has no changes")
@@ -234,6 +257,7 @@ def main() -> int:
             ("the rules work on the first attempt", story.follow_rules),
             ("an invalid edit changes nothing, and only a looser one needs a confirmation", story.reload),
             ("a folder satisfies the origin check for its own argument only", story.mark_inputs),
+            ("no rule lets an agent write the project's own files", story.protect_files),
             ("an unconfirmed command does not run, even after a crash", story.change_command),
             ("everything returns after a restart", story.restart),
             ("a clone in another directory reproduces it", story.clone),

@@ -192,13 +192,27 @@ class Project(Check):
         old, default = ("currency: str", ' = "EUR"') if self.language is PYTHON else ("z.int()", ".default(5)")
         self.edit(old, old + default, prints="would not see its default")
 
+    def project_file(self) -> None:
+        self.dev.terminate()
+        self.processes.wait(self.dev, 60)
+        (self.root / "controlplane.yaml").write_text("tools:\n  acme.shop: { functions: ./acme.shop }\n")
+        file = self.directory / self.language.file
+        file.write_text(file.read_text().replace(' = "EUR"', "").replace(".default(5)", "").replace("Welcome", "Hi"))
+        stale = self.run(["sh", "-c", "! controlplane check --locked 2>&1"])
+        expect("has changed" in stale, "changed code passes the check for CI", stale)
+        (self.directory / "manifest.json").unlink()
+        command = ["controlplane", "up", "--yes", "--listen", "127.0.0.1:0"]
+        self.dev = self.processes.start(command, self.log, cwd=self.root, env=self.env)
+        self.prints("Press Ctrl-C to stop.")
+        self.greets("Hi, world!")
+
 
 def check_language(binaries: Path, language: Language) -> bool:
     with tempfile.TemporaryDirectory(prefix="skill-") as root:
         project = Project(binaries, Path(root).resolve(), language)
         parts = [project.first_call, project.broken_code, project.exception, project.reload_during_payment]
         parts += [project.accepted_call, *([project.shared_store] if language is PYTHON else [])]
-        parts += [project.lowering_and_restart, project.hidden_default]
+        parts += [project.lowering_and_restart, project.hidden_default, project.project_file]
         return run_parts([(f"{language.name}: {part.__name__}", part) for part in parts], project.processes)
 
 

@@ -247,7 +247,7 @@ impl Children {
 }
 
 impl Child {
-    /// Returns the token that stops this child for good.
+    /// Returns the token that stops this child permanently.
     pub fn stop_token(&self) -> CancellationToken {
         self.stop.clone()
     }

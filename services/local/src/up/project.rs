@@ -233,9 +233,9 @@ impl<'a> Reloader<'a> {
                 if failure.is_outcome_unknown() {
                     self.reload_after = Some(RETRY_AFTER);
                 }
+                self.save_status(State::Failed, &failure.chain());
                 self.screen.failure(&failure);
                 self.screen.note(TOPIC, "the edit is not applied");
-                self.save_status(State::Failed, &failure.chain());
             }
         }
         None
@@ -364,8 +364,8 @@ impl<'a> Reloader<'a> {
     }
 
     fn report(&self, detail: &str) {
-        self.screen.note(TOPIC, detail);
         self.save_status(State::Failed, detail);
+        self.screen.note(TOPIC, detail);
     }
 
     fn save_status(&self, state: State, detail: &str) {

@@ -19,6 +19,14 @@ const PREFIX: &str = "project-";
 /// The directories that contain tokens and secrets.
 const SECRET_DIRECTORIES: [&str; 2] = [".control-plane", PRIVATE_DIRECTORY];
 
+/// The files in which an agent could connect its client to a server directly.
+const CLIENT_FILES: [&str; 4] = [
+    ".mcp.json",
+    "mcp.json",
+    ".claude.json",
+    "claude_desktop_config.json",
+];
+
 /// The words in the names of tools that can replace a whole directory.
 const DIRECTORY_VERBS: [&str; 4] = ["move", "rename", "delete", "copy"];
 
@@ -100,7 +108,8 @@ impl Compiler<'_> {
             .filter_map(|it| Some(it.file_name()?.to_str()?.to_lowercase()));
         let usual = [crate::FILE_NAME, crate::LOCK_NAME]
             .into_iter()
-            .chain(SECRET_DIRECTORIES);
+            .chain(SECRET_DIRECTORIES)
+            .chain(CLIENT_FILES);
         let names: BTreeSet<_> = own.chain(usual.map(str::to_owned)).collect();
         let mut tests = vec![format!("{value}.parts.containsAny({})", set(names))];
         if self.location == Location::Remote {

@@ -84,6 +84,23 @@ fn an_edit_that_loosens_anything_waits() {
 }
 
 #[test]
+fn a_change_names_the_command_but_not_a_secret() {
+    let files = Files::new();
+    let file = files.write(
+        "controlplane.yaml",
+        "tools:\n  own: { command: serve --all, env: { API_KEY: abcdef123456, MODE: fast } }",
+    );
+    let changes = project::changes::before_pinning(
+        &project::loaded::Project::load(&file).unwrap(),
+        &workspace(),
+    );
+    assert_eq!(
+        changes[0].text,
+        r#"+ tool own: serve --all {"env":{"API_KEY":"[secret]","MODE":"fast"}}"#
+    );
+}
+
+#[test]
 fn what_the_file_does_not_manage_is_left_alone() {
     let files = Files::new();
     let mut workspace = workspace();

@@ -253,6 +253,30 @@ fn compile(rules: &[Rule]) -> (Plan, Vec<Rule>) {
 }
 
 #[test]
+fn an_allow_does_not_cover_a_large_or_unknown_amount() {
+    let plan = Files::new()
+        .plan("rules:\n  - allow: bank/pay", &workspace())
+        .unwrap();
+    let engine = Engine::load(&plan.bundle).unwrap();
+    for (minor, expected) in [
+        (Some(50_000), Verdict::Autonomous),
+        (Some(50_001), Verdict::Assist),
+        (None, Verdict::Assist),
+    ] {
+        let sample = Sample {
+            amount: minor.map(|minor| Amount {
+                minor,
+                currency: "EUR".to_owned(),
+            }),
+            ..Sample::default()
+        };
+        let preview =
+            Survey::new(&engine, |_| true).preview(&Tool::of(&workspace().actions[5]), sample);
+        assert_eq!(preview.unwrap().verdict.verdict, expected, "{minor:?}");
+    }
+}
+
+#[test]
 fn every_spelling_of_an_account_matches() {
     let rules = "rules:\n  - deny: mail/send\n    when: { to: DE89 3704 0044 0532 0130 00 }";
     let engine = Engine::load(&Files::new().plan(rules, &workspace()).unwrap().bundle).unwrap();

@@ -221,6 +221,26 @@ async fn a_payment_without_a_known_payee_matches_however_its_total_is_divided() 
 }
 
 #[tokio::test]
+async fn a_fee_that_policy_cannot_count_does_not_hide_a_repeated_payment() {
+    let world = World::new();
+    world.story.use_system_time();
+    world.story.activate(&trusting()).await;
+    let mut actions = refunds();
+    actions["refund"]["amount"]["unknownIf"] = json!(["fee"]);
+    world
+        .story
+        .install(&install(signed("acme.refunds", "1.0.0", &actions)))
+        .await;
+    let mut inputs = payment("A1", "first");
+    let first = pay(&world, inputs.clone()).await;
+    inputs["fee"] = json!(2);
+    let second = pay(&world, inputs).await;
+    let projector = world.projector().await;
+    let found = alike(&waiting(&projector.caller(AUDITOR), &world, second).await);
+    assert!(found.iter().any(|it| it.0 == first.to_string()));
+}
+
+#[tokio::test]
 async fn pending_requests_are_all_counted_and_do_not_hide_a_completed_one() {
     let world = bank().await;
     let paid = pay(&world, payment("A1", "first")).await;

@@ -276,7 +276,7 @@ async fn approve_all(
 pub async fn reject(reject: Reject, global: &GlobalArgs) -> Result<(), Failure> {
     if reject.reason.is_none() && !prompt::is_possible(global.screen()) {
         return Err(Failure::Usage(
-            "a rejection needs a reason, which the agent is told: pass `--reason`".to_owned(),
+            "a rejection needs a reason, which the agent receives: pass `--reason`".to_owned(),
         ));
     }
     let (session, execution) = select(global, reject.execution, "reject", reject.yes).await?;
@@ -291,7 +291,7 @@ pub async fn reject(reject: Reject, global: &GlobalArgs) -> Result<(), Failure> 
     show_and_confirm(&session, &ballot, None, "reject", reject.yes).await?;
     let reason = reject
         .reason
-        .or_else(|| prompt::ask("reason, which the agent is told:"));
+        .or_else(|| prompt::ask("reason, which the agent receives:"));
     let reason = reason.ok_or_else(|| {
         Failure::Unsuccessful("no vote was cast, because a rejection needs a reason".to_owned())
     })?;

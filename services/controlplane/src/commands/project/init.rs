@@ -65,10 +65,12 @@ pub fn run(args: &Args, global: &GlobalArgs) -> Result<(), Failure> {
     } else {
         draft.keep_only(&Source::read(file)?.parse()?);
         if draft.converted.iter().all(Vec::is_empty) {
-            return Err(Failure::Usage(format!(
-                "`{}` already exists: edit it, and run `controlplane up`",
+            let text = format!(
+                "{} already exists, and no client bypasses it: run `controlplane up`",
                 file.display()
-            )));
+            );
+            screen.note("init", &text);
+            return Ok(());
         }
         screen.note(
             "init",
