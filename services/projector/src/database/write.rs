@@ -413,6 +413,21 @@ impl Write<'_> {
         Ok(())
     }
 
+    /// Records that all rows of a skill reflect its history up to `version`.
+    pub async fn skill_version(
+        &mut self,
+        skill: &AggregateId,
+        version: u64,
+    ) -> Result<(), WriteError> {
+        sqlx::query("UPDATE skills SET version = MAX(version, ?) WHERE workspace = ? AND key = ? AND version > 0")
+            .bind(signed(version))
+            .bind(skill.workspace().as_str())
+            .bind(skill.id())
+            .execute(&mut *self.transaction)
+            .await?;
+        Ok(())
+    }
+
     /// Writes bundle activation requests. For a request that is already stored, only the status is updated.
     pub async fn policies(&mut self, rows: &[PolicyRow]) -> Result<(), WriteError> {
         for row in rows {

@@ -72,7 +72,9 @@ async fn write_changes(
                     } != **it
                 })
             });
-            write.skills(&rows).await
+            write.skills(&rows).await?;
+            let version = known.skill.head.map_or(0, |it| it.version);
+            write.skill_version(aggregate, version).await
         }
         AggregateKind::Policy => {
             let [stored, mut rows] = [earlier, events].map(|it| PolicyRow::all(workspace, it));
