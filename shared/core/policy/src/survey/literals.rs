@@ -27,7 +27,7 @@ pub(super) struct Literals {
     /// Each compared attribute of the context, as a path, with a string or an integer.
     pub compared: Vec<(Vec<String>, Value)>,
     pub principals: BTreeSet<(ActorType, String)>,
-    /// Whether the policy treats all calls to a tool alike, whoever published it.
+    /// Whether the policy treats all calls to a tool alike, regardless of its publisher.
     pub is_unconditional: bool,
 }
 
