@@ -1,0 +1,73 @@
+import type { CallSummary, Sentence } from '../api/types';
+import { OUTCOME_TONES } from '../model/call';
+import { formatMoney, type MoneyValue } from '../model/money';
+import { StatusIcon } from './status-icon';
+import { CodeText, Message, UntrustedText } from './untrusted-text';
+
+export function Money({ amount }: { amount: MoneyValue }) {
+  return <span class="money">{formatMoney(amount)}</span>;
+}
+
+/** Renders a sentence so that a supplied value cannot be mistaken for the words around it. */
+export function SentenceText({ sentence }: { sentence: Sentence }) {
+  return (
+    <span class="sentence">
+      {sentence.parts.map((part, index) => (
+        <SentencePart key={index} part={part} />
+      ))}
+    </span>
+  );
+}
+
+function SentencePart({ part }: { part: Sentence['parts'][number] }) {
+  if (part.amount) return <Money amount={part.amount} />;
+  if (part.kind === 'code') {
+    return (
+      <code class="sentence-code">
+        <CodeText text={part.text} />
+      </code>
+    );
+  }
+  const text = <UntrustedText text={part.text} length={Number.POSITIVE_INFINITY} />;
+  return part.kind === 'value' ? <span class="sentence-value">{text}</span> : text;
+}
+
+export function CallTitle({ call }: { call: CallSummary }) {
+  return <SentenceText sentence={call.title} />;
+}
+
+export function CallOutcome({ call }: { call: CallSummary }) {
+  return (
+    <span class={`call-outcome outcome-${call.outcome}`}>
+      <StatusIcon tone={OUTCOME_TONES[call.outcome]} />
+      <UntrustedText text={call.outcomeText} />
+    </span>
+  );
+}
+
+/** The deciding reason. Further reasons and technical details are behind a disclosure. */
+export function CallReason({ call }: { call: CallSummary }) {
+  const details = call.details ?? [];
+  if (!call.reason && details.length === 0) return null;
+  return (
+    <div class="call-reason">
+      {call.reason && (
+        <p>
+          <SentenceText sentence={call.reason} />
+        </p>
+      )}
+      {details.length > 0 && (
+        <details>
+          <summary>More details</summary>
+          <ul>
+            {details.map((detail) => (
+              <li key={detail}>
+                <Message text={detail} />
+              </li>
+            ))}
+          </ul>
+        </details>
+      )}
+    </div>
+  );
+}
