@@ -2,8 +2,9 @@ import { expect, test } from 'vitest';
 import type { JsonObject } from '../src/api/json';
 import type { Status, StepSummary } from '../src/api/types';
 import { findStep, itemsNeedingAttention } from '../src/model/batch';
+import { describeEvent, eventTone } from '../src/model/event-text';
 import { createReplay, type HistoryEvent, stateAt, statusAfter } from '../src/model/history';
-import { describeEvent, eventTone, sentence, stateLabel, stepLabel } from '../src/model/labels';
+import { stepLabel } from '../src/model/labels';
 
 function execution(steps: JsonObject[]) {
   const events: HistoryEvent[] = [
@@ -52,7 +53,7 @@ test('dropping an item keeps the approval of its batch open', () => {
   expect(describeEvent(add('rejected', 'pay-1', { reason: 'duplicate' }, 'blocked'))).toBe(
     'dropped the item',
   );
-  expect([label('pay'), label('pay-1')]).toEqual(['Awaiting approval', 'Dropped']);
+  expect([label('pay'), label('pay-1')]).toEqual(['Waiting for approval', 'Dropped']);
   expect(step('pay').batch).toMatchObject({ remaining: 2, skipped: 1, dropped: [{ reason: 'duplicate' }] });
   expect(state().lastAction).toBeUndefined();
   expect(describeEvent(add('rejected', 'pay'))).toBe('rejected');
@@ -90,9 +91,8 @@ test('a batch is counted without access to payloads', () => {
   add('batch.started', 'pay', { items: 2 });
   add('step.completed', 'pay-0');
   const planned: StepSummary = { id: 'pay', uses: 'bank', action: 'pay', status: 'started', attempts: 0 };
-  expect(sentence(stateAt(events, undefined, [planned]), 0)).toBe(
-    'Running pay with 2 items: 1 completed, 1 remaining.',
-  );
+  const { batch } = stateAt(events, undefined, [planned]).steps.get('pay') ?? {};
+  expect(batch).toMatchObject({ items: 2, completed: 1, remaining: 1 });
 });
 
 test('10,000 items are replayed incrementally, and the replay can rewind', () => {
@@ -110,29 +110,24 @@ test('a poll is not an error until the polls are exhausted', () => {
   const { add, state, step, label } = execution([{ id: 'health' }]);
   add('step.started', 'health');
   const poll = add('step.failed', 'health', { errorCode: 'POLL_PENDING', nextAttemptAt: '1970-01-01' });
-  expect([label('health'), stateLabel(state()).label, eventTone(poll)]).toEqual([
-    'Polling',
-    'Running',
-    'idle',
-  ]);
+  expect([label('health'), state().status, eventTone(poll)]).toEqual(['Polling', 'running', 'idle']);
   expect(step('health').error).toBeUndefined();
   expect(step('health').spans.some((span) => span.isFailed)).toBe(false);
   add('step.failed', 'health', { errorCode: 'POLL_EXHAUSTED' });
   expect(label('health')).toBe('Failed');
 });
 
-test('a continued failure survives a retry and appears in the headline', () => {
-  const { add, state, label } = execution([{ id: 'badge', continuesOnFailure: true }]);
+test('a continued failure survives a retry', () => {
+  const { add, label } = execution([{ id: 'badge', continuesOnFailure: true }]);
   add('step.failed', 'badge');
   for (const name of ['failed', 'retry.requested', 'started', 'completed']) add(name);
   expect(label('badge')).toBe('Failed, continued');
-  expect(sentence(state(), 0)).toContain('although badge failed');
 });
 
 test('core.date is a timer', () => {
-  const { add, state } = execution([{ id: 'day', uses: 'core.date@1.0.0#ab' }]);
+  const { add, label } = execution([{ id: 'day', uses: 'core.date@1.0.0#ab' }]);
   add('step.started', 'day');
-  expect(sentence(state(), 0)).toBe('Waiting for the timer day.');
+  expect(label('day')).toBe('Waiting');
 });
 
 test('a retry of a continued batch resumes its failed items, except for dropped ones', () => {

@@ -14,3 +14,10 @@ test('a filter is narrowed to applicable executions so that they can be counted'
   expect(narrowFilter('retry', filter)).toMatchObject({ text: 'refund', statuses: ['failed'] });
   expect(narrowFilter('resume', { waitingFor: null })).toEqual({ waitingFor: null, statuses: ['paused'] });
 });
+
+test('a retry never reaches beyond the outcome that the list is filtered by', () => {
+  expect(narrowFilter('retry', { errorCode: ['APPROVAL_REJECTED'] })).toBeUndefined();
+  expect(narrowFilter('retry', { errorCode: ['STEP_FAILED', 'compile'] })?.errorCode).toEqual([
+    'STEP_FAILED',
+  ]);
+});

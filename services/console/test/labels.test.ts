@@ -1,8 +1,9 @@
 import { expect, test } from 'vitest';
 import type { JsonObject } from '../src/api/json';
 import { axisOf } from '../src/model/axis';
+import { describeEvent } from '../src/model/event-text';
 import { type HistoryEvent, stateAt, statusAfter } from '../src/model/history';
-import { describeApprovers, describeEvent, sentence, stateLabel, stepLabel } from '../src/model/labels';
+import { describeApprovers, stepLabel } from '../src/model/labels';
 import { age, duration } from '../src/model/time';
 
 /** A refund that waits for approval, is approved, fails once, and then completes. */
@@ -53,33 +54,27 @@ function refund(): HistoryEvent[] {
   return events;
 }
 
-test('summarizes the current wait or the outcome in one sentence', () => {
-  const history = refund();
-  expect(sentence(stateAt(history, 5), 180_040)).toBe(
-    'Medium risk: waiting 3 min for a user with the grant team.finance to review refund, because moving money requires approval.',
-  );
-  expect(sentence(stateAt(history, 8), 181_000)).toBe('Medium risk: retrying refund in 1 s after DOWN.');
-  expect(sentence(stateAt(history), 200_000)).toBe('Medium risk: completed in 3 min, approved by approver.');
-  expect(stateLabel(stateAt(history, 5))).toEqual({ tone: 'person', label: 'Awaiting approval' });
+const refundLabel = (history: HistoryEvent[], version?: number) =>
+  stepLabel(stateAt(history, version).steps.get('refund') ?? { status: 'pending' }).label;
+
+test('labels a step at each point in its history', () => {
+  expect([5, 7, 8, undefined].map((version) => refundLabel(refund(), version))).toEqual([
+    'Waiting for approval',
+    'Running',
+    'Retry scheduled',
+    'Done',
+  ]);
 });
 
-test('reports who placed a hold, its duration and its reason', () => {
-  const history = refund().slice(0, 4);
-  const hold = {
-    scope: 'skill:shop',
-    placedBy: 'root',
-    placedAt: '1970-01-01T00:00:00Z',
-    reason: 'refunds go out twice',
-  };
-  const held = { held: [{ hold, steps: ['refund'] }] };
-  history.push({ version: 5, at: 40, event: 'execution.held', data: held, status: 'running' });
-  expect(sentence(stateAt(history), 300_000)).toBe(
-    'Medium risk: held by root for 5 min: “refunds go out twice”.',
-  );
-  expect(stateLabel(stateAt(history))).toEqual({ tone: 'held', label: 'On hold' });
-  const started = { version: 6, at: 50, event: 'execution.step.started', data: {}, stepId: 'refund' };
-  history.push({ ...started, status: 'running' });
-  expect(stateLabel(stateAt(history))).toEqual({ tone: 'active', label: 'Running' });
+test('a decision or an unknown outcome is never labelled as a failure', () => {
+  const failed = (code: string) => stepLabel({ status: 'failed', error: { code } }).label;
+  expect(['APPROVAL_REJECTED', 'POLICY_BLOCKED', 'APPROVAL_EXPIRED', 'DOWN'].map(failed)).toEqual([
+    'Rejected',
+    'Denied',
+    'Expired',
+    'Failed',
+  ]);
+  expect(stepLabel({ status: 'failed', hasUnknownOutcome: true }).label).toBe('Outcome unknown');
 });
 
 test('distinguishes a skipped step from one that will not run', () => {
@@ -226,12 +221,9 @@ test('a step is queued until it starts or is held', () => {
     queued,
     ['execution.step.started', { attempt: 1 }],
   );
-  const labels = [7, 8, 9, 10].map((version) => stateLabel(stateAt(history, version)).label);
-  expect(labels).toEqual(['Queued', 'On hold', 'Queued', 'Running']);
-  expect(sentence(stateAt(history, 7), 40)).toBe(
-    'Medium risk: queued for shop, which has a concurrency limit of 2.',
-  );
-  expect(sentence(stateAt(history, 8), 40)).toBe('Medium risk: held because bot was revoked.');
+  const labels = [7, 9, 10].map((version) => refundLabel(history, version));
+  expect(labels).toEqual(['Queued', 'Queued', 'Running']);
+  expect(stateAt(history, 8).steps.get('refund')).toMatchObject({ hold, queuedFor: undefined });
   expect(history.map(describeEvent)).toContain('Queued for shop (concurrency limit: 2)');
   expect(refundStep(history)?.queuedFor).toBeUndefined();
 });

@@ -2,7 +2,6 @@ import { expect, test } from 'vitest';
 import type { ExecutionRecord, StepSummary } from '../src/api/types';
 import { budgetChange, budgetName } from '../src/model/budget';
 import { stateOfRecord } from '../src/model/history';
-import { sentence } from '../src/model/labels';
 import { resolutionChoices, retryResumesPlan, withRecord } from '../src/model/record';
 
 const step: StepSummary = { id: 'pay', uses: 'bank', action: 'pay', status: 'waiting', attempts: 1 };
@@ -15,15 +14,14 @@ const record: ExecutionRecord = {
   steps: [step],
 };
 
-test('the headline uses the current risk tier and names the awaited signal', () => {
+test('the record supplies the current risk tier and the awaited signal', () => {
   const current: ExecutionRecord = {
     ...record,
     riskTier: 'high',
     steps: [{ ...step, awaitedSignal: 'delivered' }],
   };
-  expect(sentence(withRecord(stateOfRecord(record), current), 0)).toBe(
-    'High risk: waiting for the signal delivered.',
-  );
+  const state = withRecord(stateOfRecord(record), current);
+  expect([state.tier, state.steps.get('pay')?.awaitedSignal]).toEqual(['high', 'delivered']);
 });
 
 test('a rollback accepts only done and not_done', () => {

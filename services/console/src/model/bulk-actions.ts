@@ -1,9 +1,9 @@
 /** Applies one action to many executions, in as few requests as the server allows. */
+import type { Filter } from '../api/activity';
 import { ApiError, errorMessage, get, me, post, randomId } from '../api/client';
-import type { ExecutionSummary, Outcome, Status } from '../api/types';
+import type { ExecutionSummary, Output, Status } from '../api/types';
 
 export type BulkAction = 'cancel' | 'pause' | 'resume' | 'retry';
-export type Filter = Record<string, string | string[] | null>;
 
 /** The maximum number of executions per request. */
 const BATCH_SIZE = 50;
@@ -23,6 +23,35 @@ const APPLICABLE_STATUSES: Record<BulkAction, Status[]> = {
 const FINAL = ['CANCELLED', 'APPROVAL_REJECTED', 'POLICY_BLOCKED', 'HISTORY_FULL'];
 const RETRYABLE = ['STEP_FAILED', 'SKILL_UNAVAILABLE', 'DEADLINE_EXCEEDED', 'APPROVAL_EXPIRED'];
 
+export const ACTIONS: Record<BulkAction, { verb: string; doing: string; done: string; consequence: string }> =
+  {
+    pause: {
+      verb: 'Pause',
+      doing: 'Pausing',
+      done: 'paused',
+      consequence: 'No calls start until you resume. Votes are still accepted.',
+    },
+    resume: {
+      verb: 'Resume',
+      doing: 'Resuming',
+      done: 'resumed',
+      consequence: 'Work continues where it was paused.',
+    },
+    retry: {
+      verb: 'Retry',
+      doing: 'Retrying',
+      done: 'retried',
+      consequence:
+        'Failed calls are sent again, and calls that are done are not. A request that cannot resume retries its unfinished compensations.',
+    },
+    cancel: {
+      verb: 'Cancel',
+      doing: 'Cancelling',
+      done: 'cancelled',
+      consequence: 'No new calls start. Running calls are allowed to finish.',
+    },
+  };
+
 /** Whether the action applies to the execution's status. The server makes the final decision. */
 export function appliesTo(
   action: BulkAction,
@@ -40,7 +69,10 @@ export function narrowFilter(action: BulkAction, filter: Filter): Filter | undef
     (status) => !Array.isArray(wanted) || wanted.includes(status),
   );
   if (statuses.length === 0) return undefined;
-  return { ...filter, statuses, ...(action === 'retry' ? { errorCode: RETRYABLE } : {}) };
+  if (action !== 'retry') return { ...filter, statuses };
+  const codes = filter.errorCode;
+  const errorCode = RETRYABLE.filter((code) => !Array.isArray(codes) || codes.includes(code));
+  return errorCode.length > 0 ? { ...filter, statuses, errorCode } : undefined;
 }
 
 export interface Rejection {
@@ -68,6 +100,7 @@ export async function* batchesOf(source: ExecutionSummary[] | Filter): AsyncGene
   do {
     const page = await get<'execution.list'>('/v1/executions', {
       ...source,
+      includeSummaries: true,
       limit: BATCH_SIZE,
       cursor: cursor ?? null,
     });
@@ -124,7 +157,7 @@ async function runBatch(
   const executionIds = rows.map(({ executionId }) => executionId);
   const known = new Map(rows.map((row) => [row.executionId, row]));
   for (let tries = 1; ; tries += 1) {
-    let outcomes: Outcome[];
+    let outcomes: Output<'execution.cancel.many'>['outcomes'];
     try {
       const path = `/v1/execution.${action}.many`;
       ({ outcomes } = await post<`execution.${BulkAction}.many`>(path, { executionIds, ...why }, key));

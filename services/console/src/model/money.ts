@@ -28,6 +28,13 @@ export function formatMoney(amount: MoneyValue, locale?: string): string {
   return `${numberFormat(decimalsOf(amount.currency), locale).format(number)} ${amount.currency}`;
 }
 
+/** Reformats an amount that the API returns only as text, such as "1950.00 EUR". Other text is unchanged. */
+export function localizeMoney(text: string, locale?: string): string {
+  const [, whole, fraction = '', currency] = /^(-?\d+)(?:\.(\d+))? ([A-Z]{3})$/.exec(text) ?? [];
+  if (!whole || !currency || fraction.length !== decimalsOf(currency)) return text;
+  return formatMoney({ minor: BigInt(whole + fraction), currency }, locale);
+}
+
 /** Formats an amount for an input field or a spreadsheet, without grouping or currency, such as "1950,00". */
 export function decimalText(amount: MoneyValue, mark = decimalMark()): string {
   const minor = minorOf(amount);

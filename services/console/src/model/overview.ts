@@ -1,6 +1,7 @@
 /** Turns the response of `overview.get` into chart data, with a link to the executions behind each number. */
 import { address } from '../api/client';
 import type { Output, Verdict } from '../api/types';
+import { formatMoney } from './money';
 import { duration } from './time';
 
 export type Overview = Output<'overview.get'>;
@@ -28,7 +29,7 @@ export function dataOf(period: Period, currency?: string, to?: string): Datum[] 
   const data = currency
     ? period.money
         .filter(({ amount }) => amount.currency === currency)
-        .map((one) => ({ ...one, size: Number(one.amount.minor), text: one.amountText }))
+        .map((one) => ({ ...one, size: Number(one.amount.minor), text: formatMoney(one.amount) }))
     : period.executions.map((one) => ({ ...one, size: one.count, text: one.count.toLocaleString('en') }));
   return data.map(({ verdict, size, text, segment }) => ({
     verdict,
@@ -65,12 +66,12 @@ export function rangeLabel(fromMs: number | undefined, underMs: number | undefin
 export const EXECUTION_NAMES: Record<Verdict, string> = {
   autonomous: 'Allowed automatically',
   assist: 'Needed approval',
-  blocked: 'Denied by policy',
+  blocked: 'Denied by a rule',
 };
 export const MONEY_NAMES: Record<Verdict, string> = {
   autonomous: 'Moved automatically',
   assist: 'Moved after approval',
-  blocked: 'Denied by policy',
+  blocked: 'Denied by a rule',
 };
 
 /** Describes the `segment` filter of the executions list. */

@@ -67,8 +67,11 @@ export function resolutionChoices(record: Pick<ExecutionRecord, 'status'>, step:
     };
   }
   return {
-    done: ['Mark as done', 'The execution continues with this output. No worker is called for the step.'],
-    not_done: ['Mark as not done', 'The step runs again.'],
+    done: [
+      'Mark as done',
+      'The call took effect. It is not sent again, and the request continues with this output.',
+    ],
+    not_done: ['Mark as not done', 'The call had no effect, so it is sent again.'],
     ...retry,
   };
 }

@@ -3,6 +3,8 @@ import type { InputOrigin, TaskRead } from '../api/types';
 
 const LABELS = { untrusted: 'untrusted content', personal: 'personal data', secret: 'secrets' };
 
+export const TASK_STATUSES = { open: 'Open', closed: 'Closed', expired: 'Expired', implicit: 'Implicit' };
+
 export const taskLink = (id: string) => `/tasks?id=${id}`;
 
 export const describeRead = ({ label, first }: TaskRead) => `read ${LABELS[label]} in call ${first.number}`;

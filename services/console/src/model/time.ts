@@ -63,3 +63,6 @@ export const isoTimestamp = (at: number) => localIso(at).slice(0, 19) + offsetAt
 export function formatTimestamp(at: number): string {
   return `${localIso(at).slice(0, -1).replace('T', ' ')} (UTC${offsetAt(at).replace('-', '−')})`;
 }
+
+/** Formats the hour and minute in the user's time zone. */
+export const timeOfDay = (at: Date) => `${two(at.getHours())}:${two(at.getMinutes())}`;

@@ -1,19 +1,21 @@
 import { memo } from 'preact/compat';
 import { useCallback, useEffect, useMemo, useRef, useState } from 'preact/hooks';
-import { get, may, mayOwn } from '../api/client';
-import { feedPosition, useFeed } from '../api/shared-feed';
+import { executionsById, listExecutions } from '../api/activity';
+import { may, mayOwn } from '../api/client';
+import { useFeed } from '../api/shared-feed';
 import type { ExecutionSummary } from '../api/types';
 import type { BulkAction } from '../model/bulk-actions';
-import { statusLabel } from '../model/labels';
+import { callLink, needsReason, plainText, requestText, summaryOf } from '../model/call';
 import { Bulk } from '../parts/bulk';
-import { filterOf, SearchFilters, useCounts, VIEWS } from '../parts/filters';
+import { AgentLink, CallOutcome, RequestTitle, SentenceText } from '../parts/call';
+import { ExportCalls } from '../parts/export-calls';
+import { filterOf, OutcomeFilters, SearchFilters, useCounts, VIEWS } from '../parts/filters';
 import { LinkedFilters } from '../parts/linked-filters';
 import { EmptyState, ErrorState, Skeleton, useLoad, useThrottled } from '../parts/load';
-import { RowDetails } from '../parts/row-details';
-import { Risk, StatusIcon } from '../parts/status-icon';
-import { Age, Timestamp } from '../parts/time';
+import { PageHeader } from '../parts/page-header';
+import { Timestamp } from '../parts/time';
 import { Line } from '../parts/untrusted-text';
-import { useLocation, withQuery } from '../router';
+import { useLocation } from '../router';
 
 const PAGE = 100;
 const PART = 50;
@@ -37,15 +39,13 @@ export function Executions() {
   /** Whether the selection covers all executions that match the filter, including those on other pages. */
   const [isAllMatching, setAllMatching] = useState(false);
   const [action, setAction] = useState<BulkAction>();
-  const counts = useCounts(common);
+  const { counts, recount } = useCounts(common);
   const select = (ids: ReadonlySet<string>) => {
     setSelected(ids);
     setAllMatching(false);
   };
 
-  const first = useLoad(key, (signal) =>
-    get<'execution.list'>('/v1/executions', { ...filter, limit: PAGE }, signal),
-  );
+  const first = useLoad(key, (signal) => listExecutions({ ...filter, limit: PAGE }, signal));
   useEffect(() => {
     if (!first.value) return;
     setRows(first.value.items);
@@ -65,11 +65,7 @@ export function Executions() {
   // Reloads the first page and updates each row in place. New rows are held back until the user chooses to
   // show them.
   const refresh = useCallback(async () => {
-    const page = await get<'execution.list'>('/v1/executions', {
-      ...JSON.parse(key),
-      limit: PAGE,
-      atLeast: feedPosition(),
-    }).catch(() => undefined);
+    const page = await listExecutions({ ...JSON.parse(key), limit: PAGE }).catch(() => undefined);
     if (!page || current.current !== key) return;
     const latest = new Map(page.items.map((item) => [item.executionId, item]));
     const known = new Set(shown.current.map((item) => item.executionId));
@@ -83,7 +79,8 @@ export function Executions() {
       ({ executionId }) => changed.current.has(executionId) && !latest.has(executionId),
     );
     changed.current.clear();
-    for (const row of await latestOf(others.slice(0, OTHERS))) latest.set(row.executionId, row);
+    const ids = others.slice(0, OTHERS).map(({ executionId }) => executionId);
+    for (const row of await executionsById(ids).catch(() => [])) latest.set(row.executionId, row);
     if (current.current !== key) return;
     setTotal(page.total);
     if (shown.current.length === 0) {
@@ -102,21 +99,17 @@ export function Executions() {
       }
       if (changed.current.size === 0) return;
       refreshSoon();
-      counts.reload();
+      recount();
     },
     restart: (position) => {
       if (!first.value || first.value.position === position) return;
       refreshSoon();
-      counts.reload();
+      recount();
     },
   });
 
   const more = async () => {
-    const page = await get<'execution.list'>('/v1/executions', {
-      ...filter,
-      limit: PAGE,
-      cursor: next ?? null,
-    });
+    const page = await listExecutions({ ...filter, limit: PAGE, cursor: next });
     if (current.current !== key) return;
     setNext(page.nextCursor);
     setRows((before) => [...(before ?? []), ...page.items]);
@@ -140,34 +133,22 @@ export function Executions() {
   const isStale = first.isLoading && rows !== undefined;
   return (
     <>
-      <div class="page-head">
-        <h1>Executions</h1>
-        <SearchFilters url={url} />{' '}
-        {may('intent.submit') && (
-          <a class="button main" href="/executions/new">
-            New execution
-          </a>
-        )}
-      </div>
+      <PageHeader
+        title="Activity"
+        actions={
+          <>
+            <ExportCalls name="activity" filter={filter} />
+            {may('intent.submit') && (
+              <a class="button main" href="/executions/new">
+                New request
+              </a>
+            )}
+          </>
+        }
+      />
+      <SearchFilters url={url} />
       <LinkedFilters url={url} />
-      <nav class="views" aria-label="Filter by status">
-        <a href={withQuery(url, { state: null })} aria-current={view ? undefined : 'true'}>
-          <span>All</span>
-          <b>{counts.of('all')}</b>
-        </a>
-        {VIEWS.map(({ key: name, name: label, tone }) => (
-          <a
-            key={name}
-            href={withQuery(url, { state: name })}
-            aria-current={view?.key === name ? 'true' : undefined}
-            class={counts.of(name) === '0' ? 'none' : undefined}
-          >
-            <StatusIcon tone={tone} size={14} />
-            <span>{label}</span>
-            <b>{counts.of(name)}</b>
-          </a>
-        ))}
-      </nav>
+      <OutcomeFilters url={url} counts={counts} />
       <div class="fresh" role="status">
         {fresh.length > 0 && (
           <button type="button" onClick={showFresh}>
@@ -178,16 +159,16 @@ export function Executions() {
       {first.error && !first.isLoading && <ErrorState error={first.error} retry={first.reload} />}
       {!rows && first.isLoading && <Skeleton rows={12} />}
       {rows?.length === 0 && !first.isLoading && (
-        <EmptyState title={isFiltered ? 'No executions match these filters' : 'No executions yet'}>
+        <EmptyState title={isFiltered ? 'No calls match these filters' : 'No calls yet'}>
           {isFiltered ? (
             <>
               {filter.search &&
                 !may('trace.payloads') &&
-                'You can search the inputs and amounts of your own executions only. '}
-              <a href="/executions">Show all executions</a>
+                'You can search the inputs and amounts of your own calls only. '}
+              <a href="/executions">Show all activity</a>
             </>
           ) : (
-            'Executions appear here when an intent is submitted.'
+            'Every call that an agent makes appears here, with its outcome and who approved it.'
           )}
         </EmptyState>
       )}
@@ -196,25 +177,23 @@ export function Executions() {
           <div
             class={isStale ? 'board stale' : 'board'}
             role="table"
-            aria-label="Executions"
+            aria-label="Calls"
             aria-rowcount={total}
           >
             <div class="board-row board-head" role="row">
               <span role="columnheader">
                 <input
                   type="checkbox"
-                  aria-label="Select all loaded executions"
+                  aria-label="Select all loaded calls"
                   checked={isAll}
                   onChange={() => select(isAll ? new Set() : new Set(rows.map((row) => row.executionId)))}
                 />
               </span>
-              <span role="columnheader">Created</span>
-              <span role="columnheader">Request</span>
-              <span role="columnheader">Status</span>
-              <span role="columnheader">Risk</span>
-              <span role="columnheader">Requester</span>
+              <span role="columnheader">Call</span>
+              <span role="columnheader">Outcome</span>
+              <span role="columnheader">Requested by</span>
               <span role="columnheader" class="end">
-                Updated
+                Time
               </span>
             </div>
             {partsOf(rows).map((part, index) => (
@@ -234,7 +213,7 @@ export function Executions() {
         </>
       )}
       {selected.size > 0 && (
-        <div class="selection" role="region" aria-label="Selected executions">
+        <div class="selection" role="region" aria-label="Selected calls">
           <p>
             <b>{(isAllMatching ? total : selected.size).toLocaleString('en')} selected</b>
             {isAll && !isAllMatching && total > selected.size && (
@@ -289,25 +268,6 @@ function partsOf(rows: ExecutionSummary[]): ExecutionSummary[][] {
   return Array.from({ length: parts }, (_, part) => rows.slice(part * PART, (part + 1) * PART));
 }
 
-/** Fetches the current state of rows that are not in the first page. */
-async function latestOf(rows: ExecutionSummary[]): Promise<ExecutionSummary[]> {
-  if (rows.length === 0) return [];
-  const executionId = rows.map((row) => row.executionId);
-  try {
-    return (await get<'execution.list'>('/v1/executions', { executionId, limit: OTHERS })).items;
-  } catch {
-    // Older servers do not support this filter, so fetch each execution separately.
-    const requests = rows.slice(0, 10).map(async (row) => {
-      const { execution } = await get<'execution.get'>(`/v1/executions/${row.executionId}`);
-      const { status, waitingFor = [], updatedAt, failure } = execution;
-      return { ...row, status, waitingFor, updatedAt, errorCode: failure?.code };
-    });
-    return (await Promise.allSettled(requests)).flatMap((one) =>
-      one.status === 'fulfilled' ? one.value : [],
-    );
-  }
-}
-
 /** Keeps the same object if nothing changed, so that the row does not re-render. */
 function newer(before: ExecutionSummary, after: ExecutionSummary | undefined): ExecutionSummary {
   return after && JSON.stringify(after) !== JSON.stringify(before) ? after : before;
@@ -323,57 +283,46 @@ const Row = memo(
     isSelected: boolean;
     toggle: (id: string) => void;
   }) => {
-    const { tone, label } = statusLabel(row);
-    const created = row.createdAt ?? row.updatedAt;
-    const [isOpen, open] = useState(false);
+    const summary = summaryOf(row);
+    const request = requestText(row.text);
     return (
-      <>
-        <div class="board-row" role="row" data-row data-selected={isSelected}>
-          <span role="cell">
-            <input
-              type="checkbox"
-              data-key="x"
-              aria-label={`Select ${row.text?.slice(0, 60) ?? row.executionId}`}
-              checked={isSelected}
-              onChange={() => toggle(row.executionId)}
-            />
-          </span>
-          <span role="cell" class="time">
-            <Timestamp at={created} />
-          </span>
-          <span role="cell" class="what">
-            <a href={`/executions/${row.executionId}`}>
-              {row.text ? <Line text={row.text} /> : <code>{row.executionId}</code>}
-            </a>
-          </span>
-          <span role="cell" class="state">
-            <button
-              type="button"
-              class="plain"
-              data-key="w"
-              aria-expanded={isOpen}
-              title="Show status details"
-              onClick={() => open(!isOpen)}
-            >
-              <StatusIcon tone={tone} />
-              <span>{label}</span>
-              <svg class="chevron" width="8" height="8" viewBox="0 0 8 8" aria-hidden="true">
-                <path d="M1 2.5l3 3l3-3" />
-              </svg>
-            </button>
-          </span>
-          <span role="cell" class="risk-cell">
-            <Risk tier={row.riskTier} isShort />
-          </span>
-          <span role="cell" class="by">
-            {row.actorId ?? '–'}
-          </span>
-          <span role="cell" class="end time">
-            <Age at={row.updatedAt} />
-          </span>
-        </div>
-        {isOpen && <RowDetails row={row} />}
-      </>
+      <div class="board-row" role="row" data-row data-selected={isSelected}>
+        <span role="cell">
+          <input
+            type="checkbox"
+            data-key="x"
+            aria-label={`Select ${plainText(summary.title).slice(0, 80)}`}
+            checked={isSelected}
+            onChange={() => toggle(row.executionId)}
+          />
+        </span>
+        <span role="cell" class="what">
+          <a href={callLink(row.executionId)}>
+            <RequestTitle summary={summary} />
+          </a>
+          {request && !summary.title.text.includes(request) && (
+            <small>
+              <q>
+                <Line text={request} />
+              </q>
+            </small>
+          )}
+        </span>
+        <span role="cell" class="outcome">
+          <CallOutcome call={summary} />
+          {summary.reason && needsReason(summary) && (
+            <small>
+              <SentenceText sentence={summary.reason} />
+            </small>
+          )}
+        </span>
+        <span role="cell" class="by">
+          {row.actorId ? <AgentLink id={row.actorId} /> : '–'}
+        </span>
+        <span role="cell" class="end time">
+          <Timestamp at={row.createdAt ?? row.updatedAt} />
+        </span>
+      </div>
     );
   },
 );

@@ -1,18 +1,23 @@
 import { useState } from 'preact/hooks';
-import { ApiError, errorMessage, get, may, post } from '../api/client';
-import { eventOf, follow } from '../api/feed';
+import { errorMessage, get, may, post } from '../api/client';
 import { feedPosition, useFeed } from '../api/shared-feed';
-import type { FeedEvent, Incident, Output } from '../api/types';
+import type { CallSummary, Incident } from '../api/types';
+import { callLink } from '../model/call';
+import { incidentHeadline } from '../model/incident';
 import { sentenceCase } from '../model/labels';
+import { DialogSubject, RequestTitle } from '../parts/call';
 import { Dialog, FormFooter } from '../parts/dialog';
+import { absoluteLink, ExportButton } from '../parts/export-button';
 import { EmptyState, ErrorState, Skeleton, useLoad, useThrottled } from '../parts/load';
+import { PageHeader } from '../parts/page-header';
 import { StatusIcon } from '../parts/status-icon';
 import { Age, Timestamp } from '../parts/time';
 import { Message, UntrustedText } from '../parts/untrusted-text';
+import { useSummaries } from '../parts/use-summaries';
 import { useLocation, withQuery } from '../router';
+import '../styles/story.css';
 
-type List = Output<'incident.list'>;
-
+const PAGE_MAX = 500;
 const PAGE = 100;
 const REFRESH_MS = 500;
 
@@ -22,37 +27,35 @@ export function Incidents() {
   const [count, setCount] = useState(PAGE);
   const [chosen, choose] = useState<Incident>();
   const status = isAll ? null : 'open';
-  const { value, error, isLoading, reload } = useLoad(`${status} ${count}`, async (signal): Promise<List> => {
-    try {
-      const query = { status, limit: Math.min(count, 500), atLeast: feedPosition() };
-      return await get<'incident.list'>('/v1/incidents', query, signal);
-    } catch (error) {
-      if (!(error instanceof ApiError) || ![404, 405].includes(error.status)) throw error;
-      // Older servers have no list endpoint, but their log contains every incident.
-      const items = await fromLog(signal);
-      const open = items.filter((one) => one.status === 'open');
-      return { items: isAll ? items : open, total: items.length, open: open.length };
-    }
-  });
+  const { value, error, isLoading, reload } = useLoad(`${status} ${count}`, (signal) =>
+    get<'incident.list'>('/v1/incidents', { status, limit: count, atLeast: feedPosition() }, signal),
+  );
   const soon = useThrottled(reload, REFRESH_MS);
   useFeed({
     onEvents: (events) => events.some(({ type }) => type.includes('.incident.')) && soon(),
     restart: (position) => value && value.position !== position && soon(),
   });
   const items = value?.items ?? [];
+  const summaries = useSummaries(items.flatMap((incident) => executionOf(incident) ?? []));
   return (
     <>
-      <div class="page-head">
-        <h1>Incidents</h1>
-        <nav class="choice" aria-label="Filter by status">
-          <a href={withQuery(url, { all: null })} aria-current={isAll ? undefined : 'true'}>
-            Open{value?.open ? ` ${value.open.toLocaleString('en')}` : ''}
-          </a>
-          <a href={withQuery(url, { all: '1' })} aria-current={isAll ? 'true' : undefined}>
-            All
-          </a>
-        </nav>
-      </div>
+      <PageHeader
+        title="Incidents"
+        description="Problems that the control plane cannot repair without an operator."
+        actions={
+          <>
+            <nav class="choice" aria-label="Filter by status">
+              <a href={withQuery(url, { all: null })} aria-current={isAll ? undefined : 'true'}>
+                Open{value?.open ? ` ${value.open.toLocaleString('en')}` : ''}
+              </a>
+              <a href={withQuery(url, { all: '1' })} aria-current={isAll ? 'true' : undefined}>
+                All
+              </a>
+            </nav>
+            <ExportButton name="incidents" rows={(signal) => exportedIncidents(status, signal)} />
+          </>
+        }
+      />
       {error !== undefined && !isLoading && <ErrorState error={error} retry={reload} />}
       {!value && isLoading && <Skeleton rows={3} />}
       {value && items.length === 0 && (
@@ -60,12 +63,17 @@ export function Incidents() {
           All messages were readable, and all event histories are consistent.
         </EmptyState>
       )}
-      <ul class="incidents">
+      <ul class="records" aria-label="Incidents">
         {items.map((incident) => (
-          <Row key={incident.incidentId} incident={incident} choose={choose} />
+          <Row
+            key={incident.incidentId}
+            incident={incident}
+            summary={summaries.get(executionOf(incident) ?? '')}
+            choose={choose}
+          />
         ))}
       </ul>
-      {value?.nextCursor && count < 500 && (
+      {value?.nextCursor && count < PAGE_MAX && (
         <button type="button" class="more" onClick={() => setCount(count + PAGE)}>
           Show more
         </button>
@@ -75,32 +83,40 @@ export function Incidents() {
   );
 }
 
-function Row({ incident, choose }: { incident: Incident; choose: (incident: Incident) => void }) {
+interface RowProps {
+  incident: Incident;
+  /** The affected execution. */
+  summary: CallSummary | undefined;
+  choose: (incident: Incident) => void;
+}
+
+function Row({ incident, summary, choose }: RowProps) {
   const isOpen = incident.status === 'open';
+  const executionId = executionOf(incident);
   return (
-    <li class={isOpen ? undefined : 'over'} data-row tabIndex={-1}>
-      <StatusIcon tone={isOpen ? 'failed' : 'done'} size={20} />
+    <li data-row tabIndex={-1}>
+      <StatusIcon tone={isOpen ? 'failed' : 'done'} />
       <div>
-        <h2>{incident.code.replaceAll('_', ' ').toLowerCase()}</h2>
-        <p>
-          <Message text={sentenceCase(incident.cause)} />
-        </p>
+        <h2>{incidentHeadline(incident.code)}</h2>
+        {executionId && (
+          <p>
+            <a href={callLink(executionId)}>
+              {summary ? <RequestTitle summary={summary} /> : 'View the affected request'}
+            </a>
+          </p>
+        )}
         {isOpen && incident.advice && (
-          <p class="advice">
-            <Message text={incident.advice} />
+          <p>
+            <b>What to do:</b> <Message text={incident.advice} />
           </p>
         )}
         <p class="facts">
-          <About incident={incident} />
-          <span>
-            reported by <b>{incident.service}</b>
-          </span>
           <span>
             <Timestamp at={incident.raisedAt} />, <Age at={incident.raisedAt} /> ago
           </span>
           {incident.resolvedAt && (
             <span>
-              resolved by <b>{incident.resolvedBy}</b>, <Timestamp at={incident.resolvedAt} />
+              Resolved by <b>{incident.resolvedBy}</b>, <Timestamp at={incident.resolvedAt} />
               {incident.reason && (
                 <>
                   : <UntrustedText text={incident.reason} length={200} />
@@ -109,6 +125,15 @@ function Row({ incident, choose }: { incident: Incident; choose: (incident: Inci
             </span>
           )}
         </p>
+        <details>
+          <summary>More details</summary>
+          <p>
+            <Message text={sentenceCase(incident.cause)} />
+          </p>
+          <p>
+            <code>{incident.code}</code> about <code>{incident.about}</code>, reported by {incident.service}
+          </p>
+        </details>
       </div>
       {isOpen && may('incident.resolve') && (
         <button type="button" onClick={() => choose(incident)}>
@@ -119,10 +144,8 @@ function Row({ incident, choose }: { incident: Incident; choose: (incident: Inci
   );
 }
 
-function About({ incident: { about, executionId } }: { incident: Incident }) {
-  const id = executionId ?? /\/execution\/([^/]+)$/.exec(about)?.[1];
-  return <span>affects {id ? <a href={`/executions/${id}`}>{id}</a> : <code>{about}</code>}</span>;
-}
+const executionOf = ({ about, executionId }: Incident) =>
+  executionId ?? /\/execution\/([^/]+)$/.exec(about)?.[1];
 
 function Resolve({
   incident,
@@ -152,6 +175,7 @@ function Resolve({
   return (
     <Dialog title="Resolve this incident?" close={close}>
       <form onSubmit={send}>
+        <DialogSubject>{incidentHeadline(incident.code)}</DialogSubject>
         <p>
           If the problem persists, a new incident is raised automatically. Other incidents with the same cause
           are also resolved.
@@ -168,45 +192,25 @@ function Resolve({
   );
 }
 
-/** The log is considered fully read after this long without an event. */
-const QUIET_MS = 1200;
-
-function fromLog(signal: AbortSignal): Promise<Incident[]> {
-  return new Promise((resolve) => {
-    const found = new Map<string, Incident>();
-    let timer: ReturnType<typeof setTimeout>;
-    const end = () => {
-      stop();
-      resolve([...found.values()].reverse());
-    };
-    const stop = follow('/v1/events?type=incident.*', {
-      after: 'v1',
-      onEvents: ({ events }) => {
-        clearTimeout(timer);
-        timer = setTimeout(end, QUIET_MS);
-        for (const event of events.map(eventOf)) {
-          found.set(event.correlationid, folded(found.get(event.correlationid), event));
-        }
-      },
+async function* exportedIncidents(status: string | null, signal: AbortSignal) {
+  let cursor: string | undefined;
+  do {
+    const page = await get<'incident.list'>('/v1/incidents', { status, cursor, limit: PAGE_MAX }, signal);
+    yield* page.items.map((incident) => {
+      const executionId = executionOf(incident);
+      return {
+        Raised: new Date(incident.raisedAt),
+        Incident: incidentHeadline(incident.code),
+        Cause: incident.cause,
+        Code: incident.code,
+        Service: incident.service,
+        Affects: executionId ? absoluteLink(callLink(executionId)) : incident.about,
+        Status: incident.status,
+        Resolved: incident.resolvedAt && new Date(incident.resolvedAt),
+        'Resolved by': incident.resolvedBy,
+        'Action taken': incident.reason,
+      };
     });
-    signal.addEventListener('abort', end);
-  });
-}
-
-function folded(before: Incident | undefined, { type, data, time, correlationid }: FeedEvent): Incident {
-  if (type.endsWith('incident.raised') || !before) {
-    return {
-      incidentId: correlationid,
-      status: 'open',
-      code: String(data.code ?? 'unknown'),
-      cause: String(data.cause ?? ''),
-      about: String(data.about ?? ''),
-      advice: '',
-      service: String(data.service ?? ''),
-      raisedAt: time,
-    };
-  }
-  const by = (data.by as { id?: string } | undefined)?.id ?? '';
-  const reason = data.reason === undefined ? undefined : String(data.reason);
-  return { ...before, status: 'resolved', resolvedAt: time, resolvedBy: by, reason };
+    cursor = page.nextCursor;
+  } while (cursor);
 }

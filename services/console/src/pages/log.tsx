@@ -1,18 +1,25 @@
 import { memo } from 'preact/compat';
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
+import { executionsById } from '../api/activity';
 import { address, may } from '../api/client';
+import { latestEvents } from '../api/event-log';
 import { eventOf, follow } from '../api/feed';
 import type { JsonObject } from '../api/json';
 import { feedPosition, useFeed } from '../api/shared-feed';
-import type { FeedEvent } from '../api/types';
+import type { CallSummary, FeedEvent } from '../api/types';
 import { budgetName } from '../model/budget';
+import { plainText } from '../model/call';
+import { EXPORT_ROWS_MAX } from '../model/csv';
+import { describeEvent, eventTone } from '../model/event-text';
 import { fromFeedEvent, type HistoryEvent } from '../model/history';
-import { describeEvent, eventTone } from '../model/labels';
+import { RequestTitle } from '../parts/call';
+import { absoluteLink, ExportButton } from '../parts/export-button';
 import { EmptyState, Skeleton, useThrottled } from '../parts/load';
+import { PageHeader } from '../parts/page-header';
 import { StatusIcon } from '../parts/status-icon';
 import { Timestamp } from '../parts/time';
-import { useTitles } from '../parts/titles';
 import { Line } from '../parts/untrusted-text';
+import { useSummaries } from '../parts/use-summaries';
 import { Raw } from '../parts/value';
 import { useLocation, withQuery } from '../router';
 
@@ -37,10 +44,10 @@ const KINDS: Record<string, Kind> = {
       'execution.step.resolved',
     ],
   },
-  steps: { name: 'Steps', types: ['execution.step.*', 'execution.batch.*'] },
+  steps: { name: 'Calls', types: ['execution.step.*', 'execution.batch.*'] },
   ends: { name: 'Outcomes', types: ['execution.completed', 'execution.failed', 'plan.rejected'] },
-  rules: { name: 'Skills and policies', types: ['skill.*', 'policy.*'], grant: 'skill.read' },
-  principals: { name: 'Principals', types: ['principal.*'], grant: 'principal.read' },
+  rules: { name: 'Tools and rules', types: ['skill.*', 'policy.*'], grant: 'skill.read' },
+  principals: { name: 'Users and agents', types: ['principal.*'], grant: 'principal.read' },
   budgets: { name: 'Budgets and limits', types: ['budget.*'], grant: 'execution.read' },
   incidents: { name: 'Incidents', types: ['incident.*'], grant: 'execution.read' },
 };
@@ -51,8 +58,6 @@ const MORE = 1000;
 /** Stored events are considered fully read after this much silence, even without confirmation. */
 const QUIET_MS = 2000;
 const PART = 50;
-/** The number of rows for which execution titles are loaded. */
-const TITLED_ROWS = 50;
 /** The maximum number of events kept in memory. To see more, users filter by type. */
 const MAX_EVENTS = 5000;
 
@@ -70,14 +75,12 @@ export function Log() {
   const kinds = Object.entries(KINDS).filter(([, { grant }]) => !grant || may(grant));
   return (
     <>
-      <div class="page-head">
-        <h1>Log</h1>
-        <p class="quiet">
-          {may('execution.read') ? 'All events in this workspace' : 'The events of your executions'}, exactly
-          as stored.
-        </p>
-      </div>
-      <nav class="files kinds" aria-label="Filter by event type">
+      <PageHeader
+        title="Event log"
+        description={`${may('execution.read') ? 'All events in this workspace' : 'The events of your requests'}, exactly as stored.`}
+        actions={<ExportButton name="events" rows={(signal) => exportedEvents(KINDS[chosen], signal)} />}
+      />
+      <nav class="views" aria-label="Filter by event type">
         {[['', { name: 'All events' }] as const, ...kinds].map(([key, { name }]) => (
           <a
             key={key}
@@ -160,11 +163,8 @@ function Stream({ kind }: { kind: Kind | undefined }) {
     setFresh([]);
     setEvents((before) => [...added, ...before].slice(0, MAX_EVENTS));
   };
-  const titles = useTitles(
-    useMemo(() => events.filter(isOfExecution).map(({ correlationid }) => correlationid), [events]).slice(
-      0,
-      TITLED_ROWS,
-    ),
+  const summaries = useSummaries(
+    useMemo(() => events.filter(isOfExecution).map(({ correlationid }) => correlationid), [events]),
   );
   const parts = Math.ceil(events.length / PART);
   return (
@@ -183,7 +183,7 @@ function Stream({ kind }: { kind: Kind | undefined }) {
       {Array.from({ length: parts }, (_, part) => (
         <ol key={part} class="log">
           {events.slice(part * PART, (part + 1) * PART).map((event) => (
-            <Entry key={event.id} event={event} title={titles.get(event.correlationid)} />
+            <Entry key={event.id} event={event} summary={summaries.get(event.correlationid)} />
           ))}
         </ol>
       ))}
@@ -202,7 +202,7 @@ function Stream({ kind }: { kind: Kind | undefined }) {
 
 const isOfExecution = (event: FeedEvent) => /^(?:intent|plan|execution)\./.test(nameOf(event));
 
-const Entry = memo(({ event, title }: { event: FeedEvent; title: string | undefined }) => {
+const Entry = memo(({ event, summary }: { event: FeedEvent; summary: CallSummary | undefined }) => {
   const [isOpen, open] = useState(false);
   const entry: HistoryEvent = fromFeedEvent(event, 'received');
   const id = event.correlationid;
@@ -220,7 +220,7 @@ const Entry = memo(({ event, title }: { event: FeedEvent; title: string | undefi
       <span class="log-about">
         {isOfExecution(event) ? (
           <a href={`/executions/${id}?version=${entry.version}`}>
-            <Line text={title ?? id} />
+            {summary ? <RequestTitle summary={summary} /> : <Line text={id} />}
           </a>
         ) : typeof entry.data.hash === 'string' ? (
           <a href={`/policies?bundle=${entry.data.hash}`}>{entry.data.hash.slice(0, 12)}</a>
@@ -254,4 +254,27 @@ function subject({ event, data }: HistoryEvent): string {
   const name =
     data.key ?? data.skillKey ?? data.about ?? data.principalId ?? (data.limit as JsonObject | undefined)?.of;
   return [name, data.version].filter((part) => typeof part === 'string').join(' ');
+}
+
+async function exportedEvents(kind: Kind | undefined, signal: AbortSignal) {
+  // One more event than the limit lets the export report that it is incomplete.
+  const events = await latestEvents(kind?.types, EXPORT_ROWS_MAX + 1, signal);
+  const ids = new Set(events.filter(isOfExecution).map(({ correlationid }) => correlationid));
+  const executions = await executionsById([...ids], {}, signal);
+  const titles = new Map(
+    executions.map(({ executionId, summary }) => [executionId, summary && plainText(summary.title)]),
+  );
+  return events.map((event) => {
+    const entry = fromFeedEvent(event, 'received');
+    const id = event.correlationid;
+    return {
+      Time: new Date(entry.at),
+      By: entry.actorId,
+      Event: describeEvent(entry),
+      About: titles.get(id) ?? (subject(entry) || id),
+      Step: entry.stepId,
+      Type: entry.event,
+      Link: ids.has(id) ? absoluteLink(`/executions/${id}?version=${entry.version}`) : undefined,
+    };
+  });
 }

@@ -1,6 +1,8 @@
 import type { ComponentChildren } from 'preact';
 import { address, get } from '../api/client';
 import { feedPosition, useFeed } from '../api/shared-feed';
+import { countOf } from '../model/count';
+import { localizeMoney } from '../model/money';
 import {
   automaticShare,
   columnsOf,
@@ -15,6 +17,7 @@ import {
 import { duration } from '../model/time';
 import { Bar, ColumnChart } from '../parts/charts';
 import { ErrorState, Skeleton, useLoad, useThrottled } from '../parts/load';
+import { PageHeader } from '../parts/page-header';
 import { Line } from '../parts/untrusted-text';
 import { setQuery, useLocation, withQuery } from '../router';
 import '../styles/overview.css';
@@ -45,20 +48,22 @@ export function Overview() {
   useFeed({ onEvents: refresh, restart: refresh });
   return (
     <>
-      <div class="page-head">
-        <h1>Overview</h1>
-        <nav class="choice" aria-label="Time range">
-          {RANGES.map((one) => (
-            <a
-              key={one.key}
-              href={withQuery(url, { range: one.key })}
-              aria-current={one.key === key ? 'true' : undefined}
-            >
-              {one.name}
-            </a>
-          ))}
-        </nav>
-      </div>
+      <PageHeader
+        title="Overview"
+        actions={
+          <nav class="choice" aria-label="Time range">
+            {RANGES.map((one) => (
+              <a
+                key={one.key}
+                href={withQuery(url, { range: one.key })}
+                aria-current={one.key === key ? 'true' : undefined}
+              >
+                {one.name}
+              </a>
+            ))}
+          </nav>
+        }
+      />
       {error !== undefined && !isLoading && <ErrorState error={error} retry={reload} />}
       {!value && isLoading && <Skeleton />}
       {value && (
@@ -70,8 +75,8 @@ export function Overview() {
             {value.budgets && <Budgets totals={value.budgets} />}
           </div>
           <p class="quiet">
-            Each execution counts in the period in which it was requested, in the time zone {timeZone}.
-            Previews and erased executions are not counted.
+            Each request counts in the period in which it was made, in the time zone {timeZone}. Previews and
+            erased requests are not counted.
           </p>
         </div>
       )}
@@ -85,7 +90,7 @@ function Headlines({ total, meanDecisionMs, unknownOutcomes }: Statistics) {
     <ul class="headlines">
       <li>
         <a href={address('/executions', { from: total.from })}>
-          Executions evaluated <b>{sizeOf(executions).toLocaleString('en')}</b>
+          Requests <b>{sizeOf(executions).toLocaleString('en')}</b>
         </a>
       </li>
       <li>
@@ -117,7 +122,7 @@ function Trends({
   const currency = currencies.find((one) => one === chosen) ?? currencies[0];
   return (
     <div class="charts">
-      <Chart title="Executions" empty={total.executions.length === 0 && 'No executions in this period.'}>
+      <Chart title="Requests" empty={total.executions.length === 0 && 'No requests in this period.'}>
         <ColumnChart columns={columnsOf(periods, isHourly)} total={dataOf(total)} names={EXECUTION_NAMES} />
       </Chart>
       <Chart
@@ -137,10 +142,11 @@ function Trends({
         )}
         <ColumnChart
           columns={columnsOf(periods, isHourly, currency)}
+          currency={currency}
           total={dataOf(total, currency)}
           names={MONEY_NAMES}
         />
-        <p class="quiet">Counts only actions whose manifest declares an amount.</p>
+        <p class="quiet">Counts only tools that declare an amount.</p>
       </Chart>
     </div>
   );
@@ -199,23 +205,24 @@ function Budgets({ totals }: { totals: NonNullable<Statistics['budgets']> }) {
             },
             index,
           ) => {
-            const steps = count === 1 ? '1 step' : `${count.toLocaleString('en')} steps`;
+            const calls = countOf(count, 'call');
             const keys = by.filter((key) => key !== 'actor' && key !== 'currency');
             return (
               <Bar
                 key={index}
                 label={<Line text={actorId ? `${name}: ${actorId}` : name} />}
-                value={amountText ?? steps}
+                value={amountText ? localizeMoney(amountText) : calls}
                 href={listLink(segment, from, undefined, actorId)}
                 share={threshold && threshold.usedPercent / 100}
                 isAlarming={threshold && threshold.usedPercent >= ALARMING_PERCENT}
               >
                 {threshold && (
                   <>
-                    {threshold.usedPercent}% of {threshold.label} in rule <Line text={threshold.policyId} /> ·{' '}
+                    {threshold.usedPercent}% of {localizeMoney(threshold.label)} in rule{' '}
+                    <Line text={threshold.policyId} /> ·{' '}
                   </>
                 )}
-                {amountText && `${steps} · `}
+                {amountText && `${calls} · `}
                 {window}
                 {keys.length > 0 && executionId && (
                   <>

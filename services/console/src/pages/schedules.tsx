@@ -1,14 +1,15 @@
 import { useState } from 'preact/hooks';
 import { ApiError, errorMessage, get, may, mayOwn, post } from '../api/client';
 import { feedPosition, useFeed } from '../api/shared-feed';
-import type { Schedule } from '../api/types';
-import { statusLabel } from '../model/labels';
+import type { CallSummary, Schedule } from '../api/types';
+import { OUTCOME_TONES } from '../model/call';
 import { Dialog, FormFooter } from '../parts/dialog';
 import { lazy } from '../parts/lazy';
 import { EmptyState, ErrorState, Skeleton, useLoad, useThrottled } from '../parts/load';
 import { StatusIcon } from '../parts/status-icon';
 import { Timestamp } from '../parts/time';
 import { UntrustedText } from '../parts/untrusted-text';
+import { useSummaries } from '../parts/use-summaries';
 import { useLocation, withQuery } from '../router';
 
 const REFRESH_MS = 1000;
@@ -43,6 +44,11 @@ function List() {
     restart: (position) => value && value.position !== position && soon(),
   });
   const items = value?.items ?? [];
+  const runs = items.flatMap(({ lastRun }) => lastRun ?? []);
+  const summaries = useSummaries(
+    runs.map((run) => run.executionId),
+    runs.map((run) => run.status).join(),
+  );
   return (
     <>
       <div class="page-head">
@@ -70,7 +76,12 @@ function List() {
       )}
       <ul class="incidents schedules">
         {items.map((schedule) => (
-          <Row key={schedule.scheduleId} schedule={schedule} choose={choose} />
+          <Row
+            key={schedule.scheduleId}
+            schedule={schedule}
+            last={summaries.get(schedule.lastRun?.executionId ?? '')}
+            choose={choose}
+          />
         ))}
       </ul>
       {chosen && <Disable schedule={chosen} close={() => choose(undefined)} refresh={reload} />}
@@ -78,12 +89,19 @@ function List() {
   );
 }
 
-function Row({ schedule, choose }: { schedule: Schedule; choose: (schedule: Schedule) => void }) {
+function Row({
+  schedule,
+  last,
+  choose,
+}: {
+  schedule: Schedule;
+  last: CallSummary | undefined;
+  choose: (schedule: Schedule) => void;
+}) {
   const { scheduleId, next, lastRun, disabledAt } = schedule;
-  const last = lastRun && statusLabel(lastRun);
   return (
     <li class={disabledAt ? 'over' : undefined} data-row tabIndex={-1}>
-      <StatusIcon tone={last?.tone ?? 'idle'} size={20} />
+      <StatusIcon tone={last ? OUTCOME_TONES[last.outcome] : 'idle'} size={20} />
       <div>
         <h2>{scheduleId}</h2>
         <p>
@@ -103,13 +121,13 @@ function Row({ schedule, choose }: { schedule: Schedule; choose: (schedule: Sche
               )}
             </span>
           )}
-          {lastRun && last && (
+          {lastRun && (
             <span>
               last run{' '}
               <a href={`/executions/${lastRun.executionId}`}>
                 <Timestamp at={lastRun.at} />
               </a>
-              : {last.label.toLowerCase()}
+              {last && `: ${last.outcomeText}`}
             </span>
           )}
           <span>

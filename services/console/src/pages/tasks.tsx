@@ -1,13 +1,17 @@
 import { get, may } from '../api/client';
 import { feedPosition, useFeed } from '../api/shared-feed';
 import type { TaskOverview } from '../api/types';
-import { taskLink } from '../model/task';
+import { TASK_STATUSES, taskLink } from '../model/task';
+import { AgentLink } from '../parts/call';
+import { absoluteLink, ExportButton } from '../parts/export-button';
 import { EmptyState, ErrorState, Skeleton, useLoad, useThrottled } from '../parts/load';
+import { PageHeader } from '../parts/page-header';
 import { StandingApprovals } from '../parts/standing-approvals';
 import { StatusIcon } from '../parts/status-icon';
 import { Timestamp } from '../parts/time';
-import { UntrustedText } from '../parts/untrusted-text';
+import { Line, UntrustedText } from '../parts/untrusted-text';
 import { useLocation, withQuery } from '../router';
+import '../styles/story.css';
 
 const REFRESH_MS = 1000;
 const STATUSES = { All: null, Open: 'open', Closed: 'closed', Expired: 'expired' } as const;
@@ -16,12 +20,14 @@ export function Tasks() {
   if (!useLocation().searchParams.has('standing')) return <TaskList />;
   return (
     <>
-      <div class="page-head">
-        <h1>Tasks</h1>
-        <a class="button" href="/tasks">
-          Back to tasks
-        </a>
-      </div>
+      <PageHeader
+        title="Tasks"
+        actions={
+          <a class="button" href="/tasks">
+            Back to tasks
+          </a>
+        }
+      />
       <StandingApprovals />
     </>
   );
@@ -42,34 +48,40 @@ function TaskList() {
   });
   return (
     <>
-      <div class="page-head">
-        <h1>Tasks</h1>
-        <nav class="choice" aria-label="Filter by status">
-          {Object.entries(STATUSES).map(([label, it]) => (
-            <a
-              key={label}
-              href={withQuery(url, { status: it, cursor: null })}
-              aria-current={it === status ? 'true' : undefined}
-            >
-              {label}
-            </a>
-          ))}
-        </nav>
-        {may('execution.read') && (
-          <a class="button" href="/tasks?standing=1">
-            View standing approvals
-          </a>
-        )}
-      </div>
+      <PageHeader
+        title="Tasks"
+        description="What people asked their agents to do."
+        actions={
+          <>
+            <nav class="choice" aria-label="Filter by status">
+              {Object.entries(STATUSES).map(([label, it]) => (
+                <a
+                  key={label}
+                  href={withQuery(url, { status: it, cursor: null })}
+                  aria-current={it === status ? 'true' : undefined}
+                >
+                  {label}
+                </a>
+              ))}
+            </nav>
+            {may('execution.read') && (
+              <a class="button" href="/tasks?standing=1">
+                View standing approvals
+              </a>
+            )}
+            <ExportButton name="tasks" rows={(signal) => exportedTasks(status, signal)} />
+          </>
+        }
+      />
       {error !== undefined && !isLoading && <ErrorState error={error} retry={reload} />}
       {!value && isLoading && <Skeleton rows={3} />}
       {value?.items.length === 0 && (
         <EmptyState title={status ? `No ${status} tasks` : 'No tasks'}>
           A task groups the calls that an agent makes for one request. The application that hosts the agent
-          opens it. Implicit tasks are not listed here. Open them from one of their executions.
+          opens it. Calls outside a task are on each <a href="/agents">agent’s page</a>.
         </EmptyState>
       )}
-      <ul class="incidents task">
+      <ul class="records">
         {value?.items.map((task) => (
           <Row key={task.taskId} task={task} />
         ))}
@@ -81,21 +93,22 @@ function TaskList() {
 
 function Row({ task }: { task: TaskOverview }) {
   return (
-    <li data-row tabIndex={-1}>
-      <StatusIcon tone={task.status === 'closed' ? 'done' : 'idle'} size={20} />
+    <li data-row>
+      <StatusIcon tone={task.status === 'closed' ? 'done' : 'idle'} />
       <div>
         <h2>
-          <UntrustedText text={task.request || task.taskId} length={200} />
+          <a href={taskLink(task.taskId)}>
+            {task.request ? <Line text={task.request} /> : `A task of ${task.agentId}`}
+          </a>
         </h2>
         <p class="facts">
-          <a href={taskLink(task.taskId)}>View calls</a>
-          <span>{task.status}</span>
+          <span>{TASK_STATUSES[task.status]}</span>
           <span>
-            agent <b>{task.agentId}</b>
+            Agent <AgentLink id={task.agentId} />
           </span>
           {task.endUser && (
             <span>
-              on behalf of <UntrustedText text={task.endUser} />
+              Asked by <UntrustedText text={task.endUser} />
             </span>
           )}
           <span>
@@ -105,4 +118,20 @@ function Row({ task }: { task: TaskOverview }) {
       </div>
     </li>
   );
+}
+
+async function* exportedTasks(status: string | null, signal: AbortSignal) {
+  let cursor: string | undefined;
+  do {
+    const page = await get<'task.list'>('/v1/task.list', { status, cursor, limit: 500 }, signal);
+    yield* page.items.map((task) => ({
+      Opened: new Date(task.openedAt),
+      Agent: task.agentId,
+      'Asked by': task.endUser,
+      Request: task.request,
+      Status: TASK_STATUSES[task.status],
+      Link: absoluteLink(taskLink(task.taskId)),
+    }));
+    cursor = page.nextCursor;
+  } while (cursor);
 }

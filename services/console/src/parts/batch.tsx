@@ -2,12 +2,13 @@
 import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
 import type { Json } from '../api/json';
-import type { BatchProgress } from '../api/types';
+import type { BatchProgress, CallSummary } from '../api/types';
 import { stepLink } from '../model/approval';
 import { describeProgress, findStep, itemInputs, itemsNeedingAttention } from '../model/batch';
 import type { State, StepState } from '../model/history';
 import { stepLabel } from '../model/labels';
-import { StatusBadge } from './plan-timeline';
+import { StepName } from './call';
+import { StatusBadge } from './status-icon';
 import { UntrustedText } from './untrusted-text';
 import { Value } from './value';
 
@@ -111,7 +112,7 @@ export function BatchStatus({ id, state, step }: StatusProps) {
   );
 }
 
-export function ItemsNeedingAttention({ id, state, step }: StatusProps) {
+export function ItemsNeedingAttention({ id, state, step, calls }: StatusProps & { calls: CallSummary[] }) {
   const items = itemsNeedingAttention(state, step.id);
   if (items.length === 0) return null;
   return (
@@ -120,8 +121,9 @@ export function ItemsNeedingAttention({ id, state, step }: StatusProps) {
       <ul class="batch-items">
         {items.map((item) => (
           <li key={item.id}>
-            <a href={stepLink(id, item.id)}>{item.id}</a>
-            {item.hasUnknownOutcome ? 'Outcome unknown' : item.error?.code}
+            <a href={stepLink(id, item.id)}>
+              <StepName id={item.id} calls={calls} />
+            </a>
             <StatusBadge {...stepLabel(item)} />
           </li>
         ))}

@@ -1,48 +1,24 @@
 import { useRef, useState } from 'preact/hooks';
+import type { Filter } from '../api/activity';
 import { get } from '../api/client';
 import type { ExecutionSummary } from '../api/types';
 import {
+  ACTIONS,
   appliesTo,
   type BulkAction,
   batchesOf,
-  type Filter,
   narrowFilter,
   type Progress,
   type Rejection,
   runBulkAction,
 } from '../model/bulk-actions';
+import { summaryOf } from '../model/call';
+import { countOf } from '../model/count';
 import { sentenceCase } from '../model/labels';
+import { RequestTitle } from './call';
 import { Dialog } from './dialog';
 import { useLoad } from './load';
-import { Line, Message } from './untrusted-text';
-
-const LABELS: Record<BulkAction, { title: string; doing: string; done: string; description: string }> = {
-  cancel: {
-    title: 'Cancel',
-    doing: 'Cancelling',
-    done: 'cancelled',
-    description: 'No new steps start. Running steps are allowed to finish.',
-  },
-  pause: {
-    title: 'Pause',
-    doing: 'Pausing',
-    done: 'paused',
-    description: 'No steps start until the execution is resumed. Votes are still accepted.',
-  },
-  resume: {
-    title: 'Resume',
-    doing: 'Resuming',
-    done: 'resumed',
-    description: 'Paused executions continue where they left off.',
-  },
-  retry: {
-    title: 'Retry',
-    doing: 'Retrying',
-    done: 'retried',
-    description:
-      'Each resumes at the failed step, and completed steps are not repeated. If a plan cannot resume, its unfinished compensations are retried.',
-  },
-};
+import { Message } from './untrusted-text';
 
 interface Props {
   action: BulkAction;
@@ -51,20 +27,26 @@ interface Props {
   close: () => void;
 }
 
-const executions = (count: number) =>
-  count === 1 ? '1 execution' : `${count.toLocaleString('en')} executions`;
+/** The number of requests that the confirmation names. */
+const NAMED = 5;
+
+const requests = (count: number) => countOf(count, 'request');
 
 export function Bulk({ action, of, close }: Props) {
   const [reason, setReason] = useState('');
   const [progress, setProgress] = useState<Progress>();
   const stop = useRef(new AbortController());
-  const labels = LABELS[action];
+  const labels = ACTIONS[action];
   const isFilter = !Array.isArray(of);
   const source = isFilter ? narrowFilter(action, of) : of.filter((row) => appliesTo(action, row));
   const counted = useLoad('count', async (signal) => {
-    if (Array.isArray(source)) return source.length;
-    if (!source) return 0;
-    return (await get<'execution.list'>('/v1/executions', { ...source, limit: 1 }, signal)).total;
+    if (!source) return { total: 0, items: [] };
+    if (Array.isArray(source)) return { total: source.length, items: source.slice(0, NAMED) };
+    return get<'execution.list'>(
+      '/v1/executions',
+      { ...source, limit: NAMED, includeSummaries: true },
+      signal,
+    );
   });
   const leave = () => {
     stop.current.abort();
@@ -72,7 +54,7 @@ export function Bulk({ action, of, close }: Props) {
   };
 
   if (progress) return <Report action={action} progress={progress} leave={leave} />;
-  const count = counted.value;
+  const count = counted.value?.total;
   const others = isFilter || count === undefined ? 0 : of.length - count;
   const run = (event: Event) => {
     event.preventDefault();
@@ -85,26 +67,34 @@ export function Bulk({ action, of, close }: Props) {
         count === undefined
           ? 'Counting…'
           : count > 0
-            ? `${labels.title} ${executions(count)}?`
+            ? `${labels.verb} ${requests(count)}?`
             : `Nothing to ${action}`
       }
       close={close}
     >
       <form onSubmit={run}>
+        {!!count && (
+          <ul class="dialog-subject">
+            {counted.value?.items.map((row) => (
+              <li key={row.executionId}>
+                <RequestTitle summary={summaryOf(row)} />
+              </li>
+            ))}
+            {count > NAMED && <li class="other-calls">and {(count - NAMED).toLocaleString('en')} more</li>}
+          </ul>
+        )}
         <p>
           {count === 0
-            ? `None of the selected executions can be ${labels.done} in their current status.`
-            : labels.description}
+            ? `None of the selected requests can be ${labels.done} in their current status.`
+            : labels.consequence}
         </p>
         {isFilter && !!count && (
-          <p class="quiet">
-            This includes all executions that match the filter, not only those on this page.
-          </p>
+          <p class="quiet">This includes all requests that match the filter, not only those on this page.</p>
         )}
         {others > 0 && !!count && (
           <p class="quiet">
-            {others === 1 ? '1 selected execution is' : `${others} selected executions are`} skipped because
-            of {others === 1 ? 'its' : 'their'} status.
+            {others === 1 ? '1 selected request is' : `${others} selected requests are`} skipped because of{' '}
+            {others === 1 ? 'its' : 'their'} status.
           </p>
         )}
         {action !== 'resume' && count !== 0 && (
@@ -119,7 +109,7 @@ export function Bulk({ action, of, close }: Props) {
           </button>
           {count !== 0 && (
             <button type="submit" class="main" disabled={!count}>
-              {labels.title} {count !== undefined && executions(count)}
+              {labels.verb} {count !== undefined && requests(count)}
             </button>
           )}
         </div>
@@ -130,15 +120,13 @@ export function Bulk({ action, of, close }: Props) {
 
 function Report({ action, progress, leave }: { action: BulkAction; progress: Progress; leave: () => void }) {
   const { total, done, rejected, isFinished, failure } = progress;
-  const labels = LABELS[action];
+  const labels = ACTIONS[action];
   const count = (value: number) => value.toLocaleString('en');
   const left = Math.max(0, total - done - rejected.length);
   return (
     <Dialog
       title={
-        isFinished
-          ? `${count(done)} of ${count(total)} ${labels.done}`
-          : `${labels.doing} ${executions(total)}`
+        isFinished ? `${count(done)} of ${count(total)} ${labels.done}` : `${labels.doing} ${requests(total)}`
       }
       close={leave}
     >
@@ -156,13 +144,16 @@ function Report({ action, progress, leave }: { action: BulkAction; progress: Pro
       {grouped(rejected).map(([why, rows]) => (
         <details key={why} class="rejections" open={rejected.length < 6}>
           <summary>
-            <b>{count(rows.length)} rejected.</b> <Message text={sentenceCase(why)} />
+            <b>
+              {count(rows.length)} not {labels.done}.
+            </b>{' '}
+            <Message text={sentenceCase(why)} />
           </summary>
           <ul>
             {rows.slice(0, 50).map(({ row }) => (
               <li key={row.executionId}>
                 <a href={`/executions/${row.executionId}`}>
-                  <Line text={row.text ?? row.executionId} />
+                  <RequestTitle summary={summaryOf(row)} />
                 </a>
               </li>
             ))}

@@ -1,5 +1,7 @@
+import type { ComponentChildren } from 'preact';
 import type { CallSummary, Sentence } from '../api/types';
-import { OUTCOME_TONES } from '../model/call';
+import { agentLink, OUTCOME_TONES } from '../model/call';
+import { countOf } from '../model/count';
 import { formatMoney, type MoneyValue } from '../model/money';
 import { StatusIcon } from './status-icon';
 import { CodeText, Message, UntrustedText } from './untrusted-text';
@@ -69,5 +71,55 @@ export function CallReason({ call }: { call: CallSummary }) {
         </details>
       )}
     </div>
+  );
+}
+
+/** The title of an execution: its most important call, and the number of others. */
+export function RequestTitle({ summary }: { summary: CallSummary }) {
+  return (
+    <>
+      <CallTitle call={summary} />
+      {!!summary.otherCalls && (
+        <span class="other-calls"> and {countOf(summary.otherCalls, 'more call')}</span>
+      )}
+    </>
+  );
+}
+
+/** Names a step by its call, or by its ID if the server did not summarize it. */
+export function StepName({ id, calls }: { id: string; calls: CallSummary[] }) {
+  const call = calls.find(({ stepId }) => stepId === id);
+  if (!call) return <bdi>{id}</bdi>;
+  const isAmbiguous = calls.some((other) => other !== call && other.title.text === call.title.text);
+  return (
+    <>
+      “<CallTitle call={call} />”{isAmbiguous && <bdi> ({id})</bdi>}
+    </>
+  );
+}
+
+export function StepNames({ ids, calls }: { ids: string[]; calls: CallSummary[] }) {
+  return (
+    <>
+      {ids.map((id, index) => (
+        <span key={id}>
+          {index > 0 && ', '}
+          <StepName id={id} calls={calls} />
+        </span>
+      ))}
+    </>
+  );
+}
+
+/** Names the call that a dialog acts on. */
+export function DialogSubject({ children }: { children: ComponentChildren }) {
+  return <p class="dialog-subject">{children}</p>;
+}
+
+export function AgentLink({ id }: { id: string }) {
+  return (
+    <a href={agentLink(id)}>
+      <bdi>{id}</bdi>
+    </a>
   );
 }

@@ -1,25 +1,26 @@
 import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
 import type { Verdict } from '../api/types';
+import { formatMoney } from '../model/money';
 import { type Column, type Datum, sizeOf, VERDICTS } from '../model/overview';
-import { totals } from '../model/totals';
 
 interface Props {
   columns: Column[];
   total: Datum[];
   names: Record<Verdict, string>;
+  /** Present if the sizes are minor units of money. */
+  currency?: string;
 }
 
 const AXIS_LABELS_MAX = 7;
 
 /** Stacked columns. The table has the same numbers and links, for keyboards, screen readers and fingers. */
-export function ColumnChart({ columns, total, names }: Props) {
+export function ColumnChart({ columns, total, names, currency }: Props) {
   // One denied request can be far larger than all payments.
   const [hidden, setHidden] = useState<Verdict[]>([]);
   const visible = (data: Datum[]) => data.filter(({ verdict }) => !hidden.includes(verdict));
   const largest = Math.max(...columns.map(({ data }) => sizeOf(visible(data))));
-  const peak = visible(columns.find(({ data }) => sizeOf(visible(data)) === largest)?.data ?? []);
-  const scale = totals(peak.map(({ text }) => text))[0] ?? largest.toLocaleString('en');
+  const scale = currency ? formatMoney({ minor: BigInt(largest), currency }) : largest.toLocaleString('en');
   const labelEvery = Math.ceil(columns.length / AXIS_LABELS_MAX);
   return (
     <>

@@ -1,17 +1,19 @@
 import { useState } from 'preact/hooks';
 import { ApiError, errorMessage, may } from '../api/client';
-import type { ExecutionRecord } from '../api/types';
-import { stepLink } from '../model/approval';
+import type { CallSummary, ExecutionRecord } from '../api/types';
 import { perform } from '../model/bulk-actions';
+import { callLink } from '../model/call';
+import { DialogSubject, StepName } from './call';
 import { Dialog, FormFooter } from './dialog';
 
 interface Props {
   record: ExecutionRecord;
+  calls: CallSummary[];
   refresh: () => void;
 }
 
 /** The compensation steps that a failed execution did not finish, each with a button that retries it. */
-export function UnfinishedCompensations({ record, refresh }: Props) {
+export function UnfinishedCompensations({ record, calls, refresh }: Props) {
   const [selected, select] = useState<string>();
   const steps = record.unfinishedCompensations ?? [];
   if (steps.length === 0) return null;
@@ -21,8 +23,8 @@ export function UnfinishedCompensations({ record, refresh }: Props) {
       <ul>
         {steps.map((stepId) => (
           <li key={stepId}>
-            <a href={stepLink(record.executionId, stepId)}>
-              <bdi>{stepId}</bdi>
+            <a href={callLink(record.executionId, stepId)}>
+              <StepName id={stepId} calls={calls} />
             </a>
             {may('execution.retry') && record.mayRetry !== false && (
               <button type="button" onClick={() => select(stepId)}>
@@ -32,12 +34,20 @@ export function UnfinishedCompensations({ record, refresh }: Props) {
           </li>
         ))}
       </ul>
-      {selected && <RetryDialog {...{ record, refresh }} stepId={selected} close={() => select(undefined)} />}
+      {selected && (
+        <RetryDialog {...{ record, calls, refresh }} stepId={selected} close={() => select(undefined)} />
+      )}
     </section>
   );
 }
 
-function RetryDialog({ record, stepId, refresh, close }: Props & { stepId: string; close: () => void }) {
+function RetryDialog({
+  record,
+  calls,
+  stepId,
+  refresh,
+  close,
+}: Props & { stepId: string; close: () => void }) {
   const [reason, setReason] = useState('');
   const [error, setError] = useState('');
   const [needsConfirmation, setNeedsConfirmation] = useState(false);
@@ -58,8 +68,11 @@ function RetryDialog({ record, stepId, refresh, close }: Props & { stepId: strin
     }
   };
   return (
-    <Dialog title={`Retry compensation ${stepId}?`} close={close}>
+    <Dialog title="Retry this compensation?" close={close}>
       <form onSubmit={submit}>
+        <DialogSubject>
+          <StepName id={stepId} calls={calls} />
+        </DialogSubject>
         <p>
           The compensation step runs again. The plan does not resume. If the effect was already reversed
           manually, resolve the step as done instead.

@@ -1,7 +1,7 @@
 import { memo } from 'preact/compat';
 import { useMemo, useState } from 'preact/hooks';
+import { describeEvent, eventTone } from '../model/event-text';
 import { type HistoryEvent, mentions } from '../model/history';
-import { describeEvent, eventTone } from '../model/labels';
 import { duration } from '../model/time';
 import { StatusIcon } from './status-icon';
 import { Timestamp } from './time';

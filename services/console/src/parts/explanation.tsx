@@ -1,26 +1,6 @@
 import type { Explanation } from '../api/types';
-import type { Tone } from '../model/labels';
-import { StatusIcon } from './status-icon';
 import { Timestamp } from './time';
 import { UntrustedText } from './untrusted-text';
-
-const TONES: Record<string, Tone> = {
-  approval: 'person',
-  start: 'person',
-  in_doubt: 'failed',
-  draft: 'held',
-  paused: 'held',
-  held: 'held',
-  capacity: 'held',
-  caller: 'active',
-  worker: 'failed',
-  retry: 'held',
-  time: 'held',
-  completed: 'done',
-  observed: 'done',
-  corrupt: 'failed',
-  rejected: 'refused',
-};
 
 const TIMESTAMP = /(\d{4}-\d\d-\d\dT[\d:.]+Z)/;
 
@@ -43,21 +23,13 @@ function Sentence({ text }: { text: string }) {
   );
 }
 
-/** Explains what an execution is waiting for and how to unblock it. `end` is the tone of its outcome. */
-export function ExplanationList({ items, end }: { items: Explanation[]; end: Tone }) {
+/** The engine's account of what an execution is waiting for, step by step. */
+export function ExplanationList({ items }: { items: Explanation[] }) {
   return (
     <ul class="explained">
       {items.map((item) => (
         <li key={`${item.kind} ${item.stepId} ${item.text}`}>
-          <StatusIcon tone={item.kind === 'failed' ? end : (TONES[item.kind] ?? 'active')} />
-          <p>
-            <Sentence text={item.text} />
-            {item.next && (
-              <span class="next">
-                <Sentence text={item.next} />
-              </span>
-            )}
-          </p>
+          <Sentence text={item.text} /> {item.next && <Sentence text={item.next} />}
         </li>
       ))}
     </ul>

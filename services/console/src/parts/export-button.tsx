@@ -1,4 +1,6 @@
 import { useEffect, useRef, useState } from 'preact/hooks';
+import { me } from '../api/client';
+import { inWorkspace } from '../api/workspace';
 import { countOf } from '../model/count';
 import { type CsvRow, EXPORT_ROWS_MAX, localTime, toCsv } from '../model/csv';
 import { useSubmit } from './use-submit';
@@ -58,6 +60,10 @@ export function ExportButton({ name, rows }: Props) {
     </span>
   );
 }
+
+/** Returns a link to a console page that works from a file, in the current workspace. */
+export const absoluteLink = (path: string) =>
+  location.origin + inWorkspace(location.origin + path, me.value?.workspace ?? '');
 
 function save(fileName: string, text: string) {
   const anchor = document.createElement('a');

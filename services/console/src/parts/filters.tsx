@@ -1,62 +1,90 @@
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
+import type { Filter } from '../api/activity';
 import { get } from '../api/client';
 import type { Status } from '../api/types';
-import type { Filter } from '../model/bulk-actions';
-import { setQuery } from '../router';
+import { type CallOutcome, OUTCOME_TONES } from '../model/call';
+import { PERIODS } from '../model/period';
+import { setQuery, withQuery } from '../router';
 import { useLoad, useThrottled } from './load';
-import type { StatusIcon } from './status-icon';
+import { StatusIcon } from './status-icon';
+import { serverNow } from './time';
 
-export interface View {
+interface View {
   key: string;
   name: string;
-  tone: Parameters<typeof StatusIcon>[0]['tone'];
+  outcome: CallOutcome;
   filter: Filter;
+  /** Whether the view is offered only while it has calls. */
+  isRare?: boolean;
 }
 
 const statuses = (...names: Status[]) => ({ statuses: names });
 
-/** A preview completes too, but runs nothing. */
-const COMPLETED = { ...statuses('completed'), mode: ['autonomous', 'assist'] };
+/** The executions that ended with one of these codes. An unknown outcome takes precedence over all of them. */
+const endedWith = (...errorCode: string[]) => ({ errorCode, mayHaveBeenDone: 'false' });
 
-/** The status groups that users can filter by. */
+const FAILURES = [
+  'STEP_FAILED',
+  'SKILL_UNAVAILABLE',
+  'DEADLINE_EXCEEDED',
+  'HISTORY_FULL',
+  'AGGREGATE_CORRUPT',
+  'compile',
+  'draft_timeout',
+];
+const IN_PROGRESS = statuses(
+  'received',
+  'awaiting_draft',
+  'drafted',
+  'compiled',
+  'verified',
+  'running',
+  'stopping',
+);
+/** A preview completes too, but runs nothing. */
+const DONE = { ...statuses('completed'), mode: ['autonomous', 'assist'] };
+
+/** The outcomes that users can filter by. `key` is the value of the `state` parameter. */
 export const VIEWS: View[] = [
-  { key: 'waiting', name: 'Awaiting approval', tone: 'person', filter: { waitingFor: 'approval' } },
+  { key: 'waiting', name: 'Waiting for approval', outcome: 'waiting', filter: { waitingFor: 'approval' } },
+  { key: 'active', name: 'In progress', outcome: 'running', filter: IN_PROGRESS },
+  { key: 'completed', name: 'Done', outcome: 'done', filter: DONE },
+  { key: 'rejected', name: 'Rejected', outcome: 'rejected', filter: endedWith('APPROVAL_REJECTED') },
   {
-    key: 'active',
-    name: 'In progress',
-    tone: 'active',
-    filter: statuses('received', 'awaiting_draft', 'drafted', 'compiled', 'verified', 'running', 'stopping'),
+    key: 'refused',
+    name: 'Denied by a rule',
+    outcome: 'denied',
+    filter: endedWith('POLICY_BLOCKED', 'policy'),
   },
-  { key: 'held', name: 'On hold', tone: 'held', filter: { waitingFor: 'hold' } },
-  { key: 'queued', name: 'Queued', tone: 'held', filter: { waitingFor: 'capacity' } },
-  { key: 'paused', name: 'Paused', tone: 'held', filter: statuses('paused') },
-  { key: 'failed', name: 'Failed or cancelled', tone: 'failed', filter: statuses('failed', 'corrupt') },
-  { key: 'unknown', name: 'Outcome unknown', tone: 'failed', filter: { mayHaveBeenDone: 'true' } },
-  { key: 'refused', name: 'Plan rejected', tone: 'refused', filter: statuses('rejected') },
-  { key: 'completed', name: 'Completed', tone: 'done', filter: COMPLETED },
+  { key: 'failed', name: 'Failed', outcome: 'failed', filter: endedWith(...FAILURES) },
+  { key: 'unknown', name: 'Outcome unknown', outcome: 'unknown', filter: { mayHaveBeenDone: 'true' } },
+  {
+    key: 'expired',
+    name: 'Expired',
+    outcome: 'expired',
+    filter: endedWith('APPROVAL_EXPIRED'),
+    isRare: true,
+  },
+  { key: 'cancelled', name: 'Cancelled', outcome: 'cancelled', filter: endedWith('CANCELLED'), isRare: true },
+  { key: 'held', name: 'On hold', outcome: 'held', filter: { waitingFor: 'hold' }, isRare: true },
+  { key: 'paused', name: 'Paused', outcome: 'held', filter: statuses('paused'), isRare: true },
+  { key: 'queued', name: 'Queued', outcome: 'running', filter: { waitingFor: 'capacity' }, isRare: true },
 ];
 
-const PERIODS: Record<string, [string, number]> = {
-  '1h': ['Last hour', 3_600_000],
-  '1d': ['Last 24 hours', 86_400_000],
-  '7d': ['Last 7 days', 7 * 86_400_000],
-  '30d': ['Last 30 days', 30 * 86_400_000],
-};
-
-const COUNT_MS = 2000;
+const COUNT_MS = 3000;
 
 export function filterOf(url: URL): Filter {
   const param = (name: string) => url.searchParams.get(name);
-  const period = PERIODS[param('since') ?? '']?.[1];
   return {
     search: param('text'),
     segment: param('segment'),
-    createdTo: param('to'),
     actorId: param('by'),
     riskTier: param('risk'),
     skillKey: param('skill'),
     scheduleId: param('schedule'),
-    createdFrom: period === undefined ? param('from') : new Date(Date.now() - period).toISOString(),
+    createdFrom: param('from'),
+    createdTo: param('to'),
+    ...PERIODS.get(param('since') ?? '')?.range(new Date(serverNow())),
   };
 }
 
@@ -83,11 +111,11 @@ export function SearchFilters({ url }: { url: URL }) {
       soon(name, event.currentTarget.value);
     };
   return (
-    <search class={isOpen ? 'search' : 'search closed'}>
+    <search class={isOpen ? 'call-search' : 'call-search closed'}>
       <input
         type="search"
-        placeholder="Text, ID, input or amount"
-        aria-label="Search executions"
+        placeholder="Search by amount, input, text or ID"
+        aria-label="Search calls"
         maxLength={200}
         value={text}
         onInput={typed('text', setText)}
@@ -97,16 +125,16 @@ export function SearchFilters({ url }: { url: URL }) {
       </button>
       <input
         class="filter"
-        placeholder="Any requester"
-        aria-label="Requester"
+        placeholder="Any agent"
+        aria-label="Agent"
         maxLength={128}
         value={requester}
         onInput={typed('by', setRequester)}
       />
       <input
         class="filter"
-        placeholder="Any skill"
-        aria-label="Skill"
+        placeholder="Any tool"
+        aria-label="Tool"
         maxLength={200}
         value={skill}
         onInput={typed('skill', setSkill)}
@@ -129,7 +157,7 @@ export function SearchFilters({ url }: { url: URL }) {
         onChange={(event) => setQuery({ since: event.currentTarget.value, from: null, to: null })}
       >
         <option value="">Any time</option>
-        {Object.entries(PERIODS).map(([name, [label]]) => (
+        {[...PERIODS].map(([name, { name: label }]) => (
           <option key={name} value={name}>
             {label}
           </option>
@@ -139,38 +167,38 @@ export function SearchFilters({ url }: { url: URL }) {
   );
 }
 
-/** Counts the executions in each group, applying the filters that all groups share. */
-export function useCounts(common: Filter): { of: (key: string) => string; reload: () => void } {
+type Counts = ReadonlyMap<string, number>;
+
+/** Counts the executions in each view, applying the filters that all views share. */
+export function useCounts(common: Filter): { counts: Counts | undefined; recount: () => void } {
   const { value, reload } = useLoad(`counts ${JSON.stringify(common)}`, async (signal) => {
-    const count = (filter: object) =>
-      get<'execution.list'>('/v1/executions', { ...common, ...filter, limit: 1 }, signal);
-    const [all, waiting, held, queued, unknown, completed] = await Promise.all([
-      count({ countByStatus: true }),
-      count({ waitingFor: 'approval' }),
-      count({ waitingFor: 'hold' }),
-      count({ waitingFor: 'capacity' }),
-      count({ mayHaveBeenDone: true }),
-      count(COMPLETED),
-    ]);
-    return grouped(all.counts ?? {}, {
-      all: all.total,
-      waiting: waiting.total,
-      held: held.total,
-      queued: queued.total,
-      unknown: unknown.total,
-      completed: completed.total,
-    });
+    const count = async ({ key, filter }: Pick<View, 'key' | 'filter'>): Promise<[string, number]> => {
+      const page = await get<'execution.list'>('/v1/executions', { ...common, ...filter, limit: 1 }, signal);
+      return [key, page.total];
+    };
+    return new Map(await Promise.all([{ key: 'all', filter: {} }, ...VIEWS].map(count)));
   });
-  const soon = useThrottled(reload, COUNT_MS);
-  return { of: (name) => value?.get(name)?.toLocaleString('en') ?? '–', reload: soon };
+  return { counts: value, recount: useThrottled(reload, COUNT_MS) };
 }
 
-/** `totals` holds the counts of the groups that are not defined by status. */
-function grouped(counts: Record<string, number>, totals: Record<string, number>): Map<string, number> {
-  const sum = ({ filter }: View) =>
-    ((filter.statuses ?? []) as Status[]).reduce((total, status) => total + (counts[status] ?? 0), 0);
-  return new Map([
-    ...VIEWS.map((view): [string, number] => [view.key, sum(view)]),
-    ...Object.entries(totals),
-  ]);
+export function OutcomeFilters({ url, counts }: { url: URL; counts: Counts | undefined }) {
+  const current = VIEWS.find(({ key }) => key === url.searchParams.get('state'));
+  const count = (key: string) => <b>{counts?.get(key)?.toLocaleString('en') ?? '–'}</b>;
+  return (
+    <nav class="views" aria-label="Filter by outcome">
+      <a href={withQuery(url, { state: null })} aria-current={current ? undefined : 'true'}>
+        All {count('all')}
+      </a>
+      {VIEWS.filter((view) => !view.isRare || view === current || counts?.get(view.key)).map((view) => (
+        <a
+          key={view.key}
+          href={withQuery(url, { state: view.key })}
+          aria-current={view === current ? 'true' : undefined}
+        >
+          <StatusIcon tone={OUTCOME_TONES[view.outcome]} size={14} />
+          {view.name} {count(view.key)}
+        </a>
+      ))}
+    </nav>
+  );
 }

@@ -2,12 +2,13 @@ import { memo } from 'preact/compat';
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
 import { type Axis, axisOf } from '../model/axis';
 import { describeProgress, itemsNeedingAttention } from '../model/batch';
+import { describeEvent, eventTone } from '../model/event-text';
 import { type HistoryEvent, isVisibleStep, type Span, type State, type StepState } from '../model/history';
-import { actionName, describeEvent, eventTone, stepLabel, type Tone } from '../model/labels';
+import { actionName, stepLabel, type Tone } from '../model/labels';
 import { layoutGraph, ordered, reduced, type Line as Track } from '../model/plan-graph';
 import { duration } from '../model/time';
 import { setQuery } from '../router';
-import { StatusIcon, StatusShape } from './status-icon';
+import { StatusShape } from './status-icon';
 
 /** The width of one lane, and the maximum total width. Lanes shrink when there are many. */
 const LANE = 20;
@@ -299,11 +300,3 @@ export function useMedia(query: string): boolean {
 }
 
 /** A status icon with its label. */
-export function StatusBadge({ tone, label }: { tone: Tone; label: string }) {
-  return (
-    <span class="state">
-      <StatusIcon tone={tone} />
-      <span>{label}</span>
-    </span>
-  );
-}

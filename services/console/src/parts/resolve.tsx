@@ -1,8 +1,9 @@
 import { useState } from 'preact/hooks';
 import { actionOfStep } from '../api/catalog';
 import { me, post } from '../api/client';
-import type { ExecutionRecord, Resolution, StepSummary } from '../api/types';
+import type { CallSummary, ExecutionRecord, Resolution, StepSummary } from '../api/types';
 import { resolutionChoices, retriedWith } from '../model/record';
+import { DialogSubject, StepName, StepNames } from './call';
 import { Dialog, FormFooter } from './dialog';
 import { reportTo, SchemaForm, useSchemaForm } from './form/schema-form';
 import { TextField } from './form/text-field';
@@ -11,8 +12,10 @@ import { useSubmit } from './use-submit';
 
 interface Props {
   record: ExecutionRecord;
+  calls: CallSummary[];
   step: StepSummary;
   refresh: () => void;
+  close: () => void;
 }
 
 /** Whether the user can resolve the step. A requester cannot resolve a step that requires approval. */
@@ -23,19 +26,7 @@ export function canResolve({ actor, mode }: ExecutionRecord, step: StepSummary):
 }
 
 /** Records the actual outcome of a step that failed or has an unknown outcome. */
-export function Resolve(props: Props) {
-  const [isOpen, setOpen] = useState(false);
-  return (
-    <div class="panel-action">
-      <button type="button" onClick={() => setOpen(true)}>
-        Resolve step…
-      </button>
-      {isOpen && <ResolveDialog {...props} close={() => setOpen(false)} />}
-    </div>
-  );
-}
-
-function ResolveDialog({ record, step, refresh, close }: Props & { close: () => void }) {
+export function ResolveDialog({ record, calls, step, refresh, close }: Props) {
   const choices = resolutionChoices(record, step);
   const [selected, setResolution] = useState<Resolution>();
   const resolution = selected && choices[selected] ? selected : undefined;
@@ -57,8 +48,11 @@ function ResolveDialog({ record, step, refresh, close }: Props & { close: () => 
     close();
   });
   return (
-    <Dialog title={`Resolve step ${step.id}`} close={close}>
+    <Dialog title="Did this call take effect?" close={close}>
       <form onSubmit={submit}>
+        <DialogSubject>
+          <StepName id={step.id} calls={calls} />
+        </DialogSubject>
         <fieldset class="choices">
           <legend>Check the target system, then select the outcome</legend>
           {Object.entries(choices).map(([one, [label, consequence]]) => (
@@ -81,15 +75,17 @@ function ResolveDialog({ record, step, refresh, close }: Props & { close: () => 
         <TextField label="How you verified the outcome" value={reason} change={setReason} required />
         {others.length > 0 && (
           <p class="note" role="alert">
-            <b>Continuing can also retry {others.join(', ')}</b>, possibly without a new vote. Check that no
-            other execution has done that work since.
+            <b>
+              Continuing can also retry <StepNames ids={others} calls={calls} />
+            </b>
+            , possibly without a new vote. Check that no other request has done that work since.
             {step.itemOf && ' To drop a failed item, only record the outcome, and then retry from that item.'}
           </p>
         )}
         {canStayStopped && (
           <label class="check">
             <input type="checkbox" checked={isRecordOnly} onChange={() => setRecordOnly(!isRecordOnly)} />
-            Only record the outcome, and keep the execution stopped
+            Only record the outcome, and keep the request stopped
           </label>
         )}
         <FormFooter

@@ -1,12 +1,13 @@
+import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
 import { actionOfStep } from '../api/catalog';
 import { ApiError, get, may, me, post } from '../api/client';
 import { type Json, stringifyJson } from '../api/json';
-import type { ExecutionRecord, StepSummary } from '../api/types';
+import type { ActionSummary, CallSummary, ExecutionRecord, StepSummary } from '../api/types';
 import { MASK } from '../model/form-values';
-import { actionName } from '../model/labels';
 import { retriedWith, retryResumesPlan } from '../model/record';
 import { canRetryFrom, repeatedEffects } from '../model/retry';
+import { DialogSubject, RequestTitle, StepName, StepNames } from './call';
 import { Dialog, FormFooter } from './dialog';
 import { reportTo, SchemaForm, useSchemaForm } from './form/schema-form';
 import { TextField } from './form/text-field';
@@ -14,21 +15,25 @@ import { useSubmit } from './use-submit';
 
 interface Props {
   record: ExecutionRecord;
+  calls: CallSummary[];
   /** The step to retry from. Without one, the execution resumes at its failed steps. */
   step?: StepSummary;
   refresh: () => void;
 }
 
+/** Whether a retry can start at this step, which also lets the user change its inputs. */
+export const canRetryAt = (step: StepSummary) =>
+  canRetryFrom(step) || (step.status === 'failed' && !step.undoes && !step.mayHaveBeenDone);
+
 export function RetryFromStep(props: Required<Props>) {
   const { record, step } = props;
   const [isOpen, setOpen] = useState(false);
-  const applies = canRetryFrom(step) || (step.status === 'failed' && !step.undoes && !step.mayHaveBeenDone);
-  if (!may('execution.retry') || record.status !== 'failed' || !retryResumesPlan(record) || !applies)
+  if (!may('execution.retry') || record.status !== 'failed' || !retryResumesPlan(record) || !canRetryAt(step))
     return null;
   return (
     <div class="panel-action">
       <button type="button" onClick={() => setOpen(true)}>
-        Retry from this step…
+        Retry from this call…
       </button>
       {isOpen && <RetryDialog {...props} close={() => setOpen(false)} />}
     </div>
@@ -42,21 +47,27 @@ const OTHERS = 'other failures';
 const toggled = (ids: string[], id: string) =>
   ids.includes(id) ? ids.filter((one) => one !== id) : [...ids, id];
 
-export function RetryDialog({ refresh, close, ...props }: Props & { close: () => void }) {
+interface DialogProps extends Props {
+  /** Names the request if there is no `step`. */
+  summary?: CallSummary;
+  close: () => void;
+}
+
+export function RetryDialog({ refresh, close, ...props }: DialogProps) {
   // The confirmations apply to the run that was displayed when the dialog opened.
-  const [{ record, step }] = useState(props);
+  const [{ record, calls, summary, step }] = useState(props);
   const [reason, setReason] = useState('');
   const [confirmed, setConfirmed] = useState<string[]>([]);
   // Only the server knows whether a step with an unknown outcome is safe to repeat.
   const [unsafe, setUnsafe] = useState<string[]>([]);
-  const [original, setOriginal] = useState<{ inputs: Json; schema: Json | undefined }>();
+  const [original, setOriginal] = useState<{ inputs: Json; action: ActionSummary | undefined }>();
   const [dropped, setDropped] = useState<string[]>([]);
   const isDropped = step !== undefined && dropped.includes(step.id);
   const [isMasked, setMasked] = useState(false);
-  const form = useSchemaForm(original?.schema, original?.inputs);
+  const form = useSchemaForm(original?.action?.input, original?.inputs, '', original?.action?.moneyInputs);
   const from = step && canRetryFrom(step) ? step.id : undefined;
 
-  const warnings = new Map<string, string>();
+  const warnings = new Map<string, ComponentChildren>();
   if (record.collectedAt) {
     warnings.set(
       COLLECTED,
@@ -69,16 +80,28 @@ export function RetryDialog({ refresh, close, ...props }: Props & { close: () =>
     .map(({ id }) => id);
   const others = failed.filter((id) => !dropped.includes(id));
   if (others.length > 0) {
-    warnings.set(OTHERS, `Also retry ${others.join(', ')}. No other execution has done that work since.`);
+    warnings.set(
+      OTHERS,
+      <>
+        Also retry <StepNames ids={others} calls={calls} />. No other request has done that work since.
+      </>,
+    );
   }
-  for (const { id, uses, action } of from ? repeatedEffects(record.steps ?? [], from) : []) {
+  for (const { id } of from ? repeatedEffects(record.steps ?? [], from) : []) {
     warnings.set(
       id,
-      `Repeat ${id} (${actionName(uses, action)}). It has completed, so its effect will happen again.`,
+      <>
+        Repeat <StepName id={id} calls={calls} />. It is done, so its effect will happen again.
+      </>,
     );
   }
   for (const id of unsafe)
-    warnings.set(id, `Repeat ${id}. Its outcome is unknown, so its effect may happen twice.`);
+    warnings.set(
+      id,
+      <>
+        Repeat <StepName id={id} calls={calls} />. Its outcome is unknown, so its effect may happen twice.
+      </>,
+    );
 
   const edit = useSubmit(async () => {
     if (!step) return;
@@ -90,7 +113,7 @@ export function RetryDialog({ refresh, close, ...props }: Props & { close: () =>
     const inputs = values?.find(({ stepId }) => stepId === step.id)?.inputs;
     if (inputs === undefined) throw new Error('The inputs of this step are not available.');
     if (!isMasked && stringifyJson(inputs).includes(MASK)) setMasked(true);
-    else setOriginal({ inputs, schema: action?.input });
+    else setOriginal({ inputs, action });
   });
 
   const { submit, isBusy, failure } = useSubmit(async () => {
@@ -126,17 +149,20 @@ export function RetryDialog({ refresh, close, ...props }: Props & { close: () =>
     setConfirmed(confirmed.filter((one) => one !== OTHERS));
   };
   return (
-    <Dialog title={step ? `Retry from step ${step.id}?` : 'Retry this execution?'} close={close}>
+    <Dialog title={step && calls.length > 1 ? 'Retry from this call?' : 'Retry this request?'} close={close}>
       <form onSubmit={submit}>
+        <DialogSubject>
+          {step ? <StepName id={step.id} calls={calls} /> : summary && <RequestTitle summary={summary} />}
+        </DialogSubject>
         <p>
           {from
-            ? 'This step runs again, and so does every finished step that depends on it. The execution then continues.'
-            : 'The execution resumes at all of its failed steps. Completed steps are not repeated. A failed step is sent again in full, so check that its tool did not do part of the work.'}
+            ? 'This call runs again, and so does every finished call that depends on it. The request then continues.'
+            : 'Every failed call is sent again in full, so check that its tool did not do part of the work. Calls that are done are not repeated.'}
         </p>
         {unsafe.length === 0 && record.mayHaveBeenDone && (
           <p class="note">
-            The outcome of {record.mayHaveBeenDone.join(', ')} is unknown. Check the target system before you
-            retry.
+            The outcome of <StepNames ids={record.mayHaveBeenDone} calls={calls} /> is unknown. Check the
+            target system before you retry.
           </p>
         )}
         {original && <SchemaForm form={form} label="Inputs" />}
@@ -150,7 +176,9 @@ export function RetryDialog({ refresh, close, ...props }: Props & { close: () =>
         {items.map((id) => (
           <label class="check" key={id}>
             <input type="checkbox" checked={dropped.includes(id)} onChange={() => toggleDropped(id)} />
-            Drop {id}, which also failed
+            <span>
+              Drop <StepName id={id} calls={calls} />, which also failed
+            </span>
           </label>
         ))}
         {!original &&
@@ -170,11 +198,11 @@ export function RetryDialog({ refresh, close, ...props }: Props & { close: () =>
         {warnings.size > 0 && (
           <div class="note" role="alert">
             <b>Check the target system before you repeat an effect.</b> Earlier effects are not reversed. A
-            step that failed without an effect can run under its earlier approval.
+            call that failed without an effect can run under its earlier approval.
             {[...warnings].map(([id, warning]) => (
               <label key={id} class="check">
                 <input type="checkbox" checked={confirmed.includes(id)} onChange={() => toggle(id)} />
-                {warning}
+                <span>{warning}</span>
               </label>
             ))}
           </div>
@@ -185,7 +213,7 @@ export function RetryDialog({ refresh, close, ...props }: Props & { close: () =>
           failure={failure || edit.failure}
           isDisabled={isBusy || confirmed.length < warnings.size}
         >
-          Retry execution
+          Retry request
         </FormFooter>
       </form>
     </Dialog>

@@ -1,4 +1,3 @@
-import { useState } from 'preact/hooks';
 import { post } from '../api/client';
 import { Dialog, FormFooter } from './dialog';
 import { reportTo, SchemaForm, useSchemaForm } from './form/schema-form';
@@ -8,22 +7,11 @@ interface Props {
   executionId: string;
   name: string;
   refresh: () => void;
+  close: () => void;
 }
 
 /** Sends the signal that a step is waiting for. */
-export function SendSignal(props: Props) {
-  const [isOpen, setOpen] = useState(false);
-  return (
-    <div class="panel-action">
-      <button type="button" onClick={() => setOpen(true)}>
-        Send signal…
-      </button>
-      {isOpen && <SignalDialog {...props} close={() => setOpen(false)} />}
-    </div>
-  );
-}
-
-function SignalDialog({ executionId, name, refresh, close }: Props & { close: () => void }) {
+export function SignalDialog({ executionId, name, refresh, close }: Props) {
   // Plans declare no schema for a signal's data.
   const form = useSchemaForm(undefined);
   const { submit, isBusy, failure } = useSubmit(async () => {
@@ -36,7 +24,7 @@ function SignalDialog({ executionId, name, refresh, close }: Props & { close: ()
   return (
     <Dialog title={`Send the signal ${name}`} close={close}>
       <form onSubmit={submit}>
-        <p>The execution continues, and later steps can read this JSON data. A signal cannot be withdrawn.</p>
+        <p>The request continues, and later calls can read this JSON data. A signal cannot be withdrawn.</p>
         <SchemaForm form={form} label="Data" />
         <FormFooter close={close} failure={failure} isDisabled={isBusy}>
           Send signal

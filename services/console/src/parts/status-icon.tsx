@@ -21,6 +21,15 @@ export function StatusIcon({ tone, size = 16 }: { tone: Tone; size?: number }) {
   );
 }
 
+export function StatusBadge({ tone, label }: { tone: Tone; label: string }) {
+  return (
+    <span class="state">
+      <StatusIcon tone={tone} />
+      <span>{label}</span>
+    </span>
+  );
+}
+
 export function StatusShape({ tone }: { tone: Tone }) {
   return (
     <>

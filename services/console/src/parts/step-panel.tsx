@@ -1,64 +1,83 @@
-import { get, may, mayFor } from '../api/client';
-import type { ExecutionRecord } from '../api/types';
+import { get, may } from '../api/client';
+import type { CallSummary, ExecutionRecord } from '../api/types';
 import { stepLink } from '../model/approval';
 import type { CastVote, State, StepState } from '../model/history';
 import { actionName, describeApprovers, isTimer, RESOLUTIONS, stepLabel } from '../model/labels';
 import { duration } from '../model/time';
 import { BatchStatus, ItemsNeedingAttention } from './batch';
+import { CallTitle, StepName } from './call';
 import { Cedar } from './cedar';
 import { Deputies, useDeputyPeriodKey } from './deputies';
 import { useLoad } from './load';
-import { StatusBadge } from './plan-timeline';
-import { canResolve, Resolve } from './resolve';
 import { RetryFromStep } from './retry';
-import { SendSignal } from './signal';
-import { Risk, StatusIcon } from './status-icon';
+import { Risk, StatusBadge, StatusIcon } from './status-icon';
 import { NotWaiting, StepApproval } from './step-approval';
 import { Age, Timestamp } from './time';
 import { Reasons, UntrustedText } from './untrusted-text';
 import { Value } from './value';
 
 interface Props {
-  id: string;
+  /** The current record and calls from the server. */
+  record: ExecutionRecord;
+  calls: CallSummary[];
   state: State;
   step: StepState;
   /** The step that compensates this step if the run fails. */
   compensation: StepState | undefined;
   isPast: boolean;
-  policyVersion: string | undefined;
-  /** The current record from the server. */
-  record: ExecutionRecord | undefined;
+  /** Whether to show the step as the engine stores it, with its ID, error code and attempts. */
+  isTechnical: boolean;
+  hasHeader: boolean;
   refresh: () => void;
 }
 
 /** The details of one step at the selected point in the history. */
-export function StepPanel({ id, state, step, compensation, isPast, policyVersion, record, refresh }: Props) {
-  const summary = isPast ? undefined : record?.steps?.find((one) => one.id === step.id);
+export function StepPanel(props: Props) {
+  const { record, calls, state, step, compensation, isPast, isTechnical, hasHeader, refresh } = props;
+  const id = record.executionId;
+  const summary = isPast ? undefined : record.steps?.find((one) => one.id === step.id);
+  const call = isTechnical ? undefined : calls.find(({ stepId }) => stepId === step.id);
   const periodKey = useDeputyPeriodKey(summary?.approval?.deputies ?? []);
-  const label = stepLabel(step);
   const attempts = step.spans.filter((span) => span.kind === 'run' && !step.batch);
   // `StepApproval` displays the current inputs, their corrections and the policy's reason.
   const pending = isPast || !may('execution.read') ? undefined : step.block;
-  const hasWaited = step.spans.some((span) => span.kind === 'person');
+  // Someone who follows a notification's link expects a vote. Other readers need only the outcome.
+  const isVoteOver =
+    !isPast &&
+    !step.block &&
+    step.spans.some((span) => span.kind === 'person') &&
+    !summary?.mayHaveBeenDone &&
+    may('execution.approve') &&
+    new URLSearchParams(location.search).has('step');
   return (
     <section class="panel" aria-label={`Step ${step.id}`}>
-      <header>
+      {hasHeader && call && !pending && (
         <h2>
-          <bdi>{step.id}</bdi>
+          <CallTitle call={call} />
         </h2>
-        <StatusBadge {...label} />
-        <code title={step.uses}>{actionName(step.uses, step.action)}</code>
-        <Risk tier={step.tier} />
-      </header>
+      )}
+      {hasHeader && !call && (
+        <header>
+          <h2>
+            <bdi>{step.id}</bdi>
+          </h2>
+          <StatusBadge {...stepLabel(step)} />
+          <code title={step.uses}>{actionName(step.uses, step.action)}</code>
+          <Risk tier={step.tier} />
+        </header>
+      )}
       {step.itemOf && (
         <p>
-          Part of the batch <a href={stepLink(id, step.itemOf)}>{step.itemOf}</a>
+          Part of the batch{' '}
+          <a href={stepLink(id, step.itemOf)}>
+            <StepName id={step.itemOf} calls={calls} />
+          </a>
         </p>
       )}
-      <ItemsNeedingAttention {...{ id, state, step }} />
+      <ItemsNeedingAttention {...{ id, state, step, calls }} />
       {step.block && (
         <div class="panel-vote">
-          {!pending && (
+          {!pending && !call && (
             <div>
               <Reasons text={step.block.reason} />
             </div>
@@ -79,33 +98,19 @@ export function StepPanel({ id, state, step, compensation, isPast, policyVersion
               id={id}
               stepId={step.id}
               blockId={pending.id}
-              revision={`${record?.version} ${periodKey}`}
+              revision={`${record.version} ${periodKey}`}
               refresh={refresh}
             />
           )}
         </div>
       )}
-      {!isPast && !step.block && hasWaited && <NotWaiting stepId={step.id} />}
-      {step.queuedFor && (
-        <p class="notice">
-          Waiting for a free slot: <code>{step.queuedFor.of}</code> has a concurrency limit of{' '}
-          {step.queuedFor.max}.
-        </p>
-      )}
-      {summary?.awaitedSignal && (
-        <p class="notice">
-          Waiting for the signal <code>{summary.awaitedSignal}</code>.
-        </p>
-      )}
-      {summary?.awaitedSignal && mayFor('execution.signal', record?.actor) && (
-        <SendSignal executionId={id} name={summary.awaitedSignal} refresh={refresh} />
-      )}
+      {isVoteOver && <NotWaiting stepId={step.id} />}
       {summary?.dueAt && isTimer(step) && (
         <p class="notice">
           Waiting until <Timestamp at={summary.dueAt} />.
         </p>
       )}
-      {step.error && (
+      {step.error && !call && (
         <p class="note note-failed">
           <b>{step.error.code}</b> {step.error.message && <UntrustedText text={step.error.message} />}
         </p>
@@ -130,7 +135,7 @@ export function StepPanel({ id, state, step, compensation, isPast, policyVersion
       )}
       {step.resolved && (
         <p class="note">
-          <b>{step.resolved.by}</b> resolved this step as {RESOLUTIONS[step.resolved.resolution]} at{' '}
+          <b>{step.resolved.by}</b> resolved this call as {RESOLUTIONS[step.resolved.resolution]} at{' '}
           <Timestamp at={step.resolved.at} />
           {step.resolved.reason && (
             <>
@@ -139,16 +144,7 @@ export function StepPanel({ id, state, step, compensation, isPast, policyVersion
           )}
         </p>
       )}
-      {record && summary && may('execution.resolve') && canResolve(record, summary) && (
-        <Resolve record={record} step={summary} refresh={refresh} />
-      )}
-      {record && summary?.mayHaveBeenDone && !(may('execution.resolve') && canResolve(record, summary)) && (
-        <p class="quiet">
-          You cannot resolve this step now. Resolving requires the grant <code>execution.resolve</code>, and
-          may require an approver other than the requester.
-        </p>
-      )}
-      {record && summary && <RetryFromStep record={record} step={summary} refresh={refresh} />}
+      {summary && hasHeader && <RetryFromStep {...{ record, calls, refresh }} step={summary} />}
       {step.skippedBecause ? (
         <p class="note">
           Skipped: <UntrustedText text={step.skippedBecause} />
@@ -162,7 +158,7 @@ export function StepPanel({ id, state, step, compensation, isPast, policyVersion
       )}
       {step.undoes && (
         <p>
-          Compensates <bdi>{step.undoes}</bdi>
+          Reverses <StepName id={step.undoes} calls={calls} />
         </p>
       )}
       {compensation && step.isBatch && (
@@ -207,7 +203,7 @@ export function StepPanel({ id, state, step, compensation, isPast, policyVersion
           {step.output === undefined ? <Hidden /> : <Value value={step.output} />}
         </>
       )}
-      {step.native !== undefined && (
+      {isTechnical && step.native !== undefined && (
         <details>
           <summary>Native result</summary>
           <Value value={step.native} form="data" />
@@ -223,7 +219,7 @@ export function StepPanel({ id, state, step, compensation, isPast, policyVersion
           </ul>
         </>
       )}
-      {attempts.length > 0 && (
+      {isTechnical && attempts.length > 0 && (
         <>
           <h3>Attempts</h3>
           <ol class="attempts">
@@ -247,7 +243,12 @@ export function StepPanel({ id, state, step, compensation, isPast, policyVersion
           </ol>
         </>
       )}
-      {step.verdict && may('policy.read') && <Rule id={id} step={step} policyVersion={policyVersion} />}
+      {step.verdict && may('policy.read') && (
+        <details class="panel-rules" open={isTechnical}>
+          <summary>Rules that applied</summary>
+          <Rule id={id} step={step} policyVersion={state.policyVersion} />
+        </details>
+      )}
     </section>
   );
 }
@@ -299,13 +300,12 @@ function Rule({
   });
   const policies = value?.policies ?? [];
   const verdict = {
-    autonomous: 'This step can run automatically',
-    assist: 'This step requires approval',
-    blocked: 'Policy denies this step',
+    autonomous: 'This call can run automatically',
+    assist: 'This call requires approval',
+    blocked: 'A rule denies this call',
   };
   return (
     <>
-      <h3>Policy decision</h3>
       <p>{step.verdict && verdict[step.verdict]}.</p>
       {step.reasons.length > 0 && <Reasons text={step.reasons.join('; ')} />}
       {policies.map((policy) => (

@@ -1,0 +1,108 @@
+/** Arranges what an agent did into totals and a story that reads from top to bottom. */
+import type { Activity } from '../api/activity';
+import type { CallSummary } from '../api/types';
+import { isStopped, summaryOf } from './call';
+import { type MoneyValue, minorOf, sumMoney } from './money';
+
+/** A call, and the execution that it belongs to. */
+export interface Entry {
+  call: CallSummary;
+  execution: Activity;
+}
+
+export const createdAt = (execution: Activity) => new Date(execution.createdAt ?? execution.updatedAt);
+
+/** Returns an execution's calls. A batch stands for its items, so that nothing is counted twice. */
+export function entriesOf(execution: Activity): Entry[] {
+  const calls = execution.calls?.filter(({ itemOf }) => !itemOf) ?? [];
+  return (calls.length > 0 ? calls : [summaryOf(execution)]).map((call) => ({ call, execution }));
+}
+
+/** Whether a person must decide or repair something. */
+export const needsAttention = ({ outcome }: CallSummary) =>
+  ['unknown', 'waiting', 'failed'].includes(outcome);
+
+export interface Totals {
+  calls: number;
+  moved: MoneyValue[];
+  stopped: number;
+  attention: number;
+  /** The payments that `moved` omits, because their outcome is unknown. */
+  unknownPayments: number;
+  /** The payments that `moved` omits, because they have no amount that the reader may see. */
+  unpricedPayments: number;
+}
+
+/** Uses only each execution's summary, so that a list and a page of details agree. */
+export function totalsOf(executions: Activity[]): Totals {
+  const summaries = executions.map(summaryOf);
+  const payments = summaries.filter(({ effect }) => effect === 'money');
+  return {
+    calls: summaries.reduce((sum, { otherCalls = 0 }) => sum + 1 + otherCalls, 0),
+    moved: sumMoney(summaries.flatMap(({ moved = [] }) => moved)),
+    stopped: summaries.filter(isStopped).length,
+    attention: summaries.filter(needsAttention).length,
+    unknownPayments: payments.filter(({ outcome }) => outcome === 'unknown').length,
+    unpricedPayments: payments.filter((one) => one.outcome === 'done' && !one.amount && !one.moved?.length)
+      .length,
+  };
+}
+
+export interface Payment extends Entry {
+  paid: MoneyValue;
+}
+
+/** Returns the largest payments that were made, for each currency. Amounts in different currencies do not compare. */
+export function largestPayments(executions: Activity[], perCurrency: number): Payment[] {
+  const payments = executions
+    .flatMap(entriesOf)
+    .flatMap((entry) => (entry.call.moved ?? []).map((paid) => ({ ...entry, paid })))
+    .filter(({ paid }) => minorOf(paid) > 0n)
+    .sort((a, b) => Number(minorOf(b.paid) - minorOf(a.paid)));
+  const currencies = [...new Set(payments.map(({ paid }) => paid.currency))].sort();
+  return currencies.flatMap((currency) =>
+    payments.filter(({ paid }) => paid.currency === currency).slice(0, perCurrency),
+  );
+}
+
+export interface Day {
+  date: Date;
+  chapters: Chapter[];
+}
+
+/** One day's calls of one task, or consecutive calls that belong to no known task. */
+export interface Chapter {
+  taskId: string | undefined;
+  executions: Activity[];
+}
+
+/** Groups executions by day and by task, oldest first. Only the tasks in `taskIds` form a group. */
+export function daysOf(executions: Activity[], taskIds: { has: (id: string) => boolean }): Day[] {
+  const days: Day[] = [];
+  for (const execution of executions.toReversed().sort((a, b) => +createdAt(a) - +createdAt(b))) {
+    const date = createdAt(execution);
+    let day = days.at(-1);
+    if (day?.date.toDateString() !== date.toDateString()) {
+      day = { date, chapters: [] };
+      days.push(day);
+    }
+    const taskId = execution.taskId && taskIds.has(execution.taskId) ? execution.taskId : undefined;
+    const chapter = taskId ? day.chapters.find((one) => one.taskId === taskId) : day.chapters.at(-1);
+    if (chapter && chapter.taskId === taskId) chapter.executions.push(execution);
+    else day.chapters.push({ taskId, executions: [execution] });
+  }
+  return days;
+}
+
+/** Joins consecutive reads into runs. A read that was stopped or needed approval stays on its own. */
+export function runsOf(entries: Entry[]): Entry[][] {
+  const isRoutine = ({ call }: Entry) =>
+    call.effect === 'read' && call.outcome === 'done' && !call.approvedBy?.length && !call.trial;
+  const runs: Entry[][] = [];
+  for (const entry of entries) {
+    const run = runs.at(-1);
+    if (run?.[0] && isRoutine(run[0]) && isRoutine(entry)) run.push(entry);
+    else runs.push([entry]);
+  }
+  return runs;
+}
