@@ -49,13 +49,12 @@ function batch(length: number) {
 }
 
 test('dropping an item keeps the approval of its batch open', () => {
-  const { add, state, step, label } = batch(3);
+  const { add, step, label } = batch(3);
   expect(describeEvent(add('rejected', 'pay-1', { reason: 'duplicate' }, 'blocked'))).toBe(
     'dropped the item',
   );
   expect([label('pay'), label('pay-1')]).toEqual(['Waiting for approval', 'Dropped']);
   expect(step('pay').batch).toMatchObject({ remaining: 2, skipped: 1, dropped: [{ reason: 'duplicate' }] });
-  expect(state().lastAction).toBeUndefined();
   expect(describeEvent(add('rejected', 'pay'))).toBe('rejected');
 });
 

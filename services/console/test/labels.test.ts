@@ -221,9 +221,8 @@ test('a step is queued until it starts or is held', () => {
     queued,
     ['execution.step.started', { attempt: 1 }],
   );
-  const labels = [7, 9, 10].map((version) => refundLabel(history, version));
-  expect(labels).toEqual(['Queued', 'Queued', 'Running']);
-  expect(stateAt(history, 8).steps.get('refund')).toMatchObject({ hold, queuedFor: undefined });
+  const labels = [7, 8, 9, 10].map((version) => refundLabel(history, version));
+  expect(labels).toEqual(['Queued', 'On hold', 'Queued', 'Running']);
   expect(history.map(describeEvent)).toContain('Queued for shop (concurrency limit: 2)');
   expect(refundStep(history)?.queuedFor).toBeUndefined();
 });

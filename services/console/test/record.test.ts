@@ -14,14 +14,13 @@ const record: ExecutionRecord = {
   steps: [step],
 };
 
-test('the record supplies the current risk tier and the awaited signal', () => {
+test('the record supplies the awaited signal', () => {
   const current: ExecutionRecord = {
     ...record,
-    riskTier: 'high',
     steps: [{ ...step, awaitedSignal: 'delivered' }],
   };
   const state = withRecord(stateOfRecord(record), current);
-  expect([state.tier, state.steps.get('pay')?.awaitedSignal]).toEqual(['high', 'delivered']);
+  expect(state.steps.get('pay')?.awaitedSignal).toBe('delivered');
 });
 
 test('a rollback accepts only done and not_done', () => {

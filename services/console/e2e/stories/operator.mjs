@@ -8,7 +8,7 @@ import { story } from '../story.mjs';
 const REASON = 'The agent refunds <b>every</b> order twice';
 const button = (scope, name) => scope.getByRole('button', { name, exact: true });
 const banner = (page) => page.getByRole('list', { name: 'Active holds' });
-const verdict = (page, text) => page.locator('.verdict p').filter({ hasText: text }).waitFor();
+const verdict = (page, text) => page.locator('.verdict-outcome').filter({ hasText: text }).waitFor();
 
 async function checkHeader(page) {
   const pages = page.getByRole('navigation', { name: 'Pages' });
@@ -73,7 +73,13 @@ await story({
     await approver.getByText('Refund Bela').first().waitFor();
     const page = await open(olga, `/executions/${lost}`);
     const dialog = page.getByRole('dialog');
-    await button(page, 'Resolve step…').waitFor();
+    await button(page, 'Resolve…').waitFor();
+
+    // An unknown payment leads with its sum and with the action that cannot pay twice.
+    await page.getByRole('heading', { level: 1, name: '24.50 EUR' }).waitFor();
+    assert.deepEqual(await page.locator('.verdict button').allTextContents(), ['Resolve…', 'Retry']);
+    assert.equal((await page.locator('main').innerText()).match(/unknown|may already/gi).length, 1);
+    await checkPage('execution-unknown', page);
 
     // The stop needs no further code, and a misspelled name is caught.
     await page.route('**/assets/**', (route) => route.abort());
@@ -103,9 +109,9 @@ await story({
 
     // The agent's approved payments wait, while another requester's payment is made.
     for (const [id, state] of [
-      [unrelated, /completed/i],
-      [wanted, /held by olga/i],
-      [unwanted, /held by olga/i],
+      [unrelated, /^Done/],
+      [wanted, /hold by olga/],
+      [unwanted, /hold by olga/],
     ]) {
       await approve(id);
       await page.goto(`${base}/executions/${id}`);
@@ -113,17 +119,18 @@ await story({
     }
     assert.deepEqual(paid(), ['Ann', 'Chen']);
     await button(page, 'Cancel').click();
-    await button(dialog, 'Cancel execution').click();
+    await dialog.getByText('Mallory').waitFor();
+    await button(dialog, 'Cancel request').click();
     await verdict(page, /cancelled/i);
 
     await page.goto(`${base}/executions/${lost}`);
     await button(page, 'Retry').click();
-    await button(dialog, 'Retry execution').click();
+    await button(dialog, 'Retry request').click();
     await dialog.getByLabel('its effect may happen twice').waitFor();
-    assert(await button(dialog, 'Retry execution').isDisabled());
+    assert(await button(dialog, 'Retry request').isDisabled());
     await button(dialog, 'Back').click();
 
-    await button(page, 'Resolve step…').click();
+    await button(page, 'Resolve…').click();
     await dialog.getByLabel('Mark as done').check();
     await dialog.getByLabel('status', { exact: true }).fill('200');
     await dialog.getByLabel('How you verified the outcome').fill('The bank statement lists it');
@@ -132,11 +139,11 @@ await story({
     await checkPage('resolve-output', page);
     await dialog.getByLabel('paymentId').fill(bank.payments[0].paymentId);
     await button(dialog, 'Resolve and continue').click();
-    await page.getByText('resolved the step as done').first().waitFor();
+    await verdict(page, /resolved by olga/);
 
     await button(page, 'Lift hold…').click();
     await dialog.getByRole('link', { name: 'Review held executions' }).click();
-    await page.getByRole('link', { name: 'Refund Bela' }).waitFor();
+    await page.getByRole('row', { name: 'Refund Bela' }).waitFor();
     assert.equal(await page.getByText('Refund Chen').count(), 0);
     await button(page, 'Lift hold…').click();
     await button(dialog, 'Lift hold').click();
@@ -144,7 +151,7 @@ await story({
     await holdNotice.waitFor({ state: 'detached' });
     for (const id of [lost, wanted]) {
       await page.goto(`${base}/executions/${id}`);
-      await verdict(page, /completed/i);
+      await verdict(page, /^Done/);
     }
     assert.deepEqual(paid(), ['Ann', 'Chen', 'Bela']);
     const { values } = await call(olga, 'execution.get', { executionId: lost, includePayloads: true });
@@ -163,8 +170,8 @@ await story({
     await page.goto(`${base}/executions/${batch}?step=pay-1`);
     await button(page, 'Retry').waitFor();
     bank.lockedAccounts.clear();
-    await button(page, 'Resolve step…').click();
-    await dialog.getByText('Continuing can also retry pay-0').waitFor();
+    await button(page, 'Resolve…').click();
+    await dialog.getByText(/Continuing can also retry .*Dara/).waitFor();
     await dialog.getByLabel('Mark as done').check();
     await dialog.getByLabel('status', { exact: true }).fill('200');
     await dialog.getByLabel('paymentId').fill(bank.payments.at(-1).paymentId);
@@ -173,13 +180,13 @@ await story({
     await button(dialog, 'Record outcome').click();
     await dialog.waitFor({ state: 'detached' });
     await page.goto(`${base}/executions/${batch}?step=pay-0`);
-    await button(page, 'Retry from this step…').click();
+    await button(page, 'Retry from this call…').click();
     await dialog.getByLabel('Drop this item permanently').check();
-    await dialog.getByLabel('Also retry pay-2').waitFor();
+    await dialog.getByLabel(/Also retry .*Finn/).waitFor();
     assert(await dialog.locator('[type=submit]').isDisabled());
-    await dialog.getByLabel('Drop pay-2').check();
+    await dialog.getByLabel(/^Drop .*Finn/).check();
     await dialog.locator('[type=submit]').click();
-    await verdict(page, /completed/i);
+    await verdict(page, /^Done/);
     assert.deepEqual(paid().slice(3), ['Emil']);
   },
 });

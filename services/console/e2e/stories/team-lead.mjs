@@ -1,6 +1,7 @@
-// A team lead reads the overview, follows it to the executions, and searches them. The bank's records are the reference.
+// A team lead reads the overview, follows it to the calls, and searches and exports them. The bank's records are the reference.
 
 import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
 
 import { installBank, PAY, pay } from '../bank.mjs';
 import { story } from '../story.mjs';
@@ -14,6 +15,15 @@ when { context has limits.monthly.amount && context.limits.monthly.amount.minor 
 const SECRET = 'correct-horse-battery';
 const FIRST_VIEW_BYTES_MAX = 100_000;
 
+/** Returns the lines of the page's export. */
+async function exported(page) {
+  const download = page.waitForEvent('download');
+  await page.getByRole('button', { name: 'Export CSV' }).click();
+  return readFileSync(await (await download).path(), 'utf8')
+    .trimEnd()
+    .split('\r\n');
+}
+
 await story({
   setUp: (plane) =>
     installBank(plane, ({ actions }) => {
@@ -25,7 +35,7 @@ await story({
 
   async play({ base, tokens, call, open, checkPage, payments, loseNextResponse }) {
     const page = await open(tokens.approver, '/overview', { timezoneId: 'Asia/Kathmandu' });
-    await page.getByText('No executions in this period.').waitFor();
+    await page.getByText('No requests in this period.').waitFor();
     await checkPage('overview-empty', page);
 
     const { trust } = (await call(tokens.admin, 'policy.get')).bundle;
@@ -153,14 +163,42 @@ await story({
       assert.deepEqual(await find(tokens.approver, search), [], search);
     assert.deepEqual(await find(viewer, small.executionId.toUpperCase()), [small.text]);
 
-    await page.getByRole('link', { name: 'Executions evaluated 6' }).waitFor();
+    await page.getByRole('link', { name: 'Requests 6' }).waitFor();
     await checkPage('overview', page);
-    await page.getByRole('link', { name: '1330.50 EUR' }).click();
+    await page.getByRole('link', { name: '1,330.50 EUR' }).click();
     await page.getByText('1 of 1').waitFor();
     await page.getByRole('row', { name: batch.text }).waitFor();
     await page.goBack();
     await page.getByRole('link', { name: 'Unknown outcomes to resolve 1' }).click();
     await page.getByRole('row', { name: lost.text }).getByText('Outcome unknown').waitFor();
+
+    // The agent's page agrees with the overview, also for a reader without access to inputs.
+    await page.getByRole('link', { name: 'submitter', exact: true }).click();
+    const reader = await open(viewer, '/agents?id=submitter');
+    for (const one of [page, reader]) {
+      await one.locator('.totals').getByText('1,355.40 EUR').waitFor();
+      await one.getByText('Excludes 1 payment with an unknown outcome').waitFor();
+      const largest = one.getByRole('region', { name: 'Largest payments' }).getByRole('listitem').first();
+      assert.match(await largest.innerText(), /^1,330\.50 EUR.*Approved by approver$/s);
+      await one.locator('.story').getByText('Rejected by approver').waitFor();
+    }
+    assert.doesNotMatch(await reader.content(), /müller|Fixed Ltd/);
+    await checkPage('agent', page);
+    await page.getByRole('link', { name: 'Yesterday' }).click();
+    await page.getByText('No calls in this period').waitFor();
+
+    const german = await open(tokens.approver, '/executions?by=submitter', { locale: 'de-DE' });
+    await german.getByRole('row', { name: '24,50 EUR' }).waitFor();
+    const [heading, ...rows] = await exported(german);
+    assert.match(heading, /^\uFEFFTime \(.+\);Requester;Summary;Tool;Target;Amount;Moved;Currency;Outcome;/);
+    assert(rows.some((row) => row.includes(';müller@example.com;24,50;24,50;EUR;Done automatically;')));
+    assert(rows.some((row) => /;60,00;;EUR;Rejected by approver;.*Not returned/.test(row)));
+    assert(!rows.join().includes(SECRET));
+    await german.getByRole('link', { name: 'Denied by a rule 1' }).click();
+    await german.getByText('1 of 1').waitFor();
+    assert.equal((await exported(german)).length, 2);
+    await german.goto(`${base}/log?kind=people`);
+    assert.equal((await exported(german)).length, 4);
 
     const resolution = {
       stepId: 'pay',

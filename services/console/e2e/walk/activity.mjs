@@ -5,12 +5,12 @@ import assert from 'node:assert/strict';
 export function activitySteps(walk) {
   const { page, context, base, run, options, state, submit, checkPage, heading, goTo, openInNewContext } =
     walk;
-  const sentence = page.locator('.verdict p');
-  const executions = () => page.getByRole('table', { name: 'Executions' });
+  const sentence = page.locator('.verdict');
+  const executions = () => page.getByRole('table', { name: 'Calls' });
 
   return {
     async 'watch an execution go live'() {
-      await page.getByRole('table').or(page.getByText('No executions yet')).first().waitFor();
+      await page.getByRole('table').or(page.getByText('No calls yet')).first().waitFor();
       const first = page.getByRole('row').nth(1);
       const before = (await first.count()) ? await first.textContent() : undefined;
       const text = `Greet the first guest ${run}`;
@@ -26,34 +26,41 @@ export function activitySteps(walk) {
         await fresh.click();
       }
       const row = page.getByRole('row', { name: text });
-      await row.getByRole('button', { name: 'Awaiting approval' }).click();
-      await executions().getByText(/greet/).first().waitFor();
+      await row.getByText('Waiting for an approver').waitFor();
       await checkPage('executions');
-      await row.getByRole('link').click();
-      await heading(text).waitFor();
-      await sentence.getByText(/wait.+ to review greet/).waitFor();
+      await row.getByRole('link').first().click();
+      await heading(/and 1 more call$/).waitFor();
+      await sentence.getByText('Waiting for an approver').waitFor();
       await checkPage('execution-waiting');
     },
 
     async 'slide through a trace'() {
       await page.goto(`${base}/executions/${state.firstExecution}`);
-      await sentence.getByText(/completed in .+, approved by/).waitFor();
+      await sentence.getByText(/^Done, approved by/).waitFor();
       const slider = page.getByRole('slider');
+      assert.equal(await slider.count(), 0, 'the summary shows the timeline');
+      await checkPage('execution-completed');
+      await page.getByRole('link', { name: 'History' }).click();
       await slider.focus();
       await page.keyboard.press('Home');
-      await sentence.getByText('creating a plan').waitFor();
-      await page.waitForURL('**version=1');
-      for (let moves = 0; !(await sentence.textContent()).includes('to review greet'); moves += 1) {
+      await page.waitForURL(/version=1\b/);
+      const event = page.locator('.player p');
+      await event.getByText('submitted the request').waitFor();
+      for (let moves = 0; !(await event.textContent()).includes('Waiting for approval'); moves += 1) {
         assert(moves < 20, 'the slider never shows the first wait');
         await page.keyboard.press('ArrowRight');
       }
       await checkPage('execution-past');
       // The URL alone restores the same point in the history.
       await page.reload();
-      await sentence.getByText('to review greet').waitFor();
-      await page.getByRole('button', { name: /^Show (current|final) state$/ }).click();
-      await sentence.getByText(/completed in/).waitFor();
-      await checkPage('execution-completed');
+      await event.getByText('Waiting for approval').waitFor();
+      assert.equal(
+        await page.getByRole('button', { name: 'Approve' }).count(),
+        0,
+        'a past request takes votes',
+      );
+      await page.getByRole('button', { name: 'Show final state' }).click();
+      await event.getByText('Done').waitFor();
     },
 
     async 'retry ten executions that match a filter'() {
@@ -67,13 +74,13 @@ export function activitySteps(walk) {
         `/executions?text=${encodeURIComponent(text)}`,
         options.operator,
       );
-      await operator.getByRole('link', { name: /^Failed or cancelled 10$/ }).click();
+      await operator.getByRole('link', { name: /^Failed 10$/ }).click();
       await operator.getByText('10 of 10').waitFor();
-      await operator.getByLabel('Select all loaded executions').check();
+      await operator.getByLabel('Select all loaded calls').check();
       await operator.getByRole('button', { name: 'Retry…' }).click();
-      await operator.getByRole('heading', { name: 'Retry 10 executions?' }).waitFor();
+      await operator.getByRole('heading', { name: 'Retry 10 requests?' }).waitFor();
       await operator.getByLabel('Reason').fill('Patience');
-      await operator.getByRole('button', { name: 'Retry 10 executions' }).click();
+      await operator.getByRole('button', { name: 'Retry 10 requests' }).click();
       await operator.getByRole('heading', { name: '10 of 10 retried' }).waitFor();
       await operator.getByRole('button', { name: 'Done' }).click();
       await operator.context().close();
@@ -85,7 +92,7 @@ export function activitySteps(walk) {
       const deadlineAt = new Date(Date.now() + 2000).toISOString();
       const id = await submit(`Wait for nobody ${run}`, steps, { deadlineAt });
       const operator = await openInNewContext(`/executions/${id}`, options.operator);
-      await operator.getByRole('button', { name: 'Resolve step…' }).click();
+      await operator.getByRole('button', { name: 'Resolve…' }).click();
       const dialog = operator.getByRole('dialog');
       await dialog.getByLabel('Mark as done').check();
       await dialog.getByRole('button', { name: 'Edit as JSON' }).click();
@@ -101,11 +108,9 @@ export function activitySteps(walk) {
       await dialog.getByLabel('Output (JSON)').fill('{ "waitedMs": 7 }');
       await send.click();
       await operator
-        .locator('.verdict p')
-        .getByText(/completed/i)
-        .first()
+        .locator('.verdict')
+        .getByText(/^Done.*resolved by/)
         .waitFor();
-      await operator.getByText('resolved the step as done').waitFor();
       await operator.context().close();
     },
 
@@ -133,7 +138,7 @@ export function activitySteps(walk) {
       await heading('Incidents').waitFor();
       await page
         .getByText(/^No .*incident/)
-        .or(page.locator('.incidents li'))
+        .or(page.getByRole('list', { name: 'Incidents' }).getByRole('listitem'))
         .first()
         .waitFor();
       await checkPage('incidents');
@@ -171,14 +176,14 @@ export function activitySteps(walk) {
       await page.waitForURL('**text=**');
       await page
         .getByRole('row', { name: `second guest ${run}` })
-        .getByText('Rejected')
+        .getByText('Rejected by')
         .waitFor();
       await page.waitForFunction(() => document.querySelectorAll('[role=row]').length === 2);
       await page.keyboard.press('Tab');
       await page.locator('main').focus();
       await page.keyboard.press('j');
       await page.keyboard.press('Enter');
-      await sentence.getByText('“Guests are greeted by people”').waitFor();
+      await sentence.getByText('Guests are greeted by people').waitFor();
     },
 
     async 'recover from a projector crash'() {
@@ -190,7 +195,7 @@ export function activitySteps(walk) {
       await submit(text);
       const fresh = page.getByRole('button', { name: / new$/ });
       await fresh.click({ timeout: 60_000 });
-      await page.getByRole('row', { name: text }).getByText('Awaiting approval').waitFor();
+      await page.getByRole('row', { name: text }).getByText('Waiting for an approver').waitFor();
       await page.locator('.banner').waitFor({ state: 'hidden' });
     },
   };

@@ -33,9 +33,12 @@ export async function* allActivity(filter: Filter, signal: AbortSignal): AsyncGe
   } while (cursor);
 }
 
+/** The ID of a batch's item, such as `pay-17`. An item that needs attention stands for its whole execution. */
+const ITEM_ID = /-\d+$/;
+
 /** Adds the calls of each execution that has several. */
 export async function withCalls(rows: ExecutionSummary[], signal?: AbortSignal): Promise<Activity[]> {
-  const waiting = rows.filter(({ summary }) => summary?.otherCalls);
+  const waiting = rows.filter(({ summary }) => summary?.otherCalls || ITEM_ID.test(summary?.stepId ?? ''));
   const loaded = new Map<string, Pick<Activity, 'summary' | 'calls'>>();
   const worker = async () => {
     for (let row = waiting.pop(); row; row = waiting.pop()) {

@@ -12,7 +12,6 @@ import type {
   Finding,
   HeldSteps,
   Hold,
-  Mode,
   Resolution,
   RiskTier,
   Status,
@@ -141,27 +140,8 @@ export interface State {
   steps: Map<string, StepState>;
   /** All other batch items. There can be 20,000, so look them up by ID and do not iterate over them. */
   finishedItems: Map<string, StepState>;
-  reasons: string[];
   findings: Finding[];
-  text?: string | undefined;
-  actorId?: string | undefined;
-  channelKey?: string | undefined;
-  /** The schedule that submitted the intent. */
-  scheduleId?: string | undefined;
-  mode?: Mode | undefined;
-  start?: string | undefined;
-  verdict?: Verdict | undefined;
-  tier?: RiskTier | undefined;
-  planId?: string | undefined;
-  planHash?: string | undefined;
   policyVersion?: string | undefined;
-  runId?: string | undefined;
-  startedAt?: number | undefined;
-  /** The user who last paused, cancelled or rejected the execution, and their reason. */
-  lastAction?: { by: string; reason?: string | undefined } | undefined;
-  failure?: { code: string; message?: string | undefined; stepId?: string | undefined } | undefined;
-  isObserved?: boolean;
-  cause?: string | undefined;
 }
 
 export function fromTraceEntry(entry: TraceEntry): HistoryEvent {
@@ -275,7 +255,6 @@ export function createReplay(planned: readonly StepSummary[]) {
         status: 'received',
         steps: new Map(),
         finishedItems: new Map(),
-        reasons: [],
         findings: [],
       };
       next = 0;
@@ -314,17 +293,7 @@ function apply(state: State, entry: HistoryEvent, planned: readonly StepSummary[
   const { data, at } = entry;
   const step = entry.stepId === undefined ? undefined : stepOf(state, entry.stepId);
   switch (entry.event) {
-    case 'intent.received':
-      state.text = text(data.text);
-      state.actorId = entry.actorId ?? text(data.actorId);
-      state.channelKey = text(data.channelKey);
-      state.scheduleId = text(asObject(data.schedule).id);
-      state.mode = text(data.mode) as Mode | undefined;
-      state.start = text(data.start);
-      return;
     case 'plan.compiled':
-      state.planId = text(data.planId);
-      state.planHash = text(data.deterministicHash);
       state.steps = new Map();
       for (const item of (asObject(data.plan).steps as JsonObject[] | undefined) ?? []) {
         const planned = stepOf(state, String(item.id));
@@ -342,33 +311,16 @@ function apply(state: State, entry: HistoryEvent, planned: readonly StepSummary[
       }
       return;
     case 'plan.rejected':
-      state.cause = text(data.cause);
-      state.reasons = texts(data.reasons);
       state.findings = (data.findings ?? []) as unknown as Finding[];
       close(state, at, true);
       return;
     case 'plan.verified':
-      state.verdict = data.verdict as Verdict;
-      state.tier = data.riskTier as RiskTier;
       state.policyVersion = text(data.policyVersion);
       for (const [id, verdict] of Object.entries(asObject(data.steps)))
         applyVerdict(stepOf(state, id), asObject(verdict));
-      state.reasons = [...new Set([...state.steps.values()].flatMap((one) => one.reasons))];
       return;
     case 'execution.started':
-      state.runId = text(data.runId);
-      state.startedAt = at;
       for (const one of state.steps.values()) resumeBatch(one, at);
-      state.mode = (text(data.mode) as Mode | undefined) ?? state.mode;
-      state.failure = undefined;
-      state.lastAction = undefined;
-      return;
-    case 'execution.paused':
-    case 'execution.cancel.requested':
-      state.lastAction = { by: entry.actorId ?? '', reason: text(data.reason) };
-      return;
-    case 'execution.resumed':
-      state.lastAction = undefined;
       return;
     case 'execution.held':
       hold(state, (data.held ?? []) as unknown as HeldSteps[]);
@@ -382,7 +334,6 @@ function apply(state: State, entry: HistoryEvent, planned: readonly StepSummary[
         }
         return;
       }
-      state.failure = undefined;
       for (const id of texts(data.dropped)) dropItem(state, stepOf(state, id), entry);
       for (const one of state.steps.values()) {
         const isFinished = one.status === 'completed' || one.continued || one.skippedBecause !== undefined;
@@ -393,15 +344,7 @@ function apply(state: State, entry: HistoryEvent, planned: readonly StepSummary[
       close(state, at, false);
       return;
     case 'execution.completed':
-      state.isObserved = data.outcome === 'observed';
-      close(state, at, true);
-      return;
     case 'execution.failed':
-      state.failure = {
-        code: String(data.errorCode),
-        message: text(data.errorMessage),
-        stepId: text(data.stepId),
-      };
       close(state, at, true);
       return;
   }
@@ -482,7 +425,6 @@ function applyToStep(state: State, step: StepState, entry: HistoryEvent) {
     }
     case 'execution.step.judged':
       applyVerdict(step, data);
-      if (step.corrected) state.tier = highestTier(state);
       step.status = data.verdict === 'autonomous' ? 'permitted' : 'proposed';
       return;
     case 'execution.step.blocked': {
@@ -517,8 +459,6 @@ function applyToStep(state: State, step: StepState, entry: HistoryEvent) {
         planHash: text(data.planHash),
       });
       const approvers = new Set(step.castVotes.filter((vote) => vote.isApproval).map((vote) => vote.by));
-      if (!isApproval && !isDrop(entry))
-        state.lastAction = { by: entry.actorId ?? '', reason: text(data.reason) };
       if (isApproval && approvers.size < (step.block?.quorum ?? 1)) return;
       endSpan(step, at);
       step.status = isApproval ? 'permitted' : 'failed';
@@ -693,13 +633,6 @@ function applyVerdict(step: StepState, verdict: JsonObject) {
   step.policyIds = texts(verdict.policyIds);
 }
 
-const TIERS: RiskTier[] = ['blocked', 'high', 'medium', 'low'];
-
-function highestTier({ steps }: State): RiskTier | undefined {
-  const tiers = new Set([...steps.values()].map(({ tier }) => tier));
-  return TIERS.find((tier) => tiers.has(tier));
-}
-
 /** Sets the hold of each listed step, and clears it on all other steps. */
 function hold(state: State, held: readonly HeldSteps[]) {
   for (const step of state.steps.values()) step.hold = undefined;
@@ -758,27 +691,8 @@ export function stateOfRecord(record: ExecutionRecord): State {
     status: record.status,
     steps: new Map(),
     finishedItems: new Map(),
-    reasons: [],
     findings: record.findings ?? [],
-    text: record.text ?? undefined,
-    actorId: record.actor?.id,
-    channelKey: record.channelKey ?? undefined,
-    scheduleId: record.schedule?.id,
-    mode: record.mode ?? undefined,
-    start: record.start ?? undefined,
-    verdict: record.verdict ?? undefined,
-    tier: record.riskTier ?? undefined,
-    planId: record.planId ?? undefined,
-    planHash: record.planHash ?? undefined,
-    policyVersion: record.policyVersion ?? undefined,
-    runId: record.runId ?? undefined,
-    failure: record.failure
-      ? {
-          code: record.failure.code,
-          message: record.failure.message ?? undefined,
-          stepId: record.failure.stepId ?? undefined,
-        }
-      : undefined,
+    policyVersion: record.policyVersion,
   };
   for (const summary of record.steps ?? []) {
     const step = stepOf(state, summary.id);

@@ -60,6 +60,7 @@ export function stepLabel(step: Pick<StepState, 'status'> & Partial<StepState>):
   if (step.status === 'failed' && step.continued) return { tone: 'failed', label: 'Failed, continued' };
   if (step.lastPoll && (step.status === 'retry_wait' || step.status === 'started')) return POLLING;
   if (step.status === 'started' && isTimer(step)) return WAITING;
+  if (step.hold) return { tone: 'held', label: 'On hold' };
   if (step.queuedFor) return QUEUED;
   if (step.awaitsCaller) return AWAITING_CALLER;
   if (step.awaitedSignal && step.status === 'waiting') return { tone: 'active', label: 'Awaiting signal' };
@@ -117,10 +118,6 @@ export const splitReasons = (reason: string) => reason.replace(/\.$/, '').split(
 /** Formats a reason as a sentence. */
 export const sentenceCase = (text: string) =>
   `${text.charAt(0).toUpperCase()}${text.slice(1).replace(/\.$/, '')}.`;
-
-export function shorten(text: string, length = 140): string {
-  return text.length > length ? `${text.slice(0, length).trimEnd()}…` : text.replace(/\.$/, '');
-}
 
 /** Display text for each resolution. It follows "resolved the step as". */
 export const RESOLUTIONS: Record<Resolution, string> = {

@@ -2,7 +2,7 @@
 import type { ExecutionRecord, Resolution, StepSummary } from '../api/types';
 import type { State } from './history';
 
-/** Adds the current risk tier and the awaited signals to the latest state. */
+/** Adds the awaited signals to the latest state. */
 export function withRecord(state: State, record: ExecutionRecord | undefined): State {
   if (!record) return state;
   const steps = new Map(state.steps);
@@ -10,7 +10,7 @@ export function withRecord(state: State, record: ExecutionRecord | undefined): S
     const step = steps.get(id);
     if (step && awaitedSignal) steps.set(id, { ...step, awaitedSignal });
   }
-  return { ...state, steps, tier: record.riskTier ?? state.tier };
+  return { ...state, steps };
 }
 
 const RESUMABLE = ['STEP_FAILED', 'SKILL_UNAVAILABLE', 'DEADLINE_EXCEEDED', 'APPROVAL_EXPIRED'];

@@ -12,9 +12,10 @@ export interface Entry {
 
 export const createdAt = (execution: Activity) => new Date(execution.createdAt ?? execution.updatedAt);
 
-/** Returns an execution's calls. A batch stands for its items, so that nothing is counted twice. */
+/** Returns an execution's calls. A batch stands for its items, except for those that need attention. */
 export function entriesOf(execution: Activity): Entry[] {
-  const calls = execution.calls?.filter(({ itemOf }) => !itemOf) ?? [];
+  const calls =
+    execution.calls?.filter((call) => !call.itemOf || (needsAttention(call) && !call.moved)) ?? [];
   return (calls.length > 0 ? calls : [summaryOf(execution)]).map((call) => ({ call, execution }));
 }
 

@@ -54,7 +54,8 @@ export function Execution({ id }: { id: string }) {
   // A link to one of several calls leads with that call, so that nobody decides it under another's title.
   const linked = chosen === summary.stepId ? undefined : call;
   const isHistory = url.searchParams.get('view') === 'history' || url.searchParams.has('version');
-  const hasCallList = !isHistory && (calls.length > 1 || step?.itemOf !== undefined);
+  const hasCallList =
+    !isHistory && (calls.filter(({ itemOf }) => !itemOf).length > 1 || step?.itemOf !== undefined);
   const panel = step && (
     <StepPanel
       key={step.id}

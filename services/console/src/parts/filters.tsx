@@ -29,8 +29,6 @@ const FAILURES = [
   'DEADLINE_EXCEEDED',
   'HISTORY_FULL',
   'AGGREGATE_CORRUPT',
-  'compile',
-  'draft_timeout',
 ];
 const IN_PROGRESS = statuses(
   'received',
@@ -66,6 +64,13 @@ export const VIEWS: View[] = [
     isRare: true,
   },
   { key: 'cancelled', name: 'Cancelled', outcome: 'cancelled', filter: endedWith('CANCELLED'), isRare: true },
+  {
+    key: 'invalid',
+    name: 'Invalid',
+    outcome: 'not_run',
+    filter: endedWith('compile', 'draft_timeout'),
+    isRare: true,
+  },
   { key: 'held', name: 'On hold', outcome: 'held', filter: { waitingFor: 'hold' }, isRare: true },
   { key: 'paused', name: 'Paused', outcome: 'held', filter: statuses('paused'), isRare: true },
   { key: 'queued', name: 'Queued', outcome: 'running', filter: { waitingFor: 'capacity' }, isRare: true },
