@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
-import { button, confirm, fill, row } from './controls.mjs';
+import { button, confirm, fill, openRequest, requestRow, row } from './controls.mjs';
 
 /** `contextFile` belongs to a control plane under `up`. The steps add users, and restore the policy that they change. */
 export function identitySteps({ base, run, contextFile, newContext, watchErrors, checkPage }) {
@@ -61,7 +61,6 @@ export function identitySteps({ base, run, contextFile, newContext, watchErrors,
 
   const menu = (page) => page.locator('.workspaces summary');
   const isIn = (page, workspace) => menu(page).filter({ hasText: workspace }).waitFor();
-  const card = (page, text) => page.getByRole('article').filter({ hasText: text });
   async function choose(page, name) {
     await menu(page).click();
     await page.locator('.workspaces').getByRole('link', { name }).click();
@@ -92,20 +91,20 @@ export function identitySteps({ base, run, contextFile, newContext, watchErrors,
       await second.getByText('No pending approvals').waitFor();
       await first.locator('.clock-live').waitFor();
       const id = await submit(identities.submitter.token, home, `At home ${run}`);
-      await submit(owner, other, `In finance ${run}`);
-      await card(first, `At home ${run}`).waitFor();
-      await card(second, `In finance ${run}`).waitFor();
-      assert.equal(await card(first, 'In finance').count(), 0);
-      assert.equal(await card(second, 'At home').count(), 0);
+      const otherId = await submit(owner, other, `In finance ${run}`);
+      await requestRow(first, id).waitFor();
+      await requestRow(second, otherId).waitFor();
+      assert.equal(await requestRow(first, otherId).count(), 0);
+      assert.equal(await requestRow(second, id).count(), 0);
       await menu(second).click();
       await checkPage('workspaces', second);
       await menu(second).click();
-      for (const [page, text] of [
-        [first, `At home ${run}`],
-        [second, 'In finance'],
+      for (const [page, executionId] of [
+        [first, id],
+        [second, otherId],
       ]) {
-        await approve(card(page, text));
-        await page.getByText('You approved this step.').waitFor();
+        await approve(await openRequest(page, executionId));
+        await page.getByText('You approved this call.').waitFor();
       }
       const readable = await first.evaluate(() =>
         JSON.stringify([document.cookie, localStorage, sessionStorage]),
@@ -115,10 +114,10 @@ export function identitySteps({ base, run, contextFile, newContext, watchErrors,
 
       await second.goto(`${base}/executions/${id}`);
       await second.getByRole('link', { name: `Open in ${home}` }).click();
-      await second.getByRole('heading', { name: `At home ${run}` }).waitFor();
+      await second.getByText(`At home ${run}`).first().waitFor();
       await choose(second, other);
-      await second.getByRole('row', { name: 'In finance' }).waitFor();
-      assert.equal(await second.getByText('At home').count(), 0);
+      await second.locator(`a[href^="/executions/${otherId}"]`).waitFor();
+      assert.equal(await second.locator(`a[href^="/executions/${id}"]`).count(), 0);
 
       // After a sign-out elsewhere, a tab must not fall back to the remaining session.
       await first.locator('.who summary').click();
@@ -149,27 +148,29 @@ export function identitySteps({ base, run, contextFile, newContext, watchErrors,
 
     async 'identity: sign in with a narrow role'() {
       const agent = addUser(`bot-${run}`, '--type', 'agent');
-      await submit(agent, home, `By the agent ${run}`);
+      const id = await submit(agent, home, `By the agent ${run}`);
       const { page, denied } = await openAs(agent, '/');
-      await page.getByRole('link', { name: `By the agent ${run}` }).click();
-      await page.getByText('Waiting for an approver until').waitFor();
+      await page.locator(`a[href^="/executions/${id}"]`).click();
+      await page.getByText('Waiting for').first().waitFor();
       await page.getByRole('button', { name: 'Cancel' }).waitFor();
       const links = page.getByRole('navigation', { name: 'Pages' }).getByRole('link');
-      assert.deepEqual(await links.allTextContents(), ['Executions', 'Tasks', 'Skills', 'Schedules', 'Log']);
+      assert.deepEqual(await links.allTextContents(), ['Activity', 'Tools', 'Settings']);
+      const tabs = page.getByRole('navigation', { name: 'Activity' }).getByRole('link');
+      assert.deepEqual(await tabs.allTextContents(), ['Calls', 'Tasks', 'Schedules']);
       for (const [name, text] of [
-        ['Skills', 'walk.bank'],
         ['Schedules', 'No schedules'],
-        ['Log', 'submitted the request'],
+        ['Tools', 'walk.bank'],
+        ['Settings', 'submitted the request'],
       ]) {
-        await links.filter({ hasText: name }).click();
+        await links.or(tabs).filter({ hasText: name }).click();
         await page.getByText(text).first().waitFor();
       }
       await page.goto(`${base}/approvals`);
-      await page.getByText('You do not have access to Approvals').waitFor();
+      await page.getByText('You do not have access to Inbox').waitFor();
 
       await choose(page, 'Sign in to another workspace');
       await signIn(page, addUser(`hr-${run}`, '--role', 'user-admin'));
-      await links.filter({ hasText: 'Admin' }).click();
+      await links.filter({ hasText: 'Settings' }).click();
       await page.getByRole('heading', { name: `hr-${run} (you)` }).waitFor();
       assert.deepEqual(denied, []);
       await page.context().close();

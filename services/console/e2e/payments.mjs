@@ -1,13 +1,14 @@
 // End-to-end steps that check how a payment is displayed to approvers.
 
 import assert from 'node:assert/strict';
+import { requestRow } from './controls.mjs';
 
 /** `action` is an installed action that moves money. It needs no worker, because no payment is approved. */
 export function paymentSteps({ page, base, run, action, submit, checkPage, signInAtProvider }) {
   const text = `Refund two customers ${run}`;
   const pay = (id, to, amountMinor, currency) => ({ id, uses: action, with: { to, amountMinor, currency } });
-  const card = (step) =>
-    page.getByRole('article').filter({ has: page.locator(`h2 a[href="/executions/${id}?step=${step}"]`) });
+  const request = page.getByRole('article');
+  const open = (currency) => requestRow(page, id).getByRole('link', { name: currency }).click();
   const approve = (scope) => scope.getByRole('button', { name: 'Approve', exact: true });
   let id;
 
@@ -19,14 +20,16 @@ export function paymentSteps({ page, base, run, action, submit, checkPage, signI
         {},
       );
       await page.goto(`${base}/approvals?execution=${id}`);
-      await card('first').getByText('12500.00 HUF', { exact: true }).waitFor();
-      await card('first').getByRole('textbox', { name: 'Comment' }).fill('Was there a chargeback?');
-      await card('first').getByRole('button', { name: 'Add comment' }).click();
-      await card('second').getByText('Was there a chargeback?').waitFor();
+      await open('HUF');
+      await request.getByRole('heading', { name: '12,500.00 HUF' }).waitFor();
+      await request.getByRole('textbox', { name: 'Comment' }).fill('Was there a chargeback?');
+      await request.getByRole('button', { name: 'Add comment' }).click();
+      await open('EUR');
+      await request.getByText('Was there a chargeback?').waitFor();
       await page.getByLabel('Select all').check();
       await page.getByRole('button', { name: 'Approve…' }).click();
       const dialog = page.getByRole('dialog');
-      await dialog.getByText(/^Total:.*12500\.00 HUF/).waitFor();
+      await dialog.getByText(/^Total:.*12,500\.00 HUF/).waitFor();
       await dialog.getByText('Was there a chargeback?').first().waitFor();
       await checkPage('approvals-bulk');
       await dialog.getByRole('button', { name: 'Back' }).click();
@@ -38,18 +41,20 @@ export function paymentSteps({ page, base, run, action, submit, checkPage, signI
       await page.getByRole('dialog').getByLabel(/^to\b/i).fill('Zachary');
       await page
         .getByRole('dialog')
-        .getByLabel(/^amount ?minor/i)
-        .fill('245000');
+        .getByLabel(/^amount$/i)
+        .fill('2450');
       await page.getByLabel('Reason for the correction').fill('Wrong customer');
       await page.getByRole('button', { name: 'Submit changes' }).click();
       const panel = page.getByRole('region', { name: 'Step second' });
-      await panel.getByText('You cannot approve this step').waitFor();
-      await panel.getByText('2450.00 EUR').first().waitFor();
+      await panel.getByText('You cannot approve this call').waitFor();
+      await panel.getByText('2,450.00 EUR').first().waitFor();
       await panel.getByRole('button', { name: 'Reject' }).waitFor();
       assert.equal(await approve(page).count(), 0, 'the corrector is offered Approve');
       await checkPage('execution-corrected');
       await page.goto(`${base}/approvals?execution=${id}&all=1`);
-      await card('second').getByRole('row', { name: '/to Ann Zachary' }).waitFor();
+      await open('EUR');
+      await request.getByRole('row', { name: 'To Ann Zachary' }).waitFor();
+      await request.getByRole('row', { name: 'Amount 24.50 EUR 2,450.00 EUR' }).waitFor();
       await checkPage('approvals-corrected');
     },
 

@@ -3,7 +3,9 @@ import { useEffect } from 'preact/hooks';
 import './style.css';
 import { errorMessage, me } from './api/client';
 import { resumeSession } from './api/session';
+import { Home } from './pages/home';
 import { ErrorBoundary } from './parts/error-boundary';
+import { ICONS } from './parts/icon';
 import { lazy } from './parts/lazy';
 import { EmptyState, ErrorState, useLoad } from './parts/load';
 import { mayOpen, NoAccess, pageAt } from './parts/pages';
@@ -12,6 +14,7 @@ import { applyTheme } from './parts/theme';
 import { followLinks, go, useLocation } from './router';
 import { useStore } from './store';
 
+const Agents = lazy(async () => (await import('./pages/agents')).Agents);
 const Approvals = lazy(async () => (await import('./pages/approvals')).Approvals);
 const Execution = lazy(async () => (await import('./pages/execution')).Execution);
 const Executions = lazy(async () => (await import('./pages/executions')).Executions);
@@ -56,8 +59,9 @@ function Console() {
 }
 
 function page(url: URL) {
+  if (url.pathname === '/') return <Home />;
   const current = pageAt(url.pathname);
-  if (current ? !mayOpen(current) : url.pathname === '/') return <NoAccess page={current} />;
+  if (current && !mayOpen(current)) return <NoAccess page={current} />;
   const id = url.pathname.split('/')[2];
   const task = url.searchParams.get('id');
   switch (current?.path.slice(1)) {
@@ -70,6 +74,8 @@ function page(url: URL) {
       return id ? <Execution key={id} id={id} /> : <Executions />;
     case 'tasks':
       return task ? <Task key={task} id={task} /> : <Tasks />;
+    case 'agents':
+      return <Agents />;
     case 'approvals':
       return <Approvals />;
     case 'skills':
@@ -86,8 +92,16 @@ function page(url: URL) {
       return <Health />;
     default:
       return (
-        <EmptyState title="Page not found">
-          <a href="/">Go to the home page</a>
+        <EmptyState
+          title="Page not found"
+          icon={ICONS.search}
+          action={
+            <a class="button" href="/">
+              Go to the home page
+            </a>
+          }
+        >
+          The address may be mistyped or incomplete.
         </EmptyState>
       );
   }

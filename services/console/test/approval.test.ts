@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import type { ApprovalSummary } from '../src/api/types';
-import { canComment, effectText, permissions, stepLink } from '../src/model/approval';
+import { canComment, effectText, listedChanges, permissions, stepLink } from '../src/model/approval';
 import { totals } from '../src/model/totals';
 
 const maria = { id: 'maria', grants: ['execution.approve'] };
@@ -36,20 +36,29 @@ test('each of three grants permits comments', () => {
   expect(canComment({ id: 'a', grants: ['execution.read'] })).toBe(false);
 });
 
-test("totals use the server's decimals", () => {
+test('totals are exact, and absent if an amount is unreadable', () => {
   expect(totals(['12500.00 HUF', '0.50 HUF', '2450 JPY', '-0.005 KWD'])).toEqual([
-    '12500.50 HUF',
-    '2450 JPY',
+    '12,500.50 HUF',
+    '2,450 JPY',
     '-0.005 KWD',
   ]);
-  expect(totals(['90071992547409.93 EUR', '0.01 EUR'])).toEqual(['90071992547409.94 EUR']);
+  expect(totals(['90071992547409.93 EUR', '0.01 EUR'])).toEqual(['90,071,992,547,409.94 EUR']);
   expect(totals(['1.00 EUR', '1,000.00 EUR'])).toEqual([]);
 });
 
 test('an earlier effect includes its amount', () => {
   expect(effectText({ status: 'completed', at: '', amountText: '12500.00 HUF' })).toBe(
-    'This step already completed (12500.00 HUF)',
+    'This call already completed (12,500.00 HUF)',
   );
+});
+
+test('a list of changes never hides another input or disguises another tool', () => {
+  const changes = ['Add the rule "small refunds"'];
+  const listed = (uses: string, inputs: object) => listedChanges({ uses, inputs } as ApprovalSummary);
+  expect(listed('core.echo@1.0.0', { changes })).toEqual(changes);
+  expect(listed('core.echo@1.0.0', { changes, to: 'Ann' })).toBeUndefined();
+  expect(listed('core.echo@1.0.0', { changes: [{ to: 'Ann' }] })).toBeUndefined();
+  expect(listed('core.echoes@1.0.0', { changes })).toBeUndefined();
 });
 
 test('a step link escapes the step ID', () => {

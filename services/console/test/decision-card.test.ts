@@ -2,8 +2,7 @@ import { expect, test } from 'vitest';
 import type { JsonObject } from '../src/api/json';
 import type { ApprovalSummary } from '../src/api/types';
 import { fileEdit, shellTokens } from '../src/model/code-inputs';
-import { correctedAmount } from '../src/model/corrected-amount';
-import { groupsOf, idOf, updateGroups } from '../src/model/inbox';
+import { groupsOf, idOf, parseRequestKey, requestKey, updateGroups } from '../src/model/inbox';
 import { inputFields, rowFields, targetsOf } from '../src/model/input-fields';
 import { batchRows, listRows } from '../src/model/item-rows';
 import { Schema } from '../src/model/schema';
@@ -65,7 +64,7 @@ test('marks every batch item that the server matched, and sorts those of a rejec
 
 test('totals keep every digit and report missing amounts', () => {
   expect(totalText([step('a', '90071992547409.93 EUR'), step('b'), {}])).toBe(
-    '90071992547419.93 EUR (incomplete: 1 without an amount)',
+    '90,071,992,547,419.93 EUR (incomplete: 1 without an amount)',
   );
 });
 
@@ -120,12 +119,13 @@ test('highlighting finds each program and keeps every character', () => {
   ]);
 });
 
-test('previews a corrected amount only if its unit is certain', () => {
-  const item = step('r', '300.00 EUR', '', { definition: { amountInputs: ['/body/sum', '/unit'] } });
-  const inputs = (sum: number, unit = 'EUR') => ({ body: { sum }, unit });
-  expect(correctedAmount(item, inputs(30_000), inputs(250))).toBe('2.50 EUR');
-  expect(correctedAmount(item, inputs(30_000), inputs(250, 'JPY'))).toBeUndefined();
-  expect(correctedAmount(item, inputs(300), inputs(250))).toBeUndefined();
+test('a request in a URL identifies its call', () => {
+  expect(parseRequestKey(requestKey(step('r-1')))).toEqual({
+    executionId: 'e',
+    blockId: 'r-1',
+    stepId: 'r-1',
+  });
+  for (const key of ['', 'e', 'e.b.', '../x.b.s']) expect(parseRequestKey(key)).toBeUndefined();
 });
 
 test('lists the fields of a declared request body in a row', () => {

@@ -1,8 +1,10 @@
 // An approver handles a batch with one bad row on a phone, then a list, then an inbox that changes during the review.
+// A colleague wins a race, and an approver in Germany corrects an amount.
 
 import assert from 'node:assert/strict';
 import { installBank, PAY, pay } from '../bank.mjs';
 import { PHONE } from '../browser.mjs';
+import { button, openRequest, requestRow } from '../controls.mjs';
 import { story } from '../story.mjs';
 
 const NAMES = ['Alder', 'Birch', 'Cedar', 'Elm', 'Larch', 'Maple'];
@@ -24,7 +26,6 @@ const refundStep = (forEach, more) => ({
   with: Object.fromEntries(Object.keys(forEach[0]).map((name) => [name, { $item: `/${name}` }])),
   ...more,
 });
-const button = (scope, name) => scope.getByRole('button', { name, exact: true });
 const describe = (payments) => payments.map(({ to, amountMinor }) => `${to} ${amountMinor}`).sort();
 
 async function assertReachable(locator) {
@@ -54,7 +55,7 @@ async function batchOnPhone({ submit, open, tokens, bank, checkPage }) {
   const rows = page.getByRole('table', { name: 'Items' }).locator('tbody tr');
   await assertReachable(rows.first().getByText(BAD));
   await assertReachable(rows.first().getByText('35× the median'));
-  await assertReachable(page.locator('.decision-amount').getByText('731.80 EUR'));
+  await assertReachable(page.locator('.decision-bar').getByText('731.80 EUR'));
   await assertReachable(button(page, 'Approve'));
   await checkPage('approver-batch', page);
   await button(page, 'Approve').tap();
@@ -83,7 +84,7 @@ async function mixedBatch({ submit, asColleague, call, open, tokens, base, bank 
   await button(page, 'Approve…').click();
   await page.getByText('Total: 5.00 EUR + 700 JPY').waitFor();
   bank.loseNextResponse();
-  await button(page, 'Approve 1 step').click();
+  await button(page, 'Approve 1 call').click();
   const record = async () => (await call(tokens.admin, 'execution.get', { executionId })).execution;
   await until(async () => (await record()).status === 'failed');
   const { runId, planHash } = await record();
@@ -123,52 +124,125 @@ async function listOnPhone({ submit, pending, open, tokens, bank, checkPage }) {
   await button(page, 'Select 11 without warnings').tap();
   await button(page, 'Approve…').click();
   await assertReachable(page.getByText('Total: 226.10 EUR'));
-  await assertReachable(page.getByRole('heading', { name: 'Approve 11 steps?' }));
+  await assertReachable(page.getByRole('heading', { name: 'Approve 11 calls?' }));
   await button(page.getByRole('dialog'), 'Details of refund-0').click();
   await button(page, 'Close').click();
-  await button(page, 'Approve 11 steps').click();
+  await button(page, 'Approve 11 calls').click();
   await button(page, 'Done').click();
   await until(() => bank.payments.length >= 11);
   await button(page, 'Reject refund-5').click();
   await assertReachable(page.getByRole('dialog').getByText('The entire execution stops').first());
   await page.getByRole('dialog').getByText('19× the median').waitFor();
   await page.getByLabel('Reason').fill('Not a customer');
-  await button(page, 'Reject 1 step and stop run').click();
+  await button(page, 'Reject 1 call and stop run').click();
   await until(async () => (await pending(id)).length === 0);
   assert.deepEqual(describe(bank.payments.splice(0)), describe(items.filter(({ to }) => to !== BAD)));
   await page.close();
 }
 
 async function changingInbox({ submit, asColleague, open, tokens, bank }) {
-  const first = await submit('Refund a lamp', [pay('lamp', 'Gita', 3100)]);
-  await submit('Refund a chair', [pay('chair', 'Hugo', 3200)]);
+  const lamp = await submit('Refund a lamp', [pay('lamp', 'Gita', 3100)]);
+  const chair = await submit('Refund a chair', [pay('chair', 'Hugo', 3200)]);
   await submit('Refund a desk', [
     pay('desk', 'Ines', 3300, 'EUR', { reference: `${'long '.repeat(4000)}tail` }),
   ]);
   const page = await open(tokens.approver, '/approvals');
-  const card = (name) => page.getByRole('article', { name });
-  await button(card('chair'), 'Approve').dblclick();
-  const confirm = button(card('chair'), 'Confirm approval');
+  const request = page.getByRole('article');
+  await button(await openRequest(page, chair), 'Approve').dblclick();
+  const confirm = button(request, 'Confirm approval');
   await confirm.hover();
   const before = await confirm.boundingBox();
-  await asColleague('comment', { executionId: first, text: 'The payee is wrong' });
-  await card('lamp').getByText('The payee is wrong').waitFor();
-  await asColleague('correct', {
-    executionId: first,
-    stepId: 'lamp',
-    reason: 'Typo',
-    inputs: pay('', 'Greta', 3100).with,
-  });
-  await card('lamp').last().getByText('Inputs changed').waitFor();
+  await asColleague('comment', { executionId: lamp, text: 'The payee is wrong' });
+  await requestRow(page, lamp).getByText('1 comment').waitFor();
+  const inputs = pay('', 'Greta', 3100).with;
+  await asColleague('correct', { executionId: lamp, stepId: 'lamp', reason: 'Typo', inputs });
+  await requestRow(page, lamp).first().getByText('Corrected by maria').waitFor();
+  await requestRow(page, lamp).last().getByText('Inputs changed').waitFor();
   assert(Math.abs((await confirm.boundingBox()).y - before.y) <= 1, 'the button moved under the pointer');
   assert.deepEqual(bank.payments, []);
   await confirm.dblclick();
-  await card('desk').locator('h2:focus').waitFor();
-  assert(await button(card('desk'), 'Approve').isDisabled(), 'truncated inputs can be approved');
-  await button(card('desk'), 'Show full inputs').click();
-  await button(card('desk'), 'Approve').click();
+  await request.getByText('You approved this call.').waitFor();
+  await request.getByRole('heading', { name: 'Hugo' }).waitFor();
+  await button(page, 'Next request').and(page.locator(':focus')).press('Enter');
+  await request.locator('h2:focus').getByText('Ines').waitFor();
+  assert(await button(request, 'Approve').isDisabled(), 'truncated inputs can be approved');
+  await button(request, 'Show full inputs').click();
+  await button(request, 'Approve').click();
+
+  // The confirmation belongs to one request, and does not carry over to the next.
+  await request.locator('h2').focus();
+  await page.keyboard.press('j');
+  await request.getByRole('heading', { name: 'Greta' }).waitFor();
+  assert.equal(await confirm.count(), 0);
+  await page.keyboard.press('a');
+  await confirm.waitFor();
+  await asColleague('correct', {
+    executionId: lamp,
+    stepId: 'lamp',
+    reason: 'Two',
+    inputs: { ...inputs, amountMinor: 6200 },
+  });
+  await request.getByText('maria corrected the inputs').waitFor();
+  await request.getByRole('heading', { name: '31.00 EUR' }).waitFor();
+  assert.equal(await page.locator('.vote-form').count(), 0, 'an obsolete request can be confirmed');
+  await button(page, 'Review new request').click();
+  await request.getByRole('row', { name: 'Amount 31.00 EUR 62.00 EUR' }).waitFor();
   await until(() => bank.payments.length > 0);
   assert.deepEqual(describe(bank.payments.splice(0)), ['Hugo 3200']);
+  await page.close();
+}
+
+async function lostRace({ submit, asColleague, open, tokens, checkPage }) {
+  const ids = await Promise.all(
+    refunds(8, 5000).map(({ to, amountMinor }) =>
+      submit('Refund an order', [pay('refund', to, amountMinor)]),
+    ),
+  );
+  const page = await open(tokens.approver, '/approvals', { viewport: { width: 1280, height: 720 } });
+  const rows = page.getByRole('list', { name: 'Requests' }).getByRole('listitem');
+  await rows.nth(9).waitFor();
+  const { y, height } = await rows.nth(9).boundingBox();
+  assert(y + height <= 720, 'ten requests need more than one screen');
+  const request = await openRequest(page, ids[0]);
+  await checkPage('approver-inbox', page);
+
+  // The colleague's vote arrives while this one is in flight.
+  await page.route('**/approve', async (route) => {
+    await asColleague('reject', { executionId: ids[0], stepId: 'refund', reason: 'Refunded last week' });
+    await route.continue();
+  });
+  await button(request, 'Approve').click();
+  await button(request, 'Confirm approval').click();
+  await request.getByText('Your vote was not recorded.').waitFor();
+  for (const isReloaded of [false, true]) {
+    if (isReloaded) await page.reload();
+    await request.getByRole('heading', { name: '50.00 EUR' }).waitFor();
+    await request.getByRole('status').getByText('Rejected by maria').waitFor();
+    await request.getByRole('status').getByText('Refunded last week').waitFor();
+    assert.equal(await button(page, 'Approve').count(), 0, 'another request replaced the decided one');
+  }
+  await page.close();
+}
+
+async function correctionInGerman({ submit, pending, open, tokens }) {
+  const id = await submit('Refund a sofa', [pay('sofa', 'Mia', 195_000)]);
+  const page = await open(tokens.approver, '/approvals', { ...ON_PHONE, locale: 'de-DE' });
+  await requestRow(page, id).getByText('1.950,00 EUR').tap();
+  await page.getByRole('list', { name: 'Requests' }).waitFor({ state: 'hidden' });
+  await button(page, 'Correct inputs…').tap();
+  const amount = page.getByLabel('Amount', { exact: true });
+  assert.equal(await amount.inputValue(), '1950,00');
+  await page.getByLabel('Reason for the correction').fill('Billed in yen');
+  await amount.fill('1.500');
+  await button(page, 'Submit changes').tap();
+  await page.getByText('Ambiguous amount "1.500"').waitFor();
+  await amount.fill('1500');
+  await page.getByLabel('Currency', { exact: true }).selectOption('JPY');
+  await button(page, 'Submit changes').tap();
+  await page.getByText('The call is now:').getByText('1.500 JPY').waitFor();
+  await until(async () => (await pending(id, true))[0]?.amountText === '1500 JPY');
+  await page.goBack();
+  await requestRow(page, id).first().getByText('Corrected by approver').waitFor();
   await page.close();
 }
 
@@ -205,8 +279,8 @@ await story({
     const { base, call, tokens, colleagues } = plane;
     const headers = { Authorization: `Bearer ${tokens.submitter}` };
     const { workspace: workspaceId } = await (await fetch(`${base}/v1/me`, { headers })).json();
-    const pending = async (executionId) =>
-      (await call(tokens.approver, 'approval.list', { executionId })).items;
+    const pending = async (executionId, all = false) =>
+      (await call(tokens.approver, 'approval.list', { executionId, all })).items;
     const submit = async (text, steps, approvals = 1) => {
       const { executionId } = await call(tokens.submitter, 'intent.submit', {
         workspaceId,
@@ -217,7 +291,15 @@ await story({
       return executionId;
     };
     const asColleague = (verb, input, name = 'maria') => call(colleagues[name], `execution.${verb}`, input);
-    for (const part of [batchOnPhone, mixedBatch, listOnPhone, changingInbox, changingExecution]) {
+    for (const part of [
+      batchOnPhone,
+      mixedBatch,
+      listOnPhone,
+      changingInbox,
+      lostRace,
+      correctionInGerman,
+      changingExecution,
+    ]) {
       await part({ ...plane, submit, pending, asColleague });
     }
   },

@@ -71,21 +71,21 @@ await story({
       (await page.request.get(`${base}/v1/executions/${id}?includePayloads=true`)).text();
 
     // An edit invalidates the preview, and a lost response creates no second execution.
-    await fillPayment(page, 'Ann', '24,50');
-    await preview(page, 'Enter a number');
-    await field(page, 'Amount').fill('2400');
+    await fillPayment(page, 'Ann', '2,450');
+    await preview(page, 'Ambiguous amount');
+    await field(page, 'Amount').fill('24');
     await preview(page, 'Requires approval');
     await checkPage('new-execution', page);
     await page.route('**/v1/intent.submit', (route) => route.fetch().then(() => route.abort()), { times: 1 });
     await button(page, 'Submit intent').click();
     await page.getByText('The submission was not confirmed').waitFor();
-    await field(page, 'Amount').fill('2401');
+    await field(page, 'Amount').fill('24,01');
     await page.getByText('The request has changed').waitFor();
     assert(await button(page, 'Submit intent').isDisabled());
     await preview(page, 'Requires approval');
     await button(page, 'Submit intent').click();
     await page.getByText('Your earlier submission was accepted').waitFor();
-    await field(page, 'Amount').fill('2400');
+    await field(page, 'Amount').fill('24');
     await preview(page, 'Requires approval');
     await approve(await submit(page));
     await verdict(page, /completed/i);
@@ -167,7 +167,7 @@ await story({
     await operator.goto(`${base}/executions/${parcel}?step=pay`);
     await button(operator, 'Retry from this step…').click();
     await button(operator, 'Change inputs').click();
-    await field(operator, 'Amount').fill('50');
+    await field(operator, 'Amount').fill('0.50');
     assert(await button(operator, 'Retry execution').isDisabled());
     await operator.getByLabel('its effect will happen again').check();
     await button(operator, 'Retry execution').click();
@@ -182,7 +182,7 @@ await story({
     await field(page, 'Cron expression').fill('0 25 1 * *');
     await page.getByLabel('Time zone').selectOption('Asia/Tokyo');
     await page.getByLabel('Action to run').selectOption(PAY);
-    await fillPayment(page, 'Landlord', '9000');
+    await fillPayment(page, 'Landlord', '90');
     await preview(page, 'Requires approval');
     await button(page, 'Create schedule').click();
     await page.locator('.field').getByText('is not a valid hour').waitFor();

@@ -1,17 +1,17 @@
 // The steps of the walk in `../console.mjs` that test voting.
 
 import assert from 'node:assert/strict';
+import { openRequest, requestRow } from '../controls.mjs';
 
 export function approvalSteps(walk) {
   const { page, context, base, run, state, submit, checkPage, heading, goTo, signInAtProvider } = walk;
-  const sentence = page.locator('.verdict p');
 
   return {
     async 'approve a step, once'() {
       await page.getByRole('button', { name: 'Approve', exact: true }).click();
       await page.getByLabel('Note').fill('A fine greeting');
       await page.getByRole('button', { name: 'Confirm approval' }).dblclick();
-      await sentence.getByText(/to review part/).waitFor();
+      await page.locator('.step-approval').getByText('Goodbye').first().waitFor();
       const trace = await context.request.get(`${base}/v1/executions/${state.firstExecution}/trace`);
       const votes = (await trace.json()).entries.filter(({ event }) => event === 'execution.approved');
       assert.equal(votes.length, 1, 'a double click voted twice');
@@ -19,21 +19,21 @@ export function approvalSteps(walk) {
 
     async 'reject a request, seen in two windows'() {
       const text = `Greet the second guest ${run}`;
-      await submit(text);
+      const id = await submit(text);
       await goTo('Inbox');
       await heading('Inbox').waitFor();
-      const request = page.getByRole('article').filter({ hasText: text });
-      await request.getByText(`Good morning, ${run}`).waitFor();
+      const request = await openRequest(page, id);
+      await request.locator('.input-view').getByText(`Good morning, ${run}`).waitFor();
       const other = await context.newPage();
       await other.goto(`${base}/approvals`);
-      const elsewhere = other.getByRole('article').filter({ hasText: text });
+      const elsewhere = await openRequest(other, id);
       await elsewhere.getByRole('button', { name: 'Approve' }).click();
       await checkPage('approvals');
       await request.getByRole('button', { name: 'Reject' }).click();
       await request.getByLabel('Reason').fill('Guests are greeted by people');
       await request.getByRole('button', { name: 'Reject and stop run' }).click();
-      await request.getByText('You rejected this step.').waitFor();
-      await elsewhere.getByText(/rejected this|already been decided/).waitFor();
+      await request.getByText('You rejected this call.').waitFor();
+      await elsewhere.getByRole('status').getByText('Guests are greeted by people').waitFor();
       await other.close();
     },
 
@@ -43,14 +43,8 @@ export function approvalSteps(walk) {
       const maria = await signInAtProvider('/approvals?all=1');
       const text = `Greet the third guest ${run}`;
       const id = await submit(text);
-      // If the approval wins the race, the next step soon appears with the same text.
-      const requestIn = (one) =>
-        one
-          .getByRole('article')
-          .filter({ hasText: text })
-          .filter({ has: one.locator('h2 a[href$="step=greet"]') });
       const choose = async (one, choice, confirm) => {
-        const request = requestIn(one);
+        const request = await openRequest(one, id);
         await request.getByRole('button', { name: choice }).click();
         if (choice === 'Reject') await request.getByLabel('Reason').fill('Not this one');
         return request.getByRole('button', { name: confirm });
@@ -60,7 +54,8 @@ export function approvalSteps(walk) {
       await Promise.all([approve.click(), reject.click()]);
       // The slower voter sees the outcome, and the vote buttons disappear for both.
       for (const one of [page, maria]) {
-        await requestIn(one)
+        await one
+          .getByRole('article')
           .getByRole('button', { name: /^(Approve|Confirm approval|Reject)/ })
           .first()
           .waitFor({ state: 'detached' });
@@ -78,13 +73,12 @@ export function approvalSteps(walk) {
     },
 
     async 'approve several at once'() {
-      const article = page.getByRole('article').filter({ hasText: `first guest ${run}` });
-      await article.getByRole('checkbox').check();
+      await requestRow(page, state.firstExecution).getByRole('checkbox').check();
       await page
         .getByRole('region', { name: 'Selected approvals' })
         .getByRole('button', { name: 'Approve' })
         .click();
-      await page.getByRole('dialog').getByRole('button', { name: 'Approve 1 step' }).click();
+      await page.getByRole('dialog').getByRole('button', { name: 'Approve 1 call' }).click();
       await page.getByRole('heading', { name: '1 of 1 votes recorded' }).waitFor();
       await page.getByRole('button', { name: 'Done' }).click();
     },

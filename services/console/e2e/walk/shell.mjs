@@ -19,11 +19,10 @@ export function shellSteps(walk) {
         if (await unfold.count()) await unfold.click();
         await page.getByLabel('Access token').fill(options.token);
         await page.getByRole('button', { name: 'Sign in', exact: true }).click();
-        await page.waitForURL('**/approvals');
-        await goTo('Activity');
       }
-      await heading('Activity').waitFor();
+      await heading('Inbox').waitFor();
       assert(!page.url().includes('code='), 'the sign-in code remains in the URL');
+      await goTo('Activity');
       state.workspace = (await (await context.request.get(`${base}/v1/me`)).json()).workspace;
     },
 
@@ -52,9 +51,30 @@ export function shellSteps(walk) {
       await operator.context().close();
     },
 
+    async 'use the command menu'() {
+      const search = page.getByRole('combobox', { name: 'Search pages, actions and calls' });
+      await page.keyboard.press('Control+k');
+      await page.keyboard.type('sched');
+      await page.keyboard.press('Enter');
+      await heading('Schedules').waitFor();
+      await page.keyboard.press('Control+k');
+      await search.fill('emergency');
+      assert.equal(
+        await page.getByRole('option', { name: 'Emergency stop' }).count(),
+        0,
+        'a grant is ignored',
+      );
+      await search.fill(`first guest ${run}`);
+      await page.getByRole('option').nth(1).waitFor();
+      await checkPage('command-menu');
+      await page.keyboard.press('ArrowDown');
+      await page.keyboard.press('Enter');
+      await page.waitForURL(`**/executions/${state.firstExecution}`);
+    },
+
     async 'reconnect after losing the connection'() {
       await goTo('Activity');
-      await heading('Activity').waitFor();
+      await page.getByRole('table').waitFor();
       await context.setOffline(true);
       await goTo('Inbox');
       const banner = page.locator('.banner');

@@ -1,7 +1,8 @@
 /** Permissions and display text for a pending approval. */
 import type { ApprovalSummary, EarlierEffect, InputChange, Me } from '../api/types';
-import { actionName } from './labels';
+import { isObject } from './schema';
 import { headlineLabels } from './similar';
+import { localAmount } from './totals';
 
 type Viewer = Pick<Me, 'id' | 'grants'> | null | undefined;
 
@@ -44,21 +45,20 @@ export const changeVerb = (kind: InputChange['kind']) => CHANGES[kind] ?? 'chang
 
 export function effectText({ status, amountText }: EarlierEffect): string {
   const what =
-    status === 'completed' ? 'This step already completed' : 'An attempt ended with an unknown outcome';
-  return amountText ? `${what} (${amountText})` : what;
+    status === 'completed' ? 'This call already completed' : 'An attempt ended with an unknown outcome';
+  return amountText ? `${what} (${localAmount(amountText)})` : what;
 }
 
 export const stepLink = (executionId: string, stepId: string) =>
   `/executions/${executionId}?step=${encodeURIComponent(stepId)}`;
 
-const TITLE_MAX = 100;
-
-/** What the action does: the first sentence of its signed description, or its name. */
-export function actionTitle({ definition, uses, action, stepId }: ApprovalSummary): string {
-  const [sentence] = definition?.description?.trim().split(/\.(?:\s+(?=[A-Z])|$)|\n/) ?? [];
-  if (!sentence || sentence.length > TITLE_MAX)
-    return `Run ${actionName(uses ?? '', action ?? '') || stepId}`;
-  return sentence.charAt(0).toUpperCase() + sentence.slice(1);
+/** Returns the changes of a request that confirms an edit of the project file. They are its only input. */
+export function listedChanges({ uses, inputs }: ApprovalSummary): string[] | undefined {
+  if (!uses?.startsWith('core.echo@') || !isObject(inputs) || Object.keys(inputs).join() !== 'changes') {
+    return undefined;
+  }
+  const { changes } = inputs;
+  return Array.isArray(changes) && changes.every((one) => typeof one === 'string') ? changes : undefined;
 }
 
 /** A task's warnings about batch items. */
@@ -100,7 +100,7 @@ export const reviewKey = (item: ApprovalSummary) =>
   ].join(' ');
 
 const REJECTIONS = {
-  stops_execution: 'The entire execution stops. No remaining step starts, even if it was approved.',
+  stops_execution: 'The entire execution stops. No remaining call starts, even if it was approved.',
   drops_item: 'This item is dropped. The other items of the batch continue.',
   skips_compensation: 'This rollback step is skipped, so the original effect remains.',
 };
@@ -116,7 +116,7 @@ export function rejectionText(item: ApprovalSummary): string {
 
 export function approvalText(
   { approval, impact, held, definition }: ApprovalSummary,
-  subject = approval.batch ? 'The batch' : 'The step',
+  subject = approval.batch ? 'The batch' : 'The call',
 ): string {
   const conditions = [
     approval.quorum - approval.votes.length > 1 && `it has ${approval.quorum} approvals`,
@@ -125,7 +125,7 @@ export function approvalText(
   const next = stepNames(impact?.nextSteps);
   return [
     conditions.length > 0 ? `${subject} runs once ${conditions.join(' and ')}.` : `${subject} runs.`,
-    subject !== 'The step' && 'A failed item can stop the remaining ones.',
+    subject !== 'The call' && 'A failed item can stop the remaining ones.',
     impact?.compensates && `It reverses ${impact.compensates}.`,
     definition?.effect === 'irreversible' && 'It cannot be undone.',
     next && `Next in the plan: ${next}.`,

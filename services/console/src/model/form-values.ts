@@ -98,6 +98,15 @@ export function isTimestamp(text: string): boolean {
   return !!day && !Number.isNaN(Date.parse(text)) && new Date(day).toISOString().startsWith(day);
 }
 
+/** Returns a copy of `parent` in which the value at a path is replaced. */
+export function withValueAt(parent: FormValue, [name, ...rest]: string[], value: FormValue): FormValue {
+  if (name === undefined) return value;
+  if (Array.isArray(parent)) {
+    return parent.map((item, index) => (String(index) === name ? withValueAt(item, rest, value) : item));
+  }
+  return isObject(parent) ? { ...parent, [name]: withValueAt(fieldOf(parent, name), rest, value) } : parent;
+}
+
 export const isWithin = (path: string, parent: string) => path === parent || path.startsWith(`${parent}/`);
 
 /** Escapes data whose field names start with `$`, which would be bindings in a draft. */

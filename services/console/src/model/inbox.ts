@@ -1,11 +1,26 @@
-/** Arranges approvals as cards, and keeps the displayed ones in place when the list changes. */
+/** Arranges approvals as rows, and keeps the displayed ones in place when the list changes. */
 import type { ApprovalSummary } from '../api/types';
+import { plainText } from './call';
 import { groupBy } from './item-rows';
 
 /** One approval, or the steps of one `forEach` list. */
 export type Group = [ApprovalSummary, ...ApprovalSummary[]];
 
 export const idOf = (item: ApprovalSummary) => item.approval.blockId;
+
+/** Identifies a request in a URL. The call remains identifiable after the request has left the list. */
+export const requestKey = (item: ApprovalSummary) => `${item.executionId}.${idOf(item)}.${item.stepId}`;
+
+export function parseRequestKey(key: string) {
+  const [, executionId, blockId, stepId] = /^([\w-]+)\.([\w-]+)\.(.+)$/.exec(key) ?? [];
+  return executionId && blockId && stepId ? { executionId, blockId, stepId } : undefined;
+}
+
+/** The title of a request or a list, for labels and tooltips. */
+export function titleText([first, ...rest]: ApprovalSummary[]): string {
+  const title = first?.summary ? plainText(first.summary.title) : (first?.action ?? '');
+  return rest.length > 0 ? `${title} and ${rest.length} more` : title;
+}
 
 export const listName = ({ stepId }: ApprovalSummary) => stepId.replace(/-\d+$/, '');
 

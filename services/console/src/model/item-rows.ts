@@ -4,7 +4,7 @@ import type { ApprovalSummary } from '../api/types';
 import { batchWarnings, warningsOf } from './approval';
 import { type Target, targetsOf } from './input-fields';
 import { matchesByItem, REJECTED_WITH_OTHERS, similarLabels } from './similar';
-import { parseAmount } from './totals';
+import { localAmount, parseAmount } from './totals';
 
 export interface Row {
   key: string;
@@ -109,7 +109,7 @@ function markOutliers(rows: Row[]) {
     if (!median || median.minor <= 0n || group.length < OUTLIER_SAMPLE_MIN) continue;
     for (const { row, minor } of group.filter(({ minor }) => minor >= median.minor * OUTLIER_FACTOR)) {
       row.isOutlier = true;
-      row.warnings.unshift(`${minor / median.minor}× the median of ${median.row.amountText}`);
+      row.warnings.unshift(`${minor / median.minor}× the median of ${localAmount(median.row.amountText)}`);
     }
   }
 }

@@ -3,7 +3,8 @@ import { get } from '../api/client';
 import type { ServiceHealth } from '../api/types';
 import { sentenceCase, type Tone } from '../model/labels';
 import { EmptyState, ErrorState, Skeleton, useLoad } from '../parts/load';
-import { StatusBadge } from '../parts/plan-timeline';
+import { PageHeader } from '../parts/page-header';
+import { StatusBadge } from '../parts/status-icon';
 import { Message } from '../parts/untrusted-text';
 
 const POLL_INTERVAL_MS = 5000;
@@ -31,18 +32,13 @@ export function Health() {
   }, [reload]);
   const services = value?.services ?? [];
   const unhealthy = services.filter((service) => healthLabel(service).tone === 'failed').length;
+  const verdict =
+    unhealthy > 0
+      ? `${unhealthy === 1 ? '1 service needs' : `${unhealthy} services need`} attention.`
+      : 'All services are running.';
   return (
     <>
-      <div class="page-head">
-        <h1>Health</h1>
-        {value && (
-          <p class="quiet">
-            {unhealthy > 0
-              ? `${unhealthy === 1 ? '1 service needs' : `${unhealthy} services need`} attention.`
-              : 'All services are running.'}
-          </p>
-        )}
-      </div>
+      <PageHeader title="Health" description={value && verdict} />
       {error !== undefined && !isLoading && <ErrorState error={error} retry={reload} />}
       {!value && isLoading && <Skeleton rows={5} />}
       {value && services.length === 0 && <EmptyState title="No services found" />}

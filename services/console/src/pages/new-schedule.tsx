@@ -3,6 +3,7 @@ import { ApiError, may, post } from '../api/client';
 import { TextField } from '../parts/form/text-field';
 import { IntentFields, useIntent } from '../parts/intent-fields';
 import { Preview, usePreview } from '../parts/intent-preview';
+import { PageHeader } from '../parts/page-header';
 import { useSubmit } from '../parts/use-submit';
 import { go } from '../router';
 
@@ -37,9 +38,10 @@ export function NewSchedule() {
   const preset = PRESETS.find(({ value }) => value === cron.trim());
   return (
     <>
-      <div class="page-head">
-        <h1>New schedule</h1>
-      </div>
+      <PageHeader
+        title="New schedule"
+        description="Run a call at recurring times. Rules apply to every run."
+      />
       <form class="composer" onSubmit={canPreview ? preview.submit : submit}>
         <section>
           <TextField

@@ -11,6 +11,7 @@ import { Timestamp } from '../parts/time';
 import { UntrustedText } from '../parts/untrusted-text';
 import { useSummaries } from '../parts/use-summaries';
 import { useLocation, withQuery } from '../router';
+import '../styles/schedules.css';
 
 const REFRESH_MS = 1000;
 /** The server's maximum page size. */
@@ -74,7 +75,7 @@ function List() {
           A schedule submits an intent at recurring times, such as every Monday morning.
         </EmptyState>
       )}
-      <ul class="incidents schedules">
+      <ul class="schedules">
         {items.map((schedule) => (
           <Row
             key={schedule.scheduleId}
@@ -186,7 +187,7 @@ function Disable({
   return (
     <Dialog title={`Disable ${schedule.scheduleId}?`} close={close}>
       <form onSubmit={send}>
-        <p>The schedule stops submitting intents. A run that is in progress continues.</p>
+        <p>The schedule starts no further runs. A run that is in progress continues.</p>
         <label class="field">
           Reason (optional)
           <input value={reason} maxLength={1000} onInput={(event) => setReason(event.currentTarget.value)} />

@@ -99,7 +99,7 @@ function RowDetails({ item, row }: RowProps) {
   if (row.inputs === undefined) return <p>This item is skipped, because its condition is false.</p>;
   return (
     <>
-      <InputView inputs={row.inputs} definition={item.definition} amountText={row.amountText} />
+      <InputView inputs={row.inputs} definition={item.definition} />
       <Warnings labels={row.warnings} />
     </>
   );

@@ -1,6 +1,9 @@
 import type { ComponentChildren } from 'preact';
+import { useState } from 'preact/hooks';
+import { printJson } from '../api/json';
 import type { ApprovalSummary } from '../api/types';
-import { stepLink } from '../model/approval';
+import { listedChanges, stepLink } from '../model/approval';
+import { actionName } from '../model/labels';
 import { BatchReview } from './approval-batch';
 import { Budgets, Consequences, Origins } from './approval-impact';
 import { Headline } from './approval-summary';
@@ -10,63 +13,84 @@ import { CommentList } from './comments';
 import { Disconnected } from './disconnected';
 import { Inputs } from './inputs';
 import { PossibleDuplicates, Rejections } from './similar-requests';
-import { Age, Timestamp } from './time';
-import { Reasons, UntrustedText } from './untrusted-text';
+import { Risk } from './status-icon';
+import { Timestamp } from './time';
+import { CodeText, UntrustedText } from './untrusted-text';
 
 interface Props {
   item: ApprovalSummary;
   /** Reloads the approval. Without it, the items of a batch cannot be dropped. */
   refresh?: (() => void) | undefined;
+  /** The vote buttons or the outcome, displayed below the title and the reason. */
+  decision?: ComponentChildren;
+  /** Whether the request is no longer pending. */
+  isOver?: boolean;
   /** Displayed below the comments, such as a form that adds one. */
   children?: ComponentChildren;
-  /** A control that selects the card. */
-  selector?: ComponentChildren;
 }
 
-/** The decision card: everything that an approver needs. Render it above every control that casts a vote. */
-export function ApprovalDetails({ item, refresh, children, selector }: Props) {
+/** Everything that an approver needs. Every control that casts a vote is displayed with it. */
+export function ApprovalDetails({ item, refresh, decision, isOver, children }: Props) {
+  const isBatch = item.approval.batch !== undefined;
+  const changes = listedChanges(item);
   return (
     <div class="approval-details">
-      <Headline item={item}>{selector}</Headline>
+      <Headline item={item} isOver={isOver} />
+      {decision && <div class={isBatch && !isOver ? 'decision-bar pinned' : 'decision-bar'}>{decision}</div>}
       <div class="request-body">
-        <section>
-          <Rejections item={item} />
-          <Changes item={item} />
-          <EarlierEffects effects={item.earlierEffects ?? []} />
-          <Origins item={item} />
-          {item.approval.batch ? (
+        <Notices item={item} />
+        <Rejections item={item} />
+        <Changes item={item} />
+        <EarlierEffects effects={item.earlierEffects ?? []} />
+        {!isBatch && <PossibleDuplicates item={item} />}
+        <Origins item={item} />
+        {isBatch ? (
+          <>
             <BatchReview item={item} refresh={refresh} />
-          ) : (
-            <>
-              <h3>Inputs</h3>
-              <Inputs item={item} />
-            </>
-          )}
-        </section>
-        <section class="request-why">
-          <RequestContext item={item}>{children}</RequestContext>
-          <PossibleDuplicates item={item} />
-          <Budgets item={item} />
-        </section>
+            <PossibleDuplicates item={item} />
+          </>
+        ) : (
+          <>
+            <h3>{changes ? 'Changes' : 'Inputs'}</h3>
+            <Inputs item={item} />
+          </>
+        )}
+        <RequestContext item={item} />
+        <Budgets item={item} />
+        {!changes && <Consequences item={item} />}
+        <Discussion item={item}>{children}</Discussion>
+        <TechnicalDetails item={item} />
       </div>
-      <Consequences item={item} />
     </div>
   );
 }
 
-interface ContextProps extends Pick<Props, 'item' | 'children'> {
-  /** The step that the reason applies to, if the card has several. */
-  subject?: string | undefined;
-}
-
-/** Who requested the step, why it requires approval, and the comments on it. */
-export function RequestContext({ item, subject, children }: ContextProps) {
-  const { approval, actorId } = item;
-  const excluded = approval.excluded ?? [];
+/** The circumstances that affect whether an approved call will run. */
+export function Notices({ item }: { item: ApprovalSummary }) {
   return (
     <>
-      <ApprovalTask item={item} />
-      {item.text && (
+      <Disconnected at={item.callerDisconnectedAt} />
+      {item.requesterRevoked && (
+        <p class="notice">The requester{item.actorVia && ` or ${item.actorVia}`} has been revoked.</p>
+      )}
+      {item.held && (
+        <p class="notice">This call is on hold, and will not start until an operator lifts the hold.</p>
+      )}
+      {item.quorumUnreachable && (
+        <p class="notice">Too few users can approve this call. Add an eligible approver, or reject it.</p>
+      )}
+    </>
+  );
+}
+
+/** What the user and the requester wrote. Unlike the title, it is not derived from the inputs. */
+export function RequestContext({ item }: { item: ApprovalSummary }) {
+  const excluded = item.approval.excluded ?? [];
+  // A direct call has a generated description that only names the tool.
+  const hasDescription = item.text !== `An agent calls \`${item.summary?.tool}\`.`;
+  return (
+    <>
+      {item.text && hasDescription && (
         <>
           <h3>{item.task ? 'Agent’s request' : 'Requester’s description'}</h3>
           <blockquote>
@@ -74,24 +98,7 @@ export function RequestContext({ item, subject, children }: ContextProps) {
           </blockquote>
         </>
       )}
-      <p class="facts">
-        {actorId && (
-          <span>
-            by <b>{actorId}</b>
-            {item.actorVia && ` (via ${item.actorVia})`}
-          </span>
-        )}
-        <span>
-          waiting since <Timestamp at={item.openedAt} />, <Age at={item.openedAt} /> ago
-        </span>
-        {approval.quorum > 1 && (
-          <span>
-            {approval.votes.length} of {approval.quorum} votes
-            {approval.votes.length > 0 &&
-              ` (${approval.votes.map((one) => one.onBehalfOf ?? one.by).join(', ')})`}
-          </span>
-        )}
-      </p>
+      <ApprovalTask item={item} />
       {excluded.length > 0 && (
         <p class="facts">
           <span>
@@ -99,26 +106,56 @@ export function RequestContext({ item, subject, children }: ContextProps) {
           </span>
         </p>
       )}
-      <h3>Why approval is required{subject && ` for ${subject} (open other rows for their reasons)`}</h3>
-      <Reasons text={approval.reason} />
-      {!!approval.batch?.dropped.length && (
-        <p class="quiet">These reasons were recorded before items were rejected.</p>
-      )}
-      <Disconnected at={item.callerDisconnectedAt} />
-      {item.requesterRevoked && (
-        <p class="notice">The requester{item.actorVia && ` or ${item.actorVia}`} has been revoked.</p>
-      )}
-      {item.held && (
-        <p class="notice">This step is on hold, and will not start until an operator lifts the hold.</p>
-      )}
-      {item.quorumUnreachable && (
-        <p class="notice">Too few users can approve this step. Add an eligible approver, or reject it.</p>
-      )}
-      <div class="comments">
-        <RecentComments item={item} />
-        {children}
-      </div>
     </>
+  );
+}
+
+export function Discussion({ item, children }: Pick<Props, 'item' | 'children'>) {
+  return (
+    <div class="comments">
+      <RecentComments item={item} />
+      {children}
+    </div>
+  );
+}
+
+function TechnicalDetails({ item }: { item: ApprovalSummary }) {
+  const [isOpen, setOpen] = useState(false);
+  const { approval, inputs } = item;
+  const rows: Record<string, ComponentChildren> = {
+    Tool: <code>{actionName(item.uses ?? '', item.action ?? '')}</code>,
+    Description: item.definition?.description && <UntrustedText text={item.definition.description} />,
+    Risk: <Risk tier={item.riskTier} />,
+    Requested: <Timestamp at={item.openedAt} />,
+    Expires: <Timestamp at={approval.expiresAt} />,
+    Execution: <code>{item.executionId}</code>,
+    Step: <code>{item.stepId}</code>,
+    'Pinned version': <code>{item.uses}</code>,
+    'Plan hash': <code>{approval.planHash}</code>,
+    'Inputs digest': <code>{approval.inputsDigest}</code>,
+  };
+  return (
+    <details class="request-technical" onToggle={(event) => setOpen(event.currentTarget.open)}>
+      <summary>Technical details</summary>
+      {isOpen && (
+        <dl class="value">
+          {Object.entries(rows).map(
+            ([name, value]) =>
+              value && (
+                <div key={name}>
+                  <dt>{name}</dt>
+                  <dd>{value}</dd>
+                </div>
+              ),
+          )}
+        </dl>
+      )}
+      {isOpen && inputs !== undefined && (
+        <pre class="raw" tabIndex={0}>
+          <CodeText text={printJson(inputs)} />
+        </pre>
+      )}
+    </details>
   );
 }
 

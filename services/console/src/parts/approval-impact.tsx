@@ -1,6 +1,7 @@
 import type { ApprovalSummary } from '../api/types';
 import { approvalText, rejectionText } from '../model/approval';
 import { describeOrigin } from '../model/task';
+import { localAmount } from '../model/totals';
 import { UntrustedText } from './untrusted-text';
 
 export function Origins({ item }: { item: ApprovalSummary }) {
@@ -30,14 +31,14 @@ export function Budgets({ item }: { item: ApprovalSummary }) {
       <ul class="budget-impact">
         {budgets.map(({ name, window, amountText, count, threshold, automaticOnly }) => (
           <li key={`${name} ${window}`}>
-            {name} ({window}) would reach <b>{amountText ?? count}</b>
+            {name} ({window}) would reach <b>{amountText ? localAmount(amountText) : count}</b>
             {threshold && (
               <>
                 : {threshold.usedPercent}% of {threshold.label}
                 <progress max={100} value={threshold.usedPercent} aria-label={`Usage of ${name}`} />
               </>
             )}
-            {automaticOnly && <small>This budget counts only steps that policy allows automatically.</small>}
+            {automaticOnly && <small>This budget counts only calls that policy allows automatically.</small>}
           </li>
         ))}
       </ul>

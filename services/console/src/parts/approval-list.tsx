@@ -3,15 +3,16 @@ import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
 import { me } from '../api/client';
 import type { ApprovalSummary } from '../api/types';
-import { actionTitle, permissions, rejectionEffect } from '../model/approval';
+import { permissions, rejectionEffect } from '../model/approval';
 import { itemCount } from '../model/batch';
-import { type Group, idOf, listName } from '../model/inbox';
+import { type Group, idOf } from '../model/inbox';
 import { listRows, listWarnings } from '../model/item-rows';
 import { totalText } from '../model/totals';
 import { type ApprovalOutcome, type Choice, outcomeLabel } from '../model/votes';
-import { ApprovalCard, CardComment, TimeLeft, useStableHeight } from './approval-card';
-import { RequestContext } from './approval-details';
+import { ApprovalCard, CardComment } from './approval-card';
+import { Discussion, Notices, RequestContext } from './approval-details';
 import { Consequences } from './approval-impact';
+import { CallResult, useCall } from './approval-outcome';
 import { Headline, Warnings } from './approval-summary';
 import { Dialog } from './dialog';
 import { LoadInputs } from './inputs';
@@ -25,10 +26,11 @@ interface DetailsProps {
   /** Renders the full card of a row. */
   card: (item: ApprovalSummary) => ComponentChildren;
   controls?: (item: ApprovalSummary) => ComponentChildren;
+  decision?: ComponentChildren;
   children?: ComponentChildren;
 }
 
-export function ListDetails({ items, outcomes, warnings, card, controls, children }: DetailsProps) {
+export function ListDetails({ items, outcomes, warnings, card, controls, decision, children }: DetailsProps) {
   const [openedId, setOpenedId] = useState('');
   const byId = new Map(items.map((item) => [idOf(item), item]));
   const opened = byId.get(openedId);
@@ -38,40 +40,36 @@ export function ListDetails({ items, outcomes, warnings, card, controls, childre
     ...row,
     warnings: warnings?.get(row.key) ?? row.warnings,
   }));
-  const hasOneReason = items.every(({ approval }) => approval.reason === first.approval.reason);
   return (
     <div class="approval-details">
-      <Headline item={first} list={pending.length > 0 ? pending : items} />
+      <Headline item={first} list={pending.length > 0 ? pending : items} isOver={pending.length === 0} />
+      {decision && <div class={pending.length > 0 ? 'decision-bar pinned' : 'decision-bar'}>{decision}</div>}
       <div class="request-body">
-        <section>
-          {controls && rejectionEffect(first) === 'stops_execution' && (
-            <p class="table-rule">
-              <b>Rejecting one row stops the entire execution.</b> To run only some rows, select and approve
-              them first.
-            </p>
-          )}
-          <LoadInputs items={pending} />
-          {items.some(({ inputsAreMasked }) => inputsAreMasked) && (
-            <p class="cut">A vote also covers the masked values. Open a row to reveal them.</p>
-          )}
-          {first.inputs === undefined && <p class="cut">You do not have permission to view the inputs.</p>}
-          <ItemTable
-            rows={rows}
-            definition={first.definition}
-            open={({ key }) => setOpenedId(key)}
-            controls={({ key }) => {
-              const item = byId.get(key);
-              return item && controls?.(item);
-            }}
-          />
-        </section>
-        <section class="request-why">
-          <RequestContext item={first} subject={hasOneReason ? undefined : first.stepId}>
-            {children}
-          </RequestContext>
-        </section>
+        <Notices item={first} />
+        {controls && rejectionEffect(first) === 'stops_execution' && (
+          <p class="table-rule">
+            <b>Rejecting one row stops the entire execution.</b> To run only some rows, select and approve
+            them first.
+          </p>
+        )}
+        <LoadInputs items={pending} />
+        {items.some(({ inputsAreMasked }) => inputsAreMasked) && (
+          <p class="cut">A vote also covers the masked values. Open a row to reveal them.</p>
+        )}
+        {first.inputs === undefined && <p class="cut">You do not have permission to view the inputs.</p>}
+        <ItemTable
+          rows={rows}
+          definition={first.definition}
+          open={({ key }) => setOpenedId(key)}
+          controls={({ key }) => {
+            const item = byId.get(key);
+            return item && controls?.(item);
+          }}
+        />
+        <RequestContext item={first} />
+        <Consequences item={first} isList />
+        <Discussion item={first}>{children}</Discussion>
       </div>
-      <Consequences item={first} isList />
       {opened && (
         <Dialog title={`Item ${opened.stepId}`} close={() => setOpenedId('')}>
           <Warnings labels={rows.find(({ key }) => key === openedId)?.warnings ?? []} />
@@ -94,17 +92,26 @@ interface CardProps extends Pick<DetailsProps, 'items' | 'outcomes'> {
   confirm: (choice: Choice, items: ApprovalSummary[]) => void;
   onOutcome: (id: string, outcome: ApprovalOutcome) => void;
   refresh: () => void;
+  /** The control that leaves the list once it is decided. */
+  next: ComponentChildren;
 }
 
-export function ListCard({ items, outcomes, selected, select, confirm, onOutcome, refresh }: CardProps) {
+export function ListCard({
+  items,
+  outcomes,
+  selected,
+  select,
+  confirm,
+  onOutcome,
+  refresh,
+  next,
+}: CardProps) {
   const pending = items.filter((item) => !outcomes.has(idOf(item)));
   const votable = pending.filter((item) => permissions(item, me.value).canApprove);
   const warnings = listWarnings([items]);
   const unflagged = votable.filter((item) => !warnings.get(idOf(item))?.length);
   const chosen = votable.filter((item) => selected.has(idOf(item)));
   const covered = chosen.length > 0 ? chosen : votable;
-  const [next] = pending;
-  const element = useStableHeight(!next);
   const controls = (item: ApprovalSummary) => (
     <>
       {permissions(item, me.value).canReject && (
@@ -127,46 +134,46 @@ export function ListCard({ items, outcomes, selected, select, confirm, onOutcome
       )}
     </>
   );
-  return (
-    <article
-      ref={element}
-      class={next ? 'request' : 'request over'}
-      aria-label={`${actionTitle(items[0])}: ${listName(items[0])}`}
-      data-row
-    >
-      <ListDetails
-        {...{ items, outcomes, controls }}
-        card={(item) => <ApprovalCard {...{ item, onOutcome, refresh }} outcome={outcomes.get(idOf(item))} />}
-      >
-        <CardComment item={items[0]} isOver={!next} refresh={refresh} />
-      </ListDetails>
-      <footer class={votable.length > 0 ? 'decision-bar pinned' : 'decision-bar'}>
-        {votable.length > 0 ? (
-          <div class="vote-form">
-            <b class="vote-subject">{totalText(covered)}</b>
-            <button type="button" class="approve" data-key="a" onClick={() => confirm('approve', covered)}>
-              Approve {itemCount(covered.length)}…
-            </button>
-            {unflagged.length > 0 && unflagged.length < votable.length && (
-              <button
-                type="button"
-                onClick={() => {
-                  select(items, false);
-                  select(unflagged, true);
-                }}
-              >
-                Select {unflagged.length} without warnings
-              </button>
-            )}
-          </div>
-        ) : (
-          <p role="status">
-            {next ? 'Waiting for other approvers.' : 'No items are waiting for your vote.'}{' '}
-            <a href={`/executions/${items[0].executionId}`}>View execution</a>
-          </p>
+  const decision =
+    votable.length > 0 ? (
+      <div class="vote-form">
+        <button type="button" class="approve" data-key="a" onClick={() => confirm('approve', covered)}>
+          Approve {itemCount(covered.length)}…
+        </button>
+        {unflagged.length > 0 && unflagged.length < votable.length && (
+          <button
+            type="button"
+            onClick={() => {
+              select(items, false);
+              select(unflagged, true);
+            }}
+          >
+            Select {unflagged.length} without warnings
+          </button>
         )}
-        {next && <TimeLeft item={next} />}
-      </footer>
-    </article>
+        <b class="vote-subject">{totalText(covered)}</b>
+      </div>
+    ) : (
+      <>
+        <div class="vote-outcome" role="status">
+          <b>{pending.length > 0 ? 'Waiting for other approvers.' : 'No items are waiting for your vote.'}</b>
+          {pending.length === 0 && <ListResult item={items[0]} />}
+        </div>
+        {next}
+      </>
+    );
+  return (
+    <ListDetails
+      {...{ items, outcomes, controls, decision }}
+      card={(item) => <ApprovalCard {...{ item, onOutcome, refresh }} outcome={outcomes.get(idOf(item))} />}
+    >
+      {pending.length > 0 && <CardComment item={items[0]} refresh={refresh} />}
+    </ListDetails>
   );
+}
+
+/** The outcome of the list's execution. */
+function ListResult({ item }: { item: ApprovalSummary }) {
+  const summary = useCall(item.executionId, item.stepId).value?.summary;
+  return summary ? <CallResult call={summary} /> : null;
 }

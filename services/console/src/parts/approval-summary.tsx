@@ -1,70 +1,98 @@
-import type { ComponentChildren } from 'preact';
+/** The top of a request: what will happen, who requested it, and why it requires approval. */
 import type { ApprovalSummary } from '../api/types';
-import { actionTitle, stepLink, warningsOf } from '../model/approval';
-import { listName } from '../model/inbox';
-import { targetsOf } from '../model/input-fields';
-import { actionName } from '../model/labels';
-import { totalText } from '../model/totals';
+import { warningsOf } from '../model/approval';
+import { age } from '../model/time';
+import { localAmount, totalText } from '../model/totals';
+import { CallReason, CallTitle } from './call';
 import { Risk } from './status-icon';
-import { Line, UntrustedText } from './untrusted-text';
+import { Age, useNow } from './time';
+import { Line, Reasons } from './untrusted-text';
 import '../styles/decision-card.css';
 
 interface Props {
   item: ApprovalSummary;
-  /** The steps to total, if the card displays a list. */
-  list?: ApprovalSummary[];
-  /** A control that selects the card. */
-  children?: ComponentChildren;
+  /** The calls to total, if `item` stands for a list. */
+  list?: ApprovalSummary[] | undefined;
 }
 
-/** The top of a decision card: what will happen, to whom, and for how much. */
-export function Headline({ item, list, children }: Props) {
-  const isTable = list !== undefined || item.approval.batch !== undefined;
-  const amount = list ? totalText(list) : item.amountText;
-  const targets = isTable ? [] : targetsOf(item.inputs, item.definition);
-  const highest = (['high', 'medium'] as const).find((tier) =>
-    list?.some(({ riskTier }) => riskTier === tier),
-  );
+/** The call's title. The amount is appended if the action's template omits it. */
+export function RequestTitle({ item, list }: Props) {
+  const { summary, amountText, action = item.stepId } = item;
+  if (list && list.length > 1) {
+    const total = totalText(list);
+    return (
+      <span>
+        {list.length} <Line text={action} /> calls
+        {total && (
+          <>
+            , <b>{total}</b> in total
+          </>
+        )}
+      </span>
+    );
+  }
+  const hasAmount = summary?.title.parts.some(({ amount }) => amount);
   return (
-    <header class="decision-head">
-      <div class="decision-title">
-        {children}
-        <h2 tabIndex={-1}>
-          <a href={stepLink(item.executionId, item.stepId)}>
-            <Line text={actionTitle(item)} />
-          </a>
-        </h2>
-      </div>
-      <p class="decision-source">
-        <Risk tier={highest ?? item.riskTier} />
-        <code title={item.uses}>
-          {list ? listName(item) : item.stepId} · {actionName(item.uses ?? '', item.action ?? '')}
-        </code>
-      </p>
-      {(amount || targets.length > 0) && (
-        <dl class="decision-facts">
-          {amount && (
-            <div>
-              <dt>{isTable ? 'Total' : 'Amount'}</dt>
-              <dd class="decision-amount">{amount}</dd>
-            </div>
-          )}
-          {targets.map(({ pointer, label, text }) => (
-            <div key={pointer}>
-              <dt>
-                <Line text={label} />
-              </dt>
-              <dd class="decision-target">
-                <UntrustedText text={text} length={120} />
-              </dd>
-            </div>
-          ))}
-        </dl>
+    <span>
+      {summary ? <CallTitle call={summary} /> : <Line text={action} />}
+      {amountText && !hasAmount && (
+        <>
+          {' '}
+          · <b>{localAmount(amountText)}</b>
+        </>
       )}
+    </span>
+  );
+}
+
+export function Headline({ item, list, isOver }: Props & { isOver?: boolean | undefined }) {
+  const { actorId, actorVia, approval, summary } = item;
+  const voters = approval.votes.map((one) => one.onBehalfOf ?? one.by);
+  const hasOneReason = (list ?? []).every((one) => one.approval.reason === approval.reason);
+  return (
+    <header class={isOver ? 'decision-head over' : 'decision-head'}>
+      <h2 tabIndex={-1}>
+        <RequestTitle item={item} list={list} />
+      </h2>
+      <p class="facts">
+        <span>
+          Requested{' '}
+          {actorId && (
+            <>
+              by <b>{actorId}</b>{' '}
+            </>
+          )}
+          {actorVia && `(via ${actorVia}) `}
+          <Age at={item.openedAt} /> ago
+        </span>
+        {!isOver && <TimeLeft item={item} />}
+        {!isOver && approval.quorum > 1 && (
+          <span>
+            {voters.length} of {approval.quorum} approvals{voters.length > 0 && ` (${voters.join(', ')})`}
+          </span>
+        )}
+        {(list ?? [item]).some(({ riskTier }) => riskTier === 'high') && <Risk tier="high" />}
+      </p>
+      <div class="decision-reason">
+        {summary?.reason ? <CallReason call={summary} /> : <Reasons text={approval.reason} />}
+        {!hasOneReason && <small>This applies to {item.stepId}. Open other rows for their reasons.</small>}
+        {!!approval.batch?.dropped.length && <small>This was recorded before items were rejected.</small>}
+      </div>
       <Warnings
         labels={[...(list ? [] : warningsOf(item)), ...(item.commentCount ? ['Has comments'] : [])]}
       />
     </header>
+  );
+}
+
+function TimeLeft({ item }: { item: ApprovalSummary }) {
+  const until = Date.parse(item.approval.expiresAt);
+  const left = until - useNow();
+  const isSoon = left < (until - Date.parse(item.openedAt)) / 8;
+  return (
+    <span class={isSoon ? 'expires-soon' : undefined}>
+      {left > 0 ? `Expires in ${age(left)}` : 'Expired'}
+    </span>
   );
 }
 

@@ -1,6 +1,8 @@
 /** The parts of `ApprovalDetails` that warn about changed inputs and repeated effects. */
-import type { ApprovalSummary, EarlierEffect, FieldChange } from '../api/types';
+import type { ApprovalSummary, EarlierEffect, InputChange } from '../api/types';
 import { changeVerb, effectText, stepLink } from '../model/approval';
+import { type ChangedValue, changedFields } from '../model/input-changes';
+import { Money } from './call';
 import { Timestamp } from './time';
 import { UntrustedText } from './untrusted-text';
 import { Value } from './value';
@@ -11,30 +13,47 @@ export function Changes({ item }: { item: ApprovalSummary }) {
     <div class="caution input-changes">
       <h3>Changes since the request</h3>
       <ol>
-        {item.changes.map(({ kind, stepId, by, at, reason, fields, hasMoreFields }) => (
-          <li key={`${at} ${kind} ${stepId}`}>
-            <p>
-              <b>{by}</b> {changeVerb(kind)} step{' '}
-              <a href={stepLink(item.executionId, stepId)}>
-                <bdi>{stepId}</bdi>
-              </a>{' '}
-              at <Timestamp at={at} />
-              {reason && (
-                <>
-                  : <UntrustedText text={reason} length={400} />
-                </>
-              )}
-            </p>
-            {fields && fields.length > 0 && <Fields fields={fields} />}
-            {hasMoreFields && <p>More fields changed than are listed. Review all current inputs.</p>}
-          </li>
+        {item.changes.map((change) => (
+          <Change key={`${change.at} ${change.kind} ${change.stepId}`} item={item} change={change} />
         ))}
       </ol>
     </div>
   );
 }
 
-function Fields({ fields }: { fields: FieldChange[] }) {
+function Change({ item, change }: { item: ApprovalSummary; change: InputChange }) {
+  const { kind, stepId, by, at, reason, hasMoreFields } = change;
+  return (
+    <li>
+      <p>
+        <b>{by}</b> {changeVerb(kind)}{' '}
+        {stepId === item.stepId ? (
+          'this call'
+        ) : (
+          <a href={stepLink(item.executionId, stepId)}>
+            step <bdi>{stepId}</bdi>
+          </a>
+        )}{' '}
+        at <Timestamp at={at} />
+        {reason && (
+          <>
+            : <UntrustedText text={reason} length={400} />
+          </>
+        )}
+      </p>
+      <Fields fields={changedFields(item, change)} />
+      {hasMoreFields && <p>More fields changed than are listed. Review all current inputs.</p>}
+    </li>
+  );
+}
+
+function Side({ side: { value, amount }, absent }: { side: ChangedValue; absent: string }) {
+  if (amount) return <Money amount={amount} />;
+  return value === undefined ? <i>{absent}</i> : <Value value={value} />;
+}
+
+function Fields({ fields }: { fields: ReturnType<typeof changedFields> }) {
+  if (fields.length === 0) return null;
   return (
     <table>
       <thead>
@@ -45,13 +64,17 @@ function Fields({ fields }: { fields: FieldChange[] }) {
         </tr>
       </thead>
       <tbody>
-        {fields.map(({ path, before, after }) => (
+        {fields.map(({ path, label, before, after }) => (
           <tr key={path}>
             <th scope="row">
-              <UntrustedText text={path || '/'} length={120} />
+              <UntrustedText text={label} length={120} />
             </th>
-            <td>{before === undefined ? <i>not set</i> : <Value value={before} />}</td>
-            <td>{after === undefined ? <i>removed</i> : <Value value={after} />}</td>
+            <td>
+              <Side side={before} absent="not set" />
+            </td>
+            <td>
+              <Side side={after} absent="removed" />
+            </td>
           </tr>
         ))}
       </tbody>

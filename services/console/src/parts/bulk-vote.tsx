@@ -7,7 +7,8 @@ import { totalText } from '../model/totals';
 import { type ApprovalOutcome, type Choice, type Outcome, vote } from '../model/votes';
 import { ApprovalDetails } from './approval-details';
 import { ListDetails } from './approval-list';
-import { Warnings } from './approval-summary';
+import { OutcomeNotice } from './approval-outcome';
+import { RequestTitle, Warnings } from './approval-summary';
 import { Dialog } from './dialog';
 import { isTruncated, useLoadedInputs } from './inputs';
 import { useSubmit } from './use-submit';
@@ -33,7 +34,7 @@ export function BulkVote({ choice, items, warnings, onOutcome, close }: Props) {
   const [note, setNote] = useState('');
   const [outcomes, setOutcomes] = useState<Outcome[]>();
   const isApproval = choice === 'approve';
-  const label = `${isApproval ? 'Approve' : 'Reject'} ${shown.length === 1 ? '1 step' : `${shown.length} steps`}`;
+  const label = `${isApproval ? 'Approve' : 'Reject'} ${shown.length === 1 ? '1 call' : `${shown.length} calls`}`;
   const versionOf = (all: ApprovalSummary[]) =>
     all.map((item) => reviewKey(item) + (isApproval ? '' : rejectionText(item))).join();
   const isStale = versionOf(items) !== versionOf(snapshot);
@@ -60,22 +61,23 @@ export function BulkVote({ choice, items, warnings, onOutcome, close }: Props) {
     return (
       <Dialog title={`${counted.length} of ${shown.length} votes recorded`} close={leave}>
         <progress max={shown.length} value={outcomes.length} aria-label="Progress" />
-        {isBusy && <p>Keep this page open. If you leave, the remaining steps stay pending.</p>}
+        {isBusy && <p>Keep this page open. If you leave, the remaining calls stay pending.</p>}
         {totalText(counted) && (
           <p>
             You {isApproval ? 'approved' : 'rejected'} <b>{totalText(counted)}</b>.
           </p>
         )}
         <ul class="rejections" aria-live="polite">
-          {outcomes.map(
-            (outcome, index) =>
-              outcome.kind !== 'counted' && (
-                <li key={index}>
-                  <b>{shown[index]?.stepId}</b>
-                  <span>{outcome.message}</span>
-                </li>
-              ),
-          )}
+          {shown.map((item, index) => {
+            const outcome = outcomes[index];
+            if (!outcome || outcome.kind === 'counted') return null;
+            return (
+              <li key={idOf(item)}>
+                <RequestTitle item={item} />
+                <OutcomeNotice item={item} outcome={outcome} />
+              </li>
+            );
+          })}
         </ul>
         <div class="actions">
           <button type="button" ref={(button) => button?.focus()} disabled={isBusy} onClick={leave}>

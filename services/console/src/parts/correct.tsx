@@ -3,7 +3,7 @@ import { actionOfStep } from '../api/catalog';
 import { post } from '../api/client';
 import { type Json, stringifyJson } from '../api/json';
 import type { ApprovalSummary } from '../api/types';
-import { correctedAmount } from '../model/corrected-amount';
+import { RequestTitle } from './approval-summary';
 import { Dialog, FormFooter } from './dialog';
 import { reportTo, SchemaForm, useSchemaForm } from './form/schema-form';
 import { TextField } from './form/text-field';
@@ -46,8 +46,7 @@ function Editor({ item, inputs, schema, refresh, close }: Props & Snapshot & { c
     stepId,
     approval: { blockId },
   } = item;
-  const form = useSchemaForm(schema, inputs);
-  const amount = correctedAmount(item, inputs, form.value as Json);
+  const form = useSchemaForm(schema, inputs, '', item.definition?.moneyInputs);
   const [reason, setReason] = useState('');
   const { submit, isBusy, failure } = useSubmit(async () => {
     const value = form.read();
@@ -59,18 +58,18 @@ function Editor({ item, inputs, schema, refresh, close }: Props & Snapshot & { c
     close();
   });
   return (
-    <Dialog title={`Correct the inputs of ${stepId}`} close={close}>
+    <Dialog title="Correct the inputs" close={close}>
       <form onSubmit={submit}>
         <p>
+          <b>
+            <RequestTitle item={item} />
+          </b>
+        </p>
+        <p class="quiet">
           Policy evaluates the corrected inputs again, and existing votes are discarded. You cannot approve
           inputs that you changed: another approver must review them.
         </p>
         <SchemaForm form={form} label="Inputs" />
-        {amount && (
-          <p class="notice" role="status">
-            New amount: <b>{amount}</b> (was {item.amountText})
-          </p>
-        )}
         <TextField label="Reason for the correction" value={reason} change={setReason} required />
         <FormFooter close={close} failure={failure} isDisabled={isBusy || !reason.trim()}>
           Submit changes

@@ -1,6 +1,6 @@
 import { me } from '../api/client';
 import type { ApprovalSummary } from '../api/types';
-import { permissions } from '../model/approval';
+import { listedChanges, permissions } from '../model/approval';
 import type { Outcome } from '../model/votes';
 import { Correct } from './correct';
 import { VoteForm } from './vote-form';
@@ -14,14 +14,14 @@ interface Props {
 /** The actions that the viewer can take on a pending approval: approve, reject and correct. */
 export function Decision({ item, onOutcome, refresh }: Props) {
   const { canApprove, canReject, isExcluded } = permissions(item, me.value);
-  const canCorrect = item.inputs !== undefined && !item.approval.batch;
+  const canCorrect = item.inputs !== undefined && !item.approval.batch && !listedChanges(item);
   return (
     <>
       {isExcluded && (
         <p class="excluded">
-          <b>You cannot approve this step because you requested it or wrote its inputs.</b> Another approver
+          <b>You cannot approve this call because you requested it or wrote its inputs.</b> Another approver
           must review it.
-          {canReject && ` You can still reject the step${canCorrect ? ' or correct its inputs' : ''}.`}
+          {canReject && ` You can still reject the call${canCorrect ? ' or correct its inputs' : ''}.`}
         </p>
       )}
       {canReject && (

@@ -1,5 +1,5 @@
 import type { ComponentChildren } from 'preact';
-import { useEffect, useId, useRef, useState } from 'preact/hooks';
+import { useId, useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { Message } from './untrusted-text';
 
 interface Props {
@@ -14,10 +14,13 @@ export function Dialog({ title, close, children }: Props) {
   const id = useId();
   // A stray click on the backdrop must not discard what the user has entered.
   const [isEdited, setEdited] = useState(false);
-  useEffect(() => {
+  // A deferred effect would lose the keys that are typed immediately after a shortcut.
+  useLayoutEffect(() => {
     const before = document.activeElement;
-    element.current?.showModal();
+    const dialog = element.current;
+    dialog?.showModal();
     return () => {
+      dialog?.close();
       if (before instanceof HTMLElement && before.isConnected) before.focus();
     };
   }, []);

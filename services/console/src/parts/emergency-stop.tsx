@@ -3,6 +3,7 @@ import { useState } from 'preact/hooks';
 import { listSkills } from '../api/catalog';
 import { get, may, me, post } from '../api/client';
 import { allPages } from '../api/invoke';
+import { Store, useStore } from '../store';
 import { Dialog, FormFooter } from './dialog';
 import { Segments } from './form/segments';
 import { TextField } from './form/text-field';
@@ -11,12 +12,19 @@ import { useSubmit } from './use-submit';
 
 const SCOPES = { all: 'Everything', actor: 'One requester', skill: 'One skill' };
 
+export const isEmergencyStopOpen = new Store(false);
+
 export function EmergencyStop({ refresh }: { refresh: () => void }) {
-  const [isOpen, setOpen] = useState(false);
+  const isOpen = useStore(isEmergencyStopOpen);
   if (!may('hold.set')) return null;
   return (
     <>
-      <button type="button" class="emergency" aria-label="Emergency stop" onClick={() => setOpen(true)}>
+      <button
+        type="button"
+        class="emergency"
+        aria-label="Emergency stop"
+        onClick={() => isEmergencyStopOpen.set(true)}
+      >
         <svg width="16" height="16" viewBox="0 0 16 16" aria-hidden="true">
           <path fill="currentColor" fill-rule="evenodd" d="M5 1h6l4 4v6l-4 4H5l-4-4V5zM4 7v2h8V7z" />
         </svg>
@@ -24,7 +32,7 @@ export function EmergencyStop({ refresh }: { refresh: () => void }) {
           <span>Emergency </span>stop
         </span>
       </button>
-      {isOpen && <StopDialog refresh={refresh} close={() => setOpen(false)} />}
+      {isOpen && <StopDialog refresh={refresh} close={() => isEmergencyStopOpen.set(false)} />}
     </>
   );
 }

@@ -1,7 +1,10 @@
 import type { Json } from '../api/json';
 import { fileEdit, isCommandField, shellTokens } from '../model/code-inputs';
 import { type Definition, type InputField, inputFields } from '../model/input-fields';
-import { isNumber, isObject, isSecretReference, pointerTo, Schema } from '../model/schema';
+import type { MoneyValue } from '../model/money';
+import { amountOf, moneyLabel, unitAt } from '../model/money-inputs';
+import { isObject, isSecretReference, pointerTo, Schema } from '../model/schema';
+import { Money } from './call';
 import { Diff } from './diff';
 import { CodeText, UntrustedText } from './untrusted-text';
 import { Value } from './value';
@@ -9,12 +12,12 @@ import { Value } from './value';
 interface Props {
   inputs: Json;
   definition: Definition;
-  amountText: string | undefined;
 }
 
 /** Every input, labelled by the action's schema. A frame separates the requester's content from the card's facts. */
-export function InputView({ inputs, definition, amountText }: Props) {
-  const amountAt = (pointer: string) => (definition?.amountInputs.includes(pointer) ? amountText : undefined);
+export function InputView({ inputs, definition }: Props) {
+  const amountAt = (pointer: string, value: Json) =>
+    amountOf(value, unitAt(definition?.moneyInputs, inputs, pointer));
   return (
     <div class="input-view">
       <Input value={inputs} schema={new Schema(definition?.inputSchema)} pointer="" amountAt={amountAt} />
@@ -26,17 +29,13 @@ interface InputProps {
   value: Json;
   schema: Schema;
   pointer: string;
-  amountAt: (pointer: string) => string | undefined;
+  amountAt: (pointer: string, value: Json) => MoneyValue | undefined;
 }
 
 function Input({ value, schema, pointer, amountAt }: InputProps) {
   if (typeof value === 'boolean') return <>{value ? 'Yes' : 'No'}</>;
-  if (isNumber(value) && amountAt(pointer))
-    return (
-      <>
-        {amountAt(pointer)} <small>sent as {String(value)}</small>
-      </>
-    );
+  const amount = amountAt(pointer, value);
+  if (amount) return <Money amount={amount} />;
   if (Array.isArray(value) && value.length > 0) {
     return (
       <ol>
@@ -61,7 +60,7 @@ function Input({ value, schema, pointer, amountAt }: InputProps) {
           {rest.map((field) => (
             <div key={field.name}>
               <dt title={field.schema.text('description')}>
-                <FieldLabel field={field} />
+                <FieldLabel field={field} isMoney={!!amountAt(pointerTo(pointer, field.name), field.value)} />
                 {hasSchema && !field.label && <small> (added by the requester)</small>}
               </dt>
               <dd>
@@ -86,9 +85,9 @@ function Input({ value, schema, pointer, amountAt }: InputProps) {
   );
 }
 
-export function FieldLabel({ field: { name, label } }: { field: InputField }) {
+export function FieldLabel({ field: { name, label }, isMoney }: { field: InputField; isMoney: boolean }) {
   return label ? (
-    <UntrustedText text={label} />
+    <UntrustedText text={isMoney ? moneyLabel(label) : label} />
   ) : (
     <code>
       <UntrustedText text={JSON.stringify(name)} length={120} />

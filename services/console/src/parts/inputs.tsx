@@ -2,9 +2,11 @@ import { useEffect, useState } from 'preact/hooks';
 import { get } from '../api/client';
 import type { Json } from '../api/json';
 import type { ApprovalSummary } from '../api/types';
+import { listedChanges } from '../model/approval';
 import { Store, useStore } from '../store';
 import { InputView } from './input-view';
 import { Skeleton } from './load';
+import { Message } from './untrusted-text';
 import { useSubmit } from './use-submit';
 
 /** Returns the untruncated inputs of an approval. Fails if the approval has been replaced or closed. */
@@ -88,9 +90,20 @@ export function useSecrets(item: ApprovalSummary) {
 export function Inputs({ item }: { item: ApprovalSummary }) {
   const { inputs, control } = useSecrets(item);
   if (inputs === undefined) return <p class="quiet">You do not have permission to view the inputs.</p>;
+  const changes = listedChanges({ ...item, inputs });
   return (
     <>
-      <InputView inputs={inputs} definition={item.definition} amountText={item.amountText} />
+      {changes ? (
+        <ul class="change-list" aria-label="Changes">
+          {changes.map((change, index) => (
+            <li key={index}>
+              <Message text={change} />
+            </li>
+          ))}
+        </ul>
+      ) : (
+        <InputView inputs={inputs} definition={item.definition} />
+      )}
       {control}
       <LoadInputs items={[item]} />
     </>

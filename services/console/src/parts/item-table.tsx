@@ -3,9 +3,11 @@ import { useMemo, useState } from 'preact/hooks';
 import { itemCount } from '../model/batch';
 import { type Definition, rowFields, textOf } from '../model/input-fields';
 import { groupBy, payeeOf, type Row } from '../model/item-rows';
+import { amountOf, unitAt } from '../model/money-inputs';
 import { isObject, Schema } from '../model/schema';
-import { totals } from '../model/totals';
+import { localAmount, totals } from '../model/totals';
 import { Warnings } from './approval-summary';
+import { Money } from './call';
 import { FieldLabel } from './input-view';
 import { UntrustedText } from './untrusted-text';
 import '../styles/item-table.css';
@@ -32,7 +34,9 @@ export function ItemTable({ rows, definition, open, controls }: Props) {
     .filter(
       (row) =>
         !term ||
-        `${row.stepId} ${row.amountText ?? ''} ${textOf(row.inputs ?? '')}`.toLowerCase().includes(term),
+        `${row.stepId} ${row.amountText ?? ''} ${localAmount(row.amountText)} ${textOf(row.inputs ?? '')}`
+          .toLowerCase()
+          .includes(term),
     )
     .sort((a, b) => (order.get(a.key) ?? 0) - (order.get(b.key) ?? 0));
   const pending = rows.filter(({ status }) => !status);
@@ -95,7 +99,7 @@ export function ItemTable({ rows, definition, open, controls }: Props) {
                 <RowInputs row={row} definition={definition} hasTargetColumn={targetLabel !== undefined} />
                 <Warnings labels={row.warnings} />
               </td>
-              {hasAmounts && <td class="item-amount">{row.amountText}</td>}
+              {hasAmounts && <td class="item-amount">{localAmount(row.amountText)}</td>}
               <td class="item-controls">
                 <div>{row.status ?? controls(row)}</div>
               </td>
@@ -143,14 +147,21 @@ function RowInputs({
           <UntrustedText text={target.text} length={CELL_LENGTH} />
         </b>
       )}
-      {fields.map((field) => (
-        <span key={field.pointer}>
-          <small>
-            <FieldLabel field={field} />
-          </small>{' '}
-          <UntrustedText text={textOf(field.value)} length={CELL_LENGTH} />
-        </span>
-      ))}
+      {fields.map((field) => {
+        const amount = amountOf(field.value, unitAt(definition?.moneyInputs, row.inputs, field.pointer));
+        return (
+          <span key={field.pointer}>
+            <small>
+              <FieldLabel field={field} isMoney={!!amount} />
+            </small>{' '}
+            {amount ? (
+              <Money amount={amount} />
+            ) : (
+              <UntrustedText text={textOf(field.value)} length={CELL_LENGTH} />
+            )}
+          </span>
+        );
+      })}
     </p>
   );
 }

@@ -1,6 +1,7 @@
 import type { ComponentChildren } from 'preact';
 import { useCallback, useEffect, useRef, useState } from 'preact/hooks';
 import { ApiError, errorMessage } from '../api/client';
+import { ICONS, Icon } from './icon';
 
 export interface Loaded<T> {
   value: T | undefined;
@@ -67,20 +68,21 @@ export function ErrorState({ error, retry }: { error: unknown; retry?: () => voi
   const isForbidden = error instanceof ApiError && error.status === 403;
   if (error instanceof ApiError && error.code === 'ERASED') {
     return (
-      <EmptyState title="This data has been erased">
+      <EmptyState title="This data has been erased" icon={ICONS.lock}>
         Its content was removed permanently, on request or after the retention period.
       </EmptyState>
     );
   }
   if (isUnreachable(error)) {
     return (
-      <EmptyState title="The control plane is unreachable">
+      <EmptyState title="The control plane is unreachable" icon={ICONS.warning}>
         Retrying every few seconds. This page will update automatically.
       </EmptyState>
     );
   }
   return (
     <div class="error-state" role="alert">
+      <Icon path={isForbidden ? ICONS.lock : ICONS.warning} />
       <strong>
         {isForbidden ? 'You do not have permission to view this' : 'Could not load this content'}
       </strong>
@@ -94,16 +96,22 @@ export function ErrorState({ error, retry }: { error: unknown; retry?: () => voi
   );
 }
 
-export function EmptyState({ title, children }: { title: string; children?: ComponentChildren }) {
+interface EmptyProps {
+  title: string;
+  /** The path of an `Icon`. The default is an empty tray. */
+  icon?: string;
+  /** The next step, as a button or a link. */
+  action?: ComponentChildren;
+  children?: ComponentChildren;
+}
+
+export function EmptyState({ title, icon = ICONS.tray, action, children }: EmptyProps) {
   return (
     <div class="empty">
-      <svg width="72" height="40" viewBox="0 0 72 40" aria-hidden="true">
-        <path d="M0 20h72M22 20c8 0 6 12 14 12h36" />
-        <circle cx="22" cy="20" r="5" />
-        <circle cx="52" cy="20" r="5" />
-      </svg>
+      <Icon path={icon} size={48} />
       <strong>{title}</strong>
       {children && <p>{children}</p>}
+      {action && <div class="page-actions">{action}</div>}
     </div>
   );
 }

@@ -1,67 +1,51 @@
-import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
-import { mayOpen, type NavItem, PAGES } from './pages';
+import { useEffect, useLayoutEffect } from 'preact/hooks';
+import { Icon } from './icon';
+import { DESTINATIONS, type NavItem, pagesOf } from './pages';
 
-/** Links to the pages. Those that have no room move to the More menu, starting with the secondary ones. */
-export function Navigation({
-  current,
-  waiting,
-}: {
+interface Props {
   current: NavItem | undefined;
+  /** The number of requests that are waiting for the user's vote. */
   waiting: number | undefined;
-}) {
-  const pages = PAGES.filter(mayOpen);
-  const primary = pages.filter((page) => !page.isSecondary);
-  const ranked = [...primary, ...pages.filter((page) => page.isSecondary)];
-  const element = useRef<HTMLElement>(null);
-  const [room, setRoom] = useState({ count: pages.length });
-  useLayoutEffect(() => {
-    const reset = () =>
-      setRoom({ count: matchMedia('(max-width: 700px)').matches ? primary.length : pages.length });
-    reset();
-    window.addEventListener('resize', reset);
-    return () => window.removeEventListener('resize', reset);
-  }, [pages.length]);
-  // Removes one link for each render until the rest have room. This finishes before the browser paints.
-  useLayoutEffect(() => {
-    const right = (node?: Element | null) => node?.getBoundingClientRect().right ?? 0;
-    if (room.count > 0 && right(element.current?.lastElementChild) > right(element.current) + 1) {
-      setRoom(({ count }) => ({ count: Math.min(count, room.count - 1) }));
-    }
-  });
-  const overflow = ranked.slice(room.count);
-  const link = (page: NavItem) => (
-    <a key={page.path} href={page.path} aria-current={page === current ? 'page' : undefined}>
-      <Icon path={page.icon} />
-      <span>{page.name}</span>
-      {page.path === '/approvals' && !!waiting && (
-        <b class="count">
-          {waiting}
-          <span class="visually-hidden"> awaiting your approval</span>
-        </b>
-      )}
-    </a>
-  );
+}
+
+/** Links to the top-level destinations. Each opens the first of its pages that the user may open. */
+export function Navigation({ current, waiting }: Props) {
   return (
-    <nav aria-label="Pages" ref={element}>
-      {pages.filter((page) => !overflow.includes(page)).map(link)}
-      {overflow.length > 0 && (
-        <details class="menu more-pages">
-          <summary aria-current={current && overflow.includes(current) ? 'true' : undefined}>
-            <Icon path="M3 10h2M9 10h2M15 10h2" />
-            More
-          </summary>
-          <div>{overflow.map(link)}</div>
-        </details>
-      )}
+    <nav aria-label="Pages">
+      {DESTINATIONS.map(({ name, icon }) => {
+        const [first] = pagesOf(name);
+        if (!first) return null;
+        return (
+          <a key={name} href={first.path} aria-current={name === current?.destination ? 'page' : undefined}>
+            <Icon path={icon} />
+            <span>{name}</span>
+            {name === 'Inbox' && !!waiting && (
+              <b class="count">
+                {waiting}
+                <span class="visually-hidden"> awaiting your approval</span>
+              </b>
+            )}
+          </a>
+        );
+      })}
     </nav>
   );
 }
 
-const Icon = ({ path }: { path: string }) => (
-  <svg width="20" height="20" viewBox="0 0 20 20" aria-hidden="true">
-    <path d={path} />
-  </svg>
-);
+/** Links to the pages of the current destination, if it has several. */
+export function Tabs({ current }: Pick<Props, 'current'>) {
+  const pages = current?.destination ? pagesOf(current.destination) : [];
+  if (pages.length < 2) return null;
+  return (
+    <nav class="page-tabs" aria-label={current?.destination}>
+      {pages.map((page) => (
+        <a key={page.path} href={page.path} aria-current={page === current ? 'page' : undefined}>
+          {page.name}
+        </a>
+      ))}
+    </nav>
+  );
+}
 
 const openMenus = () => document.querySelectorAll<HTMLDetailsElement>('.top .menu[open]');
 

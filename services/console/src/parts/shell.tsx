@@ -1,21 +1,22 @@
 import type { ComponentChildren } from 'preact';
 import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
-import { errorMessage, get, may, mayOwn, me, reachable } from '../api/client';
-import { signOut, workspaces } from '../api/session';
+import { get, may, mayOwn, me, reachable } from '../api/client';
+import { workspaces } from '../api/session';
 import { feedPosition, link, openFeed, useFeed } from '../api/shared-feed';
 import { rememberWorkspace } from '../api/workspace';
 import { clock } from '../model/time';
 import { useLocation } from '../router';
 import { Store, useStore } from '../store';
+import { CommandButton } from './command-button';
 import { EmergencyStop } from './emergency-stop';
 import { Holds } from './holds';
 import { useThrottled } from './load';
-import { Navigation, useMenuDismissal } from './navigation';
+import { Navigation, Tabs, useMenuDismissal } from './navigation';
 import { pageAt } from './pages';
 import { Shortcuts } from './shortcuts';
-import { ThemeSwitch } from './theme';
-import { Timestamp, useNow } from './time';
+import { useNow } from './time';
 import { TrialMode } from './trial-mode';
+import { UserMenu } from './user-menu';
 import { WorkspaceMenu } from './workspaces';
 
 /** The number of steps that are waiting for the user's vote. */
@@ -86,34 +87,19 @@ export function Shell({ children }: { children: ComponentChildren }) {
           <Logo />
           <b>Control Plane</b>
         </a>
-        <WorkspaceMenu current={who.workspace} page={pathname === '/' ? '/' : (page?.path ?? '/')} />
+        <WorkspaceMenu current={who.workspace} page={page?.path ?? '/'} />
         <Navigation current={page} waiting={waiting} />
         <div class="top-end">
+          <LiveStatus />
+          <CommandButton />
           <EmergencyStop refresh={() => setHoldsPlaced(holdsPlaced + 1)} />
-          <Clock />
-          <Shortcuts />
-          <ThemeSwitch />
-          <details class="menu who">
-            <summary>
-              <span>{who.id}</span>
-            </summary>
-            <div>
-              <p>
-                Signed in as <b>{who.id}</b> in workspace <b>{who.workspace}</b>
-              </p>
-              <ul>
-                {who.grants.map((grant) => (
-                  <li key={grant}>{grant}</li>
-                ))}
-              </ul>
-              {hasOthers && <SignOut workspace={who.workspace} label={`Sign out of ${who.workspace}`} />}
-              <SignOut label={hasOthers ? 'Sign out of all workspaces' : 'Sign out'} />
-            </div>
-          </details>
+          <UserMenu who={who} />
         </div>
       </header>
       {may('execution.read') && <Holds round={holdsPlaced} />}
       {may('policy.read') && <TrialMode />}
+      <Tabs current={page} />
+      <Shortcuts />
       <Banner />
       <main id="content" tabIndex={-1}>
         {children}
@@ -122,38 +108,23 @@ export function Shell({ children }: { children: ComponentChildren }) {
   );
 }
 
-function SignOut({ workspace, label }: { workspace?: string; label: string }) {
-  const [failure, setFailure] = useState('');
-  return (
-    <>
-      <button
-        type="button"
-        onClick={() => signOut(workspace).catch((error) => setFailure(errorMessage(error)))}
-      >
-        {label}
-      </button>
-      {failure && <p role="alert">You are still signed in. {failure}</p>}
-    </>
-  );
-}
-
 export function Logo() {
   return (
-    <svg class="mark" width="22" height="52" viewBox="0 0 22 52" aria-hidden="true">
-      <path d="M11 0v52" stroke="currentColor" stroke-width="3" />
-      <circle cx="11" cy="26" r="8.5" fill="#fc0" stroke="var(--board)" stroke-width="3" />
+    <svg class="mark" width="24" height="24" viewBox="0 0 24 24" aria-hidden="true">
+      <rect width="24" height="24" rx="6" />
+      <path d="M12 0v24" />
+      <circle cx="12" cy="12" r="5.5" />
     </svg>
   );
 }
 
-function Clock() {
-  const now = useNow();
+function LiveStatus() {
   const { state } = useStore(link);
   const message = { none: 'Not live', opening: 'Connecting', live: 'Live', cut: 'Disconnected' }[state];
   return (
-    <span class={`clock clock-${state}`} title={`Control plane time. ${message}.`}>
+    <span class={`clock clock-${state}`}>
       <i aria-hidden="true" />
-      <Timestamp at={now} />
+      {message}
     </span>
   );
 }

@@ -1,38 +1,29 @@
 import { useEffect, useState } from 'preact/hooks';
 import { go } from '../router';
+import { Store, useStore } from '../store';
 import { Dialog } from './dialog';
+import { mayOpen, PAGES } from './pages';
 
-const ROUTES: Record<string, string> = {
-  e: '/executions',
-  a: '/approvals',
-  o: '/overview',
-  s: '/skills',
-  p: '/policies',
-  i: '/incidents',
-  c: '/schedules',
-  l: '/log',
-  h: '/health',
-};
+export const isShortcutHelpOpen = new Store(false);
+
+export const COMMAND_KEY = /Mac|iPhone|iPad/.test(navigator.userAgent) ? '⌘' : 'Ctrl';
 
 const KEYS: [string, string][] = [
+  [`${COMMAND_KEY} K`, 'Open the command menu'],
   ['j  k', 'Move to the next or previous row'],
   ['Enter', 'Open the row'],
   ['x', 'Select the row'],
-  ['w', 'Show status details'],
-  ['a  r', 'Approve or reject (approvals page)'],
-  ['[  ]', 'Previous or next event (execution page)'],
+  ['a  r', 'Approve or reject'],
+  ['[  ]', 'Show the previous or next event of a call'],
   ['/', 'Search'],
-  ['g e', 'Go to executions'],
-  ['g a', 'Go to approvals'],
-  ['g o', 'Go to the overview'],
-  ['g s', 'Go to skills'],
-  ['g p', 'Go to policies'],
-  ['g i', 'Go to incidents'],
-  ['g c', 'Go to schedules'],
-  ['g l', 'Go to the log'],
-  ['g h', 'Go to health'],
   ['?', 'Show keyboard shortcuts'],
 ];
+
+const pageKeys = () =>
+  PAGES.filter((page) => page.shortcut && mayOpen(page)).map(({ shortcut, name }): [string, string] => [
+    `g ${shortcut}`,
+    `Go to ${name}`,
+  ]);
 
 const isTyping = (target: EventTarget | null) =>
   target instanceof HTMLElement &&
@@ -41,20 +32,33 @@ const isTyping = (target: EventTarget | null) =>
     target instanceof HTMLSelectElement ||
     (target instanceof HTMLInputElement && !['checkbox', 'range'].includes(target.type)));
 
+/** The row that has the focus, or else the one whose details are displayed beside its list. */
+const currentRow = () =>
+  document.activeElement?.closest<HTMLElement>('[data-row]') ??
+  document.querySelector<HTMLElement>('[data-row]:has(> [aria-current])');
+
+/** A row with `data-row="preview"` displays its details as soon as it is reached. */
+const hasPreview = (row: HTMLElement | null | undefined) => row?.dataset.row === 'preview';
+
 /** Moves the focus through elements that are marked as rows. */
 function move(by: number) {
   const rows = [...document.querySelectorAll<HTMLElement>('[data-row]')];
-  const at = rows.findIndex((row) => row.contains(document.activeElement));
+  const current = currentRow();
+  const at = current ? rows.indexOf(current) : -1;
   const row = rows[at < 0 ? 0 : Math.min(rows.length - 1, Math.max(0, at + by))];
   const target = row?.matches('a, [tabindex]') ? row : row?.querySelector<HTMLElement>('a, [tabindex]');
   target?.focus();
+  if (hasPreview(row) && row !== current) target?.click();
   row?.scrollIntoView({ block: 'nearest' });
 }
 
-/** Clicks the element of the focused row that is bound to a key. */
+/** Clicks the element of the current row, or of its details, that is bound to a key. */
 function press(key: string): boolean {
-  const row = document.activeElement?.closest('[data-row]');
-  const part = (row ?? document).querySelector<HTMLElement>(`[data-key="${key}"]`);
+  const row = currentRow();
+  const selector = `[data-key="${key}"]`;
+  const part =
+    (row ?? document).querySelector<HTMLElement>(selector) ??
+    (hasPreview(row) ? document.querySelector<HTMLElement>(`${selector}:not([data-row] *)`) : null);
   part?.click();
   return part !== null;
 }
@@ -64,7 +68,8 @@ const NAME = 'control-plane-keys';
 export function Shortcuts() {
   // Shortcuts can be disabled, for users who rely on speech input or press keys accidentally.
   const [isOn, setOn] = useState(localStorage.getItem(NAME) !== 'off');
-  const [isOpen, open] = useState(false);
+  const isOpen = useStore(isShortcutHelpOpen);
+  const close = () => isShortcutHelpOpen.set(false);
   useEffect(() => {
     if (!isOn) return;
     let hasGoPrefix = false;
@@ -72,10 +77,10 @@ export function Shortcuts() {
       if (event.ctrlKey || event.metaKey || event.altKey || isTyping(event.target)) return;
       if (document.querySelector('dialog[open]')) return;
       const { key } = event;
-      const route = hasGoPrefix ? ROUTES[key] : undefined;
+      const route = hasGoPrefix ? PAGES.find(({ shortcut }) => shortcut === key)?.path : undefined;
       hasGoPrefix = key === 'g';
       if (route) go(route);
-      else if (key === '?') open(true);
+      else if (key === '?') isShortcutHelpOpen.set(true);
       else if (key === 'j') move(1);
       else if (key === 'k') move(-1);
       else if (key === '/') document.querySelector<HTMLElement>('input[type=search]')?.focus();
@@ -89,37 +94,30 @@ export function Shortcuts() {
     localStorage.setItem(NAME, isOn ? 'off' : 'on');
     setOn(!isOn);
   };
+  if (!isOpen) return null;
   return (
-    <>
-      <button type="button" class="plain keys-button" onClick={() => open(true)} title="Keyboard shortcuts">
-        <kbd>?</kbd>
-        <span class="visually-hidden"> Keyboard shortcuts</span>
-      </button>
-      {isOpen && (
-        <Dialog title="Keyboard shortcuts" close={() => open(false)}>
-          <dl class="keys">
-            {KEYS.map(([key, description]) => (
-              <div key={key}>
-                <dt>
-                  {key.split(/\s+/).map((one) => (
-                    <kbd key={one}>{one}</kbd>
-                  ))}
-                </dt>
-                <dd>{description}</dd>
-              </div>
-            ))}
-          </dl>
-          <label class="check">
-            <input type="checkbox" checked={isOn} onChange={change} />
-            Enable keyboard shortcuts
-          </label>
-          <div class="actions">
-            <button type="button" onClick={() => open(false)}>
-              Close
-            </button>
+    <Dialog title="Keyboard shortcuts" close={close}>
+      <dl class="keys">
+        {[...KEYS, ...pageKeys()].map(([key, description]) => (
+          <div key={key}>
+            <dt>
+              {key.split(/\s+/).map((one) => (
+                <kbd key={one}>{one}</kbd>
+              ))}
+            </dt>
+            <dd>{description}</dd>
           </div>
-        </Dialog>
-      )}
-    </>
+        ))}
+      </dl>
+      <label class="check">
+        <input type="checkbox" checked={isOn} onChange={change} />
+        Enable keyboard shortcuts
+      </label>
+      <div class="actions">
+        <button type="button" onClick={close}>
+          Close
+        </button>
+      </div>
+    </Dialog>
   );
 }

@@ -1,11 +1,13 @@
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { get, may } from '../api/client';
 import { feedPosition } from '../api/shared-feed';
+import type { ApprovalSummary } from '../api/types';
 import { listName } from '../model/inbox';
 import type { Outcome } from '../model/votes';
 import { setQuery } from '../router';
 import { useStore } from '../store';
 import { ApprovalDetails } from './approval-details';
+import { OutcomeNotice } from './approval-outcome';
 import { Decision } from './decision';
 import { holdsRevision } from './holds';
 import { forgetInputs, useLoadedInputs } from './inputs';
@@ -52,6 +54,7 @@ export function StepApproval({ id, stepId, blockId, revision, refresh }: Props) 
   const [before] = useState(previous?.id === id ? previous : undefined);
   const [isReplacement, setReplacement] = useState(before?.stepId === stepId && before.blockId !== blockId);
   const element = useRef<HTMLDivElement>(null);
+  const lastItem = useRef<ApprovalSummary>(undefined);
   const isPinned = useRef(false);
   const withInputs = useLoadedInputs();
   usePointerAnchor(item);
@@ -79,34 +82,44 @@ export function StepApproval({ id, stepId, blockId, revision, refresh }: Props) 
     previous = { id, stepId, blockId, hasVoted: true };
     if (isPinned.current && linkedStep() === stepId) setQuery({ step: null });
   };
-  const result = outcome && (
-    <p role="status">{outcome.kind === 'counted' ? 'Your vote was recorded.' : outcome.message}</p>
-  );
   if (item === undefined) return error ? <ErrorState error={error} retry={reload} /> : <Skeleton rows={3} />;
+  const displayed = item ?? lastItem.current;
+  const result =
+    outcome &&
+    displayed &&
+    (outcome.kind === 'counted' ? (
+      <p role="status">Your vote was recorded.</p>
+    ) : (
+      <OutcomeNotice item={displayed} outcome={outcome} />
+    ));
   if (item === null) return result ?? <NotWaiting stepId={stepId} />;
+  lastItem.current = item;
+  const controls =
+    isReplacement && item.mayVote ? (
+      <>
+        <p role="alert">A new request has replaced the one that you were reviewing.</p>
+        <button
+          type="button"
+          onClick={() => {
+            setReplacement(false);
+            show();
+          }}
+        >
+          Review new request
+        </button>
+      </>
+    ) : (
+      <Decision item={withInputs(item)} onOutcome={onOutcome} refresh={refresh} />
+    );
+  const decision = (
+    <>
+      {result ?? controls}
+      {listName(item) !== stepId && <a href={`/approvals?all=1&execution=${id}`}>Review the whole list</a>}
+    </>
+  );
   return (
     <div class="step-approval" ref={element} onPointerMove={pin} onFocusIn={pin}>
-      <ApprovalDetails item={withInputs(item)} refresh={outcome ? undefined : refresh} />
-      <footer class={item.approval.batch ? 'decision-bar pinned' : 'decision-bar'}>
-        {result ??
-          (isReplacement && item.mayVote ? (
-            <>
-              <p role="alert">A new request has replaced the one that you were reviewing.</p>
-              <button
-                type="button"
-                onClick={() => {
-                  setReplacement(false);
-                  show();
-                }}
-              >
-                Review new request
-              </button>
-            </>
-          ) : (
-            <Decision item={withInputs(item)} onOutcome={onOutcome} refresh={refresh} />
-          ))}
-        {listName(item) !== stepId && <a href={`/approvals?all=1&execution=${id}`}>Review the whole list</a>}
-      </footer>
+      <ApprovalDetails item={withInputs(item)} refresh={outcome ? undefined : refresh} decision={decision} />
     </div>
   );
 }

@@ -1,9 +1,9 @@
 import { Store, useStore } from '../store';
+import { Segments } from './form/segments';
 
 type Theme = 'auto' | 'light' | 'dark';
 const NAME = 'control-plane-theme';
-const NEXT: Record<Theme, Theme> = { auto: 'light', light: 'dark', dark: 'auto' };
-const LABELS: Record<Theme, string> = { auto: 'system', light: 'light', dark: 'dark' };
+const LABELS: Record<Theme, string> = { auto: 'System', light: 'Light', dark: 'Dark' };
 
 const theme = new Store<Theme>(stored());
 
@@ -18,21 +18,12 @@ export function applyTheme() {
   else document.documentElement.dataset.theme = value;
 }
 
+export function setTheme(value: Theme) {
+  theme.set(value);
+  localStorage.setItem(NAME, value);
+  applyTheme();
+}
+
 export function ThemeSwitch() {
-  const value = useStore(theme);
-  const change = () => {
-    theme.set(NEXT[value]);
-    localStorage.setItem(NAME, NEXT[value]);
-    applyTheme();
-  };
-  return (
-    <button type="button" class="plain" onClick={change} title={`Theme: ${LABELS[value]}`}>
-      <svg width="18" height="18" viewBox="0 0 18 18" aria-hidden="true">
-        <circle cx="9" cy="9" r="7" fill="none" stroke="currentColor" stroke-width="1.6" />
-        {value === 'auto' && <path d="M9 2a7 7 0 0 1 0 14z" fill="currentColor" />}
-        {value === 'dark' && <circle cx="9" cy="9" r="7" fill="currentColor" />}
-      </svg>
-      <span class="visually-hidden">Theme: {LABELS[value]}</span>
-    </button>
-  );
+  return <Segments label="Theme" options={LABELS} value={useStore(theme)} change={setTheme} />;
 }

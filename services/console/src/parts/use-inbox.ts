@@ -22,7 +22,7 @@ export function useInbox(query: { all: true | null; executionId: string | null; 
   const [groups, setGroups] = useState<Group[]>();
   const [withheld, setWithheld] = useState(0);
   const [outcomes, setOutcomes] = useState<ReadonlyMap<string, ApprovalOutcome>>(new Map());
-  const decisions = useRef(new Map<string, string>());
+  const decided = useRef(new Set<string>());
 
   const recordOutcome = useCallback((id: string, outcome: ApprovalOutcome) => {
     setOutcomes((before) => new Map(before).set(id, outcome));
@@ -40,13 +40,12 @@ export function useInbox(query: { all: true | null; executionId: string | null; 
       const after = new Map(before);
       for (const { approval, executionId, stepId } of updated.flat()) {
         if (latest.has(approval.blockId) || after.has(approval.blockId)) continue;
-        const message =
-          decisions.current.get(`${executionId} ${stepId}`) ?? decisions.current.get(executionId);
+        const isDecided = decided.current.has(`${executionId} ${stepId}`) || decided.current.has(executionId);
         // An approval may only have moved to the next page.
-        if (value.nextCursor && !message) continue;
+        if (value.nextCursor && !isDecided) continue;
         after.set(approval.blockId, {
           kind: 'elsewhere',
-          message: message ?? 'This approval is no longer pending.',
+          message: 'This request no longer needs your vote.',
         });
       }
       return after;
@@ -67,7 +66,7 @@ export function useInbox(query: { all: true | null; executionId: string | null; 
     if (value) refresh();
   }, [periodKey, waiting, holds]);
   const onLapse = ({ correlationid, data }: FeedEvent) => {
-    decisions.current.delete(`${correlationid} ${String(data.stepId)}`);
+    decided.current.delete(`${correlationid} ${String(data.stepId)}`);
     if (data.voter !== me.value?.id) return;
     const message = 'Your vote no longer counts, because your permissions have changed.';
     recordOutcome(String(data.blockId), { kind: 'elsewhere', message });
@@ -77,8 +76,8 @@ export function useInbox(query: { all: true | null; executionId: string | null; 
       const deciding = events.filter(({ type }) => DECIDING.test(type));
       for (const event of deciding) {
         if (event.type.endsWith('.vote.lapsed')) onLapse(event);
-        const decided = decision(event);
-        if (decided) decisions.current.set(decided.about, decided.message);
+        const subject = decidedBy(event);
+        if (subject) decided.current.add(subject);
       }
       if (deciding.length > 0) refresh();
     },
@@ -94,25 +93,8 @@ export function useInbox(query: { all: true | null; executionId: string | null; 
   return { value, error, isLoading, reload, groups, outcomes, withheld, showLatest, recordOutcome, refresh };
 }
 
-function decision({ type, data, correlationid }: FeedEvent): { about: string; message: string } | undefined {
-  const by = (data.by as { id?: string } | undefined)?.id ?? 'Another user';
-  const step = `${correlationid} ${String(data.stepId)}`;
-  switch (type.replace('controlPlane.', '')) {
-    case 'execution.approved':
-      return { about: step, message: `${by} approved this step.` };
-    case 'execution.rejected':
-      return { about: step, message: `${by} rejected this step.` };
-    case 'execution.step.corrected':
-      return { about: step, message: `${by} corrected the inputs, so this request is obsolete.` };
-    case 'execution.cancel.requested':
-      return { about: correlationid, message: `${by} cancelled the execution.` };
-    case 'execution.stopping':
-    case 'execution.failed':
-      return {
-        about: correlationid,
-        message: `The execution ended: ${String(data.code ?? data.errorCode)}.`,
-      };
-    default:
-      return undefined;
-  }
+/** Returns the step or the execution whose approvals an event can close. */
+function decidedBy({ type, data, correlationid }: FeedEvent): string | undefined {
+  if (/\.(?:approved|rejected|corrected)$/.test(type)) return `${correlationid} ${String(data.stepId)}`;
+  return /\.(?:cancel\.requested|stopping|failed)$/.test(type) ? correlationid : undefined;
 }

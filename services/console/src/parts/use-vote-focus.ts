@@ -12,7 +12,7 @@ export function useFocusAfterRender(): (find: Finder) => void {
 
 /** Scrolls so that the element under the pointer stays there when `data` changes the content above it. */
 export function usePointerAnchor(data: unknown) {
-  const anchor = [...document.querySelectorAll('.inbox :hover, .step-approval :hover')].at(-1);
+  const anchor = [...document.querySelectorAll('.request :hover, .step-approval :hover')].at(-1);
   const top = anchor?.getBoundingClientRect().top ?? 0;
   useLayoutEffect(() => {
     if (anchor?.isConnected) window.scrollBy(0, anchor.getBoundingClientRect().top - top);
@@ -22,7 +22,7 @@ export function usePointerAnchor(data: unknown) {
 /** Event handlers that keep a double click or a held key from activating the button that appears next. */
 export const ignoreRepeats = {
   onClickCapture(event: MouseEvent) {
-    if (event.detail < 2 || !(event.target as Element).closest('button:is(.approve, .reject, .plain)'))
+    if (event.detail < 2 || !(event.target as Element).closest('button:is(.approve, .reject, .plain, .main)'))
       return;
     event.preventDefault();
     event.stopPropagation();

@@ -5,6 +5,7 @@ import type { ApprovalSummary, StandingRequest } from '../api/types';
 import { rejectionEffect, rejectionText, reviewKey } from '../model/approval';
 import { itemCount } from '../model/batch';
 import { targetsOf } from '../model/input-fields';
+import { localAmount } from '../model/totals';
 import { type Choice, type Outcome, vote } from '../model/votes';
 import { isTruncated } from './inputs';
 import { StandingTerms } from './standing-terms';
@@ -69,7 +70,6 @@ export function VoteForm({ item, canApprove, onOutcome, refresh, children }: Pro
   if (!chosen) {
     return (
       <div class="vote-form" ref={buttons} {...ignoreRepeats}>
-        {batch && <Subject item={item} />}
         {canApprove && (
           <button
             type="button"
@@ -90,6 +90,10 @@ export function VoteForm({ item, canApprove, onOutcome, refresh, children }: Pro
           {batch ? 'Reject all' : 'Reject'}
         </button>
         {children}
+        {batch && <Subject item={item} />}
+        {canApprove && !batch && isTruncated(item) && (
+          <p class="quiet">Select “Show full inputs” below before you approve.</p>
+        )}
       </div>
     );
   }
@@ -136,16 +140,18 @@ export function VoteForm({ item, canApprove, onOutcome, refresh, children }: Pro
   );
 }
 
-/** Repeats the amount and the recipient next to the button, because the top of the card may be out of view. */
+/** Repeats the amount and the recipient next to the button, because the title may be out of view or omit them. */
 function Subject({ item }: { item: ApprovalSummary }) {
   const { batch } = item.approval;
+  if (!batch && !item.amountText) return null;
   const recipients = batch
     ? []
     : targetsOf(item.inputs, item.definition).filter(({ isRecipient }) => isRecipient);
   return (
     <span class="vote-subject">
-      <b>{item.amountText ?? item.stepId}</b>
-      {batch && ` · ${itemCount(batch.remaining)}`}
+      <b>{localAmount(item.amountText)}</b>
+      {batch && item.amountText && ' · '}
+      {batch && itemCount(batch.remaining)}
       {recipients.length > 0 && (
         <>
           {' '}

@@ -14,7 +14,7 @@ export function WorkspaceMenu({ current, page }: { current: string; page: string
     >
       <summary title={`Workspace ${current}`}>
         <span class="visually-hidden">Workspace </span>
-        {current}
+        <span>{current}</span>
       </summary>
       <div>
         <ul aria-label="Workspaces">

@@ -1,9 +1,11 @@
 /** The labeled fields of a generated form, including nested objects, lists and unions. */
-import { useId, useRef, useState } from 'preact/hooks';
+import { useContext, useId, useRef, useState } from 'preact/hooks';
 import { isWithin, type Problem } from '../../model/form-values';
+import { moneyLabel } from '../../model/money-inputs';
 import { type FormObject, type FormValue, fieldOf, pointerTo, Schema } from '../../model/schema';
 import { Line, Message, UntrustedText } from '../untrusted-text';
 import { ChoiceControl, type ControlProps, JsonControl, NumberControl, StringControl } from './controls';
+import { canEditAsMoney, MoneyContext, MoneyControl } from './money-control';
 
 interface Props extends ControlProps {
   label: string;
@@ -20,14 +22,19 @@ const GROUPS = { object: ObjectFields, array: ListItems, union: Variants };
 const ITEMS_MAX = 100;
 
 export function Field(props: Props) {
-  const { schema, value, change, label, name, path, problems, isRequired } = props;
+  const { schema, value, change, name, path, problems, isRequired } = props;
   const id = useId();
+  const unit = useContext(MoneyContext).unitAt(path);
   // Decided once, so that the control is not replaced while the user types.
   const [needsJson] = useState(
     () => !schema.canDisplay(value) || (Array.isArray(value) && value.length > ITEMS_MAX),
   );
-  const control = needsJson ? 'json' : schema.control;
-  const description = schema.text('description');
+  const [isMoney] = useState(() => unit && schema.control !== 'choice' && canEditAsMoney(value, unit));
+  const money = isMoney ? unit : undefined;
+  const control = money ? 'number' : needsJson ? 'json' : schema.control;
+  const label = money ? moneyLabel(props.label) : props.label;
+  // The description of an input in minor units usually explains that unit, which would mislead.
+  const description = money?.isMinor ? undefined : schema.text('description');
   const hint = description && (
     <small id={`${id}-hint`}>
       <UntrustedText text={description} length={240} />
@@ -35,7 +42,7 @@ export function Field(props: Props) {
   );
   const notes = (
     <>
-      {name && letters(name) !== letters(label) && (
+      {name && !money && letters(name) !== letters(label) && (
         <code>
           <Line text={name} />
         </code>
@@ -113,7 +120,12 @@ export function Field(props: Props) {
         {notes}
       </div>
       {hint}
-      <Control {...props} attributes={attributes} />
+      {money ? (
+        <MoneyControl {...props} unit={money} attributes={attributes} />
+      ) : (
+        <Control {...props} attributes={attributes} />
+      )}
+      {unit?.isMinor && !money && <small>This amount is in minor units, such as cents.</small>}
       <Problems id={`${id}-problems`} {...{ path, problems }} />
     </div>
   );

@@ -1,17 +1,24 @@
 import { useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
 import { ApiError } from '../../api/client';
 import type { Json } from '../../api/json';
-import { findProblems, isWithin, type Problem, syntaxProblems } from '../../model/form-values';
+import type { MoneyInput } from '../../api/types';
+import { findProblems, isWithin, type Problem, syntaxProblems, withValueAt } from '../../model/form-values';
+import { namesOf } from '../../model/input-fields';
+import { unitAt } from '../../model/money-inputs';
 import { type FormValue, isObject, Schema } from '../../model/schema';
 import { Field, ObjectFields } from './fields';
+import { MoneyContext } from './money-control';
 import '../../styles/forms.css';
 
 const ANY = new Schema({});
 
 export type Form = ReturnType<typeof useSchemaForm>;
 
-/** The state of a `SchemaForm`. Each `id` keeps its own value, which starts as `initial` or the schema's defaults. */
-export function useSchemaForm(source: Json | undefined, initial?: Json, id = '') {
+/**
+ * The state of a `SchemaForm`. Each `id` keeps its own value, which starts as `initial` or the schema's defaults.
+ * `moneyInputs` are edited as money.
+ */
+export function useSchemaForm(source: Json | undefined, initial?: Json, id = '', moneyInputs?: MoneyInput[]) {
   const schema = useMemo(() => new Schema(source), [source]);
   const start = useMemo(() => initial ?? schema.initial() ?? {}, [schema, initial]);
   const [edits, setEdits] = useState(new Map<string, FormValue>());
@@ -32,6 +39,13 @@ export function useSchemaForm(source: Json | undefined, initial?: Json, id = '')
     change(next: FormValue) {
       if (isJson) setJsonId(id);
       setEdits((before) => new Map(before).set(id, next));
+    },
+    money: {
+      unitAt: (path: string) => (isJson ? undefined : unitAt(moneyInputs, value, path)),
+      setAt: (path: string, next: FormValue) =>
+        setEdits((before) =>
+          new Map(before).set(id, withValueAt(before.get(id) ?? start, namesOf(path), next)),
+        ),
     },
     toggleJson() {
       if (syntaxProblems(value).length > 0) fail();
@@ -83,11 +97,13 @@ export function SchemaForm({ form, label }: { form: Form; label: string }) {
           {isJson ? 'Edit as form' : 'Edit as JSON'}
         </button>
       )}
-      {!isJson && schema.control === 'object' && isObject(value) ? (
-        <ObjectFields {...props} />
-      ) : (
-        <Field key={isJson} {...props} schema={isJson ? ANY : schema} />
-      )}
+      <MoneyContext.Provider value={form.money}>
+        {!isJson && schema.control === 'object' && isObject(value) ? (
+          <ObjectFields {...props} />
+        ) : (
+          <Field key={isJson} {...props} schema={isJson ? ANY : schema} />
+        )}
+      </MoneyContext.Provider>
     </fieldset>
   );
 }

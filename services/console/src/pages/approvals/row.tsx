@@ -1,0 +1,91 @@
+import { me } from '../../api/client';
+import type { ApprovalSummary } from '../../api/types';
+import { permissions, warningsOf } from '../../model/approval';
+import { type Group, idOf, requestKey, titleText } from '../../model/inbox';
+import { listWarnings } from '../../model/item-rows';
+import type { ApprovalOutcome } from '../../model/votes';
+import { OutcomeLabel } from '../../parts/approval-outcome';
+import { RequestTitle } from '../../parts/approval-summary';
+import { Age } from '../../parts/time';
+import { withQuery } from '../../router';
+import type { OpenRequest } from './use-open-request';
+
+interface Props {
+  url: URL;
+  items: Group;
+  outcomes: ReadonlyMap<string, ApprovalOutcome>;
+  isCurrent: boolean;
+  selected: ReadonlySet<string>;
+  select: (items: ApprovalSummary[], isSelected: boolean) => void;
+  open: OpenRequest;
+}
+
+/** One request or list in the inbox. Its height is fixed, so that a decision moves no other row. */
+export function RequestRow({ url, items, outcomes, isCurrent, selected, select, open }: Props) {
+  const pending = items.filter((item) => !outcomes.has(idOf(item)));
+  const votable = pending.filter((item) => permissions(item, me.value).canApprove);
+  const chosen = votable.filter((item) => selected.has(idOf(item)));
+  const item = pending[0] ?? items[0];
+  const outcome = outcomes.get(idOf(item));
+  const isList = items.length > 1;
+  const counted = pending.length > 0 ? pending : items;
+  const onClick = (event: MouseEvent) => {
+    if (event.metaKey || event.ctrlKey || event.shiftKey || event.altKey) return;
+    event.preventDefault();
+    open(item, isCurrent ? 'details' : undefined);
+  };
+  return (
+    <li class={outcome ? 'inbox-row over' : 'inbox-row'} data-row="preview">
+      {votable.length > 0 && (
+        <label>
+          <input
+            type="checkbox"
+            data-key="x"
+            aria-label={`Select: ${titleText(counted)}`}
+            checked={chosen.length === votable.length}
+            indeterminate={chosen.length > 0 && chosen.length < votable.length}
+            onChange={() => select(votable, chosen.length < votable.length)}
+          />
+        </label>
+      )}
+      <a
+        href={withQuery(url, { request: requestKey(item) })}
+        aria-current={isCurrent || undefined}
+        onClick={onClick}
+      >
+        <span class="inbox-title" title={titleText(counted)}>
+          <RequestTitle item={item} list={isList ? counted : undefined} />
+        </span>
+        <Age at={item.openedAt} />
+        <span class="inbox-meta">
+          <span>{item.actorId}</span>
+          {!outcome && <RowWarnings items={items} pending={pending} />}
+          {outcome &&
+            (isList ? <span>No longer pending</span> : <OutcomeLabel item={item} outcome={outcome} />)}
+        </span>
+      </a>
+    </li>
+  );
+}
+
+function RowWarnings({ items, pending }: { items: Group; pending: ApprovalSummary[] }) {
+  const [first] = items;
+  const labels = items.length > 1 ? [] : warningsOf(first);
+  if (items.length > 1) {
+    const warnings = listWarnings([items]);
+    const flagged = pending.filter((item) => warnings.get(idOf(item))?.length).length;
+    if (flagged > 0) labels.push(`${flagged} with warnings`);
+  }
+  const comments = first.commentCount ?? 0;
+  return (
+    <>
+      {labels.length > 0 && (
+        <span class="inbox-warning" title={labels.join(', ')}>
+          {labels[0]}
+          {labels.length > 1 && ` +${labels.length - 1}`}
+        </span>
+      )}
+      {comments > 0 && <span>{comments === 1 ? '1 comment' : `${comments} comments`}</span>}
+    </>
+  );
+}
