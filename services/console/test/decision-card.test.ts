@@ -2,7 +2,15 @@ import { expect, test } from 'vitest';
 import type { JsonObject } from '../src/api/json';
 import type { ApprovalSummary } from '../src/api/types';
 import { fileEdit, shellTokens } from '../src/model/code-inputs';
-import { groupsOf, idOf, parseRequestKey, requestKey, updateGroups } from '../src/model/inbox';
+import {
+  type Group,
+  groupsOf,
+  idOf,
+  parseRequestKey,
+  requestKey,
+  updateGroups,
+  warningSummary,
+} from '../src/model/inbox';
 import { inputFields, rowFields, targetsOf } from '../src/model/input-fields';
 import { batchRows, listRows } from '../src/model/item-rows';
 import { Schema } from '../src/model/schema';
@@ -117,6 +125,12 @@ test('highlighting finds each program and keeps every character', () => {
     'pwd',
     'echo',
   ]);
+});
+
+test('an unusual row is reported above the vote buttons until it is decided', () => {
+  const list: Group = [step('r-0'), step('r-1'), step('r-2', '900.00 EUR')];
+  expect(warningSummary(list)).toEqual(['1 item with warnings']);
+  expect(warningSummary(list, (id) => id !== 'r-2')).toEqual([]);
 });
 
 test('a request in a URL identifies its call', () => {

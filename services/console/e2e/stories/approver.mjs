@@ -153,7 +153,7 @@ async function changingInbox({ submit, asColleague, open, tokens, bank }) {
   await confirm.hover();
   const before = await confirm.boundingBox();
   await asColleague('comment', { executionId: lamp, text: 'The payee is wrong' });
-  await requestRow(page, lamp).getByText('1 comment').waitFor();
+  await requestRow(page, lamp).getByText('Has comments').waitFor();
   const inputs = pay('', 'Greta', 3100).with;
   await asColleague('correct', { executionId: lamp, stepId: 'lamp', reason: 'Typo', inputs });
   await requestRow(page, lamp).first().getByText('Corrected by maria').waitFor();
@@ -182,7 +182,7 @@ async function changingInbox({ submit, asColleague, open, tokens, bank }) {
     reason: 'Two',
     inputs: { ...inputs, amountMinor: 6200 },
   });
-  await request.getByText('maria corrected the inputs').waitFor();
+  await request.getByText('maria corrected the inputs, so this request is obsolete').waitFor();
   await request.getByRole('heading', { name: '31.00 EUR' }).waitFor();
   assert.equal(await page.locator('.vote-form').count(), 0, 'an obsolete request can be confirmed');
   await button(page, 'Review new request').click();

@@ -1,7 +1,9 @@
 /** Arranges approvals as rows, and keeps the displayed ones in place when the list changes. */
 import type { ApprovalSummary } from '../api/types';
+import { warningsOf } from './approval';
+import { itemCount, itemInputs } from './batch';
 import { plainText } from './call';
-import { groupBy } from './item-rows';
+import { batchRows, groupBy, listRows } from './item-rows';
 
 /** One approval, or the steps of one `forEach` list. */
 export type Group = [ApprovalSummary, ...ApprovalSummary[]];
@@ -20,6 +22,24 @@ export function parseRequestKey(key: string) {
 export function titleText([first, ...rest]: ApprovalSummary[]): string {
   const title = first?.summary ? plainText(first.summary.title) : (first?.action ?? '');
   return rest.length > 0 ? `${title} and ${rest.length} more` : title;
+}
+
+/**
+ * The warnings of a request or a list, including the number of flagged rows in its table. Only pending rows are
+ * counted, but all rows determine what is unusual.
+ */
+export function warningSummary(group: Group, isPending: (blockId: string) => boolean = () => true): string[] {
+  const [first] = group;
+  const isList = group.length > 1;
+  const rows = isList
+    ? listRows(group, (id) => (isPending(id) ? undefined : 'Closed'))
+    : batchRows(first, (first.approval.batch && !first.inputsAreCut && itemInputs(first.inputs)) || []);
+  const flagged = rows.filter(({ status, warnings }) => !status && warnings.length > 0).length;
+  return [
+    ...(isList ? [] : warningsOf(first)),
+    ...(flagged > 0 ? [`${itemCount(flagged)} with warnings`] : []),
+    ...(first.commentCount ? ['Has comments'] : []),
+  ];
 }
 
 export const listName = ({ stepId }: ApprovalSummary) => stepId.replace(/-\d+$/, '');

@@ -6,6 +6,7 @@ import { OUTCOME_TONES } from '../model/call';
 import { Dialog, FormFooter } from '../parts/dialog';
 import { lazy } from '../parts/lazy';
 import { EmptyState, ErrorState, Skeleton, useLoad, useThrottled } from '../parts/load';
+import { PageHeader } from '../parts/page-header';
 import { StatusIcon } from '../parts/status-icon';
 import { Timestamp } from '../parts/time';
 import { UntrustedText } from '../parts/untrusted-text';
@@ -52,27 +53,31 @@ function List() {
   );
   return (
     <>
-      <div class="page-head">
-        <h1>Schedules</h1>
-        <nav class="choice" aria-label="Filter by status">
-          <a href={withQuery(url, { all: null })} aria-current={isAll ? undefined : 'true'}>
-            Enabled
-          </a>
-          <a href={withQuery(url, { all: '1' })} aria-current={isAll ? 'true' : undefined}>
-            All
-          </a>
-        </nav>
-        {may('schedule.create') && (
-          <a class="button main new-schedule" href="/schedules/new">
-            New schedule
-          </a>
-        )}
-      </div>
+      <PageHeader
+        title="Schedules"
+        actions={
+          <>
+            <nav class="choice" aria-label="Filter by status">
+              <a href={withQuery(url, { all: null })} aria-current={isAll ? undefined : 'true'}>
+                Enabled
+              </a>
+              <a href={withQuery(url, { all: '1' })} aria-current={isAll ? 'true' : undefined}>
+                All
+              </a>
+            </nav>
+            {may('schedule.create') && (
+              <a class="button main" href="/schedules/new">
+                New schedule
+              </a>
+            )}
+          </>
+        }
+      />
       {error !== undefined && !isLoading && <ErrorState error={error} retry={reload} />}
       {!value && isLoading && <Skeleton rows={3} />}
       {value && items.length === 0 && (
         <EmptyState title="No schedules">
-          A schedule submits an intent at recurring times, such as every Monday morning.
+          A schedule runs a call at recurring times, such as every Monday morning.
         </EmptyState>
       )}
       <ul class="schedules">

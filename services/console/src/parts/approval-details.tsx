@@ -3,6 +3,7 @@ import { useState } from 'preact/hooks';
 import { printJson } from '../api/json';
 import type { ApprovalSummary } from '../api/types';
 import { listedChanges, stepLink } from '../model/approval';
+import { warningSummary } from '../model/inbox';
 import { actionName } from '../model/labels';
 import { BatchReview } from './approval-batch';
 import { Budgets, Consequences, Origins } from './approval-impact';
@@ -30,12 +31,12 @@ interface Props {
 }
 
 /** Everything that an approver needs. Every control that casts a vote is displayed with it. */
-export function ApprovalDetails({ item, refresh, decision, isOver, children }: Props) {
+export function ApprovalDetails({ item, refresh, decision, isOver = false, children }: Props) {
   const isBatch = item.approval.batch !== undefined;
   const changes = listedChanges(item);
   return (
     <div class="approval-details">
-      <Headline item={item} isOver={isOver} />
+      <Headline item={item} warnings={warningSummary([item])} isOver={isOver} />
       {decision && <div class={isBatch && !isOver ? 'decision-bar pinned' : 'decision-bar'}>{decision}</div>}
       <div class="request-body">
         <Notices item={item} />

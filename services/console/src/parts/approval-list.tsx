@@ -5,7 +5,7 @@ import { me } from '../api/client';
 import type { ApprovalSummary } from '../api/types';
 import { permissions, rejectionEffect } from '../model/approval';
 import { itemCount } from '../model/batch';
-import { type Group, idOf } from '../model/inbox';
+import { type Group, idOf, warningSummary } from '../model/inbox';
 import { listRows, listWarnings } from '../model/item-rows';
 import { totalText } from '../model/totals';
 import { type ApprovalOutcome, type Choice, outcomeLabel } from '../model/votes';
@@ -42,7 +42,12 @@ export function ListDetails({ items, outcomes, warnings, card, controls, decisio
   }));
   return (
     <div class="approval-details">
-      <Headline item={first} list={pending.length > 0 ? pending : items} isOver={pending.length === 0} />
+      <Headline
+        warnings={warningSummary(items, (id) => !outcomes.has(id))}
+        item={first}
+        list={pending.length > 0 ? pending : items}
+        isOver={pending.length === 0}
+      />
       {decision && <div class={pending.length > 0 ? 'decision-bar pinned' : 'decision-bar'}>{decision}</div>}
       <div class="request-body">
         <Notices item={first} />

@@ -1,6 +1,5 @@
 /** The top of a request: what will happen, who requested it, and why it requires approval. */
 import type { ApprovalSummary } from '../api/types';
-import { warningsOf } from '../model/approval';
 import { age } from '../model/time';
 import { localAmount, totalText } from '../model/totals';
 import { CallReason, CallTitle } from './call';
@@ -45,7 +44,12 @@ export function RequestTitle({ item, list }: Props) {
   );
 }
 
-export function Headline({ item, list, isOver }: Props & { isOver?: boolean | undefined }) {
+interface HeadlineProps extends Props {
+  warnings: string[];
+  isOver: boolean;
+}
+
+export function Headline({ item, list, warnings, isOver }: HeadlineProps) {
   const { actorId, actorVia, approval, summary } = item;
   const voters = approval.votes.map((one) => one.onBehalfOf ?? one.by);
   const hasOneReason = (list ?? []).every((one) => one.approval.reason === approval.reason);
@@ -78,9 +82,7 @@ export function Headline({ item, list, isOver }: Props & { isOver?: boolean | un
         {!hasOneReason && <small>This applies to {item.stepId}. Open other rows for their reasons.</small>}
         {!!approval.batch?.dropped.length && <small>This was recorded before items were rejected.</small>}
       </div>
-      <Warnings
-        labels={[...(list ? [] : warningsOf(item)), ...(item.commentCount ? ['Has comments'] : [])]}
-      />
+      <Warnings labels={warnings} />
     </header>
   );
 }

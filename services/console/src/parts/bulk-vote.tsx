@@ -1,7 +1,7 @@
 import { useEffect, useState } from 'preact/hooks';
 import type { ApprovalSummary } from '../api/types';
 import { rejectionEffect, rejectionText, reviewKey, warningsOf } from '../model/approval';
-import { groupsOf, idOf } from '../model/inbox';
+import { type Group, groupsOf, idOf, warningSummary } from '../model/inbox';
 import { natural } from '../model/item-rows';
 import { totalText } from '../model/totals';
 import { type ApprovalOutcome, type Choice, type Outcome, vote } from '../model/votes';
@@ -87,6 +87,7 @@ export function BulkVote({ choice, items, warnings, onOutcome, close }: Props) {
       </Dialog>
     );
   }
+  const groups = groupsOf(shown);
   const stops = !isApproval && shown.some((item) => rejectionEffect(item) === 'stops_execution');
   return (
     <Dialog title={`${label}?`} close={leave}>
@@ -99,8 +100,9 @@ export function BulkVote({ choice, items, warnings, onOutcome, close }: Props) {
             </p>
           ))}
       </div>
+      {groups.length > 1 && <Overview groups={groups} />}
       <ul class="several" tabIndex={0} aria-label="Requests">
-        {groupsOf(shown).map((group) => (
+        {groups.map((group) => (
           <li key={idOf(group[0])}>
             {group.length > 1 ? (
               <ListDetails
@@ -156,5 +158,19 @@ export function BulkVote({ choice, items, warnings, onOutcome, close }: Props) {
         </button>
       </form>
     </Dialog>
+  );
+}
+
+/** Lists everything that the vote covers on one screen, above the full details. */
+function Overview({ groups }: { groups: Group[] }) {
+  return (
+    <ul class="bulk-overview" aria-label="Overview">
+      {groups.map((group) => (
+        <li key={idOf(group[0])}>
+          <RequestTitle item={group[0]} list={group} />
+          <Warnings labels={warningSummary(group)} />
+        </li>
+      ))}
+    </ul>
   );
 }

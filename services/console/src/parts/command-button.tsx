@@ -28,7 +28,7 @@ export function CommandButton() {
       >
         <Icon path={ICONS.search} size={16} />
         <span>Search</span>
-        <kbd>{COMMAND_KEY} K</kbd>
+        <kbd data-keys={`${COMMAND_KEY} K`} />
       </button>
       {isOpen && <CommandMenu close={() => setOpen(false)} />}
     </>

@@ -1,8 +1,7 @@
 import { me } from '../../api/client';
 import type { ApprovalSummary } from '../../api/types';
-import { permissions, warningsOf } from '../../model/approval';
-import { type Group, idOf, requestKey, titleText } from '../../model/inbox';
-import { listWarnings } from '../../model/item-rows';
+import { permissions } from '../../model/approval';
+import { type Group, idOf, requestKey, titleText, warningSummary } from '../../model/inbox';
 import type { ApprovalOutcome } from '../../model/votes';
 import { OutcomeLabel } from '../../parts/approval-outcome';
 import { RequestTitle } from '../../parts/approval-summary';
@@ -59,7 +58,7 @@ export function RequestRow({ url, items, outcomes, isCurrent, selected, select, 
         <Age at={item.openedAt} />
         <span class="inbox-meta">
           <span>{item.actorId}</span>
-          {!outcome && <RowWarnings items={items} pending={pending} />}
+          {!outcome && <RowWarnings items={items} outcomes={outcomes} />}
           {outcome &&
             (isList ? <span>No longer pending</span> : <OutcomeLabel item={item} outcome={outcome} />)}
         </span>
@@ -68,24 +67,13 @@ export function RequestRow({ url, items, outcomes, isCurrent, selected, select, 
   );
 }
 
-function RowWarnings({ items, pending }: { items: Group; pending: ApprovalSummary[] }) {
-  const [first] = items;
-  const labels = items.length > 1 ? [] : warningsOf(first);
-  if (items.length > 1) {
-    const warnings = listWarnings([items]);
-    const flagged = pending.filter((item) => warnings.get(idOf(item))?.length).length;
-    if (flagged > 0) labels.push(`${flagged} with warnings`);
-  }
-  const comments = first.commentCount ?? 0;
+function RowWarnings({ items, outcomes }: Pick<Props, 'items' | 'outcomes'>) {
+  const labels = warningSummary(items, (id) => !outcomes.has(id));
+  if (labels.length === 0) return null;
   return (
-    <>
-      {labels.length > 0 && (
-        <span class="inbox-warning" title={labels.join(', ')}>
-          {labels[0]}
-          {labels.length > 1 && ` +${labels.length - 1}`}
-        </span>
-      )}
-      {comments > 0 && <span>{comments === 1 ? '1 comment' : `${comments} comments`}</span>}
-    </>
+    <span class="inbox-warning" title={labels.join(', ')}>
+      {labels[0]}
+      {labels.length > 1 && ` +${labels.length - 1}`}
+    </span>
   );
 }
