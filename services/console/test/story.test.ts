@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import type { Activity } from '../src/api/activity';
 import type { CallSummary } from '../src/api/types';
 import { dayName, PERIODS } from '../src/model/period';
-import { daysOf, entriesOf, largestPayments, runsOf, totalsOf } from '../src/model/story';
+import { daysOf, entriesOf, itemizedEntriesOf, largestPayments, runsOf, totalsOf } from '../src/model/story';
 
 const eur = (minor: number) => ({ minor, currency: 'EUR' });
 
@@ -43,6 +43,21 @@ test('the largest payments are single calls that were made, ranked within their 
     execution(paid(600)),
   ];
   expect(largestPayments(executions, 2).map(({ paid }) => paid)).toEqual([eur(600), eur(500), yen]);
+});
+
+test('an export lists the items of a batch only if it has them all, so that each payment counts once', () => {
+  const items = [
+    paid(100, { itemOf: 'pay' }),
+    paid(200, { itemOf: 'pay', outcome: 'unknown', moved: undefined }),
+  ];
+  const titles = (count: number) => {
+    const batch = call('batch', { stepId: 'pay', items: count });
+    return itemizedEntriesOf(execution(batch, { calls: [batch, ...items] })).map(
+      ({ call }) => call.title.text,
+    );
+  };
+  expect(titles(2)).toEqual(['pay 100', 'pay 200']);
+  expect(titles(500)).toEqual(['batch', 'pay 200']);
 });
 
 test('a story is grouped by day and task, oldest first', () => {

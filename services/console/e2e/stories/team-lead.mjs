@@ -197,8 +197,9 @@ await story({
     await german.getByRole('link', { name: 'Denied by a rule 1' }).click();
     await german.getByText('1 of 1').waitFor();
     assert.equal((await exported(german)).length, 2);
-    await german.goto(`${base}/log?kind=people`);
-    assert.equal((await exported(german)).length, 4);
+    await german.goto(`${base}/log`);
+    const events = await exported(german);
+    assert.equal(events.filter((row) => row.includes(';intent.received;')).length, 7);
 
     const resolution = {
       stepId: 'pay',

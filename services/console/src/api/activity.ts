@@ -38,7 +38,9 @@ const ITEM_ID = /-\d+$/;
 
 /** Adds the calls of each execution that has several. */
 export async function withCalls(rows: ExecutionSummary[], signal?: AbortSignal): Promise<Activity[]> {
-  const waiting = rows.filter(({ summary }) => summary?.otherCalls || ITEM_ID.test(summary?.stepId ?? ''));
+  const waiting = rows.filter(
+    ({ summary }) => summary?.otherCalls || summary?.items || ITEM_ID.test(summary?.stepId ?? ''),
+  );
   const loaded = new Map<string, Pick<Activity, 'summary' | 'calls'>>();
   const worker = async () => {
     for (let row = waiting.pop(); row; row = waiting.pop()) {

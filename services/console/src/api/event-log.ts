@@ -29,6 +29,7 @@ export async function latestEvents(
   }
 }
 
+/** If the filter omits the last event, this ends only with the feed's next heartbeat, after up to 15 seconds. */
 function readUntil(path: string, end: string, signal: AbortSignal) {
   return new Promise<{ events: FeedEvent[]; start: string }>((resolve, reject) => {
     const events: FeedEvent[] = [];

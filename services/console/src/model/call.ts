@@ -5,7 +5,7 @@ import { formatMoney } from './money';
 export type CallOutcome = CallSummary['outcome'];
 
 export const OUTCOME_TONES: Record<CallOutcome, Tone> = {
-  unknown: 'person',
+  unknown: 'unknown',
   waiting: 'person',
   held: 'held',
   failed: 'failed',
@@ -30,8 +30,7 @@ export const isStopped = ({ outcome }: CallSummary) =>
   ['denied', 'rejected', 'expired', 'cancelled'].includes(outcome);
 
 /** Whether a call has neither succeeded nor is about to, so that its reason matters to the reader. */
-export const needsReason = ({ outcome }: CallSummary) =>
-  !['done', 'running', 'previewed', 'not_run'].includes(outcome);
+export const needsReason = ({ outcome }: CallSummary) => !['done', 'running', 'previewed'].includes(outcome);
 
 /** The requester's own description, unless it is the placeholder that a single tool call gets. */
 export const requestText = (text: string | undefined) =>

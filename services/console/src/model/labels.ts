@@ -6,8 +6,10 @@ import type { Eligible, Resolution, RiskTier, StepStatus } from '../api/types';
 import type { StepState } from './history';
 
 export type Tone =
-  /** A user must act. No other tone is yellow. */
+  /** A user must act. Only this tone and the next are yellow. */
   | 'person'
+  /** A user must find out whether a call took effect. */
+  | 'unknown'
   | 'active'
   | 'done'
   | 'failed'
@@ -55,7 +57,8 @@ export const isTimer = ({ uses = '' }) => /^core\.(?:date|wait)@/.test(uses);
 
 export function stepLabel(step: Pick<StepState, 'status'> & Partial<StepState>): StatusLabel {
   if (step.isDropped) return { tone: 'refused', label: 'Dropped' };
-  if (step.status === 'failed' && step.hasUnknownOutcome) return { tone: 'person', label: 'Outcome unknown' };
+  if (step.status === 'failed' && step.hasUnknownOutcome)
+    return { tone: 'unknown', label: 'Outcome unknown' };
   if (step.verdict === 'blocked') return { tone: 'refused', label: 'Denied' };
   if (step.status === 'failed' && step.continued) return { tone: 'failed', label: 'Failed, continued' };
   if (step.lastPoll && (step.status === 'retry_wait' || step.status === 'started')) return POLLING;

@@ -19,6 +19,19 @@ export function entriesOf(execution: Activity): Entry[] {
   return (calls.length > 0 ? calls : [summaryOf(execution)]).map((call) => ({ call, execution }));
 }
 
+/** Like `entriesOf`, but replaces a batch with its items. The server lists all of them only for a small batch. */
+export function itemizedEntriesOf(execution: Activity): Entry[] {
+  const itemsOf = (batch: CallSummary) =>
+    (execution.calls ?? []).filter(({ itemOf }) => itemOf === batch.stepId);
+  const itemized = (execution.calls ?? []).filter(
+    (call) => call.items && itemsOf(call).length === call.items,
+  );
+  return entriesOf(execution).flatMap((entry) => {
+    if (itemized.includes(entry.call)) return itemsOf(entry.call).map((call) => ({ call, execution }));
+    return itemized.some(({ stepId }) => stepId === entry.call.itemOf) ? [] : [entry];
+  });
+}
+
 /** Whether a person must decide or repair something. */
 export const needsAttention = ({ outcome }: CallSummary) =>
   ['unknown', 'waiting', 'failed'].includes(outcome);

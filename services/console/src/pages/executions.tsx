@@ -7,7 +7,7 @@ import type { ExecutionSummary } from '../api/types';
 import type { BulkAction } from '../model/bulk-actions';
 import { callLink, needsReason, plainText, requestText, summaryOf } from '../model/call';
 import { Bulk } from '../parts/bulk';
-import { AgentLink, CallOutcome, RequestTitle, SentenceText } from '../parts/call';
+import { AgentLink, Amounts, CallOutcome, RequestTitle, SentenceText } from '../parts/call';
 import { ExportCalls } from '../parts/export-calls';
 import { filterOf, OutcomeFilters, SearchFilters, useCounts, VIEWS } from '../parts/filters';
 import { LinkedFilters } from '../parts/linked-filters';
@@ -300,6 +300,11 @@ const Row = memo(
           <a href={callLink(row.executionId)}>
             <RequestTitle summary={summary} />
           </a>
+          {summary.otherCalls && summary.moved && (
+            <small>
+              <Amounts amounts={summary.moved} /> moved in total
+            </small>
+          )}
           {request && !summary.title.text.includes(request) && (
             <small>
               <q>
@@ -308,7 +313,7 @@ const Row = memo(
             </small>
           )}
         </span>
-        <span role="cell" class="outcome">
+        <span role="cell" class="board-outcome">
           <CallOutcome call={summary} />
           {summary.reason && needsReason(summary) && (
             <small>

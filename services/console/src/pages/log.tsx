@@ -120,7 +120,9 @@ function Stream({ kind }: { kind: Kind | undefined }) {
       // If the start position did not move, this is the beginning of the log.
       const isBeginning = begin !== undefined && begin === start.current;
       start.current = begin ?? start.current;
-      setEvents((before) => [...before, ...found].sort((a, b) => Date.parse(b.time) - Date.parse(a.time)));
+      setEvents((before) =>
+        [...before, ...found.toReversed()].sort((a, b) => Date.parse(b.time) - Date.parse(a.time)),
+      );
       setState(isBeginning ? 'beginning' : 'idle');
     };
     const close = follow(address('/v1/events', { type: kind?.types.join(), after, back }), {

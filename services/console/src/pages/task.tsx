@@ -108,6 +108,8 @@ function useTask(taskId: string, executions: Activity[]) {
 function notesOn(execution: TaskExecution | undefined, stepId: string | undefined): string[] {
   const step = execution?.steps.find((one) => one.stepId === stepId);
   const notes = step?.origins.map(describeOrigin) ?? [];
+  // Other notes refer to calls by their number.
+  if (step?.call) notes.unshift(`Call ${step.call}.`);
   if (step?.declared) notes.push('The task declared this call in advance.');
   if (execution?.subtask) notes.push(`Part of subtask ${execution.subtask}.`);
   return notes;

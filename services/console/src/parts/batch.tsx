@@ -10,7 +10,6 @@ import { stepLabel } from '../model/labels';
 import { StepName } from './call';
 import { StatusBadge } from './status-icon';
 import { UntrustedText } from './untrusted-text';
-import { Value } from './value';
 
 const PAGE = 20;
 
@@ -18,12 +17,13 @@ interface ListProps {
   stepId: string;
   batch: BatchProgress;
   inputs: (Json | undefined)[] | undefined;
+  showInputs: (inputs: Json) => ComponentChildren;
   /** Renders the status or action of an item that was neither skipped nor dropped. */
   children: (itemId: string, index: number) => ComponentChildren;
 }
 
 /** All items in list order, one page at a time. */
-function ItemList({ stepId, batch, inputs, children }: ListProps) {
+function ItemList({ stepId, batch, inputs, showInputs, children }: ListProps) {
   const [requested, setPage] = useState(0);
   if (batch.items === 0) return null;
   const pages = Math.ceil(batch.items / PAGE);
@@ -47,7 +47,7 @@ function ItemList({ stepId, batch, inputs, children }: ListProps) {
                   {dropped.reason && <UntrustedText text={`: ${dropped.reason}`} />}
                 </span>
               )}
-              {value && <Value value={value} />}
+              {value && showInputs(value)}
             </li>
           );
         })}
@@ -82,7 +82,7 @@ interface StatusProps {
 }
 
 /** The counts of a batch, and the status of each item with a link to its details. */
-export function BatchStatus({ id, state, step }: StatusProps) {
+export function BatchStatus({ id, state, step, showInputs }: StatusProps & Pick<ListProps, 'showInputs'>) {
   if (!step.batch) return null;
   const currentInputs = (listed: Json, index: number) => {
     const item = findStep(state, `${step.id}-${index}`);
@@ -94,6 +94,7 @@ export function BatchStatus({ id, state, step }: StatusProps) {
       <ItemList
         stepId={step.id}
         batch={step.batch}
+        showInputs={showInputs}
         inputs={step.areInputsKnown ? itemInputs(step.inputs)?.map(currentInputs) : undefined}
       >
         {(itemId) => {

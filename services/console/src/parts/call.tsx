@@ -10,6 +10,19 @@ export function Money({ amount }: { amount: MoneyValue }) {
   return <span class="money">{formatMoney(amount)}</span>;
 }
 
+export function Amounts({ amounts }: { amounts: MoneyValue[] }) {
+  return (
+    <span>
+      {amounts.map((amount, index) => (
+        <span key={amount.currency}>
+          {index > 0 && ' + '}
+          <Money amount={amount} />
+        </span>
+      ))}
+    </span>
+  );
+}
+
 /** Renders a sentence so that a supplied value cannot be mistaken for the words around it. */
 export function SentenceText({ sentence }: { sentence: Sentence }) {
   return (
@@ -47,10 +60,10 @@ export function CallOutcome({ call }: { call: CallSummary }) {
   );
 }
 
-/** The deciding reason. Further reasons and technical details are behind a disclosure. */
-export function CallReason({ call }: { call: CallSummary }) {
+/** The deciding reason. Further reasons and technical details are behind a disclosure, after `children`. */
+export function CallReason({ call, children }: { call: CallSummary; children?: ComponentChildren }) {
   const details = call.details ?? [];
-  if (!call.reason && details.length === 0) return null;
+  if (!call.reason && details.length === 0 && !children) return null;
   return (
     <div class="call-reason">
       {call.reason && (
@@ -58,6 +71,7 @@ export function CallReason({ call }: { call: CallSummary }) {
           <SentenceText sentence={call.reason} />
         </p>
       )}
+      {children}
       {details.length > 0 && (
         <details>
           <summary>More details</summary>

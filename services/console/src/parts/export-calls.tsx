@@ -1,13 +1,14 @@
 import { allActivity, type Filter } from '../api/activity';
 import { callLink, plainText } from '../model/call';
 import type { CsvRow } from '../model/csv';
-import { createdAt, type Entry, entriesOf } from '../model/story';
+import { createdAt, type Entry, itemizedEntriesOf } from '../model/story';
 import { absoluteLink, ExportButton } from './export-button';
 
 /** Exports one row for each call of the executions that match a filter. */
 export function ExportCalls({ name, filter }: { name: string; filter: Filter }) {
   async function* rows(signal: AbortSignal) {
-    for await (const execution of allActivity(filter, signal)) yield* entriesOf(execution).flatMap(rowsOf);
+    for await (const execution of allActivity(filter, signal))
+      yield* itemizedEntriesOf(execution).flatMap(rowsOf);
   }
   return <ExportButton name={name} rows={rows} />;
 }

@@ -4,6 +4,7 @@ import { RISK, type Tone } from '../model/labels';
 /** The shape inside each icon, so that color is never the only distinction. */
 const SHAPES: Record<Tone, string> = {
   person: 'M8 4.1a1.9 1.9 0 1 1 0 3.8a1.9 1.9 0 1 1 0-3.8zM4.6 11.7c0-2 1.4-3 3.4-3s3.4 1 3.4 3z',
+  unknown: 'M5.9 6.4a2.1 2.1 0 1 1 3.2 1.8c-.7.4-1.1.7-1.1 1.5M8 10.7v1.5',
   active: 'M8 5.2a2.8 2.8 0 1 1 0 5.6a2.8 2.8 0 1 1 0-5.6z',
   done: 'M4.7 8.3l2.3 2.3l4.4-4.9',
   failed: 'M5.4 5.4l5.2 5.2M10.6 5.4l-5.2 5.2',

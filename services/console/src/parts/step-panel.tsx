@@ -1,4 +1,6 @@
+import { actionOfStep } from '../api/catalog';
 import { get, may } from '../api/client';
+import { type Json, stringifyJson } from '../api/json';
 import type { CallSummary, ExecutionRecord } from '../api/types';
 import { stepLink } from '../model/approval';
 import type { CastVote, State, StepState } from '../model/history';
@@ -8,6 +10,7 @@ import { BatchStatus, ItemsNeedingAttention } from './batch';
 import { CallTitle, StepName } from './call';
 import { Cedar } from './cedar';
 import { Deputies, useDeputyPeriodKey } from './deputies';
+import { InputView } from './input-view';
 import { useLoad } from './load';
 import { RetryFromStep } from './retry';
 import { Risk, StatusBadge, StatusIcon } from './status-icon';
@@ -38,6 +41,18 @@ export function StepPanel(props: Props) {
   const summary = isPast ? undefined : record.steps?.find((one) => one.id === step.id);
   const call = isTechnical ? undefined : calls.find(({ stepId }) => stepId === step.id);
   const periodKey = useDeputyPeriodKey(summary?.approval?.deputies ?? []);
+  const action = useLoad(`${step.uses} ${isTechnical}`, async () =>
+    isTechnical ? undefined : actionOfStep(step),
+  ).value;
+  const showInputs = (inputs: Json) =>
+    action && !isTechnical ? (
+      <InputView
+        inputs={inputs}
+        definition={{ ...action, inputSchema: action.input, amountInputs: [], sensitiveInputs: {} }}
+      />
+    ) : (
+      <Value value={inputs} />
+    );
   const attempts = step.spans.filter((span) => span.kind === 'run' && !step.batch);
   // `StepApproval` displays the current inputs, their corrections and the policy's reason.
   const pending = isPast || !may('execution.read') ? undefined : step.block;
@@ -77,21 +92,23 @@ export function StepPanel(props: Props) {
       <ItemsNeedingAttention {...{ id, state, step, calls }} />
       {step.block && (
         <div class="panel-vote">
-          {!pending && !call && (
+          {!call && !pending && (
             <div>
               <Reasons text={step.block.reason} />
             </div>
           )}
-          <p>
-            Waiting for {describeApprovers(step.block.eligible, step.block.quorum)}
-            {step.block.expiresAt !== undefined && (
-              <>
-                {' '}
-                until <Timestamp at={step.block.expiresAt} />
-              </>
-            )}
-            .{summary?.approval && <Deputies of={summary.approval} />}
-          </p>
+          {(!pending || summary?.approval?.deputies) && (
+            <p>
+              Waiting for {describeApprovers(step.block.eligible, step.block.quorum)}
+              {step.block.expiresAt !== undefined && (
+                <>
+                  {' '}
+                  until <Timestamp at={step.block.expiresAt} />
+                </>
+              )}
+              .{summary?.approval && <Deputies of={summary.approval} />}
+            </p>
+          )}
           {pending && (
             <StepApproval
               key={pending.id}
@@ -174,14 +191,16 @@ export function StepPanel(props: Props) {
           </a>
         </p>
       )}
-      {!pending && <BatchStatus {...{ id, state, step }} />}
+      {!pending && <BatchStatus {...{ id, state, step, showInputs }} />}
       {!pending && !step.batch && (
         <>
           <h3>Inputs</h3>
           {step.inputs === undefined ? (
             <Hidden />
+          ) : step.areInputsKnown || !hasBindings(step.inputs) ? (
+            showInputs(step.inputs)
           ) : (
-            <Value value={step.inputs} form={step.areInputsKnown ? 'known' : 'planned'} />
+            <Value value={step.inputs} form="planned" />
           )}
         </>
       )}
@@ -214,7 +233,7 @@ export function StepPanel(props: Props) {
           <h3>Votes</h3>
           <ul class="votes">
             {step.castVotes.map((vote) => (
-              <Vote key={vote.at} vote={vote} />
+              <Vote key={vote.at} vote={vote} isTechnical={isTechnical} />
             ))}
           </ul>
         </>
@@ -253,9 +272,12 @@ export function StepPanel(props: Props) {
   );
 }
 
+/** Whether planned inputs refer to other values, with a field such as `$from`. */
+const hasBindings = (inputs: Json) => stringifyJson(inputs).includes('"$');
+
 const Hidden = () => <p class="quiet">You do not have permission to view this.</p>;
 
-function Vote({ vote }: { vote: CastVote }) {
+function Vote({ vote, isTechnical }: { vote: CastVote; isTechnical: boolean }) {
   const seen = [vote.inputsDigest && 'these inputs', vote.planHash && 'this plan']
     .filter(Boolean)
     .join(' and ');
@@ -271,7 +293,7 @@ function Vote({ vote }: { vote: CastVote }) {
             <UntrustedText text={vote.note} />
           </q>
         )}
-        {seen && (
+        {seen && isTechnical && (
           <small title={`Inputs ${vote.inputsDigest ?? '–'}, plan ${vote.planHash ?? '–'}`}>
             Bound to {seen}
           </small>

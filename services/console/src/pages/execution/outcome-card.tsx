@@ -33,11 +33,14 @@ export function OutcomeCard({ record, summary, calls, linked, stepId, refresh }:
         <p class="verdict-outcome" role="status">
           <UntrustedText text={call.outcomeText} />
         </p>
-        {!showsApproval && <CallReason call={call} />}
-        {!showsApproval && call.next && (
-          <p class="verdict-next">
-            <b>What to do:</b> <Message text={call.next.text} />
-          </p>
+        {!showsApproval && (
+          <CallReason call={call}>
+            {call.next && (
+              <p class="verdict-next">
+                <b>What to do:</b> <Message text={call.next.text} />
+              </p>
+            )}
+          </CallReason>
         )}
         {linked && linked.outcome !== summary.outcome && (
           <p>

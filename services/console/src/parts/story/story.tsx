@@ -17,11 +17,10 @@ import {
 } from '../../model/story';
 import { taskLink } from '../../model/task';
 import { formatTimestamp, timeOfDay, zoneName } from '../../model/time';
-import { CallTitle, SentenceText } from '../call';
+import { Amounts, CallTitle, SentenceText } from '../call';
 import { StatusIcon } from '../status-icon';
 import { serverNow } from '../time';
 import { Line, Message, UntrustedText } from '../untrusted-text';
-import { Amounts } from './totals';
 
 interface Props {
   executions: Activity[];
@@ -165,11 +164,11 @@ function CallLine({ entry: { call, execution }, notes }: { entry: Entry; notes: 
             </q>
           </p>
         )}
-        {notes.map((note) => (
-          <p key={note} class="quiet">
-            <UntrustedText text={note} length={300} />
+        {notes.length > 0 && (
+          <p class="quiet">
+            <UntrustedText text={notes.join(' ')} />
           </p>
-        ))}
+        )}
       </div>
     </li>
   );

@@ -1,7 +1,6 @@
 import { countOf } from '../../model/count';
-import type { MoneyValue } from '../../model/money';
 import { createdAt, type Totals } from '../../model/story';
-import { Money } from '../call';
+import { Amounts } from '../call';
 import { ErrorState, Skeleton } from '../load';
 import { Timestamp } from '../time';
 import { type ActivityState, CHUNK } from './use-activity';
@@ -58,19 +57,6 @@ export function Moved({ totals: { moved, unknownPayments, unpricedPayments } }: 
       {unpricedPayments > 0 && (
         <small>Excludes {countOf(unpricedPayments, 'payment')} with no visible amount</small>
       )}
-    </span>
-  );
-}
-
-export function Amounts({ amounts }: { amounts: MoneyValue[] }) {
-  return (
-    <span>
-      {amounts.map((amount, index) => (
-        <span key={amount.currency}>
-          {index > 0 && ' + '}
-          <Money amount={amount} />
-        </span>
-      ))}
     </span>
   );
 }
