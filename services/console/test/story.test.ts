@@ -22,15 +22,15 @@ test('totals count only money that moved, and report the payments that they omit
     paid(100, { otherCalls: 2 }),
     paid(200, { outcome: 'rejected', moved: undefined }),
     paid(400, { outcome: 'unknown', moved: undefined }),
-    call('hidden', { effect: 'money' }),
+    call('unpriced', { effect: 'money' }),
   ];
   expect(totalsOf(summaries.map((one) => execution(one)))).toEqual({
     calls: 6,
     moved: [{ minor: 100n, currency: 'EUR' }],
     stopped: 1,
     attention: 1,
-    unknownPayments: 1,
-    unpricedPayments: 1,
+    hasUnknownPayments: true,
+    hasUnpricedPayments: true,
   });
 });
 

@@ -25,10 +25,9 @@ async function checkHeader(page) {
           );
         });
     });
-    assert.equal(await pages.locator('a').count(), 11);
-    await pages.getByText('More').click();
-    await pages.getByRole('link', { name: 'Health' }).click();
-    assert.equal(await page.locator('.menu[open]').count(), 0, 'the menu stays open');
+    assert.equal(await pages.locator('a').count(), 6);
+    await pages.getByRole('link', { name: 'Settings' }).click();
+    await page.getByRole('link', { name: 'Health' }).click();
   }
 }
 
@@ -70,7 +69,7 @@ await story({
     bank.loseNextResponse();
     await approve(lost);
     const approver = await open(tokens.approver, '/approvals');
-    await approver.getByText('Refund Bela').first().waitFor();
+    await approver.getByRole('link', { name: 'Undecided' }).click();
     const page = await open(olga, `/executions/${lost}`);
     const dialog = page.getByRole('dialog');
     await button(page, 'Resolve…').waitFor();
@@ -98,10 +97,7 @@ await story({
     await page.unroute('**/assets/**');
 
     await banner(approver).getByText(REASON).waitFor();
-    const holdNotice = approver
-      .locator('.inbox > *')
-      .filter({ hasText: 'Refund Undecided' })
-      .getByText('This step is on hold');
+    const holdNotice = approver.getByRole('article', { name: 'Undecided' }).getByText('This call is on hold');
     await holdNotice.waitFor();
     assert.equal(await approver.getByRole('button', { name: /Lift hold|Emergency stop/ }).count(), 0);
     await checkPage('hold-banner', page);
@@ -186,7 +182,7 @@ await story({
     assert(await dialog.locator('[type=submit]').isDisabled());
     await dialog.getByLabel(/^Drop .*Finn/).check();
     await dialog.locator('[type=submit]').click();
-    await verdict(page, /^Done/);
+    await page.getByRole('list', { name: 'Calls' }).getByText(/^Done/).waitFor();
     assert.deepEqual(paid().slice(3), ['Emil']);
   },
 });

@@ -177,7 +177,7 @@ await story({
     const reader = await open(viewer, '/agents?id=submitter');
     for (const one of [page, reader]) {
       await one.locator('.totals').getByText('1,355.40 EUR').waitFor();
-      await one.getByText('Excludes 1 payment with an unknown outcome').waitFor();
+      await one.getByText('Excludes payments with an unknown outcome').waitFor();
       const largest = one.getByRole('region', { name: 'Largest payments' }).getByRole('listitem').first();
       assert.match(await largest.innerText(), /^1,330\.50 EUR.*Approved by approver$/s);
       await one.locator('.story').getByText('Rejected by approver').waitFor();

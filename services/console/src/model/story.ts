@@ -41,10 +41,10 @@ export interface Totals {
   moved: MoneyValue[];
   stopped: number;
   attention: number;
-  /** The payments that `moved` omits, because their outcome is unknown. */
-  unknownPayments: number;
-  /** The payments that `moved` omits, because they have no amount that the reader may see. */
-  unpricedPayments: number;
+  /** Whether `moved` omits payments whose outcome is unknown. */
+  hasUnknownPayments: boolean;
+  /** Whether `moved` omits payments whose tool declares no amount. */
+  hasUnpricedPayments: boolean;
 }
 
 /** Uses only each execution's summary, so that a list and a page of details agree. */
@@ -56,9 +56,10 @@ export function totalsOf(executions: Activity[]): Totals {
     moved: sumMoney(summaries.flatMap(({ moved = [] }) => moved)),
     stopped: summaries.filter(isStopped).length,
     attention: summaries.filter(needsAttention).length,
-    unknownPayments: payments.filter(({ outcome }) => outcome === 'unknown').length,
-    unpricedPayments: payments.filter((one) => one.outcome === 'done' && !one.amount && !one.moved?.length)
-      .length,
+    hasUnknownPayments: payments.some(({ outcome }) => outcome === 'unknown'),
+    hasUnpricedPayments: payments.some(
+      ({ outcome, amount, moved }) => outcome === 'done' && !amount && !moved,
+    ),
   };
 }
 

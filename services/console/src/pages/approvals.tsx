@@ -16,6 +16,7 @@ import { PageHeader } from '../parts/page-header';
 import { useInbox } from '../parts/use-inbox';
 import { useFocusAfterRender, usePointerAnchor } from '../parts/use-vote-focus';
 import { useLocation, withQuery } from '../router';
+import { ExportApprovals } from './approvals/export';
 import { NextRequest, RequestPane, UnlistedRequest } from './approvals/pane';
 import { RequestRow } from './approvals/row';
 import { useOpenRequest } from './approvals/use-open-request';
@@ -127,6 +128,7 @@ function Inbox({ url, all, execution }: Props) {
               ))}
             </ul>
           )}
+          {groups.length > 0 && <ExportApprovals all={all} executionId={execution} />}
           {value?.nextCursor && (
             <p class="inbox-note">
               Showing {value.items.length} of {value.total}. Totals and votes cover only these.

@@ -39,13 +39,14 @@ export function Executions() {
   /** Whether the selection covers all executions that match the filter, including those on other pages. */
   const [isAllMatching, setAllMatching] = useState(false);
   const [action, setAction] = useState<BulkAction>();
-  const { counts, recount } = useCounts(common);
   const select = (ids: ReadonlySet<string>) => {
     setSelected(ids);
     setAllMatching(false);
   };
 
   const first = useLoad(key, (signal) => listExecutions({ ...filter, limit: PAGE }, signal));
+  // The counts take many requests, so they are sent after the one for the rows.
+  const { counts, recount } = useCounts(common);
   useEffect(() => {
     if (!first.value) return;
     setRows(first.value.items);
@@ -138,6 +139,11 @@ export function Executions() {
         actions={
           <>
             <ExportCalls name="activity" filter={filter} />
+            {may('intent.submit') && (
+              <a class="button" href="/executions/import">
+                Import a spreadsheet
+              </a>
+            )}
             {may('intent.submit') && (
               <a class="button main" href="/executions/new">
                 New request

@@ -1,9 +1,11 @@
 import { useState } from 'preact/hooks';
 import { ApiError, errorMessage, get, may, mayOwn, post } from '../api/client';
+import { allPages } from '../api/invoke';
 import { feedPosition, useFeed } from '../api/shared-feed';
 import type { CallSummary, Schedule } from '../api/types';
 import { OUTCOME_TONES } from '../model/call';
 import { Dialog, FormFooter } from '../parts/dialog';
+import { ExportButton } from '../parts/export-button';
 import { lazy } from '../parts/lazy';
 import { EmptyState, ErrorState, Skeleton, useLoad, useThrottled } from '../parts/load';
 import { PageHeader } from '../parts/page-header';
@@ -65,6 +67,7 @@ function List() {
                 All
               </a>
             </nav>
+            <ExportButton name="schedules" rows={(signal) => exportedSchedules(isAll, signal)} />
             {may('schedule.create') && (
               <a class="button main" href="/schedules/new">
                 New schedule
@@ -203,4 +206,20 @@ function Disable({
       </form>
     </Dialog>
   );
+}
+
+async function exportedSchedules(includeDisabled: boolean, signal: AbortSignal) {
+  const pages = await allPages('schedule.list', { includeDisabled, limit: COUNT_MAX }, signal);
+  return pages
+    .flatMap(({ items }) => items)
+    .map((schedule) => ({
+      Schedule: schedule.scheduleId,
+      Request: schedule.text,
+      Cron: schedule.cron,
+      'Time zone': schedule.timeZone,
+      Owner: schedule.owner,
+      'Next run': schedule.next[0] && new Date(schedule.next[0]),
+      'Last run': schedule.lastRun && new Date(schedule.lastRun.at),
+      'Disabled by': schedule.disabledBy,
+    }));
 }

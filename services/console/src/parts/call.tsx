@@ -107,7 +107,10 @@ export function StepName({ id, calls }: { id: string; calls: CallSummary[] }) {
   const isAmbiguous = calls.some((other) => other !== call && other.title.text === call.title.text);
   return (
     <>
-      “<CallTitle call={call} />”{isAmbiguous && <bdi> ({id})</bdi>}
+      <q>
+        <CallTitle call={call} />
+      </q>
+      {isAmbiguous && <bdi> ({id})</bdi>}
     </>
   );
 }

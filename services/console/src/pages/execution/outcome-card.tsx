@@ -1,6 +1,6 @@
 import { may } from '../../api/client';
 import type { CallSummary, ExecutionRecord } from '../../api/types';
-import { callLink, OUTCOME_TONES } from '../../model/call';
+import { callLink, needsReason, OUTCOME_TONES } from '../../model/call';
 import { hasEnded } from '../../model/history';
 import { CallReason, CallTitle } from '../../parts/call';
 import { Disconnected } from '../../parts/disconnected';
@@ -42,13 +42,13 @@ export function OutcomeCard({ record, summary, calls, linked, stepId, refresh }:
             )}
           </CallReason>
         )}
-        {linked && linked.outcome !== summary.outcome && (
+        {linked && needsReason(summary) && (
           <p>
             In the same request:{' '}
             <a href={callLink(record.executionId)}>
               <CallTitle call={summary} />
             </a>{' '}
-            (<UntrustedText text={summary.outcomeText} />)
+            · <UntrustedText text={summary.outcomeText} />
           </p>
         )}
         {!showsApproval && !hasEnded(record.status) && <Disconnected at={record.callerDisconnectedAt} />}

@@ -106,7 +106,13 @@ export function Asked({ by, text, children }: { by?: string; text?: string; chil
     <div class="asked">
       <small>{by ? <Line text={by} /> : 'The user'} asked</small>
       {children}
-      <p>{text ? <UntrustedText text={text} length={280} /> : <i>You cannot read this message.</i>}</p>
+      <p>
+        {text ? (
+          <UntrustedText text={text} length={280} />
+        ) : (
+          <small>You do not have permission to read the request.</small>
+        )}
+      </p>
     </div>
   );
 }
@@ -130,7 +136,8 @@ function Reads({
             <path d="M6 6l4 4l-4 4" />
           </svg>
           <span>
-            <b>{rest.length + 1} reads:</b> <CallTitle call={first.call} /> and {rest.length} more
+            <b>{countOf(rest.length + 1, 'read')}:</b> <CallTitle call={first.call} /> and{' '}
+            {rest.length.toLocaleString('en')} more
           </span>
         </summary>
         {isOpen && <ol>{[first, ...rest].map(line)}</ol>}

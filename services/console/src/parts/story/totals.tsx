@@ -7,34 +7,34 @@ import { type ActivityState, CHUNK } from './use-activity';
 import '../../styles/story.css';
 
 export function TotalsRow({ totals, isPartial }: { totals: Totals; isPartial: boolean }) {
-  const atLeast = isPartial && <small>At least </small>;
+  const partial = isPartial && <small>So far: </small>;
   return (
     <dl class="totals">
       <div>
         <dt>Calls</dt>
         <dd>
-          {atLeast}
+          {partial}
           {totals.calls.toLocaleString('en')}
         </dd>
       </div>
       <div>
         <dt>Money moved</dt>
         <dd>
-          {atLeast}
+          {partial}
           <Moved totals={totals} />
         </dd>
       </div>
       <div>
         <dt>Stopped</dt>
         <dd>
-          {atLeast}
+          {partial}
           {totals.stopped.toLocaleString('en')}
         </dd>
       </div>
       <div>
         <dt>Need attention</dt>
         <dd>
-          {atLeast}
+          {partial}
           {totals.attention.toLocaleString('en')}
         </dd>
       </div>
@@ -43,20 +43,16 @@ export function TotalsRow({ totals, isPartial }: { totals: Totals; isPartial: bo
 }
 
 /** The money that moved, and the payments that the sum cannot include. */
-export function Moved({ totals: { moved, unknownPayments, unpricedPayments } }: { totals: Totals }) {
+export function Moved({ totals: { moved, hasUnknownPayments, hasUnpricedPayments } }: { totals: Totals }) {
   return (
     <span class="moved">
       {moved.length > 0 ? (
         <Amounts amounts={moved} />
       ) : (
-        <span>{unknownPayments + unpricedPayments > 0 ? '–' : 'None'}</span>
+        <span>{hasUnknownPayments || hasUnpricedPayments ? '–' : 'None'}</span>
       )}
-      {unknownPayments > 0 && (
-        <small>Excludes {countOf(unknownPayments, 'payment')} with an unknown outcome</small>
-      )}
-      {unpricedPayments > 0 && (
-        <small>Excludes {countOf(unpricedPayments, 'payment')} with no visible amount</small>
-      )}
+      {hasUnknownPayments && <small>Excludes payments with an unknown outcome</small>}
+      {hasUnpricedPayments && <small>Excludes payments without a declared amount</small>}
     </span>
   );
 }
