@@ -30,12 +30,15 @@ export function batchSteps({ page, base, run, submit, checkPage }) {
       await page.getByLabel('Reason').fill('Not invited');
       await button('Reject item').click();
       await page.getByText('One vote covers 100 items').waitFor();
-      await page.getByText('dropped the item').first().waitFor();
       await button('Approve').click();
       await button('Approve 100 items').click();
+      await page.locator('.verdict-done').waitFor();
+      await page.getByRole('link', { name: 'History' }).click();
+      await page.getByText('dropped the item').first().waitFor();
       const rows = page.locator('.map li');
       await rows.getByText('101 items: 100 completed, 1 dropped').waitFor();
       assert.equal(await rows.count(), 1, 'the items have their own rows');
+      await page.goto(`${base}/executions/${id}?step=greet`);
       await page.getByRole('list', { name: 'Items' }).getByRole('link').first().click();
       await page.getByRole('region', { name: 'Step greet-0' }).getByText('Part of the batch').waitFor();
     },

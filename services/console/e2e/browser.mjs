@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import { mkdirSync, readFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { chromium } from 'playwright-core';
 
@@ -77,10 +77,13 @@ export async function launch(base, options) {
 async function serveBuild(context, base, dist) {
   const policy = (await fetch(base)).headers.get('Content-Security-Policy');
   await context.route(
-    (url) => url.origin === base && !/^\/(v1|session)(\/|$)/.test(url.pathname),
+    (url) =>
+      url.origin === base && !/^\/(v1|session|connections|connection-previews)(\/|$)/.test(url.pathname),
     (route) => {
       const { pathname } = new URL(route.request().url());
       const path = dist + (pathname.startsWith('/assets/') ? pathname : '/index.html');
+      // A redirect is not intercepted, so it loads the server's page, which requests the server's files.
+      if (!existsSync(path)) return route.continue();
       return route.fulfill({ path, headers: { 'Content-Security-Policy': policy } });
     },
   );

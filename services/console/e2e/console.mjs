@@ -94,6 +94,7 @@ async function signInAtProvider(path) {
   await maria.getByRole('link', { name: 'Sign in with your organization' }).click();
   await maria.getByRole('link', { name: 'Continue as Maria' }).click();
   await maria.waitForURL(`${base}${path}`);
+  if (options.dist) await maria.reload();
   return maria;
 }
 

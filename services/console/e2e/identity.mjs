@@ -200,9 +200,10 @@ export function identitySteps({ base, run, contextFile, newContext, watchErrors,
       const executionId = await submit(addUser(bot, '--type', 'agent'), home, `Revoked ${run}`);
       const voterToken = addUser(voter, '--role', 'approver');
       const { page } = await openAs(admin, `/executions/${executionId}`);
-      const sentence = page.locator('.verdict p');
+      const waiting = page.locator('.verdict-outcome').getByText('Waiting for an approver');
       const votes = page.locator('.panel .votes').getByText(voter, { exact: true });
-      await sentence.getByText('to review greet').waitFor();
+      await waiting.waitFor();
+      await page.getByRole('link', { name: 'History' }).click();
       const { runId } = (await call(admin, 'execution.get', { executionId })).execution;
       await call(admin, 'execution.pause', { runId, pausedBy: identities.admin.id });
       await call(voterToken, 'execution.approve', { executionId, stepId: 'greet', approvedBy: voter });
@@ -210,7 +211,7 @@ export function identitySteps({ base, run, contextFile, newContext, watchErrors,
       cli('user', 'revoke', voter);
       await call(admin, 'execution.resume', { runId, resumedBy: identities.admin.id });
       await page.locator('.event-what').getByText(`A vote lapsed: ${voter} `).waitFor();
-      await sentence.getByText('to review greet').waitFor();
+      await waiting.waitFor();
       assert.equal(await votes.count(), 0);
 
       cli('user', 'revoke', bot);
@@ -231,7 +232,7 @@ export function identitySteps({ base, run, contextFile, newContext, watchErrors,
       await call(admin, 'policy.activate', { bundle: { ...bundle, trust: {} } });
       await page.goto(`${base}/skills`);
       const skill = page.locator('.skill').filter({ hasText: 'walk.bank' });
-      await skill.getByText('its steps are denied').waitFor();
+      await skill.getByText(/its (steps|calls) are denied/).waitFor();
       await skill.getByText('denied', { exact: true }).waitFor();
       await call(admin, 'policy.activate', { bundle });
       await page.context().close();

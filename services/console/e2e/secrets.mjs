@@ -24,7 +24,10 @@ export function secretSteps({ page, base, run, submit, checkPage }) {
       await button('Reveal secrets').waitFor();
       await button('Approve').click();
       await button('Confirm approval').click();
-      await page.locator('main').getByText('execution.completed').first().waitFor();
+      await page.locator('.verdict-done').waitFor();
+      await assertHidden();
+      await page.getByRole('link', { name: 'History' }).click();
+      await page.getByRole('slider').waitFor();
       await assertHidden();
     },
   };

@@ -19,6 +19,7 @@ const Approvals = lazy(async () => (await import('./pages/approvals')).Approvals
 const Execution = lazy(async () => (await import('./pages/execution')).Execution);
 const Executions = lazy(async () => (await import('./pages/executions')).Executions);
 const Health = lazy(async () => (await import('./pages/health')).Health);
+const ImportPage = lazy(async () => (await import('./pages/import')).ImportPage);
 const Incidents = lazy(async () => (await import('./pages/incidents')).Incidents);
 const Log = lazy(async () => (await import('./pages/log')).Log);
 const Overview = lazy(async () => (await import('./pages/overview')).Overview);
@@ -27,6 +28,7 @@ const NewExecution = lazy(async () => (await import('./pages/new-execution')).Ne
 const Policies = lazy(async () => (await import('./pages/policies')).Policies);
 const PolicyEditor = lazy(async () => (await import('./pages/policy-editor')).PolicyEditor);
 const Schedules = lazy(async () => (await import('./pages/schedules')).Schedules);
+const Setup = lazy(async () => (await import('./pages/setup')).Setup);
 const SignIn = lazy(async () => (await import('./pages/sign-in')).SignIn);
 const Skills = lazy(async () => (await import('./pages/skills')).Skills);
 const Task = lazy(async () => (await import('./pages/task')).Task);
@@ -71,6 +73,7 @@ function page(url: URL) {
       return <Admin />;
     case 'executions':
       if (id === 'new') return <NewExecution />;
+      if (id === 'import') return <ImportPage />;
       return id ? <Execution key={id} id={id} /> : <Executions />;
     case 'tasks':
       return task ? <Task key={task} id={task} /> : <Tasks />;
@@ -78,6 +81,8 @@ function page(url: URL) {
       return <Agents />;
     case 'approvals':
       return <Approvals />;
+    case 'setup':
+      return <Setup />;
     case 'skills':
       return <Skills />;
     case 'policies':

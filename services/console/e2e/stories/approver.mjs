@@ -176,13 +176,19 @@ async function changingInbox({ submit, asColleague, open, tokens, bank }) {
   assert.equal(await confirm.count(), 0);
   await page.keyboard.press('a');
   await confirm.waitFor();
+  await page.keyboard.type('Looks o');
   await asColleague('correct', {
     executionId: lamp,
     stepId: 'lamp',
     reason: 'Two',
     inputs: { ...inputs, amountMinor: 6200 },
   });
-  await request.getByText('maria corrected the inputs, so this request is obsolete').waitFor();
+  // The approver keeps typing when the field disappears. These keys are also shortcuts.
+  const obsolete = request.getByText('maria corrected the inputs, so this request is obsolete');
+  await until(async () => {
+    await page.keyboard.type('kay');
+    return obsolete.isVisible();
+  });
   await request.getByRole('heading', { name: '31.00 EUR' }).waitFor();
   assert.equal(await page.locator('.vote-form').count(), 0, 'an obsolete request can be confirmed');
   await button(page, 'Review new request').click();

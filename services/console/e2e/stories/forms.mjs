@@ -10,7 +10,7 @@ const INVOICE = JSON.parse(
 );
 const button = (page, name) => page.getByRole('button', { name, exact: true });
 const field = (page, name) => page.getByLabel(name, { exact: true });
-const verdict = (page, text) => page.locator('.verdict p').filter({ hasText: text }).waitFor();
+const verdict = (page, text) => page.locator('.verdict-outcome').filter({ hasText: text }).waitFor();
 
 async function preview(page, text) {
   await button(page, 'Preview verdict').click();
@@ -88,7 +88,7 @@ await story({
     await field(page, 'Amount').fill('24');
     await preview(page, 'Requires approval');
     await approve(await submit(page));
-    await verdict(page, /completed/i);
+    await verdict(page, /^Done/);
     assert.equal((await call(olga, 'execution.list', { mode: 'autonomous' })).total, 1);
     assert.deepEqual(paid(), ['Ann 2400']);
 
@@ -127,7 +127,7 @@ await story({
     await button(operator, 'Edit as form').click();
     await field(operator, 'Reason for the correction').fill('Urgent');
     await button(operator, 'Submit changes').click();
-    await page.getByText('execution.step.corrected').first().waitFor();
+    await page.getByText('Inputs changed').first().waitFor();
     const after = await payloads(invoice);
     assert.match(after, /"customer_id":9007199254740993\b/);
     assert.deepEqual(JSON.parse(after).values[0].inputs, {
@@ -159,18 +159,19 @@ await story({
     await field(page, 'Draft (JSON)').fill(JSON.stringify({ steps }));
     await preview(page, 'Requires approval');
     const parcel = await submit(page);
+    await page.goto(`${base}/executions/${parcel}?step=parcel`);
     await button(page, 'Send signal…').click();
     await field(page, 'Data (JSON)').fill('{"sender": "Bela"}');
     await button(page, 'Send signal').click();
     await page.getByRole('dialog').waitFor({ state: 'detached' });
     await approve(parcel);
     await operator.goto(`${base}/executions/${parcel}?step=pay`);
-    await button(operator, 'Retry from this step…').click();
+    await button(operator, 'Retry from this call…').click();
     await button(operator, 'Change inputs').click();
     await field(operator, 'Amount').fill('0.50');
-    assert(await button(operator, 'Retry execution').isDisabled());
+    assert(await button(operator, 'Retry request').isDisabled());
     await operator.getByLabel('its effect will happen again').check();
-    await button(operator, 'Retry execution').click();
+    await button(operator, 'Retry request').click();
     await operator.getByRole('dialog').waitFor({ state: 'detached' });
     await approve(parcel);
     await verdict(page, /failed/i);

@@ -30,6 +30,18 @@ const ACTIONS: Action[] = [
     keywords: 'new execution',
     run: () => go('/executions/new'),
   },
+  {
+    name: 'Import a spreadsheet',
+    grant: 'intent.submit',
+    keywords: 'batch csv xlsx excel upload',
+    run: () => go('/executions/import'),
+  },
+  {
+    name: 'Start a batch from a spreadsheet',
+    grant: 'intent.submit',
+    keywords: 'import csv excel',
+    run: () => go('/executions/import'),
+  },
   { name: 'Create a schedule', grant: 'schedule.create', keywords: 'new', run: () => go('/schedules/new') },
   {
     name: 'Simulate rule changes',

@@ -63,6 +63,22 @@ function press(key: string): boolean {
   return part !== null;
 }
 
+const TYPING_PAUSE_MS = 2000;
+
+/**
+ * Returns a test for keys that are meant as text. A field can disappear in the middle of a sentence, when another
+ * approver decides the request. The rest of that sentence must not open and approve another request.
+ */
+function trackTyping(): (event: KeyboardEvent) => boolean {
+  let typedAt = Number.NEGATIVE_INFINITY;
+  return (event) => {
+    const hasLostField = event.target === document.body && event.timeStamp - typedAt < TYPING_PAUSE_MS;
+    const isText = isTyping(event.target) || hasLostField;
+    typedAt = isText && !['Enter', 'Escape'].includes(event.key) ? event.timeStamp : Number.NEGATIVE_INFINITY;
+    return isText;
+  };
+}
+
 const NAME = 'control-plane-keys';
 
 export function Shortcuts() {
@@ -73,8 +89,9 @@ export function Shortcuts() {
   useEffect(() => {
     if (!isOn) return;
     let hasGoPrefix = false;
+    const isText = trackTyping();
     const onKeyDown = (event: KeyboardEvent) => {
-      if (event.ctrlKey || event.metaKey || event.altKey || isTyping(event.target)) return;
+      if (event.ctrlKey || event.metaKey || event.altKey || isText(event)) return;
       if (document.querySelector('dialog[open]')) return;
       const { key } = event;
       const route = hasGoPrefix ? PAGES.find(({ shortcut }) => shortcut === key)?.path : undefined;

@@ -63,7 +63,7 @@ export function StepApproval({ id, stepId, blockId, revision, refresh }: Props) 
     const heading = element.current?.querySelector('h2');
     heading?.focus({ preventScroll: true });
     const top = heading?.getBoundingClientRect().top ?? 0;
-    if (top < 0 || top > innerHeight / 2) element.current?.scrollIntoView();
+    if (top < 0 || top > innerHeight / 3) element.current?.scrollIntoView();
   };
   useEffect(() => {
     if (!item) return;

@@ -22,7 +22,10 @@ export function usePointerAnchor(data: unknown) {
 /** Event handlers that keep a double click or a held key from activating the button that appears next. */
 export const ignoreRepeats = {
   onClickCapture(event: MouseEvent) {
-    if (event.detail < 2 || !(event.target as Element).closest('button:is(.approve, .reject, .plain, .main)'))
+    if (
+      event.detail < 2 ||
+      !(event.target as Element).closest('button:is(.approve, .reject, .plain, .next-request)')
+    )
       return;
     event.preventDefault();
     event.stopPropagation();
