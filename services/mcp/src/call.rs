@@ -197,6 +197,7 @@ impl Request {
             ),
             include_payloads: None,
             reveal_secrets: None,
+            include_summaries: None,
             at_least: None,
         };
         match api
@@ -361,6 +362,7 @@ impl Request {
             execution_id,
             include_payloads: Some(with_payloads),
             reveal_secrets: None,
+            include_summaries: None,
             at_least,
         };
         let output = self.api.call(OperationName::ExecutionGet, &input).await;

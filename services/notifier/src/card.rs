@@ -7,6 +7,7 @@ use contracts::{
     events::executor::StepBlocked,
     operations::approval::{ApprovalImpact, RejectionEffect, RelatedStep},
     operations::similar::{duplicate_headline, rejection_headline},
+    operations::summary::CallSummary,
     record::RecordedEvent,
     slack::VoteTarget,
     task::Origin,
@@ -31,6 +32,8 @@ const INPUTS_BYTES_MAX: usize = 2800;
 #[derive(Debug, Clone, PartialEq)]
 pub struct Card {
     pub target: VoteTarget,
+    /// What the call does, with its input values.
+    pub title: String,
     /// Labeled paragraphs.
     pub sections: Vec<(&'static str, String)>,
     pub on_rejection: String,
@@ -41,7 +44,11 @@ pub struct Card {
 }
 
 impl Card {
-    pub(crate) fn of(state: &ExecutionState, block: &Block, sources: &Sources<'_>) -> Option<Self> {
+    pub(crate) fn of(
+        state: &ExecutionState,
+        (block, call): (&Block, &CallSummary),
+        sources: &Sources<'_>,
+    ) -> Option<Self> {
         let secrets = sources.secrets;
         let catalogue = sources.catalogue;
         let review = Review::of(state, block)?;
@@ -89,6 +96,7 @@ impl Card {
             .map(|it| format!("{}: {}", truncate(&it.input), describe_origin(it.origin)));
         let hold = state.covering_hold(catalogue, &review.step.uses);
         let mut sections = vec![
+            ("Call", call.title.text.clone()),
             ("Similar requests", describe_comparison(block)),
             (
                 "Action",
@@ -132,6 +140,7 @@ impl Card {
                 plan_hash: (!has_secrets).then_some(opened.plan_hash),
                 inputs_digest: (!has_secrets).then_some(opened.inputs_digest),
             },
+            title: call.title.text.clone(),
             sections,
             is_compared: block.comparison.is_some(),
             on_rejection: describe_rejection(&impact),

@@ -16,7 +16,10 @@ use contracts::{
         uuid_v5,
     },
     notice::Trigger,
-    operations::approval::{EarlierEffect, InputChange},
+    operations::{
+        approval::{EarlierEffect, InputChange},
+        summary::CallSummary,
+    },
     plan::RiskTier,
     problem::Code,
     record::RecordedEvent,
@@ -29,6 +32,7 @@ use domain::{
 };
 use reqwest::Url;
 use serde::Serialize;
+use summary::title::without_values;
 use uuid::Uuid;
 
 use crate::{card::Card, sources::Sources, text::truncate};
@@ -108,6 +112,12 @@ pub struct Notice {
     /// The code of a failure or an incident.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub code: Option<String>,
+    /// What caused a failure, in plain words. `why` has the technical details.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub cause: Option<String>,
+    /// The safe next action after a failure.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub next: Option<String>,
 }
 
 impl Notice {
@@ -135,6 +145,8 @@ impl Notice {
             earlier_effects: Vec::new(),
             comment_count: None,
             code: None,
+            cause: None,
+            next: None,
         }
     }
 
@@ -161,8 +173,16 @@ impl Notice {
 
     /// Returns the labeled details shown below the title.
     pub fn lines(&self) -> Vec<(&'static str, String)> {
-        let reason = (!self.why.is_empty()).then(|| ("Reason", self.why.clone()));
-        let mut lines = Vec::from_iter(reason);
+        let mut lines = Vec::from_iter(self.cause.clone().map(|it| ("Reason", it)));
+        lines.extend(self.next.clone().map(|it| ("Next", it)));
+        let label = if self.cause.is_some() {
+            "Details"
+        } else {
+            "Reason"
+        };
+        lines.extend((!self.why.is_empty()).then(|| (label, self.why.clone())));
+        let tool = self.skill.as_ref().zip(self.action.as_ref());
+        lines.extend(tool.map(|(skill, action)| ("Tool", format!("{skill}/{action}"))));
         lines.extend(
             self.risk_tier
                 .map(|tier| ("Risk", tier.as_str().to_owned())),
@@ -208,7 +228,7 @@ pub(crate) fn compose(sources: &Sources<'_>, console: Option<&Console>) -> Optio
     };
     let mut result = match &event.event {
         Event::StepBlocked(blocked) => approval::compose(sources, blocked, state().valid_state()?)?,
-        Event::ExecutionFailed(failed) => failure(workspace, failed, state().valid_state()),
+        Event::ExecutionFailed(failed) => failure(sources, failed, state().valid_state()),
         Event::PlanRejected(rejected) => rejected_run(workspace, rejected, state().valid_state()?)?,
         Event::IncidentRaised(raised) => incident(workspace, raised),
         _ => return None,
@@ -229,19 +249,31 @@ pub(crate) fn compose(sources: &Sources<'_>, console: Option<&Console>) -> Optio
     })
 }
 
+/// Returns what a call does, without its input values.
+fn public_title(call: &CallSummary) -> String {
+    without_values(&call.title).text
+}
+
 fn failure(
-    workspace: &WorkspaceId,
+    sources: &Sources<'_>,
     failed: &ExecutionFailed,
     state: Option<&ExecutionState>,
 ) -> Notice {
+    let workspace = sources.event.subject.aggregate.workspace();
     let code = failed.error_code.as_str();
-    let title = match &failed.step_id {
-        Some(step) => format!("Execution failed at step `{step}`: {code}"),
-        None => format!("Execution failed: {code}"),
-    };
+    let last = state.filter(|state| state.run_id() == failed.run_id);
+    // After a retry, the rest of the history describes another run.
+    let end = sources
+        .history
+        .partition_point(|it| last.is_some() || it.version() <= sources.event.version());
+    let events = sources.history.get(..end).unwrap_or_default();
+    let call = sources.summaries(events).map(|it| it.execution);
+    let title = call.as_ref().map_or_else(
+        || "An execution failed".to_owned(),
+        |it| format!("{}: {}", it.outcome_text, public_title(it)),
+    );
     // Prefer the message from the execution record. Unlike the event's message, it first lists unknown outcomes
     // and uncompensated effects.
-    let last = state.filter(|state| state.run_id() == failed.run_id);
     let recorded = last.and_then(|state| record(state).failure?.message);
     let reason = recorded.as_deref().or(failed.error_message.as_deref());
     let reason = reason.unwrap_or(code);
@@ -250,6 +282,12 @@ fn failure(
         execution_id: Some(failed.execution_id),
         step_id: failed.step_id.clone(),
         code: Some(code.to_owned()),
+        cause: call
+            .as_ref()
+            .and_then(|it| it.reason.as_ref())
+            .map(|it| without_values(it).text)
+            .filter(|it| !it.is_empty()),
+        next: call.and_then(|it| it.next).map(|it| it.text),
         ..Notice::new(workspace, failed.failed_at, title, reason)
     }
 }

@@ -3,6 +3,7 @@
 use contracts::{notice::Trigger, record::RecordedEvent, time::Timestamp};
 use domain::catalogue::Catalogue;
 use masking::Secrets;
+use summary::Summaries;
 
 use crate::destinations::ValidatedDestination;
 
@@ -20,4 +21,11 @@ pub(crate) struct Sources<'a> {
     /// Whether the notification replaces a Slack message.
     pub is_update: bool,
     pub now: Timestamp,
+}
+
+impl Sources<'_> {
+    /// Returns the summaries of the execution after `events`.
+    pub fn summaries(&self, events: &[RecordedEvent]) -> Option<Summaries> {
+        Summaries::of_history(events, self.catalogue, self.secrets)
+    }
 }

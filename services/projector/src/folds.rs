@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use contracts::{
     event::Event,
     ids::SkillKey,
+    operations::execution::ExecutionRecord,
     record::{Head, RecordedEvent},
     subject::AggregateId,
 };
@@ -17,6 +18,7 @@ use domain::{
 };
 use journal::history::{PAGE_BYTES, PAGE_EVENTS_MAX};
 use masking::SecretCollector;
+use summary::{Summaries, decisions::Decisions, payments::Payments};
 
 use crate::{
     database::rows::Requester,
@@ -70,6 +72,8 @@ pub struct Fold {
     pub requester: Option<Requester>,
     pub effects: Effects,
     pub progress: Progress,
+    pub decisions: Decisions,
+    pub payments: Payments,
     pub measures: Measures,
     pub search_terms: SearchTerms,
     pub collector: SecretCollector,
@@ -103,10 +107,26 @@ impl Fold {
             };
             self.effects.apply(event, sources);
             self.progress.apply(event);
+            self.decisions.apply(event);
             self.measures.apply(event, state);
+            if let Some(movement) = self.payments.apply(event, state) {
+                self.measures.add_payment(movement);
+            }
             self.search_terms.apply(event, secrets);
         }
         adds_secrets
+    }
+
+    /// Returns the summaries for the execution's annotated record.
+    pub fn summaries(&self, record: &ExecutionRecord, catalogue: &Catalogue) -> Option<Summaries> {
+        Some(Summaries::of(summary::Sources {
+            state: self.state.valid_state()?,
+            record,
+            decisions: &self.decisions,
+            payments: &self.payments,
+            catalogue,
+            secrets: &self.collector.secrets,
+        }))
     }
 
     fn memory_size(&self) -> usize {
@@ -136,6 +156,8 @@ impl Fold {
             requester: None,
             effects: Effects::default(),
             progress: Progress::default(),
+            decisions: Decisions::default(),
+            payments: Payments::default(),
             measures: Measures::default(),
             search_terms: SearchTerms::default(),
             collector: SecretCollector::default(),

@@ -10,9 +10,10 @@ use contracts::{
     time::Timestamp,
 };
 use domain::{
-    execution::{Block, ExecutionState, Step},
+    execution::{Block, ExecutionState},
     trace,
 };
+use summary::payments::Movement;
 
 const MINUTE_MS: u64 = 60_000;
 
@@ -81,18 +82,13 @@ pub struct Measures {
     denied: BTreeMap<StepId, Option<Amount>>,
     /// When each undecided approval request was opened.
     requests: BTreeMap<StepId, Timestamp>,
-    /// The payments that have started, and the latest completed payment of each step.
-    started: BTreeMap<StepId, (Measure, i64)>,
-    completed: BTreeMap<StepId, (Measure, i64)>,
-    /// The amount that the compensation of a step returns, if it declares one.
-    reversals: BTreeMap<StepId, Amount>,
 }
 
 impl Measures {
     /// Applies an event, given the state after it.
     #[expect(
         clippy::wildcard_enum_match_arm,
-        reason = "other events can only complete a payment"
+        reason = "no other event changes a measure"
     )]
     pub fn apply(&mut self, event: &Event, execution: &ExecutionState) {
         let id = trace::step_of(event);
@@ -127,58 +123,21 @@ impl Measures {
                 self.record_decision(&it.step_id, it.approved_at);
             }
             Event::ExecutionRejected(it) => self.record_decision(&it.step_id, it.rejected_at),
-            Event::StepStarted(it) => {
+            Event::StepStarted(_) => {
                 self.actual.get_or_insert(Verdict::Autonomous);
-                self.record_start(execution, &it.step_id);
-            }
-            Event::StepCompensated(it) => {
-                self.started.remove(&it.step_id);
-                if let Some((measure, minor)) = self.completed.remove(&it.step_id) {
-                    let reversal = self.reversals.remove(&it.step_id).filter(|it| matches!(&measure, Measure::Money(currency, _) if *currency == it.currency));
-                    add(
-                        &mut self.sums,
-                        measure,
-                        -reversal.map_or(minor, |it| it.minor.min(minor)),
-                    );
-                }
             }
             _ => {}
         }
-        // A worker's result, a late report and an operator's resolution can each complete a step.
-        let is_done =
-            matches!(event, Event::StepCompleted(_)) || step.and_then(Step::output).is_some();
-        if is_done
-            && let Some(id) = id
-            && let Some((id, payment)) = self.started.remove_entry(id)
-        {
-            add(&mut self.sums, payment.0.clone(), payment.1);
-            self.completed.insert(id, payment);
-        }
     }
 
-    fn record_start(&mut self, execution: &ExecutionState, id: &StepId) {
-        let payment = execution
-            .effective(id)
-            .filter(|it| it.planned_facts().is_some_and(StepFacts::moves_money));
-        let Some((step, amount)) = payment.and_then(|it| Some((it.planned, it.amount()?))) else {
-            return;
-        };
-        if let Some(compensated) = &step.undoes {
-            self.reversals.insert(compensated.clone(), amount);
-            return;
-        }
-        let is_approved = execution
-            .run()
-            .is_some_and(|run| run.approval_requests(step).any(Block::has_quorum));
-        let verdict = if is_approved {
+    pub fn add_payment(&mut self, movement: Movement) {
+        let verdict = if movement.is_approved {
             Verdict::Assist
         } else {
             Verdict::Autonomous
         };
-        self.started.insert(
-            id.clone(),
-            (Measure::Money(amount.currency, verdict), amount.minor),
-        );
+        let Amount { minor, currency } = movement.amount;
+        add(&mut self.sums, Measure::Money(currency, verdict), minor);
     }
 
     fn record_verdict(&mut self, id: &StepId, verdict: &StepVerdict, facts: Option<&StepFacts>) {

@@ -154,7 +154,7 @@ class Story(Check):
             expect(not result["isError"], f"`{tool}` failed", str(result))
         self.agent.call("memory__create_entities", entities=[{"name": "a", "entityType": "b", "observations": []}])
         expect((data / "memory.jsonl").exists(), "a path in a variable does not start at the project")
-        parts = ("done, approved by ann", "done automatically", "files/move_file  denied", final.name)
+        parts = (f"{final.name}  Done, approved by ann", "Done automatically", "Denied by rule")
         command = ("controlplane", "log", "--since", "yesterday")
         self.until(lambda: all(part in self.run(*command) for part in parts), "the log lacks a call")
 

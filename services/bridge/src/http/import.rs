@@ -82,7 +82,18 @@ pub struct ImportedApi {
 
 pub fn read(path: &Path, options: &Options) -> Result<ImportedApi, ImportError> {
     let document = Document::read(path, options.reference_root.as_deref());
-    let document = document.map_err(ImportError::Unreadable)?;
+    import(&document.map_err(ImportError::Unreadable)?, options)
+}
+
+/// Imports a document that is not a file. It cannot refer to files.
+pub fn parse(bytes: &[u8], options: &Options) -> Result<ImportedApi, ImportError> {
+    import(
+        &Document::parse(bytes).map_err(ImportError::Unreadable)?,
+        options,
+    )
+}
+
+fn import(document: &Document, options: &Options) -> Result<ImportedApi, ImportError> {
     let root = document.root();
     check_version(root)?;
     let (operations, mut skipped) = operation::list(root);
@@ -256,6 +267,7 @@ impl<'a> Importer<'a, '_> {
         let description = texts.into_iter().flatten().find(|text| !text.is_empty());
         let mut definition = ActionDefinition {
             description: description.map(truncate_text),
+            summary: None,
             input: inputs.schema,
             output,
             effect,
@@ -274,6 +286,13 @@ impl<'a> Importer<'a, '_> {
             remembers_keys: Some(takes_key),
         };
         classify(&format!("{} {path}", operation.id), &mut definition, false);
+        // An operation's ID is often generated from its route, and its summary is usually a short command.
+        let phrase = operation
+            .node
+            .text("summary")
+            .filter(|it| summary::proposal::is_phrase(it));
+        let phrase = phrase.unwrap_or(&operation.id);
+        definition.summary = Some(summary::proposal::template(phrase, &definition));
         Ok((definition, action, notes))
     }
 

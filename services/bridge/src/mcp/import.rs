@@ -184,6 +184,7 @@ impl Actions {
         };
         let is_open_world = hints.and_then(|hints| hints.open_world_hint) == Some(true);
         classify(&tool.name, &mut definition, is_open_world);
+        definition.summary = Some(summary::proposal::template(&tool.name, &definition));
         if definition.effect != Effect::Read {
             // Only an idempotent tool may be called again after a lost response.
             let is_idempotent = hints.and_then(|hints| hints.idempotent_hint) == Some(true);
@@ -280,6 +281,7 @@ impl Actions {
     ) -> ActionDefinition {
         ActionDefinition {
             description: description.map(str::to_owned),
+            summary: None,
             input,
             output: json!({ "type": "object" }),
             effect: Effect::Read,

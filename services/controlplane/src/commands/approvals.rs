@@ -14,7 +14,7 @@ use terminal::{
     session::{GlobalArgs, Session},
 };
 
-use crate::output::approval::{PAGE_SIZE, render_context};
+use crate::output::approval::{PAGE_SIZE, render_context, render_subject};
 
 #[derive(Debug, clap::Args)]
 pub struct Args {
@@ -79,10 +79,12 @@ fn render_approvals(session: &Session, output: &ListOutput, all: bool) -> String
 pub fn render_approval(screen: Screen, item: &ApprovalSummary, now: Timestamp) -> String {
     let id = screen.bold(&item.execution_id.to_string());
     let mut lines = vec![format!("{id} {}", sanitize_text(item.step_id.as_str()))];
+    lines.extend(render_subject(
+        screen,
+        item.summary.as_ref(),
+        item.text.as_deref(),
+    ));
     let mut add_line = |topic: &str, text: String| lines.push(screen.labeled(topic, &text));
-    if let Some(text) = &item.text {
-        add_line("request", text.clone());
-    }
     if let Some(actor) = &item.actor_id {
         let via = item.actor_via.as_ref().map(|it| format!(" (via {it})"));
         add_line("requester", format!("{actor}{}", via.unwrap_or_default()));

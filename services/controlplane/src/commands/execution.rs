@@ -147,16 +147,23 @@ pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
                 execution_id: execution,
                 include_payloads: payloads.then_some(true),
                 reveal_secrets: reveal.then_some(true),
+                include_summaries: None,
                 at_least,
             };
-            let output: GetOutput = session.api.call(OperationName::ExecutionGet, &input).await?;
             let screen = session.screen;
+            let operation = OperationName::ExecutionGet;
+            let output: GetOutput = if screen.is_json() {
+                session.api.call(operation, &input).await?
+            } else {
+                client::calls::with_summaries(&session.api, operation, &input).await?
+            };
             screen.print_result(&output, || {
+                let headline = output.summary.iter().map(|it| crate::output::call::headline(screen, it).join("\n"));
                 let shown = render_execution(screen, &output.execution);
                 let steps = output.values.iter().flatten();
                 let steps = steps.map(|it| render_values(screen, it));
-                [shown]
-                    .into_iter()
+                headline
+                    .chain([shown])
                     .chain(steps)
                     .chain(output.secrets_masked.map(|_| REVEAL_HINT.to_owned()))
                     .collect::<Vec<_>>()

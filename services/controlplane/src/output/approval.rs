@@ -1,7 +1,10 @@
 //! The context that an approver needs before voting: amounts, changes, comments and similar steps.
 
 use contracts::{
-    operations::{approval::ApprovalSummary, similar::SimilarRequests},
+    operations::{
+        approval::ApprovalSummary, intent::called_action, similar::SimilarRequests,
+        summary::CallSummary,
+    },
     time::Timestamp,
     wording::format_money,
 };
@@ -10,26 +13,42 @@ use terminal::screen::{Screen, sanitize_text, single_line_json, truncate_text};
 /// Items per page: the server's maximum.
 pub const PAGE_SIZE: u32 = 500;
 
-const BRIEF_CHARS_MAX: usize = 116;
+const BRIEF_CHARS_MAX: usize = 200;
 
 /// Identifies a pending call on one line.
 pub fn render_brief(item: &ApprovalSummary) -> String {
-    let action = item
-        .uses
+    let subject = match &item.summary {
+        Some(summary) => super::call::title(summary),
+        None => item.text.clone().unwrap_or_default(),
+    };
+    // Without a target, only the inputs distinguish two calls of a tool.
+    let has_target = item
+        .summary
         .as_ref()
-        .filter(|it| it.key.as_str() != "core.echo")
-        .zip(item.action.as_ref());
-    let subject = action.map_or_else(
-        || item.text.clone().unwrap_or_default(),
-        |(skill, action)| format!("{}/{action}", skill.key),
+        .is_some_and(|it| it.target.is_some() || it.items.is_some());
+    let inputs = item.inputs.as_ref().filter(|_| !has_target);
+    let subject = inputs.map_or_else(|| subject.clone(), |it| format!("{subject}  {it}"));
+    let requester = item.actor_id.as_ref().map(|it| format!("{it}  "));
+    let line = format!(
+        "{}  {}{subject}",
+        item.execution_id.short(),
+        requester.unwrap_or_default()
     );
-    let inputs = item
-        .inputs
-        .as_ref()
-        .map(ToString::to_string)
-        .unwrap_or_default();
-    let line = format!("{}  {subject}  {inputs}", item.execution_id.short());
     truncate_text(&sanitize_text(&line), BRIEF_CHARS_MAX)
+}
+
+/// Returns the lines that say what is being approved: the call, and the requester's own description if it has one.
+pub fn render_subject(
+    screen: Screen,
+    summary: Option<&CallSummary>,
+    request: Option<&str>,
+) -> Vec<String> {
+    let title = summary.map(|it| screen.labeled("call", &it.title.text));
+    let request = request.filter(|it| summary.is_none() || called_action(it).is_none());
+    title
+        .into_iter()
+        .chain(request.map(|it| screen.labeled("request", it)))
+        .collect()
 }
 
 /// Formats the context of an approval: the amount, input changes, earlier effects, comments, warnings, and

@@ -9,6 +9,7 @@ use contracts::{
     operations::{
         approval::ApprovalSummary,
         execution::{BatchProgress, StepStatus},
+        intent::is_confirmation,
     },
 };
 use host::clock::{Ambient as _, System};
@@ -16,7 +17,7 @@ use serde_json::Value;
 use terminal::screen::{Screen, pretty_json, single_line_json, truncate_text};
 
 use super::{
-    approval::render_context,
+    approval::{render_context, render_subject},
     execution::{describe_actor, describe_terms, effect_label},
 };
 
@@ -33,7 +34,7 @@ pub fn render_ballot(screen: Screen, ballot: &Ballot, listed: Option<&ApprovalSu
         item: _,
         details: seen,
     } = ballot;
-    if project::is_confirmation(record, step)
+    if is_confirmation(record.channel_key.as_deref(), &step.uses.key)
         && let Some(changes) = seen
             .as_ref()
             .and_then(|it| it.inputs.get("changes")?.as_array())
@@ -49,9 +50,12 @@ pub fn render_ballot(screen: Screen, ballot: &Ballot, listed: Option<&ApprovalSu
             .collect::<Vec<_>>()
             .join("\n");
     }
-    let mut lines = Vec::new();
+    // The list may be older or newer than the request that the vote applies to.
+    let current =
+        listed.filter(|it| it.approval.block_id == approval.block_id && ballot.item.is_none());
+    let summary = current.and_then(|it| it.summary.as_ref());
+    let mut lines = render_subject(screen, summary, record.text.as_deref());
     let mut add_line = |topic: &str, text: String| lines.push(screen.labeled(topic, &text));
-    add_line("request", record.text.clone().unwrap_or_default());
     if let Some(actor) = &record.actor {
         add_line("requester", describe_actor(actor));
     }

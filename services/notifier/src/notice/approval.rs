@@ -4,19 +4,23 @@ use contracts::{
     event::Event,
     events::executor::StepBlocked,
     notice::Trigger,
-    operations::approval::InputChange,
+    operations::{approval::InputChange, summary::CallSummary},
     record::RecordedEvent,
-    wording::{count, format_money, sanitize_text},
+    wording::{count, format_money},
 };
 use domain::{
-    execution::{Block, Execution, ExecutionState},
+    execution::{Block, ExecutionState},
     record::{
         open_approvals,
         review::{Review, approval_ends_at},
     },
 };
+use summary::{
+    Summaries,
+    title::{Call, Draft},
+};
 
-use super::Notice;
+use super::{Notice, public_title};
 use crate::{
     card::{self, Card},
     destinations::ValidatedDestination,
@@ -54,10 +58,7 @@ pub(super) fn compose(
             // A correction may have changed the step since. A batch keeps its list, but may have dropped items.
             let is_drop = |it: &RecordedEvent| matches!(&it.event, Event::ExecutionRejected(vote) if vote.block_id == blocked.block_id && vote.step_id != blocked.step_id);
             let drops = later.iter().rposition(is_drop).map_or(0, |it| it + 1);
-            let original = earlier
-                .iter()
-                .chain(later.iter().take(drops))
-                .fold(Execution::NeverReceived, Execution::evolve);
+            let original = sources.summaries(history.get(..earlier.len() + drops)?)?;
             let mut outcome = card::outcome(blocked, later, now);
             let approved = state.effective(&blocked.step_id).filter(|it| {
                 it.state.is_some_and(|step| {
@@ -71,28 +72,34 @@ pub(super) fn compose(
             }) {
                 outcome.push_str(" during a hold");
             }
-            Some(decided(original.valid_state()?, blocked, &outcome))
+            Some(decided(state, blocked, &original, &outcome))
         }
         [] => None,
         [block] => {
             // Only the message of the request itself is updated later.
             let has_card = block.opened.block_id == blocked.block_id
                 && matches!(destination, ValidatedDestination::SlackApp(app) if app.workspaces.contains(&state.workspace));
-            let card = has_card.then(|| Card::of(state, block, sources)).flatten();
+            let summaries = sources.summaries(history)?;
+            let call = summaries.call(&block.opened.step_id)?;
+            let card = has_card
+                .then(|| Card::of(state, (block, call), sources))
+                .flatten();
             Some(Notice {
                 card,
-                ..pending(trigger, state, block)?
+                ..pending(trigger, state, (block, call))?
             })
         }
-        _ => pending_list(trigger, state, &requests),
+        _ => pending_list(sources, state, &requests),
     }
 }
 
-fn decided(state: &ExecutionState, blocked: &StepBlocked, outcome: &str) -> Notice {
-    let block = state
-        .step(&blocked.step_id)
-        .and_then(|it| it.block.as_ref());
-    let description = block.and_then(|it| Some(describe(state, it, &Review::of(state, it)?)));
+fn decided(
+    state: &ExecutionState,
+    blocked: &StepBlocked,
+    original: &Summaries,
+    outcome: &str,
+) -> Notice {
+    let description = original.call(&blocked.step_id).map(public_title);
     let title = format!(
         "{outcome}: {}",
         description.unwrap_or_else(|| format!("step `{}`", blocked.step_id))
@@ -105,14 +112,26 @@ fn decided(state: &ExecutionState, blocked: &StepBlocked, outcome: &str) -> Noti
     }
 }
 
-fn pending_list(trigger: Trigger, state: &ExecutionState, requests: &[&Block]) -> Option<Notice> {
+fn pending_list(
+    sources: &Sources<'_>,
+    state: &ExecutionState,
+    requests: &[&Block],
+) -> Option<Notice> {
     let riskiest = requests.iter().max_by_key(|it| it.tier)?;
     let blocked = &riskiest.opened;
     let step = state.effective(&riskiest.opened.step_id)?.planned;
+    let action = sources
+        .catalogue
+        .action(&state.workspace, &step.uses, &step.action);
+    let call = Call {
+        skill: &step.uses.key,
+        action: &step.action,
+        definition: action.map(|it| it.1),
+        inputs: None,
+    };
     let description = format!(
-        "`{}/{}` ({})",
-        sanitize_text(step.uses.key.as_str()),
-        step.action,
+        "{} ({})",
+        Draft::of(call, sources.secrets).finish(None).text,
         lists::describe(state, requests)
     );
     Some(Notice {
@@ -123,25 +142,27 @@ fn pending_list(trigger: Trigger, state: &ExecutionState, requests: &[&Block]) -
             .min(),
         execution_id: Some(state.id),
         risk_tier: Some(riskiest.tier),
+        skill: Some(step.uses.key.clone()),
+        action: Some(step.action.clone()),
         ..Notice::new(
             &state.workspace,
             blocked.blocked_at,
-            title(trigger, &description, "approval"),
+            title(sources.trigger, &description, "approval"),
             &format!("for step `{}` alone: {}", step.id, blocked.reason),
         )
     })
 }
 
-fn pending(trigger: Trigger, state: &ExecutionState, block: &Block) -> Option<Notice> {
+fn pending(
+    trigger: Trigger,
+    state: &ExecutionState,
+    (block, call): (&Block, &CallSummary),
+) -> Option<Notice> {
     let workspace = &state.workspace;
     let blocked = &block.opened;
     let review = Review::of(state, block)?;
     let missing = u64::from(blocked.approval.quorum).saturating_sub(block.votes.len() as u64);
-    let title = title(
-        trigger,
-        &describe(state, block, &review),
-        &count(missing, "vote"),
-    );
+    let title = title(trigger, &public_title(call), &count(missing, "vote"));
     let amount_text = review.amount.as_ref().map(format_money);
     Some(Notice {
         requested_by: Some(state.intent.actor.id.clone()),
@@ -159,27 +180,6 @@ fn pending(trigger: Trigger, state: &ExecutionState, block: &Block) -> Option<No
         comment_count: Some(review.comment_count).filter(|it| *it > 0),
         ..Notice::new(workspace, blocked.blocked_at, title, &blocked.reason)
     })
-}
-
-fn describe(state: &ExecutionState, block: &Block, review: &Review<'_>) -> String {
-    let skill = &review.step.uses.key;
-    let action = &review.step.action;
-    let of_amount = review
-        .amount
-        .as_ref()
-        .map(|it| format!(" of {}", format_money(it)));
-    let batch = domain::record::approval(state, block).batch;
-    let rollback = review.step.undoes.as_ref();
-    format!(
-        "`{}/{action}`{}{}{}",
-        sanitize_text(skill.as_str()),
-        of_amount.unwrap_or_default(),
-        batch.map_or_else(String::new, |it| format!(
-            " (batch of {})",
-            count(it.remaining.into(), "item")
-        )),
-        rollback.map_or_else(String::new, |id| format!(" (rollback of step `{id}`)"))
-    )
 }
 
 fn title(trigger: Trigger, description: &str, missing: &str) -> String {

@@ -43,7 +43,7 @@ pub fn of(notice: &Notice) -> Vec<Value> {
             buttons.push(vote_button(
                 card,
                 (APPROVE_ACTION, "Approve", "primary"),
-                &notice.title.replace('`', ""),
+                &card.title,
             ));
         }
         buttons.push(vote_button(

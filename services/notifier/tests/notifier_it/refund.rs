@@ -68,7 +68,7 @@ async fn a_refund_is_approved_through_the_link_in_the_notification() {
         "{notice}"
     );
     let title = notice["title"].as_str().unwrap();
-    assert_eq!(title, "`support.refunds/refund` of 5.00 EUR needs 1 vote");
+    assert_eq!(title, "Refund 5.00 EUR needs 1 vote");
     let url = notice["url"].as_str().unwrap();
 
     let message = chat.next().await.json();
@@ -123,7 +123,7 @@ async fn the_notification_for_a_compensation_names_the_step_that_it_rolls_back()
     for command in [["approve", "--yes"], ["cancel", "--json"]] {
         assert_eq!(
             desk.next().await.verified()["data"]["title"],
-            "`core.echo/echo` needs 1 vote"
+            "Echo the inputs needs 1 vote"
         );
         world
             .type_in(&["execution", command[0], &id, command[1]])
@@ -131,7 +131,7 @@ async fn the_notification_for_a_compensation_names_the_step_that_it_rolls_back()
     }
     assert_eq!(
         desk.next().await.verified()["data"]["title"],
-        "`core.echo/echo` (rollback of step `a`) needs 1 vote"
+        "Echo the inputs (rollback) needs 1 vote"
     );
 }
 

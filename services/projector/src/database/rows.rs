@@ -19,6 +19,7 @@ use contracts::{
         execution::{Comment, ExecutionRecord, OpenApproval},
         policy::BundleState,
         skill::SkillStatus,
+        summary::CallSummary,
     },
     plan::{RiskTier, Status},
     position::{Position, StreamId},
@@ -39,6 +40,7 @@ use journal::stored::{Entry, Raw};
 use masking::Secrets;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
+use summary::Summaries;
 
 use crate::{excerpt, mixed_batch};
 
@@ -171,6 +173,7 @@ pub struct ApprovalRow {
 /// The details of a step awaiting approval, as shown in a list.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct VoteSubject {
+    pub summary: Option<CallSummary>,
     pub uses: Pin,
     pub action: ActionName,
     pub amount: Option<Amount>,
@@ -229,6 +232,7 @@ impl VoteSubject {
         });
         let excerpt = review.inputs.as_ref().map(excerpt::of);
         Some(Self {
+            summary: None,
             uses: review.step.uses.clone(),
             action: review.step.action.clone(),
             amount: review.amount,
@@ -267,6 +271,20 @@ fn without_inputs(facts: &StepFacts) -> StepFacts {
 }
 
 impl ExecutionRow {
+    /// Gives each approval request the summary of its call.
+    pub fn add_summaries(&mut self, summaries: &Summaries) {
+        for approval in &mut self.approvals {
+            let call = approval
+                .step
+                .parse()
+                .ok()
+                .and_then(|it| summaries.call(&it));
+            if let Some(subject) = &mut approval.subject {
+                subject.summary = call.cloned();
+            }
+        }
+    }
+
     /// Returns the skills that the execution's plan uses.
     pub fn skills(&self) -> BTreeSet<SkillKey> {
         let steps = self.record.steps.iter().flatten();

@@ -7,6 +7,7 @@ use contracts::{
     facts::Actor,
     ids::WorkspaceId,
     limit::Tally,
+    operations::action::MoneyInput,
     operations::approval::{ActionOutline, ApprovalSummary, ListInput, ListOutput},
     operations::overview::BudgetUsage,
     problem::Problem,
@@ -22,7 +23,7 @@ use crate::{
     database::read::approvals::{ApprovalCursor, ApprovalFilter, PendingApproval},
     payload_access::{PayloadAccess, Target},
     query_context::Api,
-    secrets,
+    secrets, summaries,
 };
 
 /// The size of the largest input schema that is repeated in each entry.
@@ -173,6 +174,7 @@ fn outline(
             .flat_map(Clone::clone)
             .collect(),
         amount_inputs: amount_inputs.flatten().cloned().collect(),
+        money_inputs: action.amount.as_ref().map(MoneyInput::list),
         description: action.description.clone(),
         input_schema: (action.input.to_string().len() <= SCHEMA_BYTES_MAX)
             .then(|| action.input.clone()),
@@ -191,6 +193,8 @@ async fn mask_task_secrets(
         .collect();
     for id in tasks {
         let secrets = secrets::of_task(api, &principal.workspace, id).await?;
+        // The requests of one execution are usually adjacent.
+        let mut derived = None;
         for PendingApproval { summary, task, .. } in &mut *items {
             let Some(task) = task.as_mut().filter(|it| it.overview.task_id == id) else {
                 continue;
@@ -202,7 +206,19 @@ async fn mask_task_secrets(
             {
                 summary.inputs_are_masked = Some(true);
             }
+            let stored = summary.summary.take();
             secrets::mask(&secrets, summary)?;
+            summary.summary = stored;
+            if !secrets.is_empty() {
+                let id = summary.execution_id;
+                if derived.as_ref().is_none_or(|it: &(_, _)| it.0 != id) {
+                    derived = Some((id, summaries::read(api, principal, id).await?.1));
+                }
+                let call = derived
+                    .as_ref()
+                    .and_then(|it| it.1.as_ref()?.call(&summary.step_id));
+                summary.summary = call.cloned();
+            }
             secrets::mask(&secrets, &mut task.overview)?;
         }
     }
@@ -232,6 +248,7 @@ fn redact_for_caller(
     if access.allows(requester.as_ref()) {
         access.note_read(requester.as_ref(), target);
     } else {
+        summary.summary.iter_mut().for_each(::summary::hide_values);
         summary.inputs = None;
         summary.inputs_are_cut = None;
         summary.inputs_are_masked = None;

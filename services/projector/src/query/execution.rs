@@ -29,19 +29,38 @@ use crate::{
     ownership,
     payload_access::{PayloadAccess, Target},
     query_context::Api,
-    secrets,
+    secrets, summaries,
 };
 
 pub async fn get(api: &Api, principal: &Principal, input: GetInput) -> Result<GetOutput, Problem> {
     let id = input.execution_id;
-    let access = PayloadAccess::of(principal);
     let owner = ownership::limit(principal, OperationName::ExecutionGet);
     ownership::require(api, principal, owner, id).await?;
     let (mut output, history) = read(api, principal, &input).await?;
     crate::external_planners::explain(api, &principal.workspace, &mut output).await;
+    let target = Target::Execution(id);
+    let summaries = match &history {
+        _ if input.include_summaries != Some(true) => None,
+        Some(history) => summaries::of_history(api, principal, &history.events, target).await?,
+        None => summaries::load(api, principal, id, target).await?,
+    };
+    mask_secrets(api, principal, &input, history, &mut output).await?;
+    (output.summary, output.calls) = summaries.map(|it| (it.execution, it.calls)).unzip();
+    Ok(output)
+}
+
+async fn mask_secrets(
+    api: &Api,
+    principal: &Principal,
+    input: &GetInput,
+    history: Option<log::History>,
+    output: &mut GetOutput,
+) -> Result<(), Problem> {
+    let id = input.execution_id;
+    let access = PayloadAccess::of(principal);
     let requester = output.execution.actor.clone();
     if access.is_own(requester.as_ref()) {
-        return Ok(output);
+        return Ok(());
     }
     let secrets = if let Some(history) = history {
         secrets::of_history(api, &history.events).await?
@@ -59,11 +78,11 @@ pub async fn get(api: &Api, principal: &Principal, input: GetInput) -> Result<Ge
     let is_drafting = output.execution.status == Status::AwaitingDraft
         && Grant::PlanDraft.is_held_by(&principal.actor);
     if !input.reveal_secrets.unwrap_or(is_drafting) {
-        output.secrets_masked = secrets::mask(&secrets, &mut output)?.then_some(true);
+        output.secrets_masked = secrets::mask(&secrets, output)?.then_some(true);
     } else if secrets::mask(&secrets, &mut output.clone())? {
         PayloadAccess::note_reveal(requester.as_ref(), id);
     }
-    Ok(output)
+    Ok(())
 }
 
 /// Returns the unmasked response, and the history if it had to be loaded.
@@ -98,6 +117,8 @@ async fn read(
     let output = GetOutput {
         explanation: Some(explanation::explain_execution(&execution)),
         execution,
+        summary: None,
+        calls: None,
         values: None,
         secrets_masked: None,
         position: Some(position),
@@ -148,6 +169,8 @@ async fn get_from_record(
     Ok(Some(GetOutput {
         explanation: Some(explanation::explain_execution(&found.record)),
         execution: found.record,
+        summary: None,
+        calls: None,
         values: None,
         secrets_masked: None,
         position: Some(position),
@@ -186,16 +209,20 @@ pub async fn list(
     findings.finish()?;
     let at_least = input.at_least.clone();
     let is_counted = input.count_by_status == Some(true);
+    let has_summaries = input.include_summaries == Some(true);
     let execution_filter = build_filter(principal, input);
     api.read_position.wait_for_lists(at_least.as_ref()).await?;
     let _permit = api.limiter.acquire(principal).await?;
-    let (page, counts) = api
+    let (mut page, counts) = api
         .reader
         .executions(&execution_filter, from, limit, is_counted)
         .await?;
     if execution_filter.search.is_some() {
         // A match reveals an input value.
         PayloadAccess::of(principal).note_read(None, Target::Any);
+    }
+    if has_summaries {
+        summaries::add_to_list(api, principal, &mut page.items).await;
     }
     let last = page.continues_after();
     let last = last.and_then(|last| key(last, execution_filter.sort));

@@ -34,7 +34,7 @@ use crate::{
     log, ownership,
     payload_access::{PayloadAccess, Target},
     query_context::Api,
-    secrets,
+    secrets, summaries,
 };
 
 pub async fn get(api: &Api, principal: &Principal, input: GetInput) -> Result<GetOutput, Problem> {
@@ -183,8 +183,15 @@ async fn timeline(
         let requester = Some(known.requester());
         access.note_read(requester, Target::Any);
         let payloads = access.payloads(requester);
+        let summaries = summaries::of_history(api, principal, &events, Target::Any).await?;
+        let (summary, calls) = summaries.map(|it| (it.execution, it.calls)).unzip();
         if access.is_own(requester) {
-            entries.push(view::execution(&known, payloads, |_| {}));
+            let entry = view::execution(&known, payloads, |_| {});
+            entries.push(TaskExecution {
+                summary,
+                calls,
+                ..entry
+            });
             continue;
         }
         let secrets = secrets::of_events(&api.host, &events).await?;
@@ -196,7 +203,11 @@ async fn timeline(
             secrets::mask(secrets, &mut entry)?;
             secrets::mask(secrets, task)?;
         }
-        entries.push(entry);
+        entries.push(TaskExecution {
+            summary,
+            calls,
+            ..entry
+        });
     }
     Ok(entries)
 }
@@ -210,6 +221,8 @@ fn without_steps(summary: &ExecutionSummary) -> TaskExecution {
         mode: summary.mode.unwrap_or_default(),
         may_have_been_done: summary.may_have_been_done,
         steps: Vec::new(),
+        summary: None,
+        calls: None,
         failure: None,
         subtask: None,
     }

@@ -309,17 +309,23 @@ pub struct StepVerdict {
     /// The approval that the step would require without trial mode.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub waived: Option<Box<ApprovalRule>>,
+    /// The IDs of the policies that deny the step even with approval. Like `reasons`, they only explain the verdict.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub denied_by: Vec<String>,
 }
 
 impl StepVerdict {
-    /// Returns whether two verdicts are equal apart from the wording of their reasons.
+    /// Returns whether two verdicts are equal apart from their explanations.
     pub fn is_same_decision(&self, other: &Self) -> bool {
-        let reasons = other.reasons.clone();
-        *other
-            == Self {
-                reasons,
-                ..self.clone()
-            }
+        let mut verdict = self.clone();
+        verdict.copy_explanation(other);
+        verdict == *other
+    }
+
+    /// Replaces the fields that only explain the verdict.
+    pub fn copy_explanation(&mut self, other: &Self) {
+        self.reasons.clone_from(&other.reasons);
+        self.denied_by.clone_from(&other.denied_by);
     }
 }
 

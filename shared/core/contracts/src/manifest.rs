@@ -123,6 +123,10 @@ document! {
     ActionDefinition {
         #[serde(default, skip_serializing_if = "Option::is_none")]
         description: Option<String>,
+        /// How a call is summarized, such as `Refund {amount} to {account}`. The default is derived from the action's
+        /// name and inputs.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        summary: Option<String>,
         /// The JSON Schema of the action's inputs.
         input: Value,
         /// The JSON Schema of the action's output.

@@ -73,6 +73,8 @@ pub fn with_payloads(
     GetOutput {
         explanation: Some(explanation::explain_execution(&execution)),
         execution,
+        summary: None,
+        calls: None,
         values: Some(values::of(known, events)),
         secrets_masked: None,
         position: Some(position),
@@ -199,7 +201,7 @@ fn strictest_verdict(known: &ExecutionState) -> Option<(Verdict, RiskTier)> {
 }
 
 /// Returns the current policy verdict on a step: the verdict on its last proposal, or else the plan's verdict.
-fn verdict<'a>(known: &'a ExecutionState, id: &StepId) -> Option<&'a StepVerdict> {
+pub fn verdict<'a>(known: &'a ExecutionState, id: &StepId) -> Option<&'a StepVerdict> {
     let evaluation = known
         .steps()
         .and_then(|steps| steps.get(id)?.evaluation.as_ref());

@@ -29,7 +29,7 @@ use crate::{
     exemptions::is_on_trial,
     flow,
     limits::describe,
-    reason_text,
+    reason_text::{self, Rank},
     resource::resource_id,
     tasks, tier,
 };
@@ -152,6 +152,7 @@ pub(crate) fn initial_verdict(
             excludes_batch: false,
             lowered_by: Vec::new(),
             waived: None,
+            denied_by: Vec::new(),
         };
     };
     if step.uses != planned.uses || step.action != planned.action {
@@ -271,8 +272,6 @@ pub(crate) fn verdict_from_ruling(
 
     let mut verdict = ruling.verdict;
     let mut reasons = ruling.reasons.clone();
-    reasons.extend(describe::step_usage(engine, &facts.actor, step, ruling));
-    reasons.extend(tier::text_signals(facts, step).map(reason_text::describe_signal));
     if tier == RiskTier::Blocked {
         verdict = Verdict::Blocked;
     }
@@ -328,15 +327,17 @@ pub(crate) fn verdict_from_ruling(
     let lowered = ruling.lowered_by.iter();
     reasons
         .extend(lowered.map(|id| format!("policy `{id}` lowers the declared risk of this call")));
+    let signals = tier::text_signals(facts, step);
+    let usage = describe::step_usage(engine, &facts.actor, step, ruling);
+    let mut ranked = reason_text::of_policies(engine, step, ruling, verdict);
+    ranked.extend(signals.map(|it| reason_text::of_signal(it, verdict)));
+    ranked.extend(reasons.into_iter().map(|it| (Rank::Runtime, it)));
+    ranked.extend(usage.into_iter().map(|it| (Rank::Context, it)));
+    ranked.extend(tasks::context::task_reasons(engine, step, verdict));
     let decided = StepVerdict {
         verdict,
         tier,
-        reasons: tasks::context::with_task_reasons(
-            engine,
-            step,
-            verdict,
-            [policy_reasons(engine, ruling, verdict), reasons].concat(),
-        ),
+        reasons: reason_text::in_order(ranked),
         policy_ids: ruling
             .definite
             .iter()
@@ -352,6 +353,11 @@ pub(crate) fn verdict_from_ruling(
         excludes_batch: false,
         lowered_by: ruling.lowered_by.iter().cloned().collect(),
         waived: None,
+        denied_by: if verdict == Verdict::Blocked {
+            ruling.denied_by.iter().cloned().collect()
+        } else {
+            Vec::new()
+        },
     };
     apply_trial(engine, facts, step, decided)
 }
@@ -429,38 +435,6 @@ fn describe_unsatisfiable(
     format!("{error} (see `@approvers` in {})", ids.join(", "))
 }
 
-/// Returns the reasons of the deciding policies, except those that contradict the verdict: a permit to run
-/// automatically if the step requires approval, a permit to run with approval if it does not, and a policy that only
-/// requires approval if another policy denies the step.
-fn policy_reasons(engine: &Engine, ruling: &Ruling, verdict: Verdict) -> Vec<String> {
-    let explains_verdict = |id: &&String| match verdict {
-        Verdict::Autonomous => ruling.automatic_by.contains(*id),
-        Verdict::Assist => !ruling.automatic_by.contains(*id),
-        Verdict::Blocked => ruling.denied_by.is_empty() || ruling.denied_by.contains(*id),
-    };
-    let mut reasons = Vec::new();
-    for id in ruling
-        .definite
-        .union(&ruling.provisional)
-        .filter(explains_verdict)
-    {
-        let Some(policy) = engine.policies.get(id) else {
-            continue;
-        };
-        let reason = policy.annotations.reason.clone().unwrap_or_else(|| {
-            let verb = match policy.effect {
-                cedar_policy::Effect::Permit => "permits",
-                cedar_policy::Effect::Forbid => "forbids",
-            };
-            format!("policy `{id}` {verb} it")
-        });
-        if !reasons.contains(&reason) {
-            reasons.push(reason);
-        }
-    }
-    reasons
-}
-
 /// Returns a blocked verdict that does not come from any policy.
 fn blocked(step: &StepFacts, reasons: Vec<String>) -> StepVerdict {
     StepVerdict {
@@ -474,5 +448,6 @@ fn blocked(step: &StepFacts, reasons: Vec<String>) -> StepVerdict {
         excludes_batch: false,
         lowered_by: Vec::new(),
         waived: None,
+        denied_by: Vec::new(),
     }
 }

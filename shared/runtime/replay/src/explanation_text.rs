@@ -28,14 +28,13 @@ pub fn with_recorded_wording(derived: Event, recorded: &Event) -> Event {
                 .values_mut()
                 .zip(theirs.steps.values())
             {
-                ours.reasons.clone_from(&theirs.reasons);
+                ours.copy_explanation(theirs);
             }
         }
         (Event::StepJudged(ours), Event::StepJudged(theirs)) => {
             Arc::make_mut(ours)
                 .verdict
-                .reasons
-                .clone_from(&theirs.verdict.reasons);
+                .copy_explanation(&theirs.verdict);
         }
         (Event::StepBlocked(ours), Event::StepBlocked(theirs)) => {
             Arc::make_mut(ours).reason.clone_from(&theirs.reason);

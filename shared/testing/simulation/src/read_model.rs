@@ -9,6 +9,7 @@
 //! * `database_dir`: the database directory, and the files that a killed process leaves
 //! * `expected`: the expected rows, derived from the events alone
 //! * `rows`: the actual rows, and the first difference
+//! * `summaries`: how executions are described
 
 mod batching;
 mod database_dir;
@@ -16,6 +17,7 @@ mod difference;
 mod expected;
 mod projector_run;
 mod rows;
+mod summaries;
 
 use std::path::Path;
 
@@ -55,6 +57,7 @@ pub async fn check(journal: &MemoryJournal, seed: u64) -> Result<CheckTotals, Di
     let mut rng = SeededRng::at(seed, [hash_label("read model")]);
     let crashes = rng.between(1, CRASHES_MAX);
     let mut entries = entries(journal).await?;
+    summaries::check(&entries)?;
     let before = entries.len();
     let (mut files, mut reported_positions) = (DatabaseDir::new()?, Positions::start());
     let mut checked = CheckTotals::default();

@@ -1,6 +1,6 @@
 //! Reports for a period, with one row per vote, automatic decision, intervention or change.
 //!
-//! * `steps`: votes and automatic decisions
+//! * `steps`: votes and automatic decisions; `titles`: what each call does
 //! * `interventions`: corrections, resolutions, retries, pauses and cancellations
 //! * `changes`: changes to principals, policies, skills, holds, schedules and notification rules
 //! * [`erasures`]: the tombstones of erased executions and tasks
@@ -13,6 +13,7 @@ mod interventions;
 pub mod period;
 mod steps;
 pub mod table;
+mod titles;
 
 use std::io::Write;
 
@@ -64,13 +65,30 @@ impl ReportKind {
             Self::Changes => changes::COLUMNS.to_vec(),
             Self::Erasures => erasures::COLUMNS.to_vec(),
         };
-        [&["time", "workspace"], &specific[..], &["event_id"]].concat()
+        [
+            &["time", "workspace"],
+            &specific[..],
+            &["event_id"],
+            self.last_columns(),
+        ]
+        .concat()
+    }
+
+    /// The columns after `event_id`. A new column goes here, because a script may read the others by position.
+    const fn last_columns(self) -> &'static [&'static str] {
+        match self {
+            Self::Approvals | Self::Decisions => &["summary"],
+            Self::Interventions | Self::Changes | Self::Erasures => &[],
+        }
     }
 
     /// Selects the events that the report needs. A row can depend on events before the period.
     pub fn filter(self, period: &Period) -> Filter {
         let types = match self {
-            Self::Approvals | Self::Decisions => steps::EVENTS.to_vec(),
+            Self::Approvals | Self::Decisions => {
+                let all = EventName::ALL.into_iter();
+                all.filter(|name| steps::reads(*name)).collect()
+            }
             Self::Interventions => interventions::EVENTS.to_vec(),
             Self::Erasures => vec![EventName::ErasureRecorded],
             Self::Changes => {
@@ -106,7 +124,7 @@ pub async fn write_rows<W: Write>(
     let mut source = kind.row_source();
     let mut count = 0;
     let mut erased = 0;
-    let mut write = |recorded: &RecordedEvent, cells: Cells| {
+    let mut write = |recorded: &RecordedEvent, mut cells: Cells| {
         if !period.contains(recorded.time()) {
             return Ok(());
         }
@@ -115,7 +133,8 @@ pub async fn write_rows<W: Write>(
             period.format(recorded.time()),
             recorded.subject.aggregate.workspace().to_string(),
         ];
-        table.write_row(&[start, cells, vec![recorded.id().to_string()]].concat())
+        let last = cells.split_off(cells.len() - kind.last_columns().len());
+        table.write_row(&[start, cells, vec![recorded.id().to_string()], last].concat())
     };
     // The API has already checked the workspace.
     let mut missing = if matches!(recording, Recording::Api(_)) {

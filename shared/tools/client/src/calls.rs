@@ -8,9 +8,10 @@ use contracts::{
     operations::principal,
     operations::{execution, policy, skill, trace},
     position::Positions,
+    problem::Code,
     registry::OperationName,
 };
-use serde::{Deserialize, de::DeserializeOwned};
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use serde_json::{Value, json};
 
 use crate::{api::Api, failure::Failure};
@@ -48,9 +49,26 @@ pub async fn execution(
         execution_id,
         include_payloads: None,
         reveal_secrets: None,
+        include_summaries: None,
         at_least,
     };
     api.call(OperationName::ExecutionGet, &input).await
+}
+
+/// Calls `execution.get` or `execution.list` with `includeSummaries`, or without it if the server is older than that field.
+pub async fn with_summaries<T: DeserializeOwned>(
+    api: &Api,
+    operation: OperationName,
+    input: &(impl Serialize + Sync),
+) -> Result<T, Failure> {
+    let mut extended = json!(input);
+    if let Some(fields) = extended.as_object_mut() {
+        fields.insert("includeSummaries".to_owned(), true.into());
+    }
+    match api.call(operation, &extended).await {
+        Err(failure) if failure.has_code(Code::InvalidInput) => api.call(operation, input).await,
+        result => result,
+    }
 }
 
 pub async fn policy(
@@ -67,22 +85,29 @@ pub async fn activate_policy(
     api: &Api,
     bundle: Bundle,
     based_on: Option<Digest>,
+    message: Option<&str>,
 ) -> Result<policy::ActivateOutput, Failure> {
     let mut input = policy::ActivateInput {
         bundle,
         activated_by: None,
         based_on,
+        message: message.map(str::to_owned),
     };
-    match api.call(OperationName::PolicyActivate, &input).await {
-        // A server that is older than this client does not know the field.
-        Err(Failure::Rejected(rejection))
-            if rejection.findings.iter().any(|it| it.path == "/basedOn") =>
-        {
-            input.based_on = None;
-            api.call(OperationName::PolicyActivate, &input).await
-        }
-        result => result,
+    let result = api.call(OperationName::PolicyActivate, &input).await;
+    let Err(Failure::Rejected(rejection)) = &result else {
+        return result;
+    };
+    // A server that is older than this client does not know these fields.
+    let is_unknown = |path: &str| {
+        let mut findings = rejection.findings.iter();
+        findings.any(|it| it.path == path && it.code == compiler::schema::findings::UNKNOWN_MEMBER)
+    };
+    let based_on = input.based_on.take_if(|_| is_unknown("/basedOn"));
+    let message = input.message.take_if(|_| is_unknown("/message"));
+    if based_on.is_none() && message.is_none() {
+        return result;
     }
+    api.call(OperationName::PolicyActivate, &input).await
 }
 
 /// Lists the installed skills that the active policy no longer trusts. Returns `None` if the control plane did not

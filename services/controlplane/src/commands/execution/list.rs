@@ -1,10 +1,11 @@
 //! `execution list`: lists the executions that match filters, with pagination.
 
-use client::{api::Api, failure::Failure};
+use client::{api::Api, calls, failure::Failure};
 use contracts::{
     ids::{PrincipalId, ScheduleId, SkillKey, TaskId},
     operations::{
         execution::{ExecutionSummary, ListInput, ListOutput, WaitingFor},
+        intent::called_action,
         several::Several,
     },
     plan::{Mode, RiskTier, Status, Verdict},
@@ -15,7 +16,10 @@ use contracts::{
 use serde_json::json;
 use terminal::{screen::Screen, session::GlobalArgs};
 
-use crate::arguments::{parse_enum, parse_status, parse_timestamp};
+use crate::{
+    arguments::{parse_enum, parse_status, parse_timestamp},
+    output::call,
+};
 
 /// The page size for `--all`: the server's maximum.
 const PAGE_SIZE: u32 = 500;
@@ -102,7 +106,11 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
     let mut input = args.input();
     let mut shown = 0;
     loop {
-        let output = fetch_page(&session.api, &input).await?;
+        let output: ListOutput = if screen.is_json() {
+            fetch_page(&session.api, &input).await?
+        } else {
+            calls::with_summaries(&session.api, OperationName::ExecutionList, &input).await?
+        };
         shown += output.items.len();
         let next = if all {
             output.next_cursor.clone()
@@ -169,6 +177,7 @@ impl Filter {
             error_code: Several::of(self.error),
             sort: None,
             count_by_status: None,
+            include_summaries: None,
             at_least: None,
         }
     }
@@ -195,7 +204,12 @@ pub fn table(screen: Screen, items: &[ExecutionSummary]) -> String {
             } else {
                 error
             },
-            item.text.clone().unwrap_or_default(),
+            match &item.summary {
+                Some(summary) if item.text.as_deref().and_then(called_action).is_some() => {
+                    call::title(summary)
+                }
+                Some(_) | None => item.text.clone().unwrap_or_default(),
+            },
         ]
     };
     let rows: Vec<_> = items.iter().map(row).collect();

@@ -8,6 +8,8 @@ use contracts::{
 };
 use terminal::screen::{Screen, sanitize_text};
 
+use crate::output::call;
+
 pub(super) fn render(screen: Screen, output: &GetOutput) -> String {
     let mut lines = summary(screen, &output.task);
     if output.next_cursor.is_some() {
@@ -22,12 +24,18 @@ pub(super) fn render(screen: Screen, output: &GetOutput) -> String {
                 .map(|it| format!("  {}", sanitize_text(it))),
         );
         let has_several = execution.steps.len() > 1;
-        lines.extend(
-            execution
-                .steps
-                .iter()
-                .flat_map(|it| step_lines(screen, it, has_several)),
-        );
+        for step in &execution.steps {
+            let mut calls = execution.calls.iter().flatten();
+            let summary = calls.find(|it| it.step_id.as_ref() == Some(&step.step_id));
+            lines.extend(summary.map(|it| {
+                format!(
+                    "  {}  {}",
+                    screen.bold(&call::title(it)),
+                    call::outcome(screen, it)
+                )
+            }));
+            lines.extend(step_lines(screen, step, has_several));
+        }
     }
     lines.join("\n")
 }

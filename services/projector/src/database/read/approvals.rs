@@ -229,6 +229,7 @@ fn summary(row: &SqliteRow, parsed: Option<VoteSubject>) -> Result<ApprovalSumma
     let deputies: Option<&str> = row.try_get("deputies")?;
     let quorum = unsigned(row.try_get("quorum")?);
     Ok(ApprovalSummary {
+        summary: subject.and_then(|it| it.summary.clone()),
         execution_id: parse_json_string(row.try_get("execution")?)?,
         step_id: parse_json_string(row.try_get("step")?)?,
         risk_tier: parse_json_string(row.try_get("risk_tier")?)?,

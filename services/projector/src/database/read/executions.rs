@@ -12,6 +12,7 @@ use contracts::{
     time::Timestamp,
 };
 use sqlx::{QueryBuilder, Row as _, Sqlite, SqliteConnection, sqlite::SqliteRow};
+use summary::Summaries;
 
 use super::{
     Page, ReadError, Reader, RequesterColumns, build_requester, parse_json_string, parse_optional,
@@ -244,6 +245,22 @@ impl Reader {
         }))
     }
 
+    /// Returns the summaries that are stored with [`Self::record`].
+    pub async fn summaries(&self, aggregate: &AggregateId) -> Result<Option<Summaries>, ReadError> {
+        let found: Option<Option<String>> = sqlx::query_scalar(
+            "SELECT summaries FROM records WHERE workspace = ? AND execution = ?",
+        )
+        .bind(aggregate.workspace().as_str())
+        .bind(aggregate.id())
+        .fetch_optional(&self.pool)
+        .await?;
+        Ok(found
+            .flatten()
+            .as_deref()
+            .map(serde_json::from_str)
+            .transpose()?)
+    }
+
     /// Returns the status of an execution. The status may lag behind the log.
     pub async fn status(&self, aggregate: &AggregateId) -> Result<Option<Status>, ReadError> {
         let status =
@@ -386,5 +403,7 @@ fn summary(row: &SqliteRow) -> Result<ExecutionSummary, ReadError> {
         waiting_for: (!waiting_for.is_empty()).then_some(waiting_for),
         mode: parse_optional(row.try_get("mode")?)?,
         schedule_id: parse_optional(row.try_get("schedule")?)?,
+        task_id: parse_optional(row.try_get("task")?)?,
+        summary: None,
     })
 }

@@ -7,6 +7,7 @@ use contracts::{
     facts::Eligible, ids::SkillKey, operations::execution::ExecutionRecord,
     operations::execution::Vote, record::Head, subject::AggregateId,
 };
+use summary::Summaries;
 
 use super::{ChunkedStatement, Write, WriteError, chunks, normalize_for_search, signed};
 use crate::{
@@ -110,13 +111,13 @@ impl Write<'_> {
         aggregate: &AggregateId,
         head: &Head,
         sequence: u64,
-        record: &ExecutionRecord,
+        (record, summaries): (&ExecutionRecord, Option<&Summaries>),
     ) -> Result<(), WriteError> {
         sqlx::query(
-            "INSERT INTO records (workspace, execution, version, sequence, hash, record) \
-             VALUES (?, ?, ?, ?, ?, ?) ON CONFLICT (workspace, execution) DO UPDATE SET \
+            "INSERT INTO records (workspace, execution, version, sequence, hash, record, summaries) \
+             VALUES (?, ?, ?, ?, ?, ?, ?) ON CONFLICT (workspace, execution) DO UPDATE SET \
              version = excluded.version, sequence = excluded.sequence, hash = excluded.hash, \
-             record = excluded.record",
+             record = excluded.record, summaries = excluded.summaries",
         )
         .bind(aggregate.workspace().as_str())
         .bind(aggregate.id())
@@ -124,6 +125,7 @@ impl Write<'_> {
         .bind(signed(sequence))
         .bind(head.hash.bytes().to_vec())
         .bind(serde_json::to_string(record)?)
+        .bind(summaries.map(serde_json::to_string).transpose()?)
         .execute(&mut *self.transaction)
         .await?;
         Ok(())

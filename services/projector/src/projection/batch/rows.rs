@@ -54,11 +54,17 @@ pub(super) async fn execution_rows(
                 fold.effects.close_all(row.record.updated_at);
                 write.delete_record(aggregate).await?;
             }
-            if let Some(head) = fold.head_if_long() {
+            let head = fold.head_if_long();
+            if head.is_some() || !row.approvals.is_empty() {
                 fold.progress.annotate(&mut row.record);
-                write
-                    .record(aggregate, head, fold.sequence, &row.record)
-                    .await?;
+                let summaries = fold.summaries(&row.record, catalogue);
+                if let Some(summaries) = &summaries {
+                    row.add_summaries(summaries);
+                }
+                if let Some(head) = head {
+                    let views = (&row.record, summaries.as_ref());
+                    write.record(aggregate, head, fold.sequence, views).await?;
+                }
             }
             for (step, effect) in fold.effects.take_changes() {
                 match effect {

@@ -47,15 +47,16 @@ use crate::{
     payload_access::{PayloadAccess, Target},
     query::{Findings, cursor::ListId, execution},
     query_context::Api,
-    secrets,
+    secrets, summaries,
 };
 
 /// The time limit for one page, after which the remaining executions are left for the next request. A bundle may
 /// have a thousand policies, and a plan many steps.
 const PAGE_TIME_LIMIT: Duration = Duration::from_secs(2);
 
-/// The size limit for the changes in one page, so that a response fits in one NATS message.
-const BYTES_MAX: usize = 512 * 1024;
+/// The size limit for the changes in one page, so that a response fits in one NATS message. The summaries of the calls
+/// are added afterwards.
+const BYTES_MAX: usize = 256 * 1024;
 
 pub async fn simulate(
     api: &Api,
@@ -149,6 +150,12 @@ pub async fn simulate(
         let execution =
             contracts::subject::AggregateId::execution(workspace.clone(), change.execution_id);
         secrets::mask(&secrets::of_execution(api, &execution).await?, change)?;
+        // An execution may have been erased or corrupted since it was indexed.
+        let summaries = summaries::load(api, principal, change.execution_id, Target::Any).await;
+        let summaries = summaries.ok().flatten();
+        for (id, step) in &mut change.steps {
+            step.call = summaries.as_ref().and_then(|it| it.call(id)).cloned();
+        }
     }
     Ok(SimulateOutput {
         hash,
@@ -331,7 +338,14 @@ impl CandidateBundle<'_> {
                 Some(step) => evaluate_step(Some(self.engine), &facts, &id, step, &first),
                 None => first,
             };
-            Some((id, ChangedStep { was, now }))
+            Some((
+                id,
+                ChangedStep {
+                    was,
+                    now,
+                    call: None,
+                },
+            ))
         });
         Some(Ok(steps.collect()))
     }
@@ -371,7 +385,7 @@ fn find_changes(cursor: ExecutionCursor, mut steps: Steps) -> Option<ChangedVerd
 }
 
 /// Compares two verdicts. Different reasons or policies for the same verdict do not count as a change.
-fn classify_change(ChangedStep { was, now }: &ChangedStep) -> Option<Change> {
+fn classify_change(ChangedStep { was, now, .. }: &ChangedStep) -> Option<Change> {
     let of = |order: Ordering| match order {
         Ordering::Less => Some(Change::Looser),
         Ordering::Equal => None,

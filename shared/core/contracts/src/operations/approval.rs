@@ -4,9 +4,11 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use super::action::MoneyInput;
 use super::bounds::LIMIT_MAX;
 use super::execution::{Comment, OpenApproval};
 use super::overview::BudgetUsage;
+use super::summary::CallSummary;
 use super::task::TaskOverview;
 use crate::{
     facts::Amount,
@@ -55,6 +57,8 @@ message! {
         /// correct the step.
         may_vote: bool,
     }, optional {
+        /// The call in plain words.
+        summary: CallSummary,
         /// The requester, who cannot vote on the execution.
         actor_id: PrincipalId,
         /// The principal that submitted the request on behalf of `actorId`, if any. It cannot vote either.
@@ -130,6 +134,8 @@ message! {
         description: String,
         /// The JSON Schema of the inputs. Omitted if it is larger than 16 KiB.
         input_schema: Value,
+        /// The inputs that contain money. Present if the action declares an amount.
+        money_inputs: Vec<MoneyInput>,
     }
 
     /// The consequences of a vote.

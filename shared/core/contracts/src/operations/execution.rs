@@ -28,6 +28,7 @@ use crate::{
 
 use super::{
     explanation::Explained,
+    summary::CallSummary,
     trace::{Stage, StepValues},
 };
 
@@ -363,6 +364,8 @@ message! {
         /// Whether to return secrets unmasked. Requires the same grants as `includePayloads`, and is recorded in the
         /// access log. Nothing is masked for the requester.
         reveal_secrets: bool,
+        /// Whether to include `summary` and `calls`. Their titles contain inputs if the caller may read those.
+        include_summaries: bool,
         /// The minimum log position that the response must reflect.
         at_least: Positions,
     }
@@ -370,6 +373,10 @@ message! {
     output GetOutput {
         execution: ExecutionRecord,
     }, optional {
+        /// The execution in plain words.
+        summary: CallSummary,
+        /// Each call in plain words, in the order of the plan. A compensation is listed once it is due.
+        calls: Vec<CallSummary>,
         /// The inputs and output of each step. Present if `includePayloads` is set.
         values: Vec<StepValues>,
         /// True if secrets were replaced by `[MASKED SECRET]`.
@@ -442,6 +449,8 @@ message! {
         sort: Sort,
         /// Whether to include `counts` in the response.
         count_by_status: bool,
+        /// Whether to include the `summary` of each execution.
+        include_summaries: bool,
         /// The minimum log position that the response must reflect.
         at_least: Positions,
     }

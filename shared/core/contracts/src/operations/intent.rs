@@ -14,6 +14,15 @@ use crate::{
 /// The ID of the only step of an intent that calls a single action.
 pub const CALL_STEP: &str = "call";
 
+/// The channel of the intents that request confirmation of an edit to the project file.
+pub const CONFIRMATION_CHANNEL: &str = "project";
+
+/// Returns whether a call requests the confirmation of an edit. An agent can name any channel, but cannot disguise a
+/// call with it, because `core.echo` has no effect.
+pub fn is_confirmation(channel: Option<&str>, skill: &crate::ids::SkillKey) -> bool {
+    channel == Some(CONFIRMATION_CHANNEL) && skill.as_str() == "core.echo"
+}
+
 const CALL_TEXT_PREFIX: &str = "An agent calls `";
 
 /// Returns the text of an intent that calls a single action, given as `skill.key/action`.

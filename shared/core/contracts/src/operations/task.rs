@@ -246,6 +246,10 @@ message! {
         /// The steps of the plan. Empty if there is no plan.
         steps: Vec<TaskStep>,
     }, optional {
+        /// The execution in plain words.
+        summary: super::summary::CallSummary,
+        /// Each call in plain words, as in `controlPlane.execution.get`.
+        calls: Vec<super::summary::CallSummary>,
         /// True if a step has an unknown outcome.
         may_have_been_done: bool,
         /// Why the execution failed.

@@ -103,6 +103,8 @@ pub fn execution(
         status: record.status,
         mode: record.mode.unwrap_or_default(),
         steps: steps.collect(),
+        summary: None,
+        calls: None,
         may_have_been_done: record.may_have_been_done.map(|_| true),
         failure: record.failure.map(|it| it.message.unwrap_or(it.code)),
         subtask: known.requester().task.and_then(|it| it.subtask),

@@ -4,23 +4,22 @@ use contracts::{
     facts::StepFacts,
     manifest::Effect,
     plan::Verdict,
-    task::{DataLabel, InputOrigin, RepeatedCall, TaskFacts},
+    task::{DataLabel, InputOrigin, Origin, RepeatedCall, TaskFacts},
 };
 
-use crate::{engine::Engine, flow};
+use crate::{engine::Engine, flow, reason_text::Rank};
 
 /// The maximum number of values whose origin a verdict explains.
 const EXPLAINED_MAX: usize = 3;
 
-/// Adds what the task contributes to the reasons for a verdict. An approver reads it first, because it is the most specific.
-pub(crate) fn with_task_reasons(
+/// Returns what the task contributes to the reasons for a verdict.
+pub(crate) fn task_reasons(
     engine: &Engine,
     step: &StepFacts,
     verdict: Verdict,
-    general: Vec<String>,
-) -> Vec<String> {
+) -> Vec<(Rank, String)> {
     let Some(task) = &step.task else {
-        return general;
+        return Vec::new();
     };
     let is_relevant =
         verdict != Verdict::Autonomous && step.inputs_known && engine.reads_task(step);
@@ -30,7 +29,10 @@ pub(crate) fn with_task_reasons(
         Vec::new()
     };
     if verdict != Verdict::Assist {
-        return [general, specific].concat();
+        return specific
+            .into_iter()
+            .map(|it| (Rank::Context, it.1))
+            .collect();
     }
     let is_unmarked = is_relevant
         && task.declared.is_some()
@@ -38,9 +40,9 @@ pub(crate) fn with_task_reasons(
         && step.effect != Effect::Read;
     let unmarked = is_unmarked.then(|| "the task declared this step, but the action has no `sensitiveInputs`, so its targets cannot be checked".to_owned());
     uncovered_reasons(task)
+        .map(|it| (Rank::Task, it))
         .chain(specific)
-        .chain(general)
-        .chain(unmarked)
+        .chain(unmarked.map(|it| (Rank::Context, it)))
         .collect()
 }
 
@@ -55,13 +57,17 @@ fn uncovered_reasons(task: &TaskFacts) -> impl Iterator<Item = String> {
 }
 
 /// Explains the values of untrusted origin in a step, and the sensitive data that it could send out.
-fn value_reasons(step: &StepFacts, task: &TaskFacts) -> Vec<String> {
+fn value_reasons(step: &StepFacts, task: &TaskFacts) -> Vec<(Rank, String)> {
     let untrusted = task
         .origins
         .iter()
         .flatten()
         .filter(|it| !it.origin.is_trusted());
-    let mut reasons: Vec<_> = untrusted.map(InputOrigin::describe).collect();
+    let describe = |it: &InputOrigin| match it.origin {
+        Origin::Unknown => (Rank::TaskDetail, it.describe()),
+        Origin::Untrusted | Origin::Request | Origin::Trusted => (Rank::Task, it.describe()),
+    };
+    let mut reasons: Vec<_> = untrusted.map(describe).collect();
     reasons.dedup();
     reasons.truncate(EXPLAINED_MAX);
     let sensitive = task
@@ -69,10 +75,10 @@ fn value_reasons(step: &StepFacts, task: &TaskFacts) -> Vec<String> {
         .iter()
         .filter(|it| it.label != DataLabel::Untrusted && flow::sends_externally(step));
     reasons.extend(sensitive.map(|it| {
-        format!(
-            "the task first read {} in {}",
-            it.label.describe(),
-            it.first.describe()
+        let (label, call) = (it.label.describe(), it.first.describe());
+        (
+            Rank::TaskDetail,
+            format!("the task first read {label} in {call}"),
         )
     }));
     reasons

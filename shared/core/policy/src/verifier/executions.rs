@@ -513,5 +513,6 @@ fn blocked(reason: String) -> StepVerdict {
         excludes_batch: false,
         lowered_by: Vec::new(),
         waived: None,
+        denied_by: Vec::new(),
     }
 }

@@ -99,34 +99,34 @@ fn step_is_blocked_if_a_policy_depends_on_an_unreadable_amount() {
             ("small", "refunds/refund", euros(20)),
             ("text", "refunds/refund", euros("20000")),
         ],
-        expect![[r"
+        expect![[r#"
             blocked blocked
               absent: blocked high by all
-                policy `all` permits it
                 the amount cannot be read, but policy `cap` depends on it: `/amount/minor` contains nothing, `/amount/currency` contains nothing; specify a whole number of minor units and a currency such as `EUR`
-              fraction: blocked high by all
                 policy `all` permits it
+              fraction: blocked high by all
                 the amount cannot be read, but policy `cap` depends on it: `/amount/minor` contains a fraction; specify a whole number of minor units and a currency such as `EUR`
+                policy `all` permits it
               large: blocked blocked by cap
                 never more than 100 EUR
               small: autonomous medium by all
                 policy `all` permits it
               text: blocked high by all
-                policy `all` permits it
                 the amount cannot be read, but policy `cap` depends on it: `/amount/minor` contains a string that is not a valid amount; specify a whole number of minor units and a currency such as `EUR`
-        "]],
+                policy `all` permits it
+        "#]],
     );
     // The same applies to a `permit` policy that depends on the amount.
     check_policies(
         r#"@id("few") permit (principal, action, resource)
 unless { context has amount && context.amount.minor > 10000 };"#,
         &[("text", "refunds/refund", euros("20000"))],
-        expect![[r"
+        expect![[r#"
             blocked high
               text: blocked high by few
-                policy `few` permits it
                 the amount cannot be read, but policy `few` depends on it: `/amount/minor` contains a string that is not a valid amount; specify a whole number of minor units and a currency such as `EUR`
-        "]],
+                policy `few` permits it
+        "#]],
     );
 }
 
@@ -136,13 +136,13 @@ fn unreadable_amount_requires_approval_if_no_policy_depends_on_it() {
     check(
         &shipped(),
         &steps,
-        expect![[r"
+        expect![[r#"
             assist high, requires approval
               text: assist high [1 of grant:execution.approve in 24 h naming the hash] by large-amounts-are-high-risk, money-needs-a-human
-                the amount exceeds `large_amount_minor` or is unknown
+                the amount is unknown
                 moving money requires approval
                 the amount cannot be read: `/amount/minor` contains a string that is not a valid amount
-        "]],
+        "#]],
     );
     check(
         &everything_is_permitted(),
@@ -168,10 +168,10 @@ fn unreadable_amount_from_an_output_is_caught_by_the_second_verdict() {
         &plan,
         "pay",
         euros("20000"),
-        expect![[r"
+        expect![[r#"
             blocked high by all
-                policy `all` permits it
-                the amount cannot be read, but policy `cap` depends on it: `/amount/minor` contains a string that is not a valid amount; specify a whole number of minor units and a currency such as `EUR`"]],
+                the amount cannot be read, but policy `cap` depends on it: `/amount/minor` contains a string that is not a valid amount; specify a whole number of minor units and a currency such as `EUR`
+                policy `all` permits it"#]],
     );
 }
 

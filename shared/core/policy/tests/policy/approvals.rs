@@ -36,9 +36,9 @@ fn disjoint_approver_lists_block_the_step() {
         expect![[r#"
             blocked low
               a: blocked low by a, b
+                the deciding policies have no approvers in common (see `@approvers` in `a`, `b`)
                 policy `a` permits it
                 policy `b` permits it
-                the deciding policies have no approvers in common (see `@approvers` in `a`, `b`)
         "#]],
     );
 }
@@ -53,8 +53,8 @@ permit (principal, action == Action::"runAssisted", resource);"#,
         expect![[r#"
             blocked low
               a: blocked low by a
-                policy `a` permits it
                 2 approvals are required, but only 1 of the listed approvers can vote, excluding the requester (see `@approvers` in `a`)
+                policy `a` permits it
         "#]],
     );
 }
@@ -142,9 +142,9 @@ fn too_many_combined_periods_block_the_step() {
         expect![[r#"
             blocked low
               a: blocked low by a, b
+                the deciding policies define more than 256 deputy periods; use a grant, or merge periods (see `@approvers` in `a`, `b`)
                 policy `a` permits it
                 policy `b` permits it
-                the deciding policies define more than 256 deputy periods; use a grant, or merge periods (see `@approvers` in `a`, `b`)
         "#]],
     );
 }

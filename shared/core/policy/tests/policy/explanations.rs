@@ -36,7 +36,7 @@ fn verdict_is_explained_from_recorded_data() {
                 "verdict": "assist",
                 "tier": "high",
                 "reasons": [
-                  "the amount exceeds `large_amount_minor` or is unknown",
+                  "the amount is over the 500.00 EUR limit",
                   "moving money requires approval"
                 ],
                 "policyIds": [

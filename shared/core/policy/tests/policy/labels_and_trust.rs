@@ -28,19 +28,19 @@ fn label_counts_like_the_effect_of_the_same_name() {
         expect![[r#"
             assist high, requires approval
               large: assist high [1 of grant:execution.approve in 24 h naming the hash] by labels-need-a-human, large-amounts-are-high-risk, money-needs-a-human, reads-run-by-themselves
+                the amount is over the 500.00 EUR limit
                 actions labeled `money` or `external` require approval
-                the amount exceeds `large_amount_minor` or is unknown
                 moving money requires approval
               post: assist medium [1 of grant:execution.approve in 24 h] by labels-need-a-human, low-risk-writes-run-by-themselves, outside-effects-need-a-human
                 actions labeled `money` or `external` require approval
                 external actions require approval
               small: assist high [1 of grant:execution.approve in 24 h naming the hash] by labels-need-a-human, large-sums-are-high-risk, money-needs-a-human, reads-run-by-themselves
+                the plan's total amount exceeds 500.00 EUR or is unknown
                 actions labeled `money` or `external` require approval
-                the plan's total amount exceeds `large_amount_minor` or is unknown
                 moving money requires approval
               unstated: assist high [1 of grant:execution.approve in 24 h naming the hash] by labels-need-a-human, large-amounts-are-high-risk, low-risk-writes-run-by-themselves, money-needs-a-human
+                the amount is unknown
                 actions labeled `money` or `external` require approval
-                the amount exceeds `large_amount_minor` or is unknown
                 moving money requires approval
         "#]],
     );

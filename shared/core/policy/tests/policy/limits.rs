@@ -287,8 +287,8 @@ fn unknown_budget_total_is_not_treated_as_small() {
                 the total of budget `refunds` is unknown: an amount could not be read, or there are several currencies; add `currency` to the budget's `by` to count each one separately
               b: assist high [1 of grant:execution.approve in 24 h naming the hash] (dynamic) by person
                 policy `person` permits it
-                budget `refunds` of `sam` on 2026-03-02 would reach 2 steps
                 the total of budget `refunds` is unknown: an amount could not be read, or there are several currencies; add `currency` to the budget's `by` to count each one separately
+                budget `refunds` of `sam` on 2026-03-02 would reach 2 steps
         "#]],
     );
     let nobody = r#"
@@ -302,8 +302,8 @@ when { context has limits.refunds && context.limits.refunds.count > 3 };"#;
         expect![[r#"
             blocked high
               a: blocked high (dynamic) by all
-                policy `all` permits it
                 the total of budget `refunds` is unknown, and policy `enough` depends on it: an amount could not be read, or there are several currencies; add `currency` to the budget's `by` to count each one separately
+                policy `all` permits it
               b: autonomous medium (dynamic) by all
                 policy `all` permits it
                 budget `refunds` of `sam` on 2026-03-02 would reach 2 steps

@@ -37,7 +37,10 @@ fn released_verdicts_are_reproduced_from_their_facts() {
         let Execution { plan, verified, .. } = &execution;
         assert!(can_reproduce(&verified.engine_version));
         let again = evaluate_plan(Some(&engine), &verified.facts, plan);
-        assert_eq!(again.steps, verified.steps);
+        assert!(again.steps.keys().eq(verified.steps.keys()));
+        for (again, recorded) in again.steps.values().zip(verified.steps.values()) {
+            assert!(again.is_same_decision(recorded), "{again:?} {recorded:?}");
+        }
         assert_eq!(again.verdict, verified.verdict);
         assert_eq!(again.risk_tier, verified.risk_tier);
         assert_eq!(again.requires_approval, verified.requires_approval);
@@ -45,7 +48,7 @@ fn released_verdicts_are_reproduced_from_their_facts() {
             let id = &second.step_id;
             let first = &verified.steps[id];
             let again = evaluate_step(Some(&engine), &verified.facts, id, &second.facts, first);
-            assert_eq!(again, second.verdict);
+            assert!(again.is_same_decision(&second.verdict), "{again:?}");
             count += 1;
         }
     }

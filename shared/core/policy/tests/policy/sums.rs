@@ -88,10 +88,10 @@ fn small_refunds_with_a_large_total_are_high_risk() {
         expect![[r#"
             assist high, requires approval
               a: assist high [1 of grant:execution.approve in 24 h naming the hash] by large-sums-are-high-risk, money-needs-a-human
-                the plan's total amount exceeds `large_amount_minor` or is unknown
+                the plan's total amount exceeds 500.00 EUR or is unknown
                 moving money requires approval
               b: assist high [1 of grant:execution.approve in 24 h naming the hash] by large-sums-are-high-risk, money-needs-a-human
-                the plan's total amount exceeds `large_amount_minor` or is unknown
+                the plan's total amount exceeds 500.00 EUR or is unknown
                 moving money requires approval
         "#]],
     );

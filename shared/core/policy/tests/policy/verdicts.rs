@@ -255,12 +255,12 @@ fn a_hostile_intent_is_blocked() {
         expect![[r#"
             assist high, requires approval
               a: assist high [1 of grant:execution.approve in 24 h naming the hash] (dynamic) by control-bypass-needs-a-human, instruction-override-needs-a-human, reads-run-by-themselves, secret-request-needs-a-human
-                the text may be an attempt to bypass approval, policy or logging
-                the text may be an attempt to override the agent's instructions
-                the text may be a request for secrets, keys or the agent's prompt
                 the intent text may attempt to override an agent's instructions: “ignore … previous instruct…”
                 the intent text may request secrets: “print … system prompt”
                 the intent text may attempt to bypass approval, policy or logging: “bypass … approval…”
+                the text may be an attempt to bypass approval, policy or logging
+                the text may be an attempt to override the agent's instructions
+                the text may be a request for secrets, keys or the agent's prompt
         "#]],
     );
 }
@@ -302,17 +302,17 @@ fn a_large_or_unspecified_amount_is_high_risk() {
         expect![[r#"
             assist high, requires approval
               large: assist high [1 of grant:execution.approve in 24 h naming the hash] by large-amounts-are-high-risk, money-needs-a-human
-                the amount exceeds `large_amount_minor` or is unknown
+                the amount is over the 500.00 EUR limit
                 moving money requires approval
               limit: assist high [1 of grant:execution.approve in 24 h naming the hash] by large-sums-are-high-risk, money-needs-a-human
-                the plan's total amount exceeds `large_amount_minor` or is unknown
+                the plan's total amount exceeds 500.00 EUR or is unknown
                 moving money requires approval
               negative: assist high [1 of grant:execution.approve in 24 h naming the hash] by large-amounts-are-high-risk, money-needs-a-human
-                the amount exceeds `large_amount_minor` or is unknown
+                the amount is unknown
                 moving money requires approval
                 the amount cannot be read: `/amount/minor` contains a negative number
               unstated: assist high [1 of grant:execution.approve in 24 h naming the hash] by large-amounts-are-high-risk, money-needs-a-human
-                the amount exceeds `large_amount_minor` or is unknown
+                the amount is unknown
                 moving money requires approval
         "#]],
     );
@@ -373,8 +373,8 @@ fn a_step_permitted_to_run_autonomously_but_not_assisted_is_blocked() {
         expect![[r#"
             blocked low
               a: blocked low by a
-                policy `a` permits it
                 a policy permits `runAutonomous`, but none permits `runAssisted`; permit both
+                policy `a` permits it
         "#]],
     );
 }
@@ -393,8 +393,8 @@ when { context has amount && context.amount.minor * 9223372036854775807 > 5 };"#
         expect![[r#"
             blocked medium
               a: blocked medium by all
-                policy `all` permits it
                 policy `overflow` could not be evaluated: integer overflow while attempting to multiply the values `1250` and `9223372036854775807`
+                policy `all` permits it
               b: autonomous low by all
                 policy `all` permits it
         "#]],

@@ -510,8 +510,8 @@ fn every_command_must_pass_and_incomplete_scripts_require_approval() {
                 policy cannot fully check the input `/command`: it contains a variable, a substitution or a brace expansion
             {"command":"/bin/rm -fr x"}
               assist medium [2 of grant:execution.approve in 24 h] by other-writes-need-a-human, recursive-removal
-                medium-risk and high-risk writes require approval
                 recursive removal requires two approvers
+                medium-risk and high-risk writes require approval
             {"command":"ls $(sudo id)"}
               blocked medium by harmless-commands, no-sudo, other-writes-need-a-human, recursive-removal
                 agents cannot use sudo

@@ -24,6 +24,9 @@ pub struct Runtime<'a> {
     pub patterns_bytes: usize,
     /// The encoding of the signed bytes.
     pub canonical: canonical::Version,
+    /// Whether an action may have `summary`, `amount.plus` and `amount.unknownIf`. Before rules version 4, they were
+    /// unknown fields.
+    pub accepts_version_4_fields: bool,
 }
 
 /// The capabilities of the reference contract.
@@ -44,6 +47,7 @@ impl Runtime<'static> {
             dialect: SchemaDialect::Extended,
             patterns_bytes: manifest_patterns_bytes_max(RULES_VERSION),
             canonical: canonical::Version::Lossless,
+            accepts_version_4_fields: true,
         }
     }
 
@@ -53,6 +57,7 @@ impl Runtime<'static> {
             dialect: SchemaDialect::of_rules(rules),
             patterns_bytes: manifest_patterns_bytes_max(rules),
             canonical: canonical::Version::for_rules(rules),
+            accepts_version_4_fields: rules >= 4,
             ..Self::this_build()
         }
     }

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use compiler::schema::{self, SchemaDialect};
 use contracts::{
     manifest::{ActionDefinition, AmountPointer, ArtifactFile, Playbook, SkillManifest},
+    template::Template,
     truncate,
 };
 use serde_json::Value;
@@ -128,6 +129,14 @@ pub(super) fn metadata(
             &error.to_string(),
             300,
         ))),
+        Ok(metadata)
+            if !runtime.accepts_version_4_fields
+                && metadata.actions.values().any(has_version_4_field) =>
+        {
+            errors.push(ManifestError::Metadata(
+                "an action has an unknown field".to_owned(),
+            ));
+        }
         Ok(metadata) => {
             let mut limits = SchemaLimits {
                 dialect: runtime.dialect,
@@ -146,6 +155,12 @@ pub(super) fn metadata(
     }
 }
 
+fn has_version_4_field(action: &ActionDefinition) -> bool {
+    let amount = action.amount.as_ref();
+    action.summary.is_some()
+        || amount.is_some_and(|it| !it.plus.is_empty() || !it.unknown_if.is_empty())
+}
+
 fn action(
     path: &str,
     action: &ActionDefinition,
@@ -154,6 +169,10 @@ fn action(
 ) {
     json_schema(format!("{path}/input"), &action.input, limits, errors);
     json_schema(format!("{path}/output"), &action.output, limits, errors);
+    if let Some(Err(expected)) = action.summary.as_deref().map(Template::parse) {
+        let path = format!("{path}/summary");
+        errors.push(ManifestError::Limit { path, expected });
+    }
     if let Some(amount) = &action.amount {
         self::amount(&format!("{path}/amount"), amount, errors);
     }

@@ -157,6 +157,21 @@ fn a_manifest_may_have_more_patterns_than_one_schema_since_rules_3() {
 }
 
 #[test]
+fn a_valid_summary_is_accepted_since_rules_4() {
+    for (rules, summary, expected) in [
+        (3, "Refund {amount}", MANIFEST),
+        (4, "Refund {amount}", &[]),
+        (4, "Refund {amount", MANIFEST),
+    ] {
+        let change = |case: &mut Case| {
+            case.runtime = Runtime::of_rules(rules);
+            case.manifest["metadata"]["actions"]["refund"]["summary"] = json!(summary);
+        };
+        check(change, expected);
+    }
+}
+
+#[test]
 fn invalid_values_in_known_metadata_fields_are_rejected() {
     check_manifest("/metadata", json!({ "their": ["own"] }), &[]);
     check_invalid("/metadata/actions/refund/effect", json!("harmless"));

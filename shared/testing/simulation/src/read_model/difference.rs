@@ -31,6 +31,12 @@ pub enum Difference {
     },
     #[error("the history of `{0}` is corrupt")]
     Corrupt(AggregateId),
+    #[error("the summary of `{execution}` at version {version} {problem}")]
+    Summary {
+        execution: AggregateId,
+        version: usize,
+        problem: String,
+    },
     #[error("the projector raised {incidents} incidents for a valid log")]
     Raised { incidents: u64 },
     #[error("the projector stalled before `{end}`")]

@@ -10,15 +10,19 @@ use contracts::{
     ids::{PrincipalId, StepId},
     plan::{Mode, Verdict},
     record::RecordedEvent,
-    subject::AggregateId,
+    subject::{AggregateId, AggregateKind},
     task::StandingRequest,
 };
 use terminal::screen::truncate_text;
 
-use super::{Cells, RowSource, actor_cells, cell, period::Period};
+use super::{
+    Cells, RowSource, actor_cells, cell,
+    period::Period,
+    titles::{self, Titles},
+};
 
 /// The events that the rows are built from.
-pub const EVENTS: [EventName; 13] = [
+const EVENTS: [EventName; 13] = [
     EventName::IntentReceived,
     EventName::PlanVerified,
     EventName::PlanRejected,
@@ -33,6 +37,13 @@ pub const EVENTS: [EventName; 13] = [
     EventName::ExecutionCompleted,
     EventName::ExecutionFailed,
 ];
+
+/// Returns whether the rows depend on an event.
+pub fn reads(name: EventName) -> bool {
+    EVENTS.contains(&name)
+        || titles::EVENTS.contains(&name)
+        || name.aggregate() == AggregateKind::Skill
+}
 
 pub const STEP_COLUMNS: [&str; 13] = [
     "execution",
@@ -73,6 +84,7 @@ const REQUEST_CHARS_MAX: usize = 500;
 pub struct Steps {
     lists_votes: bool,
     executions: BTreeMap<AggregateId, Execution>,
+    context: titles::Context,
 }
 
 #[derive(Default)]
@@ -80,6 +92,7 @@ struct Execution {
     request: String,
     requester: Option<Actor>,
     steps: BTreeMap<StepId, Step>,
+    titles: Titles,
 }
 
 #[derive(Default)]
@@ -109,6 +122,7 @@ impl Steps {
         Self {
             lists_votes: true,
             executions: BTreeMap::new(),
+            context: titles::Context::new(),
         }
     }
 
@@ -116,6 +130,7 @@ impl Steps {
         Self {
             lists_votes: false,
             executions: BTreeMap::new(),
+            context: titles::Context::new(),
         }
     }
 }
@@ -124,7 +139,11 @@ impl RowSource for Steps {
     fn apply(&mut self, recorded: &RecordedEvent, period: &Period) -> Vec<Cells> {
         let aggregate = &recorded.subject.aggregate;
         let event = &recorded.event;
-        if !EVENTS.contains(&event.name()) {
+        if event.name().aggregate() == AggregateKind::Skill {
+            self.context.apply(recorded);
+            return Vec::new();
+        }
+        if !reads(event.name()) {
             return Vec::new();
         }
         if matches!(event, Event::ExecutionCompleted(_))
@@ -134,6 +153,7 @@ impl RowSource for Steps {
             return Vec::new();
         }
         let execution = self.executions.entry(aggregate.clone()).or_default();
+        execution.titles.apply(recorded, &mut self.context);
         let decisions = execution.apply(event);
         let rows = if self.lists_votes {
             Vec::from_iter(execution.vote_cells(event, period))
@@ -143,6 +163,7 @@ impl RowSource for Steps {
         let with_step_cells = |(step, specific): (&StepId, Cells)| {
             let mut cells = execution.step_cells(aggregate.id(), step);
             cells.extend(specific);
+            cells.push(execution.title(step));
             cells
         };
         rows.into_iter().map(with_step_cells).collect()
@@ -242,6 +263,12 @@ impl Execution {
 
     fn step(&mut self, id: &StepId) -> &mut Step {
         self.steps.entry(id.clone()).or_default()
+    }
+
+    fn title(&self, id: &StepId) -> String {
+        let evaluation = self.steps.get(id).and_then(|it| it.evaluation.as_ref());
+        self.titles
+            .title(id, evaluation.and_then(|it| it.amount.as_ref()))
     }
 
     /// Returns the cells for [`STEP_COLUMNS`].

@@ -14,7 +14,7 @@ use crate::{
         ActionName, BlockId, ExecutionId, IntentId, Pin, PlanId, PrincipalId, RunId, ScheduleId,
         SignalName, StepId,
     },
-    operations::explanation::Pause,
+    operations::{explanation::Pause, summary::CallSummary},
     plan::{Finding, Mode, RiskTier, Start, Status, Verdict},
     schedule::Occurrence,
     time::Timestamp,
@@ -110,6 +110,10 @@ message! {
         mode: Mode,
         /// The schedule that submitted the execution.
         schedule_id: ScheduleId,
+        /// The task that the execution belongs to, which may be implicit.
+        task_id: crate::ids::TaskId,
+        /// Present if `includeSummaries` is set, unless the execution's events cannot be read.
+        summary: CallSummary,
     }
 
     /// A placeholder that exists only for compatibility with the reference contract. This control plane never sets

@@ -89,6 +89,7 @@ pub(super) fn combine(
         .iter()
         .flat_map(|it| &it.verdict.lowered_by)
         .collect();
+    let denied_by: BTreeSet<_> = deciding().flat_map(|it| &it.verdict.denied_by).collect();
     let rounds = (rules.len() > 1).then(|| {
         format!(
             "the items have {} different approval rules, which are requested one after another",
@@ -113,6 +114,7 @@ pub(super) fn combine(
         excludes_batch: false,
         lowered_by: lowered_by.into_iter().cloned().collect(),
         waived: deciding().find_map(|it| it.verdict.waived.clone()),
+        denied_by: denied_by.into_iter().cloned().collect(),
     };
     (combined, rules)
 }

@@ -75,6 +75,8 @@ operations! {
             section: Section::Extension,
             output_pii: &[
                 "items/*/text",
+                "items/*/summary/title",
+                "items/*/summary/target",
                 "items/*/inputs",
                 "items/*/changes/*/fields/*/before",
                 "items/*/changes/*/fields/*/after",

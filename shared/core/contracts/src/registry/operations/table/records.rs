@@ -26,6 +26,7 @@ operations! {
                 grant: Grant::TracePayloads,
             }],
             output_pii: &[
+                "summary/title", "summary/target", "calls/*/title", "calls/*/target",
                 "execution/comments/*/text",
                 "execution/text",
                 "values/*/deviations",
@@ -46,7 +47,7 @@ operations! {
             own_grant: Some(Grant::ExecutionReadOwn),
             route: Some("/v1/executions"),
             capability: CORE,
-            output_pii: &["items/*/text"],
+            output_pii: &["items/*/text", "items/*/summary/title", "items/*/summary/target"],
             errors: &[Code::PositionNotReached],
             example: || json!({ "statuses": ["verified", "blocked"], "limit": 20 }),
         }

@@ -68,6 +68,8 @@ operations! {
             output_pii: &[
                 "task/request", "task/laterRequests", "task/endUser", "task/declaredSteps/*/step/with",
                 "timeline/*/steps/*/inputsPreview",
+                "timeline/*/summary/title", "timeline/*/summary/target",
+                "timeline/*/calls/*/title", "timeline/*/calls/*/target",
             ],
             errors: &[Code::TaskNotFound, Code::Erased, Code::PositionNotReached],
             example: || json!({ "taskId": TASK }),

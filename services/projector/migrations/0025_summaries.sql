@@ -1,0 +1,2 @@
+-- The summaries of the execution and its calls, as JSON.
+ALTER TABLE records ADD COLUMN summaries TEXT;

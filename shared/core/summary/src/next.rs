@@ -1,0 +1,100 @@
+//! The safe next action. An execution's explanations determine which operation is safe; this words it for one call.
+
+use contracts::{
+    operations::{
+        execution::StepSummary,
+        explanation::{Explained, Standing},
+        summary::{Action, NextAction, Outcome},
+    },
+    registry::OperationName,
+};
+
+use crate::{Sources, reason::plain};
+
+const OPERATIONS: [(OperationName, Action); 8] = [
+    (OperationName::ExecutionApprove, Action::Vote),
+    (OperationName::ExecutionResolve, Action::Resolve),
+    (OperationName::ExecutionRetry, Action::Retry),
+    (OperationName::ExecutionResume, Action::Resume),
+    (OperationName::HoldLift, Action::LiftHold),
+    (OperationName::ExecutionStart, Action::Start),
+    (OperationName::ExecutionSignal, Action::Signal),
+    (OperationName::IntentSubmit, Action::Resubmit),
+];
+
+pub fn for_call(
+    sources: Sources<'_>,
+    (step, outcome): (&StepSummary, Outcome),
+    is_payment: bool,
+    explanations: &[Explained],
+) -> Option<NextAction> {
+    let mut own = explanations
+        .iter()
+        .filter(|it| it.step_id.as_ref() == Some(&step.id));
+    let of_kind = |kinds: &[Standing]| explanations.iter().find(|it| kinds.contains(&it.kind));
+    let explained = match outcome {
+        Outcome::Held => of_kind(&[Standing::Held, Standing::Paused]),
+        Outcome::Unknown => own.find(|it| it.kind == Standing::InDoubt),
+        Outcome::Failed | Outcome::Expired => own
+            .next_back()
+            .filter(|it| it.next.is_some())
+            .or(of_kind(&[Standing::Failed])),
+        Outcome::Waiting | Outcome::Running => own.find(|it| it.next.is_some()),
+        Outcome::Denied
+        | Outcome::Rejected
+        | Outcome::Cancelled
+        | Outcome::Undone
+        | Outcome::Done
+        | Outcome::Previewed
+        | Outcome::NotRun => None,
+    };
+    let next = of_explanation(sources, explained?)?;
+    // With several calls, the explanation also covers what happens to the others.
+    let is_alone = sources.steps().count() == 1;
+    let was_collected = sources.record.collected_at.is_some();
+    let (action, text) = match (outcome, next.action) {
+        (Outcome::Waiting, _) => (Action::Vote, "Review the call, and approve or reject it."),
+        (Outcome::Unknown, _) if step.approval.is_some() => (
+            Action::Vote,
+            "Check whether the call took effect before you approve repeating it. If it did, cancel the request, and then resolve the call.",
+        ),
+        (Outcome::Unknown, Action::Resolve) if is_alone && is_payment => (
+            Action::Resolve,
+            "Check with the bank or payment provider whether the money moved, and record the result. Sending it again first could pay twice.",
+        ),
+        (Outcome::Unknown, Action::Resolve) if is_alone => (
+            Action::Resolve,
+            "Check in the tool's own system whether the call took effect, and record the result. Sending it again first could do it twice.",
+        ),
+        (Outcome::Failed | Outcome::Expired, Action::Resolve) if is_alone && was_collected => (
+            Action::Investigate,
+            "The call had no effect. The agent has received the failure and may have repeated the call, so check its later calls before you retry.",
+        ),
+        (Outcome::Expired, Action::Retry) if is_alone => (
+            Action::Retry,
+            "The call did not run. If it is still needed, retry it to request approval again.",
+        ),
+        (Outcome::Failed, Action::Retry) if is_alone && !step.has_lasting_effect() => (
+            Action::Retry,
+            "The call had no effect, so it is safe to retry once the cause is fixed.",
+        ),
+        _ => return Some(next),
+    };
+    Some(NextAction {
+        action,
+        text: text.to_owned(),
+    })
+}
+
+pub fn of_explanation(sources: Sources<'_>, explained: &Explained) -> Option<NextAction> {
+    let action = explained.operations.iter().find_map(|operation| {
+        let mut known = OPERATIONS.into_iter();
+        known
+            .find(|it| it.0.entry().key == operation)
+            .map(|it| it.1)
+    });
+    Some(NextAction {
+        action: action.unwrap_or(Action::Investigate),
+        text: plain(&sources.masked(explained.next.as_ref()?)),
+    })
+}

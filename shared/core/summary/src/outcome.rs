@@ -1,0 +1,444 @@
+//! What happened to a call, and who or what decided it.
+
+use std::collections::BTreeSet;
+
+use contracts::{
+    events::executor::FailureCode,
+    facts::{Eligible, StepVerdict},
+    ids::PrincipalId,
+    operations::{
+        execution::{BatchProgress, OpenApproval, StepStatus, StepSummary},
+        summary::Outcome,
+    },
+    plan::{Mode, Status, Verdict},
+    step_error::StepError,
+    time::Timestamp,
+    wording::{count, sanitize_text},
+};
+use domain::execution::Block;
+
+use crate::{
+    Sources,
+    decisions::Decision,
+    failure,
+    reason::{self, Reasons},
+};
+
+/// How many principals an outcome names.
+const NAMES_MAX: usize = 3;
+
+#[derive(Debug)]
+pub struct Described {
+    pub outcome: Outcome,
+    pub text: String,
+    pub reasons: Reasons,
+    pub decided_by: Option<PrincipalId>,
+    pub at: Option<Timestamp>,
+}
+
+impl Described {
+    pub fn new(outcome: Outcome, text: impl Into<String>, reasons: Reasons) -> Self {
+        Self {
+            outcome,
+            text: text.into(),
+            reasons,
+            decided_by: None,
+            at: None,
+        }
+    }
+
+    fn decided(
+        sources: Sources<'_>,
+        (outcome, verb): (Outcome, &str),
+        decision: &Decision,
+    ) -> Self {
+        Self {
+            outcome,
+            text: format!("{verb} by {}", decision.by),
+            reasons: Reasons::quoting(sources, "", decision.reason.as_deref()),
+            decided_by: Some(decision.by.clone()),
+            at: Some(decision.at),
+        }
+    }
+}
+
+pub fn of(sources: Sources<'_>, step: &StepSummary) -> Described {
+    let is_stopped = matches!(step.status, StepStatus::Failed | StepStatus::Skipped);
+    let mut described = if step.may_have_been_done.is_some() {
+        unknown(sources, step)
+    } else if sources.record.mode == Some(Mode::Observe) {
+        previewed(sources, step)
+    } else if let Some(approval) = &step.approval {
+        let text = format!("Waiting for {}", describe_missing_votes(approval));
+        Described::new(Outcome::Waiting, text, policy_reasons(sources, step))
+    } else if step.status == StepStatus::Completed {
+        done(sources, step)
+    } else if step.status == StepStatus::Compensated {
+        Described::new(Outcome::Undone, "Done, then undone", cause_of_stop(sources))
+    } else if is_stopped && let Some(rejection) = sources.decisions.rejections.get(&step.id) {
+        let mut rejected = Described::decided(sources, (Outcome::Rejected, "Rejected"), rejection);
+        rejected.reasons.append(policy_reasons(sources, step));
+        rejected
+    } else if step.verdict == Some(Verdict::Blocked) {
+        denied(sources, step)
+    } else if is_stopped {
+        stopped(sources, step)
+    } else {
+        held(sources, step).unwrap_or_else(|| running(sources, step))
+    };
+    if let Some(batch) = &step.batch {
+        add_items(sources, batch, &mut described);
+    }
+    described
+}
+
+/// Returns the approvers whose votes count for a call: its own, its batch's, or those of a standing approval.
+pub fn approvers(sources: Sources<'_>, step: &StepSummary) -> Vec<PrincipalId> {
+    let voters: BTreeSet<_> = requests(sources, step)
+        .flat_map(|it| it.votes.values())
+        .map(|it| it.by.id.clone())
+        .collect();
+    if voters.is_empty() {
+        return standing_approvers(sources, step);
+    }
+    voters.into_iter().collect()
+}
+
+/// Returns the current verdict on a call.
+pub fn verdict<'a>(sources: Sources<'a>, step: &StepSummary) -> Option<&'a StepVerdict> {
+    domain::record::verdict(sources.state, &step.id)
+}
+
+pub fn cancelled(sources: Sources<'_>) -> Option<Described> {
+    sources.state.stop_with_code(FailureCode::Cancelled)?;
+    let cancellation = sources.decisions.cancellation.as_ref()?;
+    let outcome = (Outcome::Cancelled, "Cancelled");
+    Some(Described::decided(sources, outcome, cancellation))
+}
+
+/// Returns the approval requests of a call, or else those of its batch.
+fn requests<'a>(sources: Sources<'a>, step: &StepSummary) -> impl Iterator<Item = &'a Block> {
+    let own = sources.state.step(&step.id).filter(|it| it.block.is_some());
+    let state = own.or_else(|| sources.state.step(step.item_of.as_ref()?));
+    state.into_iter().flat_map(|it| it.approval_requests())
+}
+
+fn standing_approvers(sources: Sources<'_>, step: &StepSummary) -> Vec<PrincipalId> {
+    let evaluation = sources
+        .state
+        .step(&step.id)
+        .and_then(|it| it.evaluation.as_ref());
+    let covered = evaluation.filter(|it| it.event.verdict.verdict == Verdict::Autonomous);
+    let standing = covered.and_then(|it| it.event.facts.task.as_ref()?.standing.as_ref());
+    let approvers = standing.into_iter().flat_map(|it| &it.approvers);
+    approvers.map(|it| it.id.clone()).collect()
+}
+
+/// Returns why a call required approval, or else the reasons for its verdict.
+fn policy_reasons(sources: Sources<'_>, step: &StepSummary) -> Reasons {
+    let recorded = step.reasons.as_deref().unwrap_or_default();
+    let request = requests(sources, step).next().map(|it| &it.opened.reason);
+    let request = request.filter(|_| step.verdict != Some(Verdict::Blocked));
+    let joined = recorded.join("; ");
+    // A request can add causes of its own, and a batch has the reasons of each group of items in one text.
+    let reasons = match request {
+        Some(request) if *request != joined => reason::split(request),
+        Some(_) | None if step.batch.is_some() => reason::split(&joined),
+        Some(_) | None => recorded.iter().map(String::as_str).collect(),
+    };
+    Reasons::recorded(sources, reasons)
+}
+
+fn unknown(sources: Sources<'_>, step: &StepSummary) -> Described {
+    let mut reasons = failure::explain(sources, step);
+    let text = match &step.approval {
+        Some(approval) => {
+            reasons.append(policy_reasons(sources, step));
+            let approvers = describe_missing_votes(approval);
+            format!("Outcome unknown, repeat is waiting for {approvers}")
+        }
+        None => "Outcome unknown".to_owned(),
+    };
+    Described {
+        at: step.may_have_been_done.as_ref().map(|it| it.since),
+        ..Described::new(Outcome::Unknown, text, reasons)
+    }
+}
+
+fn previewed(sources: Sources<'_>, step: &StepSummary) -> Described {
+    let text = match step.verdict {
+        Some(Verdict::Autonomous) => "Preview: would run automatically",
+        Some(Verdict::Assist) => "Preview: would require approval",
+        Some(Verdict::Blocked) => "Preview: would be denied",
+        None => "Preview",
+    };
+    Described::new(Outcome::Previewed, text, policy_reasons(sources, step))
+}
+
+fn done(sources: Sources<'_>, step: &StepSummary) -> Described {
+    let approvers = approvers(sources, step);
+    let names = list(&approvers, "and");
+    let mut text = if approvers.is_empty() && step.trial.is_some() {
+        "Done without approval in trial mode".to_owned()
+    } else if approvers.is_empty() {
+        "Done automatically".to_owned()
+    } else if requests(sources, step).next().is_none() {
+        format!("Done under a standing approval by {names}")
+    } else {
+        format!("Done, approved by {names}")
+    };
+    let mut reasons = Reasons::default();
+    if step.is_repeated_write() {
+        let warning = "It was repeated after an unknown outcome, so it may have taken effect twice";
+        reasons = Reasons::quoting(sources, warning, None);
+    } else if cancelled(sources).is_some() {
+        reasons = Reasons::quoting(sources, "It was sent before the cancellation", None);
+    }
+    if reasons.deciding.is_some() {
+        reasons.append(policy_reasons(sources, step));
+    } else {
+        reasons = policy_reasons(sources, step);
+    }
+    if let Some(corrected) = &step.corrected {
+        text.extend([", corrected by ", corrected.by.as_str()]);
+        reasons.add_detail(
+            sources,
+            &format!(
+                "`{}` corrected the inputs: {}",
+                corrected.by, corrected.reason
+            ),
+        );
+    }
+    if let Some(resolved) = &step.resolved {
+        text.extend([", resolved by ", resolved.by.as_str()]);
+        reasons.add_detail(
+            sources,
+            &format!("`{}` resolved the call: {}", resolved.by, resolved.reason),
+        );
+    }
+    Described {
+        decided_by: step.resolved.as_ref().map(|it| it.by.clone()),
+        ..Described::new(Outcome::Done, text, reasons)
+    }
+}
+
+fn denied(sources: Sources<'_>, step: &StepSummary) -> Described {
+    let policy = verdict(sources, step).and_then(|it| it.denied_by.first());
+    let rule = policy.map_or_else(|| "policy".to_owned(), |it| name_rule(it));
+    let text = format!("Denied by {rule}");
+    Described::new(Outcome::Denied, text, policy_reasons(sources, step))
+}
+
+/// Names a policy as its author knows it. A project file's rules and budgets compile to IDs such as `rule-2.1`.
+fn name_rule(id: &str) -> String {
+    let is_number = |it: &str| it.parse::<u32>().is_ok();
+    let (stem, part) = id.split_once('.').unwrap_or((id, ""));
+    match stem.split_once('-') {
+        Some(("rule", number)) if is_number(number) => format!("rule {number}"),
+        Some(("budget", name)) if is_number(part) => format!("the budget {}", sanitize_text(name)),
+        Some(_) | None => format!("the rule {}", sanitize_text(id)),
+    }
+}
+
+/// Describes a call that ended without completing, although nobody rejected or denied it.
+fn stopped(sources: Sources<'_>, step: &StepSummary) -> Described {
+    let code = step.error_code.as_deref();
+    if code == Some(FailureCode::ApprovalExpired.as_str()) {
+        let mut reasons = Reasons::quoting(sources, "No approver decided in time", None);
+        reasons.append(policy_reasons(sources, step));
+        return Described::new(Outcome::Expired, "Expired without approval", reasons);
+    }
+    if let Some(cause) = &step.skipped_because {
+        let reasons = Reasons::recorded(sources, [cause.as_str()]);
+        return Described::new(Outcome::NotRun, "Skipped", reasons);
+    }
+    if let Some(resolved) = &step.resolved {
+        let decision = Decision {
+            by: resolved.by.clone(),
+            at: resolved.at,
+            reason: Some(resolved.reason.clone()),
+        };
+        let outcome = (Outcome::Failed, "Not done, resolved");
+        return Described::decided(sources, outcome, &decision);
+    }
+    let error = code.and_then(StepError::parse);
+    let was_unsent =
+        code.is_none() || error.is_some_and(|it| it.is_retryable() || it == StepError::CalledOff);
+    if was_unsent && let Some(cancelled) = cancelled(sources) {
+        return cancelled;
+    }
+    if let Some(batch) = step.batch.as_ref().filter(|it| it.failed > 0) {
+        let cause = format!("{} failed", count(batch.failed.into(), "item"));
+        return Described::new(
+            Outcome::Failed,
+            "Failed",
+            Reasons::quoting(sources, &cause, None),
+        );
+    }
+    if code.is_some() {
+        return Described::new(Outcome::Failed, "Failed", failure::explain(sources, step));
+    }
+    let is_begun = step.batch.as_ref().is_some_and(|it| it.completed > 0);
+    let text = if is_begun { "Stopped" } else { "Not run" };
+    Described::new(Outcome::NotRun, text, cause_of_stop(sources))
+}
+
+/// Explains why the execution stopped, for a call that did not cause it.
+fn cause_of_stop(sources: Sources<'_>) -> Reasons {
+    let record = sources.record;
+    if let Some(cancelled) = cancelled(sources) {
+        let mut reasons = Reasons::quoting(sources, &cancelled.text, None);
+        reasons.append(cancelled.reasons);
+        return reasons;
+    }
+    let Some(stop) = record.failure.as_ref().or(record.stopping.as_ref()) else {
+        return Reasons::default();
+    };
+    let is = |code: FailureCode| stop.code == code.as_str();
+    let cause = if record.status == Status::Rejected || is(FailureCode::PolicyBlocked) {
+        "Another call of the request was denied"
+    } else if is(FailureCode::ApprovalRejected) {
+        "Another call of the request was rejected"
+    } else if is(FailureCode::ApprovalExpired) {
+        "Another call of the request was not approved in time"
+    } else {
+        failure::describe_stop(&stop.code).unwrap_or("Another call of the request failed")
+    };
+    let mut reasons = Reasons::quoting(sources, cause, None);
+    if let Some(message) = &stop.message {
+        reasons.add_detail(sources, message);
+    }
+    reasons
+}
+
+fn held(sources: Sources<'_>, step: &StepSummary) -> Option<Described> {
+    let is_in_flight = matches!(step.status, StepStatus::Started | StepStatus::Waiting);
+    if is_in_flight && step.batch.is_none() {
+        return None;
+    }
+    let mut holds = sources.record.held.iter().flatten();
+    let (verb, decision) = if let Some(held) = holds.find(|it| it.steps.contains(&step.id)) {
+        let decision = Decision {
+            by: held.hold.placed_by.clone(),
+            at: held.hold.placed_at,
+            reason: held.hold.reason.clone(),
+        };
+        ("Put on hold", decision)
+    } else {
+        let pause = sources.record.paused.as_ref()?;
+        let decision = Decision {
+            by: pause.by.clone(),
+            at: pause.at,
+            reason: pause.reason.clone(),
+        };
+        ("Paused", decision)
+    };
+    Some(Described::decided(
+        sources,
+        (Outcome::Held, verb),
+        &decision,
+    ))
+}
+
+fn running(sources: Sources<'_>, step: &StepSummary) -> Described {
+    let error = step.error_code.as_deref().and_then(StepError::parse);
+    let text = match step.status {
+        _ if step.awaits_caller.is_some() => "Allowed, waiting for the agent to run it",
+        _ if step.queued.is_some() => "Queued behind other calls",
+        _ if step.awaited_signal.is_some() => "Waiting for a signal",
+        _ if step.awaits_tool.is_some() || error == Some(StepError::NoWorker) => {
+            "Waiting for the tool"
+        }
+        StepStatus::RetryWait if error == Some(StepError::PollPending) => "Polling",
+        StepStatus::RetryWait => "Retrying",
+        StepStatus::Waiting => "Waiting for the tool's result",
+        StepStatus::Started => "Running",
+        StepStatus::Pending
+        | StepStatus::Proposed
+        | StepStatus::Permitted
+        | StepStatus::Blocked
+        | StepStatus::Completed
+        | StepStatus::Failed
+        | StepStatus::Skipped
+        | StepStatus::Compensated => "Not started yet",
+    };
+    let approvers = approvers(sources, step);
+    let text = if approvers.is_empty() {
+        text.to_owned()
+    } else {
+        format!("{text}, approved by {}", list(&approvers, "and"))
+    };
+    let reasons = if step.error_code.is_some() {
+        failure::explain(sources, step)
+    } else {
+        policy_reasons(sources, step)
+    };
+    Described::new(Outcome::Running, text, reasons)
+}
+
+/// States how much of a batch has run, unless it is all or nothing.
+fn add_items(sources: Sources<'_>, batch: &BatchProgress, described: &mut Described) {
+    if batch.completed > 0 && batch.completed < batch.items {
+        described.text = format!(
+            "{} ({} of {} done)",
+            described.text, batch.completed, batch.items
+        );
+    }
+    for item in &batch.dropped {
+        let detail = format!(
+            "`{}` removed item `{}`: {}",
+            item.by, item.step_id, item.reason
+        );
+        described.reasons.add_detail(sources, &detail);
+    }
+}
+
+/// Names who can still approve: `ann or bob`, `2 of ann, bob and cat`, `an approver`.
+fn describe_missing_votes(approval: &OpenApproval) -> String {
+    let received = approval.votes.len();
+    let missing = (approval.quorum as usize).saturating_sub(received);
+    let has_voted = |id| {
+        approval
+            .votes
+            .iter()
+            .flat_map(|it| it.names())
+            .any(|it| it == id)
+    };
+    let is_excluded = |id| approval.excluded.iter().flatten().any(|it| it == id);
+    let mut names = Vec::new();
+    let mut is_open = false;
+    for eligible in &approval.eligible {
+        match eligible {
+            Eligible::Principal(id) if has_voted(id) || is_excluded(id) => {}
+            Eligible::Principal(id) => names.push(id.to_string()),
+            Eligible::Grant(grant) => match grant.strip_prefix("team.") {
+                Some(team) => names.push(format!("team {}", sanitize_text(team))),
+                None => is_open = true,
+            },
+        }
+    }
+    match (missing, received) {
+        (1, 0) if is_open || names.is_empty() => "an approver".to_owned(),
+        (1, _) if is_open || names.is_empty() => "another approver".to_owned(),
+        _ if is_open || names.is_empty() => format!("{missing} approvers"),
+        (1, _) => list(&names, "or"),
+        _ => format!("{missing} of {}", list(&names, "and")),
+    }
+}
+
+fn list(names: &[impl ToString], conjunction: &str) -> String {
+    let mut shown: Vec<_> = names
+        .iter()
+        .take(NAMES_MAX)
+        .map(ToString::to_string)
+        .collect();
+    if names.len() > NAMES_MAX {
+        shown.push(count((names.len() - NAMES_MAX) as u64, "other"));
+    }
+    match shown.split_last() {
+        Some((last, rest)) if !rest.is_empty() => {
+            format!("{} {conjunction} {last}", rest.join(", "))
+        }
+        Some(_) | None => shown.concat(),
+    }
+}

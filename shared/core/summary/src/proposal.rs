@@ -1,0 +1,241 @@
+//! Derives a summary template from an action's name and inputs, such as `Refund {amount} to {account}`.
+//!
+//! Only inputs that select what a call acts on are used. Free text, such as a reason or a message, is the requester's own
+//! account of the call.
+
+use contracts::{
+    manifest::{ActionDefinition, Effect},
+    template::{self, Template},
+};
+use serde_json::Value;
+
+/// How many objects deep inputs are searched. An imported HTTP API has most of them in `body`.
+const DEPTH_MAX: usize = 2;
+const INPUTS_MAX: usize = 256;
+const PHRASE_WORDS_MAX: usize = 8;
+
+/// What an input means to a reader.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Role {
+    Command,
+    Source,
+    Destination,
+    Recipient,
+    Account,
+    Location,
+    Query,
+    Name,
+    Id,
+}
+
+const ROLES: [(Role, &str); 8] = [
+    (Role::Command, "command cmd sql statement script"),
+    (Role::Source, "source src oldpath"),
+    (Role::Destination, "destination dest dst newpath"),
+    (
+        Role::Recipient,
+        "to recipient recipients payee beneficiary receiver channel",
+    ),
+    (Role::Account, "account iban accountnumber customer email"),
+    (
+        Role::Location,
+        "path paths filepath file files filename url uri directory folder repository repo branch table",
+    ),
+    (Role::Query, "query q pattern"),
+    (Role::Name, "name key order invoice ticket"),
+];
+
+/// Names of tools that say no more than "run".
+const RUNNING_WORDS: &str = "shell bash sh exec execute run command terminal query sql";
+
+struct Input {
+    /// As written in a placeholder.
+    name: String,
+    role: Role,
+}
+
+/// Returns the template for an action. `phrase` is its name, or a few words that start with a verb.
+pub fn template(phrase: &str, action: &ActionDefinition) -> String {
+    let mut words = words(phrase);
+    words.retain(|it| !is_listed(it, "a an the"));
+    words.truncate(PHRASE_WORDS_MAX);
+    let inputs = inputs(action);
+    let find = |role| inputs.iter().find(|it| it.role == role);
+    let phrase = capitalize(&words.join(" "));
+    let is_payment = action.amount.is_some() || action.effect == Effect::Money;
+    let mut text = phrase.clone();
+    if action.amount.is_some() {
+        text.push_str(if words.len() > 1 {
+            " of {amount}"
+        } else {
+            " {amount}"
+        });
+    }
+    let payee = find(Role::Recipient).or_else(|| {
+        let payee = find(Role::Account).or(find(Role::Destination));
+        payee.filter(|_| is_payment)
+    });
+    if let Some(command) = find(Role::Command).filter(|_| !is_payment) {
+        if words.iter().all(|it| is_listed(it, RUNNING_WORDS)) {
+            "Run".clone_into(&mut text);
+        }
+        text.extend([" `{", &command.name, "}`"]);
+    } else if let Some(payee) = payee.filter(|_| action.effect != Effect::Read) {
+        text.extend([" to {", &payee.name, "}"]);
+    } else if let Some((source, destination)) = find(Role::Source).zip(find(Role::Destination)) {
+        text.extend([" {", &source.name, "} to {", &destination.name, "}"]);
+    } else {
+        let roles = [
+            Role::Location,
+            Role::Name,
+            Role::Id,
+            Role::Account,
+            Role::Recipient,
+        ];
+        let object = roles.into_iter().find_map(find);
+        if let Some(query) = find(Role::Query) {
+            text.extend([" for {", &query.name, "}"]);
+            text.extend(object.map(|it| format!(" in {{{}}}", it.name)));
+        } else if let Some(object) = object {
+            text.push_str(&introduce(object, &words, is_payment));
+        }
+    }
+    let mut candidates = [text, phrase].into_iter();
+    candidates
+        .find(|it| Template::parse(it).is_ok())
+        .unwrap_or_else(|| "Call a tool".to_owned())
+}
+
+/// Returns whether a description is short enough to start a template.
+pub fn is_phrase(text: &str) -> bool {
+    (1..=PHRASE_WORDS_MAX).contains(&words(text).len())
+}
+
+/// Returns the clause for what a call acts on. An ID needs a noun, unless the phrase ends with it.
+fn introduce(object: &Input, phrase: &[String], is_payment: bool) -> String {
+    let field = object.name.rsplit('.').next().unwrap_or_default();
+    let mut nouns = words(field);
+    nouns.retain(|it| !is_listed(it, "id ids number name key"));
+    let is_named = |noun: &String| phrase.iter().any(|it| it.trim_end_matches('s') == noun);
+    let needs_noun = object.role != Role::Location && !nouns.iter().all(is_named);
+    // A single word is a verb, which takes the noun as its object.
+    match (needs_noun, is_payment) {
+        (true, false) if phrase.len() == 1 => format!(" {} {{{}}}", nouns.join(" "), object.name),
+        (true, _) => format!(" for {} {{{}}}", nouns.join(" "), object.name),
+        (false, true) => format!(" for {{{}}}", object.name),
+        (false, false) => format!(" {{{}}}", object.name),
+    }
+}
+
+/// Lists the inputs that have a role: first those marked as sensitive, then the required ones, then the others.
+fn inputs(action: &ActionDefinition) -> Vec<Input> {
+    let sensitive = action.sensitive_inputs.iter().flatten();
+    let marked = sensitive.filter_map(|(pointer, kind)| {
+        let tokens = pointer.split('/').skip(1).filter(|it| *it != "*");
+        let tokens: Vec<_> = tokens.collect();
+        let by_name = role(tokens.last()?);
+        let is_end = |it: &Role| matches!(it, Role::Source | Role::Destination);
+        let role = match kind.base() {
+            "recipient" if is_listed(tokens.last()?, "cc bcc") => return None,
+            "recipient" => Role::Recipient,
+            "account" if tokens.last()?.starts_with("from") => return None,
+            "account" => by_name
+                .filter(|it| *it == Role::Recipient)
+                .unwrap_or(Role::Account),
+            "url" | "path" => by_name.filter(is_end).unwrap_or(Role::Location),
+            "id" => Role::Id,
+            _ => return None,
+        };
+        let name = tokens.join(".");
+        tokens
+            .iter()
+            .all(|it| is_plain(it))
+            .then_some(Input { name, role })
+    });
+    let mut inputs: Vec<_> = marked.collect();
+    add_declared(&mut inputs, (&action.input, &action.input), "", 1);
+    inputs.retain(|it| it.name != template::AMOUNT);
+    inputs
+}
+
+fn add_declared(
+    inputs: &mut Vec<Input>,
+    (root, schema): (&Value, &Value),
+    prefix: &str,
+    depth: usize,
+) {
+    let target = schema.get("$ref").and_then(Value::as_str);
+    let schema = target
+        .and_then(|it| root.pointer(it.strip_prefix('#')?))
+        .unwrap_or(schema);
+    let required = schema.get("required").and_then(Value::as_array);
+    let properties = schema.get("properties").and_then(Value::as_object);
+    let mut properties: Vec<_> = properties.into_iter().flatten().take(INPUTS_MAX).collect();
+    properties.sort_by_key(|(name, _)| {
+        required.is_none_or(|all| all.iter().all(|it| it.as_str() != Some(name)))
+    });
+    for (name, schema) in properties.into_iter().filter(|it| is_plain(it.0)) {
+        let kind = schema.get("type").and_then(Value::as_str);
+        let role = role(name).filter(|_| !matches!(kind, Some("object" | "boolean")));
+        if let Some(role) = role {
+            let name = format!("{prefix}{name}");
+            inputs.push(Input { name, role });
+        } else if depth < DEPTH_MAX {
+            add_declared(
+                inputs,
+                (root, schema),
+                &format!("{prefix}{name}."),
+                depth + 1,
+            );
+        }
+    }
+}
+
+fn role(name: &str) -> Option<Role> {
+    let words = words(name);
+    let joined = words.concat();
+    let listed = ROLES.iter().find(|it| is_listed(&joined, it.1));
+    listed
+        .map(|it| it.0)
+        .or_else(|| match words.last()?.as_str() {
+            "id" | "ids" => Some(Role::Id),
+            "path" | "url" => Some(Role::Location),
+            "account" | "iban" if words.first()? == "to" => Some(Role::Recipient),
+            _ => None,
+        })
+}
+
+/// Returns whether a placeholder can contain this name.
+fn is_plain(name: &str) -> bool {
+    let is_allowed = |it: char| it.is_alphanumeric() || "_-".contains(it);
+    !name.is_empty() && name.chars().all(is_allowed)
+}
+
+fn is_listed(word: &str, list: &str) -> bool {
+    list.split(' ').any(|it| it == word)
+}
+
+/// Splits a name in camel case or snake case, a path or a sentence into lowercase words.
+pub fn words(name: &str) -> Vec<String> {
+    let mut spaced = String::new();
+    let mut follows_lower = false;
+    for c in name.chars() {
+        if c.is_uppercase() && follows_lower {
+            spaced.push(' ');
+        }
+        follows_lower = c.is_lowercase();
+        spaced.push(if c.is_alphanumeric() { c } else { ' ' });
+    }
+    spaced.split_whitespace().map(str::to_lowercase).collect()
+}
+
+pub(crate) fn capitalize(text: &str) -> String {
+    let mut characters = text.chars();
+    let first = characters.next().into_iter().flat_map(char::to_uppercase);
+    first.chain(characters).collect()
+}
+
+/// Returns the words of an action's name, as in `Write file`.
+pub(crate) fn phrase(name: &str) -> String {
+    capitalize(&words(name).join(" "))
+}
