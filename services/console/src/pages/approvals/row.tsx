@@ -5,9 +5,13 @@ import { type Group, idOf, requestKey, titleText, warningSummary } from '../../m
 import type { ApprovalOutcome } from '../../model/votes';
 import { OutcomeLabel } from '../../parts/approval-outcome';
 import { RequestTitle } from '../../parts/approval-summary';
+import { Risk } from '../../parts/status-icon';
 import { Age } from '../../parts/time';
 import { withQuery } from '../../router';
 import type { OpenRequest } from './use-open-request';
+
+/** Longer opening words of a title are shortened before its amount and its target. */
+const OPENING_CHARS_MAX = 16;
 
 interface Props {
   url: URL;
@@ -28,6 +32,9 @@ export function RequestRow({ url, items, outcomes, isCurrent, selected, select, 
   const outcome = outcomes.get(idOf(item));
   const isList = items.length > 1;
   const counted = pending.length > 0 ? pending : items;
+  const [opening, ...values] = item.summary?.title.parts ?? [];
+  const isWordy =
+    !isList && values.length > 0 && opening?.kind === 'text' && opening.text.length > OPENING_CHARS_MAX;
   const onClick = (event: MouseEvent) => {
     if (event.metaKey || event.ctrlKey || event.shiftKey || event.altKey) return;
     event.preventDefault();
@@ -52,12 +59,13 @@ export function RequestRow({ url, items, outcomes, isCurrent, selected, select, 
         aria-current={isCurrent || undefined}
         onClick={onClick}
       >
-        <span class="inbox-title" title={titleText(counted)}>
+        <span class={isWordy ? 'inbox-title wordy' : 'inbox-title'} title={titleText(counted)}>
           <RequestTitle item={item} list={isList ? counted : undefined} />
         </span>
         <Age at={item.openedAt} />
         <span class="inbox-meta">
           <span>{item.actorId}</span>
+          {pending.some(({ riskTier }) => riskTier === 'high') && <Risk tier="high" />}
           {!outcome && <RowWarnings items={items} outcomes={outcomes} />}
           {outcome &&
             (isList ? <span>No longer pending</span> : <OutcomeLabel item={item} outcome={outcome} />)}
