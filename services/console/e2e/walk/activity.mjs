@@ -55,7 +55,7 @@ export function activitySteps(walk) {
       await page.reload();
       await event.getByText('Waiting for approval').waitFor();
       assert.equal(
-        await page.getByRole('button', { name: 'Approve' }).count(),
+        await page.getByRole('button', { name: 'Approve', exact: true }).count(),
         0,
         'a past request takes votes',
       );

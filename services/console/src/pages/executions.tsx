@@ -32,6 +32,8 @@ export function Executions() {
   const key = JSON.stringify(filter);
 
   const [rows, setRows] = useState<ExecutionSummary[]>();
+  /** The filter that `rows` were loaded with. */
+  const [rowsKey, setRowsKey] = useState(key);
   const [fresh, setFresh] = useState<ExecutionSummary[]>([]);
   const [total, setTotal] = useState(0);
   const [next, setNext] = useState<string | null>();
@@ -50,6 +52,7 @@ export function Executions() {
   useEffect(() => {
     if (!first.value) return;
     setRows(first.value.items);
+    setRowsKey(key);
     setFresh([]);
     setTotal(first.value.total);
     setNext(first.value.nextCursor);
@@ -131,7 +134,7 @@ export function Executions() {
 
   const isFiltered = Object.values(filter).some((value) => value !== null);
   const isAll = rows !== undefined && rows.length > 0 && selected.size >= rows.length;
-  const isStale = first.isLoading && rows !== undefined;
+  const isStale = rowsKey !== key;
   return (
     <>
       <PageHeader
@@ -182,6 +185,7 @@ export function Executions() {
         <>
           <div
             class={isStale ? 'board stale' : 'board'}
+            inert={isStale}
             role="table"
             aria-label="Calls"
             aria-rowcount={total}
