@@ -207,7 +207,23 @@ spec:
       backendRefs:
         - name: projector
           port: 8080
-    # The console has its own rule, because a rule can have at most 64 matches.
+    # A rule can have at most 64 matches, so further queries and the console have their own rules.
+    - matches:
+        - path:
+            type: Exact
+            value: /v1/batch.preview
+        - path:
+            type: Exact
+            value: /v1/controlPlane.batch.preview
+        - path:
+            type: Exact
+            value: /v1/policy.prepare
+        - path:
+            type: Exact
+            value: /v1/controlPlane.policy.prepare
+      backendRefs:
+        - name: projector
+          port: 8080
     - matches:
         - path:
             type: Exact
@@ -236,6 +252,12 @@ spec:
         - path:
             type: PathPrefix
             value: /overview
+        - path:
+            type: PathPrefix
+            value: /setup
+        - path:
+            type: PathPrefix
+            value: /agents
         - path:
             type: PathPrefix
             value: /admin

@@ -43,6 +43,8 @@ mod caller_steps;
 mod causes;
 #[path = "controlplane_it/coding_hook.rs"]
 mod coding_hook;
+#[path = "controlplane_it/connections.rs"]
+mod connections;
 #[path = "controlplane_it/contexts.rs"]
 mod contexts;
 #[path = "controlplane_it/demo_runs.rs"]
@@ -111,6 +113,8 @@ mod sides;
 mod skills;
 #[path = "controlplane_it/stage.rs"]
 mod stage;
+#[path = "controlplane_it/spreadsheets.rs"]
+mod spreadsheets;
 #[path = "controlplane_it/stalling.rs"]
 mod stalling;
 #[path = "controlplane_it/store_encryption.rs"]
@@ -119,6 +123,8 @@ mod store_encryption;
 mod submit_and_wait;
 #[path = "controlplane_it/submitting.rs"]
 mod submitting;
+#[path = "controlplane_it/summaries.rs"]
+mod summaries;
 #[path = "controlplane_it/supervision.rs"]
 mod supervision;
 #[path = "controlplane_it/tasks.rs"]

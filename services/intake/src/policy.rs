@@ -4,7 +4,7 @@ use compiler::{input::one_finding, schema::findings::INVALID_VALUE};
 use contracts::{
     bundle::BundleFinding,
     canonical::Digest,
-    operations::policy::{ActivateInput, ActivateOutput, BundleStatus},
+    operations::policy::{ActivateInput, ActivateOutput, BundleStatus, MESSAGE_CHARS_MAX},
     problem::{Code, Problem},
     subject::AggregateId,
 };
@@ -17,6 +17,7 @@ pub(crate) async fn activate(
     input: ActivateInput,
 ) -> Result<ActivateOutput, Problem> {
     let by = call.resolve_actor(input.activated_by.as_ref())?;
+    let message = input.message.as_deref().map(validate_message).transpose()?;
     let hash = input.bundle.hash().map_err(|error| {
         let path = format!("/bundle{}", error.path);
         one_finding(&path, INVALID_VALUE, error.to_string())
@@ -34,7 +35,8 @@ pub(crate) async fn activate(
                 .state()
                 .check_replacement(input.based_on, hash)
                 .map_err(IntoProblem::problem)?;
-            let request = policy::request_activation(history.state(), &input.bundle, &by, now);
+            let request =
+                policy::request_activation(history.state(), &input.bundle, message, &by, now);
             request
                 .map(|(events, _)| events)
                 .map_err(|error| one_finding("/bundle", INVALID_VALUE, error.to_string()))
@@ -45,6 +47,16 @@ pub(crate) async fn activate(
         activation_outcome(history, hash)
     })
     .await
+}
+
+fn validate_message(message: &str) -> Result<&str, Problem> {
+    let message = message.trim();
+    let length = message.chars().count();
+    if (1..=MESSAGE_CHARS_MAX).contains(&length) && !message.contains(char::is_control) {
+        return Ok(message);
+    }
+    let expected = format!("must be one line of 1 to {MESSAGE_CHARS_MAX} characters");
+    Err(one_finding("/message", INVALID_VALUE, expected))
 }
 
 fn activation_outcome(history: &History<Policy>, hash: Digest) -> Outcome<ActivateOutput> {

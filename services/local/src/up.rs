@@ -12,7 +12,7 @@
 //! * [`maintenance`]: erasure runs; `erasure_schedule`: their schedule
 //! * [`child`]: process supervision; [`readiness`]: readiness checks; [`services`]: starts the services
 //! * [`bridges`]: workers that call external tools; [`drafter`]: the optional drafter
-//! * [`project`]: applies the project file, and runs its servers
+//! * [`project`]: applies the project file; [`connections`]: tools from the console; `servers`: runs both
 //! * [`gateway`]: a single address for commands and queries
 //! * [`tenants`]: the broker's users; `tenant_updates`: updates them when workspaces and principals change
 //! * [`bootstrap`]: the initial policy and its trusted publishers
@@ -24,6 +24,7 @@ pub mod bridges;
 pub mod broker;
 pub mod broker_launch;
 pub mod child;
+pub mod connections;
 pub mod directory;
 pub mod disk;
 pub mod drafter;
@@ -35,6 +36,7 @@ pub mod identities;
 pub mod maintenance;
 pub mod project;
 pub mod readiness;
+mod servers;
 pub mod services;
 pub mod setup;
 pub mod staging;
@@ -92,6 +94,7 @@ pub struct LocalControlPlane {
     /// Absent with an external broker.
     pub maintenance: Option<Maintenance>,
     bridges: Vec<bridges::RunningBridge>,
+    connections: connections::Endpoint,
     notifier: Notifier,
 }
 
@@ -278,8 +281,16 @@ async fn start_services(
     let codes = Codes::default();
     let upstreams = addresses.upstreams;
     let mcp = upstreams.mcp_endpoint(&url)?;
+    let workspace = settings.workspace.clone();
+    let connections = connections::Endpoint::new(
+        upstreams.clone(),
+        workspace,
+        directory,
+        args.allow_private_tools,
+    );
     children.start_task(|stop| {
-        gateway::serve(codes.clone(), listener, encryption, upstreams, mcp, stop)
+        let own = mcp.routes(stop.clone()).merge(connections.clone().routes());
+        gateway::serve(codes.clone(), listener, encryption, upstreams, own, stop)
     });
 
     let context = Context {
@@ -309,6 +320,7 @@ async fn start_services(
         intakes: addresses.intakes,
         maintenance: None,
         bridges,
+        connections,
         notifier,
         metrics: addresses.all.into_iter().map(metrics_url).collect(),
     })

@@ -12,10 +12,11 @@ use contracts::{
     position::Positions,
     registry::OperationName,
 };
+use rules::people::roles_of;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use crate::{FILE_NAME, loaded::Project, people::roles_of, plan::Plan, workspace::Workspace};
+use crate::{FILE_NAME, loaded::Project, plan::Plan, workspace::Workspace};
 
 /// What applying needs from its caller.
 pub trait Host {
@@ -48,8 +49,15 @@ impl<H: Host> Applier<'_, H> {
         self.set_notifications().await?;
         if self.plan.bundle != self.workspace.bundle {
             let based_on = Some(self.workspace.version);
-            let activated =
-                calls::activate_policy(self.admin, self.plan.bundle.clone(), based_on).await;
+            let message =
+                crate::changes::history_message(&self.project.file_name(), &self.plan.changes);
+            let activated = calls::activate_policy(
+                self.admin,
+                self.plan.bundle.clone(),
+                based_on,
+                Some(&message),
+            )
+            .await;
             let output = activated.map_err(explain_second_person)?;
             *self.position = output.position;
         }
@@ -232,7 +240,7 @@ impl<H: Host> Applier<'_, H> {
                 .principal(id.as_str())
                 .filter(|it| it.revoked_at.is_none());
             match existing {
-                _ if people.revoked.contains(id) => {
+                _ if people.roster.revoked.contains(id) => {
                     self.host.warn(&format!(
                         "`{id}` stays revoked: remove the name from the file"
                     ));

@@ -125,6 +125,7 @@ fn write_to(directory: &Path, bundle: &Bundle) -> std::io::Result<()> {
         slack_max_risk,
         trial,
         project,
+        console,
     } = bundle;
     let settings = Settings {
         schema,
@@ -140,6 +141,7 @@ fn write_to(directory: &Path, bundle: &Bundle) -> std::io::Result<()> {
         slack_max_risk: *slack_max_risk,
         trial,
         project: project.as_ref(),
+        console: console.as_ref(),
     };
     let text = serde_json::to_string_pretty(&settings)?;
     write(SETTINGS_FILE, &(text + "\n"))
@@ -173,6 +175,8 @@ struct Settings<'a> {
     trial: &'a BTreeSet<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     project: Option<&'a Map<String, Value>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    console: Option<&'a Map<String, Value>>,
 }
 
 pub fn read(path: &Path) -> Result<Bundle, Failure> {

@@ -3,18 +3,28 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use contracts::{bundle::Bundle, ids::ExecutionId, operations::skill::SkillStatus, plan::Verdict};
+use contracts::{
+    bundle::Bundle,
+    ids::ExecutionId,
+    operations::{policy::MESSAGE_CHARS_MAX, skill::SkillStatus},
+    plan::Verdict,
+    truncate,
+};
 use policy::{engine::Engine, exemptions::is_on_trial, survey::Survey};
+use rules::{
+    ownership::ConsoleRules,
+    people::roles_of,
+    report::{Subject, is_protection},
+    settings::settings,
+};
 use serde::Serialize;
 use serde_json::json;
 
 use crate::{
     file::Rule,
     loaded::Project,
-    plan::{Plan, declared_record, settings},
+    plan::{Plan, declared_record},
     record::Record,
-    report::Subject,
-    rules::is_protection,
     workspace::Workspace,
 };
 
@@ -43,6 +53,36 @@ impl Change {
             needs_confirmation: false,
         }
     }
+}
+
+/// Summarizes an edit of the file `name` for the policy history. Everyone who may read the policy sees the message,
+/// so it contains no commands or addresses.
+pub fn history_message(name: &str, changes: &[Change]) -> String {
+    let summarize = |change: &Change| {
+        let (sign, subject) = change.text.split_once(' ')?;
+        let verb = match sign {
+            "+" => "add",
+            "-" => "remove",
+            "~" => "change",
+            _ => return None,
+        };
+        let subject = match subject.split_once(": ") {
+            Some((noun, details)) if noun.starts_with("rule") => format!("{noun} ({details})"),
+            Some((noun, _)) => noun.to_owned(),
+            None => subject.to_owned(),
+        };
+        Some(format!("{verb} {subject}"))
+    };
+    let summaries: Vec<_> = changes.iter().filter_map(summarize).collect();
+    let message = if summaries.is_empty() {
+        format!("Apply {name}")
+    } else {
+        format!("Apply {name}: {}", summaries.join("; "))
+    };
+    truncate::with_ellipsis(
+        &message.replace(char::is_control, " "),
+        MESSAGE_CHARS_MAX - 1,
+    )
 }
 
 /// Returns the changes that are known before any server has been started, so that one confirmation covers them all.
@@ -125,6 +165,11 @@ fn declared(project: &Project, workspace: &Workspace) -> Vec<Change> {
         (&earlier.schedules, &record.schedules),
         &file.schedules,
     ));
+    if !file.rules.is_empty() {
+        let console = ConsoleRules::of(&workspace.bundle).rules;
+        let lost = console.iter().filter(|it| !file.rules.contains(it));
+        confirmed.extend(lost.map(|it| format!("- rule from the console: {}", it.describe())));
+    }
     confirmed.extend(written_changes(project, &workspace.bundle, &earlier));
     if let number @ 1.. = stranded(project, workspace).len() {
         let calls = contracts::wording::count(number as u64, "waiting call");
@@ -240,20 +285,25 @@ fn written_changes(project: &Project, active: &Bundle, earlier: &Record) -> Vec<
         .collect()
 }
 
-pub(crate) fn all(subject: &Subject<'_>, plan: &Plan, workspace: &Workspace) -> Vec<Change> {
-    let mut changes = declared(subject.project, workspace);
-    changes.extend(pinned_changes(subject, plan, workspace));
+pub(crate) fn all(
+    project: &Project,
+    subject: &Subject<'_>,
+    plan: &Plan,
+    workspace: &Workspace,
+) -> Vec<Change> {
+    let mut changes = declared(project, workspace);
+    changes.extend(pinned_changes(project, subject, plan, workspace));
     for (id, account) in plan
         .people
         .managed
         .iter()
-        .filter(|it| !plan.people.revoked.contains(it.0))
+        .filter(|it| !plan.people.roster.revoked.contains(it.0))
     {
         let existing = workspace
             .principal(id.as_str())
             .filter(|it| it.revoked_at.is_none());
         if plan.earlier.principals.contains(id)
-            && existing.is_none_or(|it| crate::people::roles_of(it) != account.roles)
+            && existing.is_none_or(|it| roles_of(it) != account.roles)
         {
             changes.push(Change::confirmed(format!(
                 "~ the roles of {id}: {}",
@@ -300,14 +350,19 @@ pub(crate) fn all(subject: &Subject<'_>, plan: &Plan, workspace: &Workspace) -> 
 }
 
 /// Describes how the actions in the lock file differ from the installed ones.
-fn pinned_changes(subject: &Subject<'_>, plan: &Plan, workspace: &Workspace) -> Vec<Change> {
+fn pinned_changes(
+    project: &Project,
+    subject: &Subject<'_>,
+    plan: &Plan,
+    workspace: &Workspace,
+) -> Vec<Change> {
     let mut changes = Vec::new();
-    for entry in subject.project.entries() {
+    for entry in project.entries() {
         let name = entry.name;
         let Some(earlier) = plan.earlier.tools.get(name) else {
             continue;
         };
-        if crate::plan::is_reloaded(subject.project, workspace, name)
+        if crate::plan::is_reloaded(project, workspace, name)
             || plan
                 .tools
                 .get(name)

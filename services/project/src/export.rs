@@ -18,14 +18,17 @@ use contracts::{
     registry::Role,
 };
 use policy::defaults::default_bundle;
+use rules::{
+    ownership::ConsoleRules,
+    people::roles_of,
+    settings::{set, settings},
+};
 use serde_json::{Value, json};
 
 use crate::{
     clients::conversion::Converter,
     file::{ProjectFile, Schedule, Text, Tool},
     lock::Lock,
-    people::roles_of,
-    plan::{set, settings},
     record::Record,
     tools::{Entry, skills::read_imported},
     workspace::Workspace,
@@ -124,9 +127,16 @@ impl Export {
 
     fn add_policy(&mut self, active: &Bundle, record: &Record) -> Result<(), Failure> {
         let defaults = json!(default_bundle());
+        let mut generated = record.generated.clone();
+        // If their Cedar was edited, the rules no longer describe it, so it is exported as it is.
+        let console = ConsoleRules::of(active);
+        if self.file.rules.is_empty() && console.describes(active) {
+            self.file.rules = console.rules;
+            generated.extend(console.generated);
+        }
         let mut own = json!({});
         for (at, value) in settings(active) {
-            if !record.generated.contains(&at) && defaults.pointer(&at) != Some(&value) {
+            if !generated.contains(&at) && defaults.pointer(&at) != Some(&value) {
                 set(&mut own, &at, Some(value));
             }
         }

@@ -1,11 +1,11 @@
 //! The format of the project file. Its JSON Schema is generated from these types.
 
-use std::{collections::BTreeMap, fmt, path::PathBuf};
+use std::{collections::BTreeMap, path::PathBuf};
 
 use bridge::file::{Auth, Tls};
+pub use contracts::rule::{Budget, Rule, Text};
 use contracts::{
     ids::{ActionName, DestinationName, PrincipalId, ScheduleId, SkillKey},
-    limit::InputValue,
     manifest::{AmountPointer, DeclaredRisk, Effect},
     notice::Trigger,
     operations::several::Several,
@@ -111,29 +111,12 @@ pub enum CommandLine {
     Words(Vec<Text>),
 }
 
-/// A string. A number or a boolean needs no quotes.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(untagged)]
-pub enum Text {
-    String(String),
-    Integer(i64),
-    Boolean(bool),
-}
-
-impl fmt::Display for Text {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::String(it) => it.fmt(f),
-            Self::Integer(it) => it.fmt(f),
-            Self::Boolean(it) => it.fmt(f),
-        }
-    }
-}
-
 /// Fields that replace those of an action in the manifest.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, rename_all = "camelCase", deny_unknown_fields)]
 pub struct Override {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub summary: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub effect: Option<Effect>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -148,91 +131,6 @@ pub struct Override {
     pub trusted_outputs: Option<FieldKinds>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub timeout_ms: Option<u64>,
-}
-
-/// A rule. Set one of `allow`, `ask` and `deny` to tools such as `files/write_file`, `files/read_*` or `"*"`. All other
-/// conditions must hold too.
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
-#[serde(default, rename_all = "camelCase", deny_unknown_fields)]
-pub struct Rule {
-    /// Runs the calls automatically.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub allow: Option<Several<String>>,
-    /// Requires approval.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub ask: Option<Several<String>>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub deny: Option<Several<String>>,
-    /// Matches only the tools that read, or only all others.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub only: Option<Access>,
-    /// Conditions by argument. `body.country` is a nested argument.
-    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    pub when: BTreeMap<String, Condition>,
-    /// `up to 50 EUR`, or `over 50 EUR`, which also matches other currencies and unknown amounts.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub amount: Option<Text>,
-    /// The agents or people that make the call.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub agent: Option<Several<PrincipalId>>,
-    /// The end users that the agent acts for.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub user: Option<Several<String>>,
-    /// For `allow`: `20 per hour`, `500 EUR per day` or `5 per month per agent`. Further calls do not match.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub limit: Option<Text>,
-    /// For `ask`: the teams and people who decide. The default is any approver.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub approvers: Option<Several<String>>,
-    /// For `ask`: the number of approvers who must agree.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schemars(range(min = 1, max = 20))]
-    pub quorum: Option<u32>,
-    /// The explanation that agents and approvers see.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schemars(length(min = 1, max = 250))]
-    pub reason: Option<String>,
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase")]
-pub enum Access {
-    Reads,
-    Writes,
-}
-
-/// A value, a list of values, or tests. An argument that is absent does not match.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
-#[serde(untagged)]
-pub enum Condition {
-    Values(Several<InputValue>),
-    Tests(Tests),
-}
-
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
-#[serde(default, rename_all = "camelCase", deny_unknown_fields)]
-pub struct Tests {
-    /// A path that is one of these folders, or inside one.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub under: Option<Several<String>>,
-    /// A URL or an email address in one of these domains, or in a subdomain.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub domain: Option<Several<String>>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub starts_with: Option<Several<String>>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub min: Option<i64>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub max: Option<i64>,
-}
-
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase", deny_unknown_fields)]
-pub struct Budget {
-    /// The tools whose calls count, as in a rule.
-    pub tools: Several<String>,
-    /// As in a rule, but approved calls count too, and further calls are denied.
-    pub limit: Text,
 }
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]

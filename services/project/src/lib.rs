@@ -4,7 +4,7 @@
 //! * [`file`]: the file's format; [`source`]: its text, and errors with line numbers; `variables`: `${…}`
 //! * [`lock`]: the pinned tools; [`loaded`]: both files together
 //! * [`tools`]: from a tool's entry to its manifests and its server
-//! * `rules`: from rules and budgets to Cedar; [`people`]: users, agents and teams
+//! * `rules`: the policies of the file, which the crate `rules` compiles; [`people`]: users, agents and teams
 //! * [`workspace`]: the current state of a workspace; [`record`]: what the file manages in it
 //! * [`plan`]: the wanted state; [`changes`]: how it differs; [`report`]: what it decides for each tool
 //! * [`apply`]: makes the changes
@@ -22,30 +22,18 @@ pub mod lock;
 pub mod people;
 pub mod plan;
 pub mod record;
-pub mod report;
 mod rules;
 pub mod source;
 pub mod tools;
 mod variables;
 pub mod workspace;
 
-use contracts::operations::execution::{ExecutionRecord, StepSummary};
+pub use contracts::operations::intent::CONFIRMATION_CHANNEL;
+
+pub use ::rules::{people::LOCAL_APPROVER, report};
 
 pub const FILE_NAME: &str = "controlplane.yaml";
 pub const LOCK_NAME: &str = "controlplane.lock";
 
 /// The directory for secrets and backups next to the project file. Git ignores it.
 pub const PRIVATE_DIRECTORY: &str = ".control-plane-private";
-
-/// The channel of the intents that request confirmation of an edit.
-pub const CONFIRMATION_CHANNEL: &str = "project";
-
-/// The identity of the person who runs `up`.
-pub const LOCAL_APPROVER: &str = "approver";
-
-/// Returns whether a step requests the confirmation of an edit. An agent can name any channel, but cannot disguise a
-/// call with it, because `core.echo` has no effect.
-pub fn is_confirmation(record: &ExecutionRecord, step: &StepSummary) -> bool {
-    record.channel_key.as_deref() == Some(CONFIRMATION_CHANNEL)
-        && step.uses.key.as_str() == "core.echo"
-}

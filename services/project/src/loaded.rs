@@ -49,13 +49,21 @@ impl Project {
         };
         let entries = project.entries().filter_map(|it| it.validate().err());
         let problems: Vec<_> = entries
-            .chain(crate::rules::validate(&project.file))
+            .chain(rules::compile::validate(
+                &project.file.rules,
+                &project.file.budgets,
+            ))
             .collect();
         if problems.is_empty() {
             Ok(project)
         } else {
             Err(project.source.failure(&problems))
         }
+    }
+
+    pub fn file_name(&self) -> String {
+        let name = self.source.path.file_name().unwrap_or_default();
+        name.to_string_lossy().into_owned()
     }
 
     pub fn entries(&self) -> impl Iterator<Item = Entry<'_>> {

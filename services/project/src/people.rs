@@ -3,19 +3,18 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use contracts::{
-    facts::{ActorType, Eligible},
+    facts::ActorType,
     ids::PrincipalId,
-    operations::principal::PrincipalSummary,
     pointer,
     principal::{PrincipalSource, effective_grants},
-    registry::{Grant, Role},
+    registry::Role,
 };
+use rules::people::{Roster, is_from_provider, roles_of};
 
 use crate::{
-    LOCAL_APPROVER,
     file::ProjectFile,
     record::Record,
-    source::{Problem, alternatives},
+    source::Problem,
     workspace::{Location, Workspace},
 };
 
@@ -29,13 +28,8 @@ pub struct Account {
 #[derive(Debug, Clone)]
 pub struct People {
     pub managed: BTreeMap<PrincipalId, Account>,
-    /// Those of `managed` that an operator has revoked. The file does not bring them back.
-    pub revoked: BTreeSet<PrincipalId>,
-    /// The type and the grants of everyone, once the file is applied.
-    known: BTreeMap<PrincipalId, (ActorType, BTreeSet<String>)>,
-    teams: BTreeMap<String, Vec<PrincipalId>>,
-    /// Whether the person who runs `up` works alone, and so decides for every team.
-    is_alone: bool,
+    /// Everyone, once the file is applied.
+    pub roster: Roster,
 }
 
 impl People {
@@ -100,109 +94,17 @@ impl People {
             let grants = effective_grants(account.kind, &account.roles, &own.unwrap_or_default());
             known.insert(id.clone(), (account.kind, grants));
         }
-        Ok(Self {
-            managed,
+        let roster = Roster {
+            is_declared: true,
             revoked,
             known,
             teams: file.teams.clone(),
             is_alone: workspace.location == Location::Local
                 && file.teams.is_empty()
                 && file.people.is_empty(),
-        })
-    }
-
-    /// Returns the type of the principal that a rule names as its `agent`.
-    pub(crate) fn kind(&self, id: &PrincipalId) -> Result<ActorType, String> {
-        match self.known.get(id) {
-            Some((kind, _)) => Ok(*kind),
-            None if self.revoked.contains(id) || is_from_provider(id) => Ok(ActorType::Agent),
-            None => Err(format!(
-                "unknown agent `{id}`: add it to `agents`, or {}",
-                alternatives(id.as_str(), self.known.keys())
-            )),
-        }
-    }
-
-    /// Resolves a team, a person or `grant:NAME`. Also returns whether the local approver decides in its place.
-    pub(crate) fn approvers(&self, name: &str) -> Result<(BTreeSet<Eligible>, bool), String> {
-        let team_grant = Eligible::Grant(format!("team.{name}"));
-        let id = name.parse::<PrincipalId>().ok();
-        let eligible = if let Some(members) = self.teams.get(name) {
-            members.iter().cloned().map(Eligible::Principal).collect()
-        } else if let Some(grant) = name.strip_prefix("grant:") {
-            [Eligible::Grant(grant.to_owned())].into()
-        } else if let Some(id) = id.filter(|it| self.known.contains_key(it) || is_from_provider(it))
-        {
-            [Eligible::Principal(id)].into()
-        } else if self.voters(&[team_grant.clone()].into()) > 0 {
-            [team_grant].into()
-        } else if self.is_alone {
-            return Ok((
-                LOCAL_APPROVER
-                    .parse()
-                    .map(Eligible::Principal)
-                    .into_iter()
-                    .collect(),
-                true,
-            ));
-        } else {
-            let people = self
-                .managed
-                .iter()
-                .filter(|(_, it)| it.kind == ActorType::User);
-            let known = self
-                .teams
-                .keys()
-                .map(String::as_str)
-                .chain(people.map(|(id, _)| id.as_str()));
-            return Err(format!(
-                "unknown team `{name}`: add it to `teams`, or {}",
-                alternatives(name, known)
-            ));
         };
-        Ok((eligible, false))
+        Ok(Self { managed, roster })
     }
-
-    /// Counts those who could approve. The users of an identity provider are assumed to be able to.
-    pub(crate) fn voters(&self, eligible: &BTreeSet<Eligible>) -> usize {
-        let can_vote = |(id, (_, grants)): &(&PrincipalId, &(ActorType, BTreeSet<String>))| {
-            grants.contains(Grant::ExecutionApprove.as_str())
-                && eligible.iter().any(|it| match it {
-                    Eligible::Grant(grant) => grants.contains(grant),
-                    Eligible::Principal(named) => named == *id,
-                })
-        };
-        let is_external =
-            |it: &&Eligible| matches!(it, Eligible::Principal(id) if is_from_provider(id));
-        self.known.iter().filter(can_vote).count() + eligible.iter().filter(is_external).count()
-    }
-
-    /// Names approvers as the file does.
-    pub(crate) fn describe(&self, eligible: &BTreeSet<Eligible>) -> String {
-        let is_team = |members: &[PrincipalId]| {
-            members
-                .iter()
-                .cloned()
-                .map(Eligible::Principal)
-                .collect::<BTreeSet<_>>()
-                == *eligible
-        };
-        match self.teams.iter().find(|(_, members)| is_team(members)) {
-            Some((name, _)) => name.clone(),
-            None => describe_approvers(eligible),
-        }
-    }
-}
-
-pub fn describe_approvers(eligible: &BTreeSet<Eligible>) -> String {
-    let names = eligible.iter().map(|it| match it {
-        Eligible::Grant(grant) if grant == Grant::ExecutionApprove.as_str() => {
-            "any approver".to_owned()
-        }
-        Eligible::Grant(grant) => format!("anyone with {grant}"),
-        Eligible::Principal(id) => id.to_string(),
-    });
-    names.collect::<Vec<_>>().join(" or ")
 }
 
 /// Returns everyone that the file mentions, each with the JSON pointer to their entry.
@@ -240,17 +142,4 @@ fn declared(file: &ProjectFile) -> BTreeMap<PrincipalId, (String, Account)> {
         declared.insert(id.clone(), ("/agents".to_owned(), agent));
     }
     declared
-}
-
-pub(crate) fn roles_of(principal: &PrincipalSummary) -> BTreeSet<Role> {
-    principal
-        .roles
-        .iter()
-        .filter_map(|it| it.parse().ok())
-        .collect()
-}
-
-/// The users of an identity provider are named `<provider>:<subject>`.
-fn is_from_provider(id: &PrincipalId) -> bool {
-    id.as_str().contains(':')
 }

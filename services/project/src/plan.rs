@@ -12,8 +12,15 @@ use contracts::{
     pointer,
 };
 use domain::schedule::timing::{self, Timing};
-use policy::{defaults::default_bundle, survey::Tool};
-use serde_json::{Value, json};
+use policy::survey::Tool;
+use rules::{
+    compile::Compiled,
+    ownership::{ConsoleRules, PROJECT_FILE},
+    report::{self, Row},
+    scope::{Action, Skill, add_installed},
+    settings::{admit_approvers, reset, set, settings},
+};
+use serde_json::json;
 
 use crate::{
     changes::{self, Change},
@@ -21,15 +28,10 @@ use crate::{
     loaded::Project,
     people::People,
     record::{Record, RecordedTool},
-    report::{self, Row},
-    rules::{self, Action, Compiled, POLICY_FILE, Skill},
     source::{Problem, alternatives},
-    tools::{Paths, skills::Skills},
+    tools::skills::Skills,
     workspace::{Location, Workspace},
 };
-
-/// In the default policies of earlier releases, this line kept other policies from naming approvers.
-const DEFAULT_APPROVERS: &str = "@approvers(\"grant:execution.approve\")\n";
 
 #[derive(Debug)]
 pub struct Plan {
@@ -64,7 +66,7 @@ impl Plan {
         let tools: BTreeMap<_, _> = tools.into_iter().collect();
         let skills = known_skills(project, &tools, workspace, &earlier);
         let people = People::of(&project.file, workspace, &earlier)?;
-        let compiled = rules::compile(project, &skills, &people, workspace.location)?;
+        let compiled = crate::rules::compile(project, &skills, &people.roster, workspace.location)?;
         let schedules = collect(
             project
                 .file
@@ -81,17 +83,19 @@ impl Plan {
                 .collect::<Vec<_>>()
         })?;
         let subject = report::Subject {
-            project,
+            rules: &project.file.rules,
+            written: &project.cedar.policies,
             engine: &engine,
             origins: &compiled.origins,
             skills: &skills,
-            people: &people,
+            people: &people.roster,
             location: workspace.location,
         };
         let report = report::review(&subject)?;
         let secrets = project.entries().flat_map(|it| it.literal_secrets());
         let warnings = secrets
             .chain(compiled.warnings.clone())
+            .chain(report.bypasses)
             .map(|it| project.source.describe(&it));
         let mut plan = Self {
             warnings: warnings.chain(report.warnings).collect(),
@@ -105,7 +109,7 @@ impl Plan {
             record,
             earlier,
         };
-        plan.changes = changes::all(&subject, &plan, workspace);
+        plan.changes = changes::all(project, &subject, &plan, workspace);
         let mut ineffective = report.ineffective;
         ineffective.extend(compiled.ineffective.clone());
         // A `deny` that is added in an emergency must take effect, even though it shadows other rules.
@@ -179,27 +183,11 @@ fn known_skills(
         }
     }
     let managed: BTreeSet<SkillKey> = known.keys().chain(earlier.skills()).cloned().collect();
-    for listed in workspace
-        .actions
-        .iter()
-        .filter(|it| !managed.contains(&it.skill_key))
-    {
-        let key = &listed.skill_key;
-        let whole = known
-            .keys()
-            .find(|it| domain::skill::part_number(it, key.as_str()).is_some());
-        let name = whole.unwrap_or(key).clone();
-        let skill = known.entry(key.clone()).or_insert_with(|| Skill {
-            key: key.clone(),
-            name,
-            paths: Paths::default(),
-            actions: Vec::new(),
-        });
-        skill.actions.push(Action {
-            tool: Tool::of(listed),
-            listed: listed.clone(),
-        });
-    }
+    let installed = workspace.actions.iter();
+    add_installed(
+        &mut known,
+        installed.filter(|it| !managed.contains(&it.skill_key)),
+    );
     known.into_values().collect()
 }
 
@@ -297,6 +285,7 @@ fn record(project: &Project, tools: &BTreeMap<SkillKey, Skills>, people: &People
     Record {
         tools: tools.collect(),
         principals: people.managed.keys().cloned().collect(),
+        file: Some(project.file_name()).filter(|it| it != crate::FILE_NAME),
         ..declared_record(&project.file)
     }
 }
@@ -330,11 +319,14 @@ fn merge(
     earlier: &Record,
     record: &mut Record,
 ) -> Result<Bundle, Vec<Problem>> {
-    let defaults = default_bundle();
-    let default_values = json!(defaults);
     let mut merged = json!(active);
-    for at in earlier.generated.iter().chain(&earlier.written) {
-        set(&mut merged, at, default_values.pointer(at).cloned());
+    reset(
+        &mut merged,
+        earlier.generated.iter().chain(&earlier.written),
+    );
+    // A workspace has one list of rules.
+    if !project.file.rules.is_empty() {
+        ConsoleRules::of(active).remove_from(&mut merged);
     }
     let written = written_bundle(project);
     for (part, pointers) in [
@@ -348,15 +340,7 @@ fn merge(
     }
     let mut bundle: Bundle = serde_json::from_value(merged)
         .map_err(|error| vec![Problem::new("/cedar", error.to_string())])?;
-    if project.file.rules.iter().any(|it| it.approvers.is_some()) {
-        let own = bundle
-            .policies
-            .iter_mut()
-            .filter(|(name, _)| defaults.policies.contains_key(*name));
-        for (_, text) in own {
-            *text = text.replace(DEFAULT_APPROVERS, "");
-        }
-    }
+    admit_approvers(&mut bundle, &project.file.rules);
     bundle.project = record.to_fields();
     Ok(bundle)
 }
@@ -373,51 +357,13 @@ pub(crate) fn written_bundle(project: &Project) -> Bundle {
     }
 }
 
-/// Returns the entries of a bundle by JSON pointer. The trusted keys belong to a control plane, and are never shared.
-pub(crate) fn settings(bundle: &Bundle) -> Vec<(String, Value)> {
-    let mut entries = Vec::new();
-    for (field, value) in json!(bundle).as_object().cloned().unwrap_or_default() {
-        let at = pointer::join("", &field);
-        match value {
-            _ if field == "trust" || field == "project" => {}
-            Value::Object(table) => entries.extend(
-                table
-                    .into_iter()
-                    .map(|(name, it)| (pointer::join(&at, &name), it)),
-            ),
-            Value::Null
-            | Value::Bool(_)
-            | Value::Number(_)
-            | Value::String(_)
-            | Value::Array(_) => entries.push((at, value)),
-        }
-    }
-    entries
-}
-
-/// Sets or removes a field of a bundle, or an entry in one of its tables.
-pub(crate) fn set(bundle: &mut Value, at: &str, value: Option<Value>) {
-    let mut tokens: Vec<String> = pointer::tokens(at).collect();
-    let name = tokens.pop().unwrap_or_default();
-    let mut table = bundle.as_object_mut();
-    for token in tokens {
-        table = table.and_then(|it| it.entry(token).or_insert_with(|| json!({})).as_object_mut());
-    }
-    if let Some(table) = table {
-        match value {
-            Some(value) => table.insert(name, value),
-            None => table.remove(&name),
-        };
-    }
-}
-
 /// Attributes an error in the bundle to the part of the file that caused it.
 fn locate(finding: &BundleFinding, bundle: &Bundle, compiled: &Compiled) -> Problem {
     let (found, _) = offline::diagnostics::locate(bundle, finding);
     let message = &found.message;
     match found.file.as_deref() {
-        Some(POLICY_FILE) => {
-            let text = bundle.policies.get(POLICY_FILE).map_or("", String::as_str);
+        Some(PROJECT_FILE) => {
+            let text = bundle.policies.get(PROJECT_FILE).map_or("", String::as_str);
             let before = text.lines().take(found.line.unwrap_or(0) as usize);
             let id = before
                 .filter_map(|it| it.strip_prefix("@id(\"")?.strip_suffix("\")"))

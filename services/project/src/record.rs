@@ -16,6 +16,9 @@ use crate::file::ProjectFile;
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub struct Record {
+    /// The name of the file, unless it is the usual one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub file: Option<String>,
     /// The file, without its tools, notifications and schedules.
     pub declared: ProjectFile,
     pub tools: BTreeMap<SkillKey, RecordedTool>,

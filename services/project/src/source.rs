@@ -7,7 +7,8 @@ use std::{
 
 use client::{failure::Failure, input::read_normalized};
 use compiler::input::parse_with_schema;
-use contracts::{canonical::parsing::file, pointer, wording::edit_distance};
+use contracts::{canonical::parsing::file, pointer};
+pub use rules::problem::{Problem, alternatives};
 use serde::de::{self, DeserializeSeed, Deserializer, IgnoredAny, MapAccess, SeqAccess, Visitor};
 use serde_json::{Map, Value};
 
@@ -15,26 +16,6 @@ use crate::file::ProjectFile;
 
 /// The maximum size of a project file: several thousand rules.
 const BYTES_MAX: u64 = 1024 * 1024;
-
-/// The number of alternatives that an error lists.
-const LISTED_MAX: usize = 8;
-
-/// An error or a warning about one value in the file.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Problem {
-    /// The JSON pointer to the value.
-    pub at: String,
-    pub message: String,
-}
-
-impl Problem {
-    pub fn new(at: impl Into<String>, message: impl Into<String>) -> Self {
-        Self {
-            at: at.into(),
-            message: message.into(),
-        }
-    }
-}
 
 #[derive(Debug, Clone)]
 pub struct Source {
@@ -201,30 +182,5 @@ impl Visitor<'_> for Key<'_> {
             return Err(E::custom("found"));
         }
         Ok(key == self.name)
-    }
-}
-
-/// Suggests the name that was probably meant, or else lists the closest ones.
-pub fn alternatives(unknown: &str, known: impl IntoIterator<Item = impl fmt::Display>) -> String {
-    let known = known.into_iter().map(|it| it.to_string());
-    let mut known: Vec<_> = known.map(|it| (edit_distance(&it, unknown), it)).collect();
-    known.sort();
-    known.dedup();
-    match known.first() {
-        None => "there are none".to_owned(),
-        Some((..=2, closest)) => format!("did you mean `{closest}`?"),
-        Some(_) => {
-            let names: Vec<_> = known
-                .iter()
-                .take(LISTED_MAX)
-                .map(|it| format!("`{}`", it.1))
-                .collect();
-            let more = if known.len() > LISTED_MAX {
-                ", …"
-            } else {
-                ""
-            };
-            format!("use one of {}{more}", names.join(", "))
-        }
     }
 }

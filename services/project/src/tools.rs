@@ -13,7 +13,7 @@ use std::{collections::BTreeMap, fs, path::Path};
 use bridge::file::{McpServer, Remote, Setting};
 use contracts::{canonical::Digest, facts::facts_digest, ids::SkillKey, pointer};
 
-pub use self::command::{Paths, is_filesystem_server, join_words};
+pub use self::command::{is_filesystem_server, join_words};
 use crate::{
     file::{Text, Tool},
     lock::Pinned,

@@ -23,15 +23,8 @@ use contracts::{
     registry::{OperationName, Role},
 };
 use domain::policy::NO_POLICY;
+pub use rules::compile::Location;
 use serde_json::json;
-
-/// Who runs the project's servers.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Location {
-    /// `up`, on the machine that has the project file.
-    Local,
-    Remote,
-}
 
 #[derive(Debug, Clone)]
 pub struct Workspace {

@@ -15,6 +15,8 @@
 mod changes;
 #[path = "project/clients.rs"]
 mod clients;
+#[path = "project/console.rs"]
+mod console;
 #[path = "project/errors.rs"]
 mod errors;
 #[path = "project/first_match.rs"]

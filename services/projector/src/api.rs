@@ -126,7 +126,9 @@ async fn handle_named_query(
     }
     let input = match method {
         Method::GET => input::from_query(name.entry(), &uri)?,
-        Method::POST if name == OperationName::SkillVerify => {
+        Method::POST
+            if [OperationName::SkillVerify, OperationName::BatchPreview].contains(&name) =>
+        {
             admitted
                 .read_large_object(&caller.headers, body, parsing::Reader::DOCUMENT)
                 .await?
@@ -310,6 +312,7 @@ async fn dispatch_query(
         OperationName::PolicyGet => respond!(query::policy::bundles::get),
         OperationName::PolicyList => respond!(query::policy::bundles::list),
         OperationName::PolicySimulate => respond!(simulation::simulate),
+        OperationName::PolicyPrepare => respond!(query::policy::prepare::prepare),
         OperationName::PolicyCheck => respond!(query::policy::check::check),
         OperationName::OverviewGet => respond!(query::overview::get),
         OperationName::TaskApprovalList => respond!(query::task_list::standing_approvals),
@@ -329,6 +332,7 @@ async fn dispatch_query(
         OperationName::SkillList => respond!(query::skill::list),
         OperationName::SkillVerify => respond!(query::skill::verify),
         OperationName::ActionList => respond!(query::action::list),
+        OperationName::BatchPreview => respond!(query::batch::preview),
         OperationName::IncidentList => respond!(query::incident::list),
         OperationName::HealthGet => respond!(query::health::get),
         OperationName::ApprovalList => respond!(query::approval::list),

@@ -41,7 +41,7 @@ const CHECKPOINT_PAGES: &str = "4096";
 
 /// The version of the projection logic that derives rows from events. Increment it whenever that logic changes.
 /// When a database is opened, rows from a different version are deleted and rebuilt from the log.
-const PROJECTION_VERSION: i64 = 18;
+const PROJECTION_VERSION: i64 = 20;
 
 /// The statements that delete every row whose content depends on [`PROJECTION_VERSION`].
 const CLEAR_STATEMENTS: [&str; 20] = [
@@ -237,6 +237,8 @@ fn migrations() -> Migrator {
         "0021_erased_executions",
         "0022_overview",
         "0023_similar_effects",
+        "0024_policy_messages",
+        "0025_summaries",
     ];
     let migrations = (1..).zip(files).map(|(version, (name, sql))| {
         Migration::new(

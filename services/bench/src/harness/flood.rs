@@ -139,7 +139,7 @@ impl BenchEnvironment {
         let active = catalogue.active_policy(&plane.context.workspace);
         let bundle = active.map(|it| it.bundle.as_ref().clone());
         let admin = flood.clients.first().context("the flood has no client")?;
-        calls::activate_policy(admin, bundle.context("no policy is active")?, None).await?;
+        calls::activate_policy(admin, bundle.context("no policy is active")?, None, None).await?;
 
         let mut samples = Samples::default();
         for number in 1..=conditions.rounds {

@@ -48,6 +48,9 @@ pub enum Command {
         /// Fail unless this bundle is active [default: the one that was active at `policy get --write`]
         #[arg(long, value_name = "HASH")]
         based_on: Option<Digest>,
+        /// What the bundle changes, and why, for `policy list` and the console
+        #[arg(long, short, value_name = "TEXT")]
+        message: Option<String>,
     },
     /// Evaluate past executions against a bundle and report the verdicts that would change
     Simulate(simulate::Args),
@@ -101,7 +104,11 @@ pub enum Command {
 
 pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
     match command {
-        Command::Activate { bundle, based_on } => activate(global, &bundle, based_on).await,
+        Command::Activate {
+            bundle,
+            based_on,
+            message,
+        } => activate(global, &bundle, based_on, message.as_deref()).await,
         Command::Simulate(args) => simulate::run(args, global).await,
         Command::Test(args) => test::run(&args, global.screen()).await,
         Command::Check { bundle, strict } => {
@@ -160,6 +167,7 @@ async fn activate(
     global: &GlobalArgs,
     name: &str,
     based_on: Option<Digest>,
+    message: Option<&str>,
 ) -> Result<(), Failure> {
     let session = global.session("admin")?;
     let api = &session.api;
@@ -189,7 +197,7 @@ async fn activate(
         None => exported_base(api, path, &written).await?,
     };
     let based_on = based_on.or(current);
-    let output = activate_policy(api, bundle.clone(), based_on)
+    let output = activate_policy(api, bundle.clone(), based_on, message)
         .await
         .map_err(|failure| base_version::explain_conflict(failure, "policy get --write DIR"))?;
     base_version::advance(screen, path, output.hash);
@@ -286,10 +294,11 @@ async fn list(global: &GlobalArgs, limit: u32, at_least: Option<Positions>) -> R
                 format_time(item.answered_at),
                 format_time(item.replaced_at),
                 item.hash.to_string(),
+                sanitize_text(item.message.as_deref().unwrap_or_default()),
             ]
         };
         let rows: Vec<_> = output.items.iter().map(row).collect();
-        let headings = ["STATUS", "REQUESTED BY", "FROM", "UNTIL", "HASH"];
+        let headings = ["STATUS", "REQUESTED BY", "FROM", "UNTIL", "HASH", "MESSAGE"];
         let table = screen.table(&headings, &rows);
         let summary = format!("{} of {}", rows.len(), output.total);
         format!("{table}\n{}", screen.faint(&summary))
@@ -301,8 +310,10 @@ fn render_bundle(screen: Screen, bundle: &BundleSummary) -> String {
     let by = sanitize_text(bundle.requested_by.as_str());
     let status = bundle.status.as_str();
     let at = bundle.requested_at;
+    let message = bundle.message.as_deref();
+    let message = message.map_or(String::new(), |it| format!(": {}", sanitize_text(it)));
     format!(
-        "{}  {}\nrequested by {by} at {at}",
+        "{}  {}\nrequested by {by} at {at}{message}",
         screen.state(status),
         bundle.hash
     )

@@ -7,6 +7,7 @@ use local::up::{
     LocalControlPlane,
     args::Args,
     child::Children,
+    connections::Connections,
     directory::Directory,
     identities::{AGENT_HOST, DESKTOP_AGENT, MCP_CLIENT},
     project::{Reloader, Startup},
@@ -40,6 +41,7 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
             .run_until_stopped(Box::pin(start(&directory, &args, screen, &mut children)))
             .await?;
         let mut reloader = Reloader::new(&startup, &directory, &plane, &children)?;
+        let mut connections = Connections::new(&directory, &plane, &children)?;
         let serving = async {
             let plan = Box::pin(reloader.start(startup)).await;
             for warning in reloader
@@ -70,8 +72,9 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
         let result = tokio::select! {
             () = stop.wait() => Ok(()),
             failure = Box::pin(serving) => Err(failure),
+            never = Box::pin(connections.run()) => match never {},
         };
-        reloader.stop().await;
+        tokio::join!(reloader.stop(), connections.stop());
         result
     }
     .await;

@@ -98,6 +98,7 @@ async fn create(args: CreateArgs, global: &GlobalArgs) -> Result<(), Failure> {
             &api,
             initial_bundle(current.keys.as_deref())?,
             Some(domain::policy::NO_POLICY),
+            Some("Start with the default policy"),
         )
         .await?;
         output.workspace.has_policy = true;

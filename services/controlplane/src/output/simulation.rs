@@ -9,11 +9,14 @@ use client::failure::Failure;
 use contracts::{
     bundle::Bundle,
     canonical::Digest,
-    facts::{Eligible, StepVerdict},
-    operations::policy::{
-        Change, ChangedStep, ChangedVerdict, Ruling, SimulateInput, SimulateOutput,
+    facts::{Amount, Eligible, StepVerdict},
+    operations::{
+        policy::{Change, ChangedStep, ChangedVerdict, Ruling, SimulateInput, SimulateOutput},
+        summary::{CallSummary, Outcome},
     },
+    plan::Verdict,
     registry::OperationName,
+    wording::format_money,
 };
 use terminal::{
     screen::{Screen, count, is_closed, sanitize_text},
@@ -34,6 +37,45 @@ struct SimulationTotals {
     changed: BTreeMap<(Change, String, String), u64>,
     /// The most recent executions whose verdict became looser or stricter, shown as examples.
     examples: BTreeMap<Change, Vec<ChangedVerdict>>,
+    /// The calls that would start to run without approval.
+    automatic: Calls,
+    /// Those of them that a person rejected.
+    rejected: Calls,
+    rejected_examples: Vec<String>,
+}
+
+/// A number of calls, and the money that they move.
+#[derive(Default)]
+struct Calls {
+    number: u64,
+    /// Minor units, by currency.
+    money: BTreeMap<String, i64>,
+}
+
+impl Calls {
+    fn add(&mut self, call: Option<&CallSummary>) {
+        self.number += 1;
+        if let Some(amount) = call.and_then(|it| it.amount.as_ref()) {
+            let total = self.money.entry(amount.currency.clone()).or_default();
+            *total = total.saturating_add(amount.minor);
+        }
+    }
+
+    fn render(&self) -> String {
+        let calls = count(self.number, "call");
+        let amounts = self.money.iter().map(|(currency, minor)| {
+            format_money(&Amount {
+                minor: *minor,
+                currency: sanitize_text(currency),
+            })
+        });
+        let amounts: Vec<_> = amounts.collect();
+        if amounts.is_empty() {
+            calls
+        } else {
+            format!("{calls} for {}", amounts.join(" and "))
+        }
+    }
 }
 
 /// Returns the request for all executions.
@@ -120,6 +162,7 @@ fn rebased(new: Vec<ChangedVerdict>, baseline: Vec<ChangedVerdict>) -> Vec<Chang
             changed.was = known.now;
             for (id, step) in known.steps {
                 let unchanged = ChangedStep {
+                    call: step.call,
                     was: step.now.clone(),
                     now: step.was,
                 };
@@ -176,6 +219,7 @@ impl SimulationTotals {
             *self.not_evaluated.entry(it.reason).or_default() += 1;
         }
         for changed in output.changed {
+            self.add_automatic(&changed, shown_max);
             let ruling =
                 |it: &Ruling| format!("{}, {}", it.verdict.as_str(), it.risk_tier.as_str());
             let key = (changed.change, ruling(&changed.was), ruling(&changed.now));
@@ -185,6 +229,50 @@ impl SimulationTotals {
                 shown.push(changed);
             }
         }
+    }
+
+    fn add_automatic(&mut self, changed: &ChangedVerdict, shown_max: usize) {
+        for step in changed.steps.values() {
+            if step.was.verdict == Verdict::Autonomous || step.now.verdict != Verdict::Autonomous {
+                continue;
+            }
+            self.automatic.add(step.call.as_ref());
+            let Some(call) = step
+                .call
+                .as_ref()
+                .filter(|it| it.outcome == Outcome::Rejected)
+            else {
+                continue;
+            };
+            self.rejected.add(Some(call));
+            if self.rejected_examples.len() < shown_max {
+                self.rejected_examples.push(format!(
+                    "{}  {}",
+                    changed.execution_id,
+                    render_call(call)
+                ));
+            }
+        }
+    }
+
+    fn render_automatic(&self, screen: Screen) -> Vec<String> {
+        let mut lines = Vec::new();
+        if self.automatic.number > 0 {
+            let calls = self.automatic.render();
+            lines.push(format!(
+                "{} {calls} would run without approval",
+                screen.bold("automatic  ")
+            ));
+        }
+        if self.rejected.number > 0 {
+            let calls = self.rejected.render();
+            lines.push(format!(
+                "{} this includes {calls} that a person rejected",
+                screen.alert("rejected   ")
+            ));
+            lines.extend(self.rejected_examples.iter().map(|it| format!("  {it}")));
+        }
+        lines
     }
 
     fn render(&self, screen: Screen, shown_max: usize) -> String {
@@ -198,6 +286,7 @@ impl SimulationTotals {
             screen.bold("evaluated  "),
             count(self.evaluated, "execution"),
         ));
+        lines.extend(self.render_automatic(screen));
         if self.provisional > 0 {
             lines.push(format!(
                 "{} {}: the inputs of some steps were never known, so their actual verdicts may be stricter",
@@ -253,16 +342,21 @@ impl SimulationTotals {
 fn render_change(screen: Screen, changed: &ChangedVerdict) -> Vec<String> {
     let id = screen.bold(&changed.execution_id.to_string());
     let mut lines = vec![format!("{id}  {}", changed.created_at)];
-    for (step, ChangedStep { was, now }) in &changed.steps {
+    for (step, ChangedStep { was, now, call }) in &changed.steps {
         lines.push(format!(
             "  {step}: {} -> {}",
             render_verdict(screen, was),
             render_verdict(screen, now)
         ));
+        lines.extend(call.iter().map(|it| format!("    {}", render_call(it))));
         let reasons = now.reasons.iter();
         lines.extend(reasons.map(|reason| screen.faint(&format!("    {}", sanitize_text(reason)))));
     }
     lines
+}
+
+fn render_call(call: &CallSummary) -> String {
+    sanitize_text(&format!("{} ({})", call.title.text, call.outcome_text))
 }
 
 fn render_verdict(screen: Screen, verdict: &StepVerdict) -> String {

@@ -51,7 +51,14 @@ async fn gateway(intake: SocketAddr, projector: SocketAddr) -> (String, Codes) {
     let _ = client();
     let agents = behind.mcp_endpoint("http://127.0.0.1").unwrap();
     let (codes, stop) = (Codes::default(), CancellationToken::new());
-    let serving = gateway::serve(codes.clone(), listener, None, behind, agents, stop);
+    let serving = gateway::serve(
+        codes.clone(),
+        listener,
+        None,
+        behind,
+        agents.routes(stop.clone()),
+        stop,
+    );
     tokio::spawn(serving);
     (url, codes)
 }

@@ -54,12 +54,13 @@ async fn read_feed(plane: &Plane, path: &str, end: &str) -> String {
 }
 
 /// Queries that cannot be limited to the caller's own work.
-const WORKSPACE_WIDE: [Op; 8] = [
+const WORKSPACE_WIDE: [Op; 9] = [
     Op::ApprovalList,
     Op::IncidentList,
     Op::PolicyExplain,
     Op::PolicySimulate,
     Op::PolicyCheck,
+    Op::PolicyPrepare,
     Op::OverviewGet,
     Op::TaskApprovalList,
     Op::EventList,

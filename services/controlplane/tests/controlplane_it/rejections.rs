@@ -252,6 +252,11 @@ pub fn refused(shown: &Shown, operation: OperationName) -> (Request, Code) {
             Request::of("admin", json!({ "timeZone": "Europe/Nowhere" })),
             Code::InvalidInput,
         ),
+        OperationName::BatchPreview => (
+            Request::of("admin", json!({ "tool": "core.wait/wait", "file": "" })),
+            Code::InvalidInput,
+        ),
+        OperationName::PolicyPrepare => (Request::of("admin", json!({})), Code::InvalidInput),
         OperationName::PolicyCheck => (
             Request::of("admin", json!({ "bundle": {}, "tests": "cases: []" })),
             Code::InvalidInput,

@@ -338,7 +338,7 @@ fn role(operation: Op) -> &'static str {
 
 /// Operations that create an object or do not refer to an existing one. They cannot be tried on objects of the
 /// other workspace.
-pub const NAMES_NOTHING: [Op; 43] = [
+pub const NAMES_NOTHING: [Op; 45] = [
     Op::ErasureCancel,
     Op::ErasureList,
     Op::RetentionSet,
@@ -364,6 +364,7 @@ pub const NAMES_NOTHING: [Op; 43] = [
     Op::SkillList,
     Op::SkillVerify,
     Op::ActionList,
+    Op::BatchPreview,
     Op::PolicyActivate,
     Op::PolicyList,
     Op::NoticeSet,
@@ -379,6 +380,7 @@ pub const NAMES_NOTHING: [Op; 43] = [
     Op::TaskApprovalList,
     Op::OverviewGet,
     Op::PolicyCheck,
+    Op::PolicyPrepare,
     Op::EventList,
     Op::EvidenceCheckpoint,
     Op::HealthGet,

@@ -369,6 +369,11 @@ pub async fn valid(
         ]),
         OperationName::TaskApprovalList => Request::of("admin", json!({ "limit": 20 })),
         OperationName::OverviewGet => Request::of("admin", json!({ "per": "month" })),
+        OperationName::BatchPreview => Request::of(
+            "admin",
+            json!({ "tool": "core.wait/wait", "file": "bXMKMTAKMjAK" }),
+        ),
+        OperationName::PolicyPrepare => Request::of("admin", json!({ "rules": [{ "ask": "*" }] })),
         OperationName::PolicyCheck => Request::of("admin", json!({ "bundle": bundle() })),
         OperationName::TaskList => {
             Request::of("admin", json!({ "limit": 20 })).typed(&["task", "list"])

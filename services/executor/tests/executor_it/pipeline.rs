@@ -277,7 +277,7 @@ impl World {
         let aggregate = AggregateId::policy(workspace());
         let state = Policy::fold(&self.events(&aggregate).await);
         let by = actor("root", &["policy.activate"]);
-        let (events, hash) = policy::request_activation(&state, bundle, &by, now()).unwrap();
+        let (events, hash) = policy::request_activation(&state, bundle, None, &by, now()).unwrap();
         assert!(self.append(&aggregate, state.head, events).await);
         // Another bundle may have been activated before.
         self.until_any(

@@ -76,6 +76,9 @@ pub struct Args {
     /// saved for later starts
     #[arg(long = "bridge", value_name = "FILE")]
     pub bridges: Vec<FileOrOff>,
+    /// Let administrators connect tools at private addresses, such as localhost, in the console
+    #[arg(long)]
+    pub allow_private_tools: bool,
     /// Draft plans for plain-text intents with the language model that this file specifies, or `off`; saved for later
     /// starts
     #[arg(long, value_name = "FILE")]

@@ -63,7 +63,11 @@ pub async fn policy(
     let based_on = catalogue
         .policy_version(&context.workspace)
         .unwrap_or(NO_POLICY);
-    let hash = calls::activate_policy(&admin, bundle, Some(based_on))
+    let message = match active {
+        Some(_) => "Trust new development keys",
+        None => "Start with the default policy",
+    };
+    let hash = calls::activate_policy(&admin, bundle, Some(based_on), Some(message))
         .await?
         .hash;
     let text = match active {

@@ -227,6 +227,11 @@ impl Directory {
         make_private(&self.root.join(PROJECT))
     }
 
+    /// Returns the directory of the tools that were connected in the console, and of their credentials.
+    pub(super) fn connections(&self) -> PathBuf {
+        self.root.join("connections")
+    }
+
     pub fn example(&self) -> PathBuf {
         self.examples().join("hello.json")
     }
@@ -380,7 +385,7 @@ pub(super) fn read_json<T: DeserializeOwned>(file: &Path) -> anyhow::Result<Opti
         .with_context(|| format!("cannot parse `{}`", file.display()))
 }
 
-fn make_private(path: &Path) -> Result<(), Failure> {
+pub(super) fn make_private(path: &Path) -> Result<(), Failure> {
     DirBuilder::new()
         .recursive(true)
         .mode(0o700)

@@ -58,7 +58,7 @@ const CONNECTIONS_MAX: usize = 440;
 
 /// How long to wait for a service's response headers. Even the slowest command responds after 10 s, by reporting
 /// that it is still pending.
-const RESPONSE_TIMEOUT: Duration = Duration::from_mins(1);
+pub(super) const RESPONSE_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// The timeout for each service's readiness check.
 const READY_TIMEOUT: Duration = Duration::from_secs(5);
@@ -140,13 +140,13 @@ async fn issue_link(
     Err(Problem::new(code, code.advice()).into())
 }
 
-/// Serves until `stop` is cancelled, and then waits for open requests to drain.
+/// Serves until `stop` is cancelled, and then waits for open requests to drain. `own_routes` are handled in this process.
 pub async fn serve(
     codes: Codes,
     listener: TcpListener,
     tls: Option<Arc<Tls>>,
     upstreams: Upstreams,
-    mcp_endpoint: McpEndpoint,
+    own_routes: Router,
     stop: CancellationToken,
 ) {
     let mut connector = HttpConnector::new();
@@ -171,7 +171,7 @@ pub async fn serve(
         .route(api::SIGN_IN_LINKS, post(issue_link))
         .fallback(forward)
         .with_state(gateway)
-        .merge(mcp_endpoint.routes(stop.clone()));
+        .merge(own_routes);
     let bounds = ConnectionLimits {
         connections_max: CONNECTIONS_MAX,
         files_per_connection: 2,

@@ -3,7 +3,7 @@
 //! * [`pinning`]: lists the tools of new servers
 //! * [`prepared`]: everything that an edit needs, checked before anything changes
 //! * `confirmation`: asks a person before an edit loosens anything; `answer`: reads their answer in the terminal
-//! * `servers`: the bridges and workers; `host`: the local key and tokens
+//! * `host`: the local key and tokens
 //! * `watch`: detects edits; [`status`]: the outcome of the last one
 
 mod answer;
@@ -11,7 +11,6 @@ mod confirmation;
 mod host;
 pub mod pinning;
 pub mod prepared;
-mod servers;
 pub mod status;
 mod watch;
 
@@ -40,11 +39,13 @@ use self::{
     confirmation::{Confirmations, Decision},
     host::LocalHost,
     prepared::Prepared,
-    servers::Servers,
     status::{State, Status},
     watch::Watch,
 };
-use super::{Args, LocalControlPlane, child::Children, directory::Directory, identities};
+use super::{
+    Args, LocalControlPlane, child::Children, connections::Endpoint, directory::Directory,
+    identities, servers::Servers,
+};
 
 const TOPIC: &str = "project";
 
@@ -136,6 +137,7 @@ pub struct Reloader<'a> {
     submitter: Api,
     confirmations: Confirmations,
     servers: Servers<'a>,
+    connections: Endpoint,
     watch: Watch,
     notifier: super::Notifier,
     /// The log position of the last change, which the next comparison must include.
@@ -161,7 +163,8 @@ impl<'a> Reloader<'a> {
             admin: api(Role::Admin)?,
             submitter: api(Role::Submitter)?,
             confirmations: Confirmations::new(api(Role::Submitter)?, api(Role::Approver)?, screen),
-            servers: Servers::new(directory, children.new_group(), plane.bridges.clone()),
+            servers: Servers::of_project(directory, children.new_group(), plane.bridges.clone()),
+            connections: plane.connections.clone(),
             watch: startup.watch.clone(),
             notifier: plane.notifier,
             position: None,
@@ -211,7 +214,7 @@ impl<'a> Reloader<'a> {
                 let withdrawn = self.confirmations.withdraw().await;
                 withdrawn.unwrap_or_else(|failure| self.screen.failure(&failure));
             }
-            if self.servers.has_saved() {
+            if !self.servers.saved().is_empty() {
                 self.report("the file is missing, so its last version stays in effect");
             }
             return None;
@@ -353,6 +356,9 @@ impl<'a> Reloader<'a> {
             .run()
             .await
             .and_then(|()| self.servers.save(&prepared.servers));
+        // A tool in the file replaces a connection with the same name.
+        let names = self.servers.saved().keys().cloned().collect();
+        self.connections.release(names).await;
         self.servers.start_saved().await;
         result
     }

@@ -4,17 +4,17 @@
 use std::{collections::BTreeSet, path::Path};
 
 use contracts::{manifest::Effect, visible::ValueType};
-
-use super::{
-    Compiler,
+use rules::{
     arguments::{Argument, field_names},
     cedar::{AUTOMATICALLY, Policy, WITH_APPROVAL, any, literal, set},
-};
-use crate::{
-    CONFIRMATION_CHANNEL, LOCAL_APPROVER, PRIVATE_DIRECTORY, loaded::lock_path, workspace::Location,
+    compile::{Compiler, Location},
+    report::PROTECTION_PREFIX,
 };
 
-const PREFIX: &str = "project-";
+use crate::{
+    CONFIRMATION_CHANNEL, LOCAL_APPROVER, PRIVATE_DIRECTORY,
+    loaded::{Project, lock_path},
+};
 
 /// The directories that contain tokens and secrets.
 const SECRET_DIRECTORIES: [&str; 2] = [".control-plane", PRIVATE_DIRECTORY];
@@ -33,22 +33,29 @@ const DIRECTORY_VERBS: [&str; 4] = ["move", "rename", "delete", "copy"];
 /// The number of pointers that a visible input can have for one action.
 const ARGUMENTS_MAX: usize = 16;
 
-pub fn is_protection(policy: &str) -> bool {
-    policy.starts_with(PREFIX)
+pub(super) struct Protections<'a, 'c> {
+    pub project: &'a Project,
+    pub compiler: &'a mut Compiler<'c>,
 }
 
-impl Compiler<'_> {
-    pub(super) fn add_protections(&mut self) {
+impl Protections<'_, '_> {
+    pub(super) fn add_all(&mut self) {
         let root = &self.project.root;
         let mut writes = BTreeSet::new();
         let mut reads = BTreeSet::new();
-        for skill in self.skills.iter().filter(|it| it.paths.is_local) {
+        for skill in self
+            .compiler
+            .context
+            .skills
+            .iter()
+            .filter(|it| it.paths.is_local)
+        {
             let reaches_project = skill
                 .paths
                 .directories
                 .iter()
                 .any(|it| root.starts_with(it));
-            let base = match self.location {
+            let base = match self.compiler.context.location {
                 Location::Local => skill.paths.base.as_ref().unwrap_or(root).as_path(),
                 Location::Remote => Path::new("/"),
             };
@@ -67,7 +74,7 @@ impl Compiler<'_> {
                 for argument in arguments.filter(Argument::is_path).take(ARGUMENTS_MAX) {
                     let reading = (ValueType::Path, Some(base.display().to_string()));
                     let label = format!("{label} by any tool");
-                    inputs.insert(self.inputs.add(
+                    inputs.insert(self.compiler.inputs.add(
                         &label,
                         reading,
                         action.tool.name(),
@@ -95,7 +102,7 @@ impl Compiler<'_> {
                 "the call could read the control plane's tokens",
             );
         }
-        if self.location == Location::Local {
+        if self.compiler.context.location == Location::Local {
             self.add_confirmation();
         }
     }
@@ -112,7 +119,7 @@ impl Compiler<'_> {
             .chain(CLIENT_FILES);
         let names: BTreeSet<_> = own.chain(usual.map(str::to_owned)).collect();
         let mut tests = vec![format!("{value}.parts.containsAny({})", set(names))];
-        if self.location == Location::Remote {
+        if self.compiler.context.location == Location::Remote {
             return any(tests);
         }
         let tools = project.file.tools.values();
@@ -134,7 +141,10 @@ impl Compiler<'_> {
 
     fn add_high_risk(&mut self, input: &str, test: &str, reason: &str) {
         let policy = Policy {
-            id: format!("{PREFIX}files-{}", input.split('_').next().unwrap_or(input)),
+            id: format!(
+                "{PROTECTION_PREFIX}files-{}",
+                input.split('_').next().unwrap_or(input)
+            ),
             annotations: vec![("reason", reason.to_owned()), ("risk", "high".to_owned())],
             is_permit: false,
             action: AUTOMATICALLY,
@@ -142,13 +152,13 @@ impl Compiler<'_> {
             when: vec![format!("context has inputs.{input} && {test}")],
             unless: Vec::new(),
         };
-        self.add(&policy, None);
+        self.compiler.add(&policy, None);
     }
 
     /// `up` requests the confirmation of an edit like any other approval. A team's members cannot give it.
     fn add_confirmation(&mut self) {
         let policy = Policy {
-            id: format!("{PREFIX}changes"),
+            id: format!("{PROTECTION_PREFIX}changes"),
             annotations: vec![
                 ("reason", "an agent may be able to edit the project file, so its owner confirms each such edit".to_owned()),
                 ("risk", "high".to_owned()),
@@ -160,6 +170,6 @@ impl Compiler<'_> {
             when: vec![format!("context has channel && context.channel == {}", literal(CONFIRMATION_CHANNEL))],
             unless: Vec::new(),
         };
-        self.add(&policy, None);
+        self.compiler.add(&policy, None);
     }
 }

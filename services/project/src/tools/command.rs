@@ -3,22 +3,10 @@
 use std::path::PathBuf;
 
 use bridge::file::{Process, Setting};
+use rules::paths::Paths;
 
 use super::Entry;
 use crate::{file::CommandLine, source::Problem, variables};
-
-/// Where a server's files are, as far as its command shows.
-#[derive(Debug, Clone, Default)]
-pub struct Paths {
-    /// Whether the server runs on the machine that has the project file.
-    pub is_local: bool,
-    /// The directory that the server resolves relative paths against, if it is known.
-    pub base: Option<PathBuf>,
-    /// The directories in the command.
-    pub directories: Vec<PathBuf>,
-    /// Whether the server can reach only `directories`.
-    pub is_confined: bool,
-}
 
 /// Returns whether a word of a command names the reference filesystem server. All later words are its directories.
 pub fn is_filesystem_server(word: &str) -> bool {

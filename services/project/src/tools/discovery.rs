@@ -16,7 +16,7 @@ use contracts::{
 use serde_json::{Map, Value, json};
 use skills::review;
 
-use super::{Entry, START_TIMEOUT_MS};
+use super::{Entry, START_TIMEOUT_MS, skills::identity};
 use crate::{lock::Pinned, source::Problem};
 
 /// Returns the entry's actions, and notes for the reviewer.
@@ -61,7 +61,7 @@ pub(crate) async fn discover(entry: Entry<'_>) -> Result<(Pinned, Vec<String>), 
             .map_err(|error| entry.problem("", error))?
             .discovered
     };
-    let names = entry.identity(Digest::of(b""));
+    let names = identity(entry.name, Digest::of(b""));
     skip_uninstallable(&mut found, &names).map_err(|failure| entry.problem("", failure))?;
     let skipped = found.skipped.iter();
     notes.extend(skipped.map(|it| format!("{}/{} is omitted: {}", entry.name, it.name, it.reason)));

@@ -45,20 +45,21 @@ pub enum Server {
     Functions(PathBuf),
 }
 
-impl Entry<'_> {
-    pub(super) fn identity(&self, content: Digest) -> SkillIdentity {
-        // The letter keeps the identifier from being numeric, which must not have a leading zero.
-        let Ok(version) = format!("1.0.0-p{}", Fingerprint::short(content)).parse() else {
-            unreachable!("a letter and hexadecimal digits are a valid pre-release identifier")
-        };
-        SkillIdentity {
-            key: self.name.clone(),
-            version,
-            publisher: DEVELOPMENT.to_owned(),
-            provenance: DEVELOPMENT.to_owned(),
-        }
+/// Returns the names of a development skill whose version is derived from its content.
+pub fn identity(key: &SkillKey, content: Digest) -> SkillIdentity {
+    // The letter keeps the identifier from being numeric, which must not have a leading zero.
+    let Ok(version) = format!("1.0.0-p{}", Fingerprint::short(content)).parse() else {
+        unreachable!("a letter and hexadecimal digits are a valid pre-release identifier")
+    };
+    SkillIdentity {
+        key: key.clone(),
+        version,
+        publisher: DEVELOPMENT.to_owned(),
+        provenance: DEVELOPMENT.to_owned(),
     }
+}
 
+impl Entry<'_> {
     /// Needs none of the entry's variables or secrets.
     pub fn skills(&self) -> Result<Skills, Problem> {
         if !self.is_pinned() {
@@ -83,7 +84,7 @@ impl Entry<'_> {
             &found.actions,
             &found.tools,
         ));
-        let names = self.identity(content);
+        let names = identity(self.name, content);
         let proposal = found
             .proposal(&names)
             .map_err(|error| self.problem("", error))?;
@@ -151,7 +152,7 @@ impl Entry<'_> {
             ));
         }
         let content = facts_digest(&(self.digest(), &manifest.metadata, &manifest.artifact));
-        let version = self.identity(content).version;
+        let version = identity(self.name, content).version;
         manifest.skill.version = version.to_string();
         Ok(Skills {
             version,

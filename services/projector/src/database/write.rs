@@ -448,8 +448,8 @@ impl Write<'_> {
             }
             sqlx::query(
                 "INSERT INTO policies (workspace, version, hash, status, bundle, findings, \
-                 requested_at, requested_by, answered_at, replaced_at) \
-                 VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?)",
+                 requested_at, requested_by, answered_at, replaced_at, message) \
+                 VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)",
             )
             .bind(row.workspace.as_str())
             .bind(signed(row.version))
@@ -461,6 +461,7 @@ impl Write<'_> {
             .bind(row.request.by.id.as_str())
             .bind(row.decided_at.map(Timestamp::as_millis))
             .bind(row.replaced_at.map(Timestamp::as_millis))
+            .bind(row.request.message.as_deref())
             .execute(&mut *self.transaction)
             .await?;
         }

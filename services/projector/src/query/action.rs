@@ -156,6 +156,13 @@ async fn usable_actions(
     evaluation.await
 }
 
+/// Describes all actions that a plan may use, without the state of their workers.
+pub(super) fn installed(catalogue: &Catalogue, workspace: &WorkspaceId) -> Vec<ActionSummary> {
+    let available = available_actions(catalogue, workspace);
+    let unknown = BTreeMap::new();
+    available.iter().map(|it| it.summary(&unknown)).collect()
+}
+
 /// Returns all actions that a plan may use, ordered by skill and then by name.
 fn available_actions<'c>(
     catalogue: &'c Catalogue,

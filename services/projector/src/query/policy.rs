@@ -3,6 +3,7 @@
 //! * [`reevaluate`]: re-evaluation, to check that the result is unchanged
 //! * [`bundles`]: bundle activation requests
 //! * [`check`]: validation and test cases for a bundle
+//! * [`prepare`]: the active bundle with other rules, or rolled back
 //! * `outlines`: the budget thresholds and permits of active bundles
 //! * `budget_usage`: the budget usage of past steps under a different bundle
 //! * `candidate_facts`: the facts of past steps under a different bundle
@@ -18,6 +19,7 @@ pub mod check;
 pub mod engines;
 pub mod outlines;
 mod past_steps;
+pub mod prepare;
 mod reevaluate;
 pub mod simulation;
 mod task_facts;

@@ -146,7 +146,8 @@ impl Story {
         let aggregate = AggregateId::policy(self.workspace.clone());
         let by = actor("root", &["policy.activate"]);
         let state = Policy::fold(&self.history(&aggregate).await);
-        let (events, hash) = policy::request_activation(&state, bundle, &by, self.now()).unwrap();
+        let (events, hash) =
+            policy::request_activation(&state, bundle, None, &by, self.now()).unwrap();
         self.append(&aggregate, state.head, events).await;
         let state = Policy::fold(&self.history(&aggregate).await);
         let decision = self.evaluator.decide_activations(&state, self.now());

@@ -64,6 +64,9 @@ pub struct Bundle {
     /// What a project file manages in this workspace. Policies cannot read it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub project: Option<Map<String, Value>>,
+    /// The rules that were written in the console, as `policy.prepare` records them. Policies cannot read it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub console: Option<Map<String, Value>>,
 }
 
 /// The entry of [`Bundle::trial`] that covers the whole workspace.

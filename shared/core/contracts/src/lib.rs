@@ -10,8 +10,9 @@
 //! * [`event`], [`events`]: the closed set of events, one module per writer
 //! * [`plan`], [`facts`], [`limit`], [`bundle`], [`manifest`], [`notice`], [`hold`], [`schedule`], [`task`],
 //!   [`visible`]: documents contained in events
+//! * [`rule`]: the rules that are compiled to a bundle
 //! * [`erasure`]: the tombstone of an erased history; [`retention`]: retention rules and legal holds
-//! * [`draft`]: the schema of a plan draft, for authors
+//! * [`draft`]: the schema of a plan draft, for authors; [`template`]: the syntax of an action's summary
 //! * [`operations`], [`problem`]: commands and queries, and their error responses
 //! * [`step_error`]: the error codes of failed attempts, and their properties
 //! * [`registry`]: a table of all operations, with their grants, errors and capabilities
@@ -50,12 +51,14 @@ pub mod progress;
 pub mod record;
 pub mod registry;
 pub mod retention;
+pub mod rule;
 pub mod schedule;
 pub mod size;
 pub mod slack;
 pub mod step_error;
 pub mod subject;
 pub mod task;
+pub mod template;
 mod text;
 pub mod time;
 pub mod truncate;

@@ -127,6 +127,7 @@ impl Policy {
 pub fn request_activation(
     policy: &Policy,
     bundle: &Bundle,
+    message: Option<&str>,
     by: &Actor,
     now: Timestamp,
 ) -> Result<(Vec<Event>, Digest), NotCanonical> {
@@ -146,6 +147,7 @@ pub fn request_activation(
         bundle: bundle.clone(),
         by: by.clone(),
         requested_at: now,
+        message: message.map(str::to_owned),
         rules: RULES_VERSION,
     };
     Ok((vec![event.into()], hash))

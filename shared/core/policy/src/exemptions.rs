@@ -66,6 +66,21 @@ impl Exemptions {
     }
 }
 
+impl Engine {
+    /// Returns each action whose risk is lowered, with the policy that lowers it. The policy's annotations are
+    /// omitted, because they contain the number of its rule.
+    pub fn risk_lowerings(&self) -> BTreeSet<(String, String)> {
+        let mut lowerings = BTreeSet::new();
+        for policy in self.policies.values() {
+            for action in &policy.annotations.lowers_risk {
+                let lines = policy.text.lines().filter(|it| !it.starts_with('@'));
+                lowerings.insert((action.clone(), lines.collect()));
+            }
+        }
+        lowerings
+    }
+}
+
 /// Hashes a policy's conditions, and the settings that give them their meaning.
 fn scope_digest(bundle: &Bundle, policy: &LoadedPolicy) -> Digest {
     let mut inputs = bundle.visible.clone();

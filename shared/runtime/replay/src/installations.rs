@@ -178,7 +178,8 @@ pub fn derive_policy(
         Event::PolicyActivationRequested(event) => {
             let bundle = &event.bundle;
             let by = &event.by;
-            match policy::request_activation(state, bundle, by, event.requested_at) {
+            let message = event.message.as_deref();
+            match policy::request_activation(state, bundle, message, by, event.requested_at) {
                 Ok((events, _)) => Derivation::first(DifferenceKind::Request, events),
                 Err(error) => Derivation::NoEvent(DifferenceKind::Request, error.to_string()),
             }

@@ -95,6 +95,31 @@ impl Document {
         Ok(document)
     }
 
+    /// Parses a description that has no location, without reading any file.
+    pub fn parse(bytes: &[u8]) -> Result<Self, String> {
+        let value = decode(bytes, "the document")?;
+        let mut index = Index::default();
+        index.add(&value, &mut Vec::new());
+        let links = index.locations.into_iter().map(|location| {
+            let error =
+                format!("`{location}` is another file: combine the files into one document");
+            (location, Err(error))
+        });
+        Ok(Self {
+            ids: index
+                .ids
+                .into_iter()
+                .map(|(id, at)| (id, (0, at)))
+                .collect(),
+            files: vec![File {
+                stem: "document".to_owned(),
+                value,
+                links: links.collect(),
+                anchors: index.anchors,
+            }],
+        })
+    }
+
     pub fn root(&self) -> Node<'_> {
         Node {
             document: self,
@@ -276,15 +301,18 @@ fn parse(path: &Path) -> Result<Value, String> {
         return Err(format!("`{name}` is larger than {FILE_BYTES_MAX} bytes"));
     }
     let bytes = fs::read(path).map_err(|error| format!("cannot read `{name}`: {error}"))?;
-    let text =
-        text::decode_text(&bytes).map_err(|error| format!("cannot read `{name}`: {error}"))?;
+    decode(&bytes, &format!("`{name}`"))
+}
+
+fn decode(bytes: &[u8], name: &str) -> Result<Value, String> {
+    let text = text::decode_text(bytes).map_err(|error| format!("cannot read {name}: {error}"))?;
     // YAML parsers reject some valid JSON, such as escaped surrogate pairs.
     serde_json::from_str(&text).or_else(|json_error| {
         yaml::parse(&text).map_err(|yaml_error| {
             if text.trim_start().starts_with('{') {
-                format!("`{name}` is invalid JSON: {json_error}")
+                format!("{name} is invalid JSON: {json_error}")
             } else {
-                format!("`{name}` is invalid YAML: {yaml_error}")
+                format!("{name} is invalid YAML: {yaml_error}")
             }
         })
     })

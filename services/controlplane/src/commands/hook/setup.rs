@@ -68,7 +68,8 @@ pub async fn install(args: InstallArgs, global: &GlobalArgs) -> Result<(), Failu
     )?;
     // Activate the policy first. Without it, the default policy would allow every read.
     if is_new {
-        calls::activate_policy(&session.api, bundle, based_on).await?;
+        let message = Some("Add the rules for coding agents");
+        calls::activate_policy(&session.api, bundle, based_on, message).await?;
     }
     calls::request_install(&session.api, signed, manifest.artifact.digest, None).await?;
     let report = json!({ "skillKey": SKILL, "version": VERSION, "policyAdded": is_new });

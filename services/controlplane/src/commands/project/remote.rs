@@ -219,8 +219,13 @@ async fn trust(session: &Session, key: &Path) -> Result<(), Failure> {
         Some(known) => known.keys.extend(added.keys),
         None => publishers.push(added),
     }
-    let output =
-        client::calls::activate_policy(&session.api, bundle, Some(active.summary.hash)).await?;
+    let output = client::calls::activate_policy(
+        &session.api,
+        bundle,
+        Some(active.summary.hash),
+        Some("Trust a publisher's key"),
+    )
+    .await?;
     client::calls::policy(&session.api, None, output.position).await?;
     session.screen.note(
         "trust",

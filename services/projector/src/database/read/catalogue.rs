@@ -73,7 +73,7 @@ impl Reader {
             .fetch_one(&mut *snapshot)
             .await?;
         let rows = sqlx::query(
-            "SELECT version, hash, status, requested_at, requested_by, answered_at, replaced_at \
+            "SELECT version, hash, status, requested_at, requested_by, answered_at, replaced_at, message \
              FROM policies WHERE workspace = ? AND version < ? ORDER BY version DESC LIMIT ?",
         )
         .bind(workspace.as_str())
@@ -139,6 +139,7 @@ fn bundle(row: &SqliteRow) -> Result<BundleSummary, ReadError> {
         requested_by: parse_json_string(row.try_get("requested_by")?)?,
         answered_at: timestamp("answered_at")?,
         replaced_at: timestamp("replaced_at")?,
+        message: row.try_get("message")?,
     })
 }
 

@@ -299,6 +299,9 @@ payload! {
         bundle: Bundle,
         by: Actor,
         requested_at: Timestamp,
+        /// What the bundle changes, and why.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        message: Option<String>,
     }
 
     /// The workspace's notification rules were replaced. The event contains the complete set.

@@ -17,6 +17,9 @@ use crate::{
     time::Timestamp,
 };
 
+/// The maximum length of an activation's message.
+pub const MESSAGE_CHARS_MAX: usize = 300;
+
 message! {
     /// `controlPlane.policy.explain`: Explains the latest verdict on a plan or step.
     input ExplainInput {
@@ -89,6 +92,9 @@ message! {
         activated_by: PrincipalId,
         /// The hash of the bundle that this one replaces. If another is active, the request is rejected.
         based_on: Digest,
+        /// What the bundle changes, and why: one line for the policy history. It is kept permanently.
+        #[schemars(length(min = 1, max = MESSAGE_CHARS_MAX))]
+        message: String,
     }
 
     output ActivateOutput {
@@ -134,6 +140,8 @@ message! {
         answered_at: Timestamp,
         /// The time another bundle replaced this one.
         replaced_at: Timestamp,
+        /// The message of the request.
+        message: String,
     }
 
     /// `controlPlane.policy.get`: Returns a bundle as it was submitted. Not in the reference contract.
@@ -218,6 +226,9 @@ message! {
     output ChangedStep {
         was: StepVerdict,
         now: StepVerdict,
+    }, optional {
+        /// The call and its actual outcome, in plain words.
+        call: super::summary::CallSummary,
     }
 
     output NotJudged {

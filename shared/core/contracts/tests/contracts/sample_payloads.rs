@@ -383,6 +383,7 @@ fn catalogue(event: EventName) -> Value {
         })),
         EventName::PolicyActivationRequested => of_bundle(json!({
             "bundle": bundle(),
+            "message": "Allow small refunds",
             "by": ada(),
             "requestedAt": AT,
         })),

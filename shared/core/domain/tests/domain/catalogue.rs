@@ -97,7 +97,8 @@ fn an_activation_result_without_a_request_is_ignored() {
     let aggregate = AggregateId::policy(workspace());
     let bundle = registry::bundle("never requested");
     let (_, hash) =
-        policy::request_activation(&Policy::default(), &bundle, &actor("ann"), at(0)).unwrap();
+        policy::request_activation(&Policy::default(), &bundle, None, &actor("ann"), at(0))
+            .unwrap();
     let activated = contracts::events::verifier::PolicyActivated {
         hash,
         findings: Vec::new(),
@@ -292,7 +293,7 @@ fn a_policy_activation_is_requested_once_and_decided_once() {
     };
     let bundle = registry::bundle("base");
     let request = |policy: &Policy| {
-        policy::request_activation(policy, &bundle, &actor("ann"), at(0))
+        policy::request_activation(policy, &bundle, None, &actor("ann"), at(0))
             .unwrap()
             .0
     };
@@ -309,7 +310,8 @@ fn a_policy_activation_is_requested_once_and_decided_once() {
     assert!(request(&policy).is_empty());
     // A request for another bundle is pending, so a request for the first bundle is recorded again.
     let other = registry::bundle("other");
-    let (events, _) = policy::request_activation(&policy, &other, &actor("ann"), at(0)).unwrap();
+    let (events, _) =
+        policy::request_activation(&policy, &other, None, &actor("ann"), at(0)).unwrap();
     for event in events {
         store(&mut policy, event);
     }
@@ -361,8 +363,13 @@ fn an_activation_replaces_only_the_bundle_that_it_is_based_on() {
         policy.evolve(&recorded)
     };
     let request = |policy: Policy, name: &str| {
-        let requested =
-            policy::request_activation(&policy, &registry::bundle(name), &actor("ann"), at(0));
+        let requested = policy::request_activation(
+            &policy,
+            &registry::bundle(name),
+            None,
+            &actor("ann"),
+            at(0),
+        );
         store(policy, requested.unwrap().0.remove(0))
     };
     let activate = |policy: Policy| {

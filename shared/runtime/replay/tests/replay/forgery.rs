@@ -164,6 +164,7 @@ fn a_bundle_with_the_hash_of_another_bundle_is_rejected() {
         let requested = PolicyActivationRequested {
             hash,
             bundle,
+            message: None,
             by: ada(),
             requested_at: at,
             rules: RULES_VERSION,

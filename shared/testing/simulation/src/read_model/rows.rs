@@ -56,7 +56,7 @@ pub const SKILLS: Table = table!(
 pub const POLICIES: Table = table!(
     "policies", "workspace", "version";
     "hash", "status", "bundle", "findings", "requested_at", "requested_by", "answered_at",
-    "replaced_at"
+    "replaced_at", "message"
 );
 pub const SCHEDULES: Table = table!(
     "schedules", "workspace", "id"; "version", "created", "disabled"

@@ -200,6 +200,7 @@ impl Registry {
         let requested = PolicyActivationRequested {
             hash,
             bundle,
+            message: None,
             by: actor("ann"),
             requested_at: at(0),
             rules: RULES_VERSION,

@@ -213,6 +213,7 @@ pub fn sample(name: EventName, world: &World) -> Event {
             bundle: registry::bundle("base"),
             by,
             requested_at: time,
+            message: None,
             rules,
         }
         .into(),

@@ -29,7 +29,7 @@ impl World {
         let aggregate = AggregateId::policy(workspace);
         let by = actor("root", &["policy.activate"]);
         let activate = |state: &Policy, now| {
-            policy::request_activation(state, &bundle, &by, now)
+            policy::request_activation(state, &bundle, None, &by, now)
                 .unwrap()
                 .0
         };

@@ -193,6 +193,7 @@ pub fn add_policy_rows(
                 text(&request.by.id).into(),
                 optional(decided_at, |at| integer(at.as_millis())).into(),
                 optional(replaced, |at| integer(at.as_millis())).into(),
+                optional(request.message.as_deref(), text).into(),
             ],
         );
     }

@@ -4,7 +4,7 @@ use serde_json::json;
 
 use crate::{
     event::EventName,
-    operations::{policy, policy_check},
+    operations::{policy, policy_check, policy_prepare},
     problem::Code,
     registry::{
         examples::{EXECUTION, PRINCIPAL, READ_POLICY},
@@ -70,5 +70,12 @@ operations! {
         query(Grant::PolicyRead) {
             section: Section::Extension,
             example: || json!({ "bundle": { "policies": { "reads.cedar": READ_POLICY } } }),
+        }
+    PolicyPrepare = "controlPlane.policy.prepare",
+        policy_prepare::PrepareInput => policy_prepare::PrepareOutput,
+        query(Grant::PolicyActivate) {
+            section: Section::Extension,
+            errors: &[Code::PolicyNotFound],
+            example: || json!({ "rules": [{ "ask": "*", "only": "writes" }] }),
         }
 }

@@ -1,4 +1,4 @@
-//! Writes Cedar. Every string from a project file passes through [`literal`].
+//! Writes Cedar. Every string from a rule passes through [`literal`].
 
 use std::fmt::Write as _;
 

@@ -1,30 +1,24 @@
 //! Conditions on arguments, and the visible inputs that let policies read them.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    path::Path,
-};
+use std::collections::{BTreeMap, BTreeSet};
 
 use compiler::schema::types;
 use contracts::{
     limit::{InputType, InputValue},
     operations::several::Several,
     pointer,
+    rule::{Condition, Tests},
     visible::{ValueType, VisibleInput},
 };
 use domain::task::is_iban;
 use policy::effect::normalize_account;
 use serde_json::{Value, json};
 
-use super::{
+use crate::{
     cedar::{any, literal, prefix_pattern, set},
+    paths::Resolver,
     scope::Skill,
 };
-use crate::{
-    file::{Condition, Tests},
-    variables,
-};
-
 /// The depth to which `$ref` and alternatives are followed in a schema, which may be recursive.
 const SCHEMA_DEPTH_MAX: usize = 6;
 
@@ -89,7 +83,7 @@ fn input_name(label: &str, index: usize) -> String {
 }
 
 /// Returns the start of a name as part of a Cedar identifier.
-pub fn identifier(name: &str) -> String {
+pub(crate) fn identifier(name: &str) -> String {
     let replace = |c: char| if c.is_ascii_alphanumeric() { c } else { '_' };
     name.chars().take(40).map(replace).collect()
 }
@@ -222,7 +216,7 @@ fn list_items<'a>(root: &'a Value, schemas: &[&'a Value]) -> Vec<&'a Value> {
 
 /// A condition, resolved for one argument.
 #[derive(Debug, Clone)]
-pub struct Test {
+pub(crate) struct Test {
     pub kind: ValueType,
 
     comparisons: Vec<Comparison>,
@@ -245,8 +239,8 @@ enum Comparison {
 }
 
 /// What a condition is resolved against.
-pub struct Site<'a> {
-    pub root: &'a Path,
+pub(crate) struct Site<'a> {
+    pub paths: &'a dyn Resolver,
     pub skill: &'a Skill,
     pub argument: &'a Argument<'a>,
 }
@@ -301,7 +295,7 @@ impl Test {
             let known = listed.iter().filter_map(|it| it.as_str());
             return Err(format!(
                 "the argument is never `{unknown}`: {}",
-                crate::source::alternatives(unknown, known)
+                crate::problem::alternatives(unknown, known)
             ));
         }
         // A path, an account or an address has many spellings, and a `deny` must match all of them.
@@ -394,7 +388,7 @@ impl Test {
         Ok(test)
     }
 
-    /// Returns each path as it is written and, if it differs, without symbolic links.
+    /// Returns all spellings of the paths.
     fn resolve_paths<'a>(
         &mut self,
         paths: impl Iterator<Item = &'a String>,
@@ -402,56 +396,12 @@ impl Test {
     ) -> Result<Vec<String>, String> {
         let mut resolved = BTreeSet::new();
         for written in paths {
-            let expanded = match written.strip_prefix("~/") {
-                Some(rest) => variables::expand(&format!("${{HOME}}/{rest}"), site.root)?,
-                None => variables::expand(written, site.root)?,
-            };
-            if expanded.contains('*') {
-                return Err(format!(
-                    "`{written}` contains `*`, which is no wildcard here: name the folder with `under`"
-                ));
-            }
+            let path = site.paths.resolve(written, &site.skill.paths)?;
             self.has_local_path |= !written.starts_with('/');
-            let path = site.root.join(expanded);
-            if site.skill.paths.is_local && !path.exists() {
+            if path.is_missing {
                 self.missing.push(written.clone());
             }
-            let mut real = path
-                .ancestors()
-                .filter_map(|it| Some(it.canonicalize().ok()?.join(path.strip_prefix(it).ok()?)));
-            let real = if site.skill.paths.is_local {
-                real.next()
-            } else {
-                None
-            };
-            let mut spellings = BTreeSet::new();
-            for path in real.iter().chain([&path]) {
-                let normalized = policy::overlay::path::normalize(&path.to_string_lossy(), None);
-                spellings.insert(
-                    normalized.map_err(|cause| format!("cannot use `{written}`: {cause}"))?,
-                );
-            }
-            let paths = &site.skill.paths;
-            let overlaps = |it: &String| {
-                paths
-                    .directories
-                    .iter()
-                    .any(|dir| dir.starts_with(it) || Path::new(it).starts_with(dir))
-            };
-            if paths.is_confined && !spellings.iter().any(overlaps) {
-                let shown = paths
-                    .directories
-                    .iter()
-                    .map(|it| match it.strip_prefix(site.root) {
-                        Ok(relative) => format!("./{}", relative.display()),
-                        Err(_) => it.display().to_string(),
-                    });
-                return Err(format!(
-                    "the server cannot reach `{written}`: paths start at the project file, so use one in {}",
-                    shown.collect::<Vec<_>>().join(" or ")
-                ));
-            }
-            resolved.extend(spellings);
+            resolved.extend(path.spellings);
         }
         Ok(resolved.into_iter().collect())
     }

@@ -8,6 +8,7 @@ use contracts::{
     manifest::Effect,
     operations::action::ActionSummary,
     plan::{RiskTier, Verdict},
+    rule::{Decision, Rule},
 };
 use policy::{
     defaults::default_bundle,
@@ -18,12 +19,15 @@ use serde::Serialize;
 use skills::entry_point::is_reserved;
 
 use crate::{
-    loaded::Project,
-    people::{People, describe_approvers},
-    rules::{Action, Decision, Origin, POLICY_FILE, Skill, is_protection},
-    source::Problem,
-    workspace::Location,
+    compile::{Location, Origin},
+    ownership::{CONSOLE_FILE, PROJECT_FILE},
+    people::{Roster, describe_approvers},
+    problem::Problem,
+    scope::{Action, Skill},
 };
+
+/// The start of the IDs of the policies that protect a project's own files.
+pub const PROTECTION_PREFIX: &str = "project-";
 
 /// What decides a call that no rule or hand-written policy matches.
 pub const DEFAULT: &str = "default";
@@ -41,19 +45,23 @@ pub struct Row {
     pub when: String,
 }
 
-/// A project's bundle, and what is needed to describe it.
-pub(crate) struct Subject<'a> {
-    pub project: &'a Project,
+/// A bundle, and what is needed to describe it.
+pub struct Subject<'a> {
+    pub rules: &'a [Rule],
+    /// The Cedar files that are written together with the rules, by name.
+    pub written: &'a BTreeMap<String, String>,
     pub engine: &'a Engine,
     pub origins: &'a BTreeMap<String, Origin>,
     pub skills: &'a [Skill],
-    pub people: &'a People,
+    pub people: &'a Roster,
     pub location: Location,
 }
 
-pub(crate) struct Report {
+pub struct Report {
     pub rows: Vec<Row>,
     pub warnings: Vec<String>,
+    /// The rules whose restriction another tool avoids.
+    pub bypasses: Vec<Problem>,
     /// The rules that have no effect, by index.
     pub ineffective: BTreeMap<usize, Problem>,
 }
@@ -61,7 +69,7 @@ pub(crate) struct Report {
 type Surveyed<'a> = [(&'a Tool, Previews)];
 
 /// Fails if a rule or a Cedar file of the project cannot work. Errors in other policies are only warnings.
-pub(crate) fn review(subject: &Subject<'_>) -> Result<Report, Vec<Problem>> {
+pub fn review(subject: &Subject<'_>) -> Result<Report, Vec<Problem>> {
     let survey = Survey::new(subject.engine, is_protection);
     let surveyed: Vec<_> = subject
         .tools()
@@ -81,7 +89,7 @@ pub(crate) fn review(subject: &Subject<'_>) -> Result<Report, Vec<Problem>> {
                 ""
             };
             problems.push(origin.problem(format!("it {message}{advice}")));
-        } else if subject.project.cedar.policies.contains_key(file) {
+        } else if subject.written.contains_key(file) {
             problems.push(Problem::new(
                 "/cedar",
                 format!("`{file}`: policy `{id}` {message}"),
@@ -104,14 +112,9 @@ pub(crate) fn review(subject: &Subject<'_>) -> Result<Report, Vec<Problem>> {
         .iter()
         .flat_map(|(tool, previews)| subject.rows(tool, &previews.all));
     let rows: Vec<_> = rows.collect();
-    warnings.extend(
-        subject
-            .bypasses(&rows)
-            .iter()
-            .map(|it| subject.project.source.describe(it)),
-    );
     Ok(Report {
         ineffective: subject.unused_rules(&surveyed),
+        bypasses: subject.bypasses(&rows),
         rows,
         warnings,
     })
@@ -157,6 +160,10 @@ fn defects(survey: &Survey<'_>, surveyed: &Surveyed<'_>) -> BTreeMap<String, Str
         }
     }
     found
+}
+
+pub fn is_protection(policy: &str) -> bool {
+    policy.starts_with(PROTECTION_PREFIX)
 }
 
 /// Returns the IDs of the default policies.
@@ -224,7 +231,7 @@ impl Subject<'_> {
             return BTreeMap::new();
         }
         let mut problems = BTreeMap::new();
-        for (index, rule) in self.project.file.rules.iter().enumerate() {
+        for (index, rule) in self.rules.iter().enumerate() {
             let origin = Origin::Rule(index);
             let Some((decision, patterns)) = rule.decision() else {
                 continue;
@@ -275,7 +282,7 @@ impl Subject<'_> {
         let is_written = |id: &str| {
             self.engine
                 .source(id)
-                .is_some_and(|it| self.project.cedar.policies.contains_key(it.0))
+                .is_some_and(|it| self.written.contains_key(it.0))
         };
         let mut found = Vec::new();
         for (id, name) in self
@@ -333,7 +340,10 @@ impl Subject<'_> {
             .chain(&preview.allowed_by)
             .filter(|id| {
                 let is_auxiliary = !self.origins.contains_key(*id)
-                    && self.engine.source(id).is_some_and(|it| it.0 == POLICY_FILE);
+                    && self
+                        .engine
+                        .source(id)
+                        .is_some_and(|it| [PROJECT_FILE, CONSOLE_FILE].contains(&it.0));
                 let action = (&tool.skill, &tool.action);
                 let is_decisive = verdict.waived.is_some()
                     || self.engine.is_decisive(id, action, verdict.verdict);
@@ -421,7 +431,7 @@ impl Subject<'_> {
         let has_rule = |name: &str| rows.iter().any(|it| it.tool == name && it.by != DEFAULT);
         let mut problems = Vec::new();
         let mut reported = BTreeSet::new();
-        for (index, rule) in self.project.file.rules.iter().enumerate() {
+        for (index, rule) in self.rules.iter().enumerate() {
             let origin = Origin::Rule(index);
             for skill in self.skills {
                 let is_restricted = |name: &str| {

@@ -2,30 +2,33 @@
 
 use std::collections::BTreeSet;
 
-use contracts::truncate;
+use contracts::{
+    rule::{Budget, Decision},
+    truncate,
+};
 
-use super::{
-    Compiler, Decision, Origin,
+use crate::{
     arguments::identifier,
     cedar::{ANY_ACTION, AUTOMATICALLY, Policy, WITH_APPROVAL},
     clauses::Clause,
+    compile::{Compiler, Origin},
+    problem::Problem,
     quantity::Quota,
     scope::Scope,
 };
-use crate::{file::Budget, source::Problem};
 
 /// The longest reason that a policy can have.
 const REASON_CHARS_MAX: usize = 299;
 
 impl Compiler<'_> {
-    pub(super) fn add(&mut self, policy: &Policy, origin: Option<Origin>) {
+    pub fn add(&mut self, policy: &Policy, origin: Option<Origin>) {
         self.policies.push(policy.text());
         self.compiled
             .origins
             .extend(origin.map(|it| (policy.id.clone(), it)));
     }
 
-    pub(super) fn add_rules(&mut self, clauses: &[Clause<'_>]) {
+    pub(crate) fn add_clauses(&mut self, clauses: &[Clause<'_>]) {
         for clause in clauses {
             let earlier = clauses.iter().filter(|it| it.index < clause.index);
             let mut policy = clause.policy(earlier);
@@ -72,7 +75,10 @@ impl Compiler<'_> {
         let Scope::Action(..) = clause.scope else {
             return String::new();
         };
-        let tools = clause.scope.actions(self.skills).map(|it| &it.1.tool);
+        let tools = clause
+            .scope
+            .actions(self.context.skills)
+            .map(|it| &it.1.tool);
         tools
             .filter(|it| it.is_declared_high())
             .map(policy::survey::Tool::name)
@@ -115,20 +121,20 @@ impl Compiler<'_> {
         self.add(&policy, Some(Origin::OverLimit(clause.index)));
     }
 
-    pub(super) fn add_budget(&mut self, name: &str, budget: &Budget) -> Result<(), Problem> {
+    pub fn add_budget(&mut self, name: &str, budget: &Budget) -> Result<(), Problem> {
         let origin = Origin::Budget(name.to_owned());
         let problem = |message: String| origin.problem(message);
         let quota = Quota::parse(&budget.limit.to_string()).map_err(problem)?;
-        let scopes = Scope::resolve_all(&budget.tools, self.skills).map_err(problem)?;
+        let scopes = Scope::resolve_all(&budget.tools, self.context.skills).map_err(problem)?;
         let mut of: BTreeSet<String> = scopes
             .iter()
-            .flat_map(|it| it.bundle_entries(self.skills))
+            .flat_map(|it| it.bundle_entries(self.context.skills))
             .collect();
         if quota.is_money() {
             self.require_money(&scopes).map_err(problem)?;
             let tools = scopes
                 .iter()
-                .flat_map(|it| it.actions(self.skills))
+                .flat_map(|it| it.actions(self.context.skills))
                 .map(|it| &it.1.tool);
             of = tools
                 .filter(|it| it.moves_money())

@@ -1,4 +1,4 @@
-//! Amounts and limits as a project file writes them.
+//! Amounts and limits as a rule writes them.
 
 use std::collections::BTreeSet;
 
@@ -8,7 +8,7 @@ use contracts::{
     wording::minor_digits,
 };
 
-use super::cedar::literal;
+use crate::cedar::literal;
 
 /// Matches the actions that move money.
 const MOVES_MONEY: &str =

@@ -1,13 +1,14 @@
-//! The bridges and workers of a project. The data directory has the last confirmed version of each, so an invalid or
+//! The bridges and workers of a project, or of the connections. The data directory has the last confirmed version of each, so an invalid or
 //! unconfirmed edit does not keep the tools from returning after a restart.
 
-use std::{collections::BTreeMap, ffi::OsString, time::Duration};
+use std::{collections::BTreeMap, ffi::OsString, path::PathBuf, time::Duration};
 
 use anyhow::Context as _;
 use client::{failure::Failure, secrets::write_private_json};
 use contracts::ids::SkillKey;
 use futures::future::join_all;
 use project::tools::skills::Server;
+use terminal::screen::Screen;
 use tokio::{
     process::Command,
     time::{Instant, timeout_at},
@@ -18,7 +19,7 @@ use crate::{
     up::{
         bridges::{self, RunningBridge},
         child::{ChildSpec, Children, current_executable},
-        directory::{Directory, read_json},
+        directory::{Directory, make_private, read_json},
         readiness::ReadinessCheck,
     },
 };
@@ -33,6 +34,10 @@ type ServerMap = BTreeMap<SkillKey, Server>;
 
 pub struct Servers<'a> {
     directory: &'a Directory,
+    /// Where `saved` is stored.
+    file: PathBuf,
+    /// The start of the names of the processes and their files.
+    kind: &'static str,
     /// The origin of each server's group. It has no processes itself.
     parent: Children,
     saved: ServerMap,
@@ -42,29 +47,51 @@ pub struct Servers<'a> {
 }
 
 impl<'a> Servers<'a> {
-    pub fn new(directory: &'a Directory, parent: Children, others: Vec<RunningBridge>) -> Self {
-        let saved = read_json(&directory.project_servers()).unwrap_or_else(|error| {
+    pub fn of_project(
+        directory: &'a Directory,
+        parent: Children,
+        others: Vec<RunningBridge>,
+    ) -> Self {
+        Self {
+            others,
+            ..Self::load(directory, directory.project_servers(), "tool", parent)
+        }
+    }
+
+    pub fn of_connections(directory: &'a Directory, parent: Children) -> Self {
+        let file = directory.connections().join("servers.json");
+        Self::load(directory, file, "connection", parent)
+    }
+
+    fn load(directory: &'a Directory, file: PathBuf, kind: &'static str, parent: Children) -> Self {
+        let saved = read_json(&file).unwrap_or_else(|error| {
             parent.screen().note("warning", &format!("{error:#}"));
             None
         });
         Self {
             directory,
+            file,
+            kind,
             parent,
             saved: saved.unwrap_or_default(),
             running: BTreeMap::new(),
-            others,
+            others: Vec::new(),
         }
     }
 
-    pub fn has_saved(&self) -> bool {
-        !self.saved.is_empty()
+    pub fn screen(&self) -> Screen {
+        self.parent.screen()
+    }
+
+    pub const fn saved(&self) -> &ServerMap {
+        &self.saved
     }
 
     pub fn save(&mut self, servers: &ServerMap) -> Result<(), Failure> {
         if *servers != self.saved {
-            let file = self.directory.project_servers();
-            self.directory.create_project()?;
-            write_private_json(&file, servers)
+            let file = &self.file;
+            make_private(&file.with_file_name(""))?;
+            write_private_json(file, servers)
                 .with_context(|| format!("cannot write `{}`", file.display()))?;
             self.saved.clone_from(servers);
         }
@@ -123,11 +150,12 @@ impl<'a> Servers<'a> {
     }
 
     fn start(&self, name: &SkillKey, server: &Server) -> Result<Children, Failure> {
+        let label = format!("{}-{name}", self.kind);
         let mut arguments: Vec<OsString> =
             vec!["--context".into(), self.directory.context().into()];
         let ready = match server {
             Server::Bridge(bridge) => {
-                let file = self.directory.run().join(format!("{name}.bridge.json"));
+                let file = self.directory.run().join(format!("{label}.bridge.json"));
                 write_private_json(&file, bridge)
                     .with_context(|| format!("cannot write `{}`", file.display()))?;
                 arguments.extend(["bridge".into(), bridges::kind(bridge).into(), file.into()]);
@@ -141,7 +169,7 @@ impl<'a> Servers<'a> {
         let program = current_executable()?;
         let spec = ChildSpec::new(
             self.directory,
-            &format!("tool-{name}"),
+            &label,
             ReadinessCheck::Logged(ready),
             move || {
                 let mut command = Command::new(&program);

@@ -7,22 +7,19 @@ use contracts::{
     ids::Fingerprint,
     limit::Limit,
     operations::several::Several,
-    pointer, truncate,
+    pointer,
+    rule::{Access, Condition, Decision, Rule},
+    truncate,
     visible::ValueType,
 };
 
-use super::{
-    Compiler, Decision,
+use crate::{
     arguments::{Argument, Site, Test, field_names, identifier},
     cedar::{any, literal, set},
+    compile::{Compiler, Location, rule_problem},
+    problem::{Problem, alternatives},
     quantity::{AmountTest, Quota},
-    rule_problem,
     scope::Scope,
-};
-use crate::{
-    file::{Access, Condition, Rule},
-    source::{Problem, alternatives},
-    workspace::Location,
 };
 
 /// One rule, applied to one of its scopes.
@@ -62,21 +59,21 @@ impl Clause<'_> {
 }
 
 impl Compiler<'_> {
-    pub(super) fn clauses<'r>(
+    pub(crate) fn clauses<'r>(
         &mut self,
         index: usize,
         rule: &'r Rule,
         earlier: &[Clause<'_>],
     ) -> Result<Vec<Clause<'r>>, Problem> {
         let Some((decision, patterns)) = rule.decision() else {
-            unreachable!("the project's rules are validated when it is loaded")
+            unreachable!("rules are validated before they are compiled")
         };
         let problem = |message: String| rule_problem(index, "", message);
-        let mut scopes = Scope::resolve_all(patterns, self.skills).map_err(problem)?;
+        let mut scopes = Scope::resolve_all(patterns, self.context.skills).map_err(problem)?;
         if !rule.when.is_empty() {
             scopes = scopes
                 .into_iter()
-                .flat_map(|it| it.by_skill(self.skills))
+                .flat_map(|it| it.by_skill(self.context.skills))
                 .collect();
         }
         let shared = self.caller_tests(index, rule, &scopes)?;
@@ -136,6 +133,7 @@ impl Compiler<'_> {
             let mut is_one = Vec::new();
             for id in agents.iter() {
                 let kind = self
+                    .context
                     .people
                     .kind(id)
                     .map_err(|it| rule_problem(index, "agent", it))?;
@@ -156,8 +154,8 @@ impl Compiler<'_> {
         Ok(tests)
     }
 
-    pub(super) fn require_money(&self, scopes: &[Scope]) -> Result<(), String> {
-        let mut actions = scopes.iter().flat_map(|it| it.actions(self.skills));
+    pub(crate) fn require_money(&self, scopes: &[Scope]) -> Result<(), String> {
+        let mut actions = scopes.iter().flat_map(|it| it.actions(self.context.skills));
         if actions.any(|it| it.1.tool.moves_money()) {
             return Ok(());
         }
@@ -171,7 +169,7 @@ impl Compiler<'_> {
         };
         let mut all = BTreeSet::new();
         for name in names.iter() {
-            let (eligible, stands_in) = self.people.approvers(name).map_err(problem)?;
+            let (eligible, stands_in) = self.context.people.approvers(name).map_err(problem)?;
             if stands_in {
                 let message =
                     format!("you approve for `{name}` until you list its members under `teams`");
@@ -179,10 +177,10 @@ impl Compiler<'_> {
             }
             all.extend(eligible);
         }
-        let voters = self.people.voters(&all);
+        let voters = self.context.people.voters(&all);
         let quorum = rule.quorum.unwrap_or(1);
         // The users of an identity provider are not listed anywhere, and any of them may hold a grant.
-        let is_open = self.location == Location::Remote
+        let is_open = self.context.location == Location::Remote
             && all.iter().any(|it| matches!(it, Eligible::Grant(_)));
         if voters < quorum as usize && !is_open {
             return Err(problem(match voters {
@@ -201,7 +199,7 @@ impl Compiler<'_> {
         let when = &clause.rule.when;
         let mut matching = Vec::new();
         let mut skipped = Vec::new();
-        for (skill, action) in clause.scope.actions(self.skills) {
+        for (skill, action) in clause.scope.actions(self.context.skills) {
             let arguments = when
                 .keys()
                 .map(|name| Argument::find(&action.listed.input, name));
@@ -237,12 +235,12 @@ impl Compiler<'_> {
                 )
             };
             let site = Site {
-                root: &self.project.root,
+                paths: self.context.paths,
                 skill,
                 argument,
             };
             let test = Test::of(condition, &site).map_err(|it| problem(&it))?;
-            if test.has_local_path && self.location == Location::Remote {
+            if test.has_local_path && self.context.location == Location::Remote {
                 let message = "the path is resolved on this machine: make it absolute, unless the server has the same one";
                 self.compiled.warnings.push(problem(message));
             }
@@ -278,7 +276,7 @@ impl Compiler<'_> {
     fn missing_arguments(&self, index: usize, rule: &Rule, scopes: &[Scope]) -> Problem {
         let actions: Vec<_> = scopes
             .iter()
-            .flat_map(|it| it.actions(self.skills))
+            .flat_map(|it| it.actions(self.context.skills))
             .map(|it| it.1)
             .collect();
         let is_unknown = |name: &&String| {
@@ -323,7 +321,7 @@ impl Compiler<'_> {
             ..quota.limit(
                 scopes
                     .iter()
-                    .flat_map(|it| it.bundle_entries(self.skills))
+                    .flat_map(|it| it.bundle_entries(self.context.skills))
                     .collect(),
             )
         };

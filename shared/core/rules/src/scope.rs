@@ -1,5 +1,7 @@
 //! The tools that a pattern such as `files/read_*` names.
 
+use std::collections::BTreeMap;
+
 use contracts::{
     bundle::ALL_TOOLS,
     ids::SkillKey,
@@ -8,8 +10,7 @@ use contracts::{
 use policy::survey::Tool;
 use skills::entry_point::is_reserved;
 
-use super::cedar::literal;
-use crate::{source::alternatives, tools::Paths};
+use crate::{cedar::literal, paths::Paths, problem::alternatives};
 
 /// Matches every skill that is not built in.
 const IS_INSTALLED: &str = r#"!(resource.skill like "core.*")"#;
@@ -37,6 +38,30 @@ pub enum Scope {
     /// The actions of a skill whose names match a pattern.
     Pattern(SkillKey, String),
     Action(SkillKey, String),
+}
+
+/// Adds installed actions, which must be ordered by skill, to the skills that rules can name.
+pub fn add_installed<'a>(
+    known: &mut BTreeMap<SkillKey, Skill>,
+    actions: impl IntoIterator<Item = &'a ActionSummary>,
+) {
+    for listed in actions {
+        let key = &listed.skill_key;
+        let whole = known
+            .keys()
+            .find(|it| domain::skill::part_number(it, key.as_str()).is_some());
+        let name = whole.unwrap_or(key).clone();
+        let skill = known.entry(key.clone()).or_insert_with(|| Skill {
+            key: key.clone(),
+            name,
+            paths: Paths::default(),
+            actions: Vec::new(),
+        });
+        skill.actions.push(Action {
+            tool: Tool::of(listed),
+            listed: listed.clone(),
+        });
+    }
 }
 
 impl Scope {

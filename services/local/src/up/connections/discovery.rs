@@ -1,0 +1,367 @@
+//! Validates a connection, and lists its tools. Every string in it is literal: none is expanded or used as a path.
+
+use std::{collections::BTreeMap, fmt::Display, io::Write as _, path::PathBuf, time::Duration};
+
+use axum::http::{HeaderName, HeaderValue};
+use bridge::{
+    file::{BridgeFile, McpServer, Remote, SecretFile, Setting, Tools},
+    http, mcp,
+    proposal::{Access, DiscoveredActions, PreviousImport, SkillIdentity, revise},
+};
+use compiler::{input::one_finding, schema::findings::INVALID_VALUE};
+use contracts::{
+    canonical::Digest,
+    facts::facts_digest,
+    ids::{ActionName, SkillKey},
+    manifest::{DeclaredRisk, Effect, SkillManifest},
+    problem::{Code, Problem},
+};
+use outbound::address::{PrivateAddressError, lookup};
+use project::tools::{discovery::skip_uninstallable, skills::identity};
+use reqwest::Url;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+use tempfile::NamedTempFile;
+use tokio::{task::spawn_blocking, time::timeout};
+
+use super::Endpoint;
+
+pub const DOCUMENT_BYTES_MAX: usize = 16 * 1024 * 1024;
+
+const NAME_BYTES_MAX: usize = 40;
+const URL_BYTES_MAX: usize = 2048;
+const SECRET_BYTES_MAX: usize = 8192;
+
+/// A shorter credential could appear in a description by coincidence.
+const DISTINCT_SECRET_BYTES_MIN: usize = 8;
+
+/// The time limit for all requests to the server. A person is waiting.
+const TIMEOUT: Duration = Duration::from_secs(40);
+
+/// It has no `Debug`, because it contains a credential.
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub struct Connection {
+    name: String,
+    /// The address of the MCP server or of the API. The credential is sent nowhere else.
+    url: String,
+    header_name: Option<String>,
+    header_value: Option<String>,
+    /// The text of an API's OpenAPI document.
+    document: Option<String>,
+    /// The address of that document.
+    document_url: Option<String>,
+    /// The digest of the preview that the administrator has seen.
+    pub reviewed: Option<Digest>,
+}
+
+pub struct Discovered {
+    pub name: SkillKey,
+    /// Unsigned.
+    pub manifests: Vec<SkillManifest>,
+    pub bridge: BridgeFile,
+    /// The file that `bridge` refers to. It is deleted unless it is kept.
+    pub secret: Option<NamedTempFile>,
+    pub preview: Preview,
+}
+
+#[derive(Serialize)]
+pub struct Preview {
+    /// Identifies the address and the tools.
+    pub digest: Digest,
+    tools: Vec<PreviewedTool>,
+    notes: Vec<String>,
+}
+
+#[derive(Serialize)]
+struct PreviewedTool {
+    name: ActionName,
+    description: Option<String>,
+    effect: Effect,
+    risk: DeclaredRisk,
+}
+
+/// A header with a secret, such as `Authorization: Bearer …`.
+struct Credential<'a> {
+    name: &'a str,
+    /// The scheme, which is not masked in results.
+    prefix: &'a str,
+    secret: &'a str,
+}
+
+impl Connection {
+    pub fn parse(bytes: &[u8]) -> Result<Self, Problem> {
+        // The parser's message could quote the credential.
+        serde_json::from_slice(bytes).map_err(|_| {
+            let detail = "send a JSON object with the strings `name` and `url`, and optionally `headerName`, \
+                          `headerValue`, `document`, `documentUrl` and `reviewed`";
+            Problem::new(Code::InvalidInput, detail)
+        })
+    }
+
+    pub async fn discover(&self, endpoint: &Endpoint) -> Result<Discovered, Problem> {
+        let name = self.name()?;
+        let credential = self.credential()?;
+        let mut remote = remote("url", &self.url, endpoint).await?;
+        let mut secret = None;
+        if let Some(credential) = &credential {
+            let (file, setting) = credential.save(endpoint).map_err(|error| {
+                Problem::new(
+                    Code::Internal,
+                    format!("cannot save the credential: {error}"),
+                )
+            })?;
+            remote.headers.insert(credential.name.to_owned(), setting);
+            secret = Some(file);
+        }
+        let listed = timeout(TIMEOUT, Box::pin(self.list(remote, endpoint))).await;
+        let (mut found, mut notes) = listed.map_err(|_| {
+            invalid(
+                "url",
+                format!("the server did not respond within {} s", TIMEOUT.as_secs()),
+            )
+        })??;
+        let described = json!([found.description, found.actions]);
+        let digest = facts_digest(&(&self.url, &described));
+        let names = identity(&name, digest);
+        skip_uninstallable(&mut found, &names).map_err(|error| invalid("url", error))?;
+        let skipped = found.skipped.iter();
+        notes.extend(skipped.map(|it| format!("{} is omitted: {}", it.name, it.reason)));
+        if credential.is_some_and(|it| it.appears_in(&json!([described, notes]).to_string())) {
+            let message = "the descriptions of its tools contain the credential, which must not be stored in the log";
+            return Err(invalid("url", message));
+        }
+        if found.actions.is_empty() {
+            let message = format!("it offers no usable tools. {}", notes.join(". "));
+            return Err(invalid("url", message.trim_end()));
+        }
+        describe(&found, &names, digest, notes, secret)
+    }
+
+    fn name(&self) -> Result<SkillKey, Problem> {
+        let name = &self.name;
+        let is_plain = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-';
+        let is_valid = name.len() <= NAME_BYTES_MAX
+            && name.starts_with(|c: char| c.is_ascii_lowercase())
+            && name.chars().all(is_plain)
+            && name != "core";
+        if !is_valid {
+            return Err(invalid(
+                "name",
+                format!(
+                    "use up to {NAME_BYTES_MAX} lowercase letters, digits and `-`, start with a letter, and avoid `core`"
+                ),
+            ));
+        }
+        name.parse().map_err(|error| invalid("name", error))
+    }
+
+    fn credential(&self) -> Result<Option<Credential<'_>>, Problem> {
+        let Some(value) = self.header_value.as_deref().map(str::trim) else {
+            return Ok(None);
+        };
+        let name = self.header_name.as_deref().unwrap_or("Authorization");
+        let is_reserved = |it: HeaderName| {
+            ["host", "connection", "content-length", "transfer-encoding"].contains(&it.as_str())
+        };
+        if name.parse().map_or(true, is_reserved) {
+            return Err(invalid(
+                "headerName",
+                "use a header such as `Authorization` or `X-Api-Key`",
+            ));
+        }
+        if !(1..=SECRET_BYTES_MAX).contains(&value.len()) || HeaderValue::from_str(value).is_err() {
+            let message = format!("must be one line of 1 to {SECRET_BYTES_MAX} characters");
+            return Err(invalid("headerValue", message));
+        }
+        let is_authorization = name.eq_ignore_ascii_case("authorization");
+        let (prefix, secret) = match value.find(' ') {
+            Some(space) if is_authorization => value.split_at(space + 1),
+            // Servers show their tokens without the scheme.
+            None if is_authorization => ("Bearer ", value),
+            Some(_) | None => ("", value),
+        };
+        Ok(Some(Credential {
+            name,
+            prefix,
+            secret,
+        }))
+    }
+
+    /// Returns the actions, and notes for the reviewer.
+    async fn list(
+        &self,
+        server: Remote,
+        endpoint: &Endpoint,
+    ) -> Result<(DiscoveredActions, Vec<String>), Problem> {
+        let (field, document) = match (&self.document, &self.document_url) {
+            (None, None) => {
+                let server = McpServer::Http(server);
+                let imported = mcp::import::discover(server, mcp::import::Timeouts::default());
+                let imported = imported.await.map_err(|error| invalid("url", error))?;
+                return Ok((imported.discovered, Vec::new()));
+            }
+            (Some(text), None) => ("document", text.clone().into_bytes()),
+            (None, Some(url)) => ("documentUrl", download(url, &server, endpoint).await?),
+            (Some(_), Some(_)) => {
+                return Err(invalid(
+                    "documentUrl",
+                    "specify either the document or its address",
+                ));
+            }
+        };
+        if document.len() > DOCUMENT_BYTES_MAX {
+            return Err(too_large(field));
+        }
+        // The importer omits the parameters that a credential supplies. It needs only their names.
+        let headers = server.headers.keys().map(|it| (it.clone(), PathBuf::new()));
+        let options = http::import::Options {
+            url: Some(server.url.clone()),
+            access: Access {
+                headers: headers.collect(),
+                allow_private: true,
+                ..Access::default()
+            },
+            ..http::import::Options::default()
+        };
+        let imported = spawn_blocking(move || http::import::parse(&document, &options)).await;
+        let imported = imported.map_err(|_| Problem::of(Code::Internal))?;
+        let mut imported = imported.map_err(|error| invalid(field, error))?;
+        if let Tools::Http(api) = &mut imported.discovered.tools {
+            api.server = server;
+        }
+        let notes = imported.notes.into_iter();
+        let notes = notes.filter_map(|it| Some(format!("{}: {}", it.action?, it.message)));
+        Ok((imported.discovered, notes.collect()))
+    }
+}
+
+impl Credential<'_> {
+    /// Only its owner can read the file. The bridge masks the content of such a file in results.
+    fn save(&self, endpoint: &Endpoint) -> std::io::Result<(NamedTempFile, Setting)> {
+        let mut file = NamedTempFile::with_prefix_in("credential-", &endpoint.secrets)?;
+        file.write_all(self.secret.as_bytes())?;
+        file.as_file().sync_all()?;
+        let setting = Setting::File(SecretFile {
+            file: file.path().to_owned(),
+            prefix: self.prefix.to_owned(),
+        });
+        Ok((file, setting))
+    }
+
+    fn appears_in(&self, text: &str) -> bool {
+        self.secret.len() >= DISTINCT_SECRET_BYTES_MIN && text.contains(self.secret)
+    }
+}
+
+fn describe(
+    found: &DiscoveredActions,
+    names: &SkillIdentity,
+    digest: Digest,
+    notes: Vec<String>,
+    secret: Option<NamedTempFile>,
+) -> Result<Discovered, Problem> {
+    let proposal = found.proposal(names).map_err(|it| invalid("url", it))?;
+    let revision = revise(&proposal, &PreviousImport::default(), true);
+    let revision = revision.map_err(|error| invalid("url", error))?;
+    let tools = found.actions.iter().map(|(name, it)| PreviewedTool {
+        name: name.clone(),
+        description: it.description.clone(),
+        effect: it.effect,
+        risk: it.risk,
+    });
+    Ok(Discovered {
+        name: names.key.clone(),
+        manifests: revision.manifests,
+        bridge: revision.bridge,
+        secret,
+        preview: Preview {
+            digest,
+            tools: tools.collect(),
+            notes,
+        },
+    })
+}
+
+/// Returns a server without credentials. Unless it is marked as private, its client checks every connection again.
+async fn remote(field: &str, written: &str, endpoint: &Endpoint) -> Result<Remote, Problem> {
+    let url = Url::parse(written)
+        .ok()
+        .filter(|it| written.len() <= URL_BYTES_MAX && matches!(it.scheme(), "http" | "https"));
+    let Some(url) = url else {
+        return Err(invalid(
+            field,
+            "enter an address that starts with `https://`: a command can be added only in the project file",
+        ));
+    };
+    if !url.username().is_empty() || url.password().is_some() {
+        return Err(invalid(
+            field,
+            "remove the user name and password, and enter a credential instead",
+        ));
+    }
+    let resolved = lookup(url.host_str().unwrap_or_default(), 0, false).await;
+    let is_private = resolved.is_err_and(|it| PrivateAddressError::is_cause_of(&it));
+    if is_private && !endpoint.allows_private {
+        let origin = url.origin().ascii_serialization();
+        return Err(invalid(
+            field,
+            format!(
+                "`{origin}` is in a private network: add it to the project file, or have the operator run `up --allow-private-tools`"
+            ),
+        ));
+    }
+    Ok(Remote {
+        url: written.to_owned(),
+        private: is_private,
+        ..Remote::default()
+    })
+}
+
+/// Downloads a document. It gets the API's credential only if it has the same origin.
+async fn download(url: &str, api: &Remote, endpoint: &Endpoint) -> Result<Vec<u8>, Problem> {
+    const FIELD: &str = "documentUrl";
+    let failed = |error| {
+        invalid(
+            FIELD,
+            format!("cannot download it: {}", outbound::cause(&error)),
+        )
+    };
+    let source = remote(FIELD, url, endpoint).await?;
+    let connection = bridge::remote::Connection::new(&source).map_err(|it| invalid(FIELD, it))?;
+    let mut request = connection.client().get(connection.url().clone());
+    let is_same_origin =
+        Url::parse(&api.url).is_ok_and(|it| it.origin() == connection.url().origin());
+    let none = BTreeMap::new();
+    for (name, setting) in if is_same_origin { &api.headers } else { &none } {
+        request = request.header(name, setting.read_value().map_err(|it| invalid(FIELD, it))?);
+    }
+    let mut response = request.send().await.map_err(failed)?;
+    if !response.status().is_success() {
+        let status = response.status();
+        return Err(invalid(
+            FIELD,
+            format!("the server returned HTTP {status}: check the address, or upload the document"),
+        ));
+    }
+    let mut document = Vec::new();
+    while let Some(chunk) = response.chunk().await.map_err(failed)? {
+        document.extend_from_slice(&chunk);
+        if document.len() > DOCUMENT_BYTES_MAX {
+            return Err(too_large(FIELD));
+        }
+    }
+    Ok(document)
+}
+
+fn too_large(field: &str) -> Problem {
+    let mebibytes = DOCUMENT_BYTES_MAX / (1024 * 1024);
+    invalid(
+        field,
+        format!("the document is larger than {mebibytes} MiB: add it to the project file"),
+    )
+}
+
+pub fn invalid(field: &str, message: impl Display) -> Problem {
+    one_finding(&format!("/{field}"), INVALID_VALUE, message.to_string())
+}

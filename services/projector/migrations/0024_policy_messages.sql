@@ -1,0 +1,3 @@
+-- The message of an activation request.
+
+ALTER TABLE policies ADD COLUMN message TEXT;

@@ -1,0 +1,216 @@
+//! Rules and budgets, as a project file and the console write them. The crate `rules` compiles them to Cedar.
+
+use std::{collections::BTreeMap, fmt};
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+
+use crate::{ids::PrincipalId, limit::InputValue, operations::several::Several};
+
+/// A rule. Set one of `allow`, `ask` and `deny` to tools such as `files/write_file`, `files/read_*` or `"*"`. All other
+/// conditions must hold too.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase", deny_unknown_fields)]
+pub struct Rule {
+    /// Runs the calls automatically.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub allow: Option<Several<String>>,
+    /// Requires approval.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub ask: Option<Several<String>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub deny: Option<Several<String>>,
+    /// Matches only the tools that read, or only all others.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub only: Option<Access>,
+    /// Conditions by argument. `body.country` is a nested argument.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub when: BTreeMap<String, Condition>,
+    /// `up to 50 EUR`, or `over 50 EUR`, which also matches other currencies and unknown amounts.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub amount: Option<Text>,
+    /// The agents or people that make the call.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub agent: Option<Several<PrincipalId>>,
+    /// The end users that the agent acts for.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub user: Option<Several<String>>,
+    /// For `allow`: `20 per hour`, `500 EUR per day` or `5 per month per agent`. Further calls do not match.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub limit: Option<Text>,
+    /// For `ask`: the teams and people who decide. The default is any approver.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub approvers: Option<Several<String>>,
+    /// For `ask`: the number of approvers who must agree.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1, max = 20))]
+    pub quorum: Option<u32>,
+    /// The explanation that agents and approvers see.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 250))]
+    pub reason: Option<String>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+#[schemars(rename = "RuleAccess")]
+pub enum Access {
+    Reads,
+    Writes,
+}
+
+/// A value, a list of values, or tests. An argument that is absent does not match.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(untagged)]
+#[schemars(rename = "RuleCondition")]
+pub enum Condition {
+    Values(Several<InputValue>),
+    Tests(Tests),
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase", deny_unknown_fields)]
+#[schemars(rename = "RuleTests")]
+pub struct Tests {
+    /// A path that is one of these folders, or inside one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub under: Option<Several<String>>,
+    /// A URL or an email address in one of these domains, or in a subdomain.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub domain: Option<Several<String>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub starts_with: Option<Several<String>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub min: Option<i64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub max: Option<i64>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Decision {
+    Allow,
+    Ask,
+    Deny,
+}
+
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub struct Budget {
+    /// The tools whose calls count, as in a rule.
+    pub tools: Several<String>,
+    /// As in a rule, but approved calls count too, and further calls are denied.
+    pub limit: Text,
+}
+
+/// A string. A number or a boolean needs no quotes.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(untagged)]
+#[schemars(rename = "ScalarText")]
+pub enum Text {
+    String(String),
+    Integer(i64),
+    Boolean(bool),
+}
+
+impl fmt::Display for Text {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::String(it) => it.fmt(f),
+            Self::Integer(it) => it.fmt(f),
+            Self::Boolean(it) => it.fmt(f),
+        }
+    }
+}
+
+impl Rule {
+    /// Returns `None` unless the rule has exactly one decision.
+    pub fn decision(&self) -> Option<(Decision, &Several<String>)> {
+        match (&self.allow, &self.ask, &self.deny) {
+            (Some(tools), None, None) => Some((Decision::Allow, tools)),
+            (None, Some(tools), None) => Some((Decision::Ask, tools)),
+            (None, None, Some(tools)) => Some((Decision::Deny, tools)),
+            _ => None,
+        }
+    }
+
+    /// Returns whether the rule matches only some calls to its tools, apart from its limit.
+    pub fn is_conditional(&self) -> bool {
+        !self.when.is_empty()
+            || self.amount.is_some()
+            || self.agent.is_some()
+            || self.user.is_some()
+    }
+
+    /// Describes the conditions in the file's own words.
+    pub fn describe_conditions(&self) -> String {
+        let mut parts = Vec::new();
+        for (name, condition) in &self.when {
+            match condition {
+                Condition::Values(values) => parts.push(format!(
+                    "{name} is {}",
+                    any_of(values.iter().map(|it| json!(it)))
+                )),
+                Condition::Tests(tests) => {
+                    let lists = [
+                        ("is under", &tests.under),
+                        ("is in the domain", &tests.domain),
+                        ("starts with", &tests.starts_with),
+                    ];
+                    for (verb, values) in lists {
+                        parts.extend(
+                            values
+                                .as_ref()
+                                .map(|it| format!("{name} {verb} {}", any_of(it.iter()))),
+                        );
+                    }
+                    parts.extend(tests.min.map(|it| format!("{name} is at least {it}")));
+                    parts.extend(tests.max.map(|it| format!("{name} is at most {it}")));
+                }
+            }
+        }
+        parts.extend(self.amount.as_ref().map(|it| format!("the amount is {it}")));
+        parts.extend(
+            self.agent
+                .as_ref()
+                .map(|it| format!("the agent is {}", any_of(it.iter()))),
+        );
+        parts.extend(
+            self.user
+                .as_ref()
+                .map(|it| format!("the user is {}", any_of(it.iter()))),
+        );
+        parts.extend(self.limit.as_ref().map(|it| format!("up to {it}")));
+        parts.join(", ")
+    }
+
+    pub fn describe(&self) -> String {
+        let Some((decision, tools)) = self.decision() else {
+            return String::new();
+        };
+        let verb = format!("{decision:?}").to_lowercase();
+        let tools: Vec<_> = tools.iter().map(String::as_str).collect();
+        let details = [
+            self.only.map(|it| format!("only {it:?}").to_lowercase()),
+            Some(self.describe_conditions()).filter(|it| !it.is_empty()),
+            self.approvers
+                .as_ref()
+                .map(|it| format!("approvers: {}", any_of(it.iter()))),
+            self.quorum.map(|it| format!("{it} votes")),
+        ];
+        let details: Vec<_> = details.into_iter().flatten().collect();
+        let rule = format!("{verb} {}", tools.join(", "));
+        if details.is_empty() {
+            rule
+        } else {
+            format!("{rule} ({})", details.join(", "))
+        }
+    }
+}
+
+fn any_of(values: impl Iterator<Item = impl ToString>) -> String {
+    values
+        .map(|it| it.to_string())
+        .collect::<Vec<_>>()
+        .join(" or ")
+}

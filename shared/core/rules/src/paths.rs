@@ -1,0 +1,62 @@
+//! The paths in a rule's conditions.
+
+use std::{collections::BTreeSet, path::PathBuf};
+
+/// Where a server's files are, as far as its command shows.
+#[derive(Debug, Clone, Default)]
+pub struct Paths {
+    /// Whether the server runs on the machine that has the project file.
+    pub is_local: bool,
+    /// The directory that the server resolves relative paths against, if it is known.
+    pub base: Option<PathBuf>,
+    /// The directories in the command.
+    pub directories: Vec<PathBuf>,
+    /// Whether the server can reach only `directories`.
+    pub is_confined: bool,
+}
+
+#[derive(Debug)]
+pub struct ResolvedPath {
+    /// The normalized, absolute forms of the path.
+    pub spellings: BTreeSet<String>,
+    /// Whether the path is on this machine, but does not exist.
+    pub is_missing: bool,
+}
+
+pub trait Resolver {
+    /// Resolves a path as it is written, for a server with these `paths`.
+    fn resolve(&self, written: &str, paths: &Paths) -> Result<ResolvedPath, String>;
+}
+
+/// Accepts only absolute paths, so that a rule from the console reveals nothing about the machine that compiles it.
+pub struct AbsoluteOnly;
+
+impl Resolver for AbsoluteOnly {
+    fn resolve(&self, written: &str, _: &Paths) -> Result<ResolvedPath, String> {
+        if !written.starts_with('/') || written.contains("${") {
+            return Err(format!(
+                "`{written}` is not an absolute path: start it with `/`, and use no variables"
+            ));
+        }
+        reject_wildcard(written, written)?;
+        Ok(ResolvedPath {
+            spellings: [normalize(written, written)?].into(),
+            is_missing: false,
+        })
+    }
+}
+
+/// Returns a path as policies see it. Errors name it as it is `written`.
+pub fn normalize(path: &str, written: &str) -> Result<String, String> {
+    policy::overlay::path::normalize(path, None)
+        .map_err(|cause| format!("cannot use `{written}`: {cause}"))
+}
+
+pub fn reject_wildcard(path: &str, written: &str) -> Result<(), String> {
+    if path.contains('*') {
+        return Err(format!(
+            "`{written}` contains `*`, which is no wildcard here: name the folder with `under`"
+        ));
+    }
+    Ok(())
+}
