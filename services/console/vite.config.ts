@@ -12,10 +12,12 @@ export default defineConfig({
       },
     },
   },
+  // By default, tests receive empty stylesheets.
+  test: { css: true },
   server: {
     // `CONSOLE_SERVER` is the URL of a running control plane, which sees its own address as the origin.
     proxy: Object.fromEntries(
-      ['/v1', '/session'].map((path) => [
+      ['/v1', '/session', '/connection'].map((path) => [
         path,
         {
           target: process.env.CONSOLE_SERVER ?? 'http://127.0.0.1:8080',

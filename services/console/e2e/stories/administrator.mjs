@@ -1,6 +1,11 @@
-// An administrator adds a user and changes a policy. The new user sees the step that now requires approval.
+// An administrator sets up a workspace, writes rules and rolls one back. She then adds a user and edits the Cedar
+// policy, and the new user sees the call that now requires approval.
 
 import assert from 'node:assert/strict';
+import { generateKeyPairSync } from 'node:crypto';
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import { installBank, PAY, pay } from '../bank.mjs';
 import { button, confirm, fill, row } from '../controls.mjs';
 import { story } from '../story.mjs';
 
@@ -10,13 +15,176 @@ forbid (principal, action == Action::"runAutonomous", resource)
 when { resource == SkillAction::"core.echo/echo" };
 `;
 
+const SHOP_KEY = 'shop-key-0123456789';
+
+/** Starts an API that requires a key, also for its OpenAPI document. */
+async function startShop({ defer }) {
+  const operation = (operationId, summary) => ({
+    operationId,
+    summary,
+    responses: { 200: { description: 'Done' } },
+  });
+  const orders = {
+    get: operation('orders', 'List the open orders'),
+    delete: operation('purge', 'Delete all orders'),
+  };
+  const document = { openapi: '3.1.0', info: { title: 'Shop', version: '1' }, paths: { '/orders': orders } };
+  const server = createServer((request, response) => {
+    if (request.headers.authorization !== `Bearer ${SHOP_KEY}`) return response.writeHead(401).end();
+    const body = request.url === '/openapi.json' ? document : { open: 17 };
+    response.writeHead(200, { 'Content-Type': 'application/json' }).end(JSON.stringify(body));
+  });
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  defer(() => server.close().closeAllConnections());
+  return `http://127.0.0.1:${server.address().port}`;
+}
+
+/** Follows the checklist, and returns the agent's token. */
+async function getStarted({ page, shop, checkPage }) {
+  await button(page, 'Connect tools…').click();
+  await page.getByRole('radio', { name: 'API with OpenAPI' }).check();
+  await fill(page, { Address: shop, 'OpenAPI document': `${shop}/openapi.json`, Name: 'shop' });
+  await confirm(page, 'Review tools', 'HTTP 401');
+  await fill(page, { 'Token or key': SHOP_KEY });
+  await checkPage('connect-tools', page);
+  await button(page, 'Review tools').click();
+  await page.getByRole('listitem').filter({ hasText: 'purge' }).getByText('irreversible').waitFor();
+  await button(page, 'Connect').click();
+  await page.getByRole('dialog').last().waitFor({ state: 'detached' });
+
+  await button(page, 'Add agent…').click();
+  await fill(page, { Name: 'support' });
+  await confirm(page, 'Add agent');
+  await page.getByRole('radio', { name: 'Cursor' }).check();
+  await page.locator('.snippet').getByText('mcpServers').waitFor();
+  const { url, headers } = JSON.parse(await page.locator('.snippet pre').textContent()).mcpServers[
+    'control-plane'
+  ];
+  await checkPage('setup', page);
+  const response = await fetch(url, {
+    method: 'POST',
+    headers: {
+      ...headers,
+      'Content-Type': 'application/json',
+      Accept: 'application/json, text/event-stream',
+    },
+    body: JSON.stringify({
+      jsonrpc: '2.0',
+      id: 1,
+      method: 'tools/call',
+      params: { name: 'shop__orders', arguments: {} },
+    }),
+  });
+  assert.match(await response.text(), /open\W+17/);
+  await page.getByRole('link', { name: 'View calls' }).waitFor();
+  await button(page, 'Hide token').click();
+  return headers.Authorization.replace('Bearer ', '');
+}
+
+async function writeRules({ page, agent, tokens, call, checkPage }) {
+  const verdictOf = async (amountMinor) => {
+    const draft = { steps: [pay('pay', 'Ann Lee', amountMinor)] };
+    const { executionId } = await call(agent, 'intent.submit', { workspaceId: 'demo', text: 'Pay', draft });
+    // The execution is settled once its step has finished or waits for approval.
+    for (;;) {
+      const { execution } = await call(agent, 'execution.get', { executionId });
+      if (['blocked', 'completed'].includes(execution.status)) return execution;
+      assert(!execution.failure, execution.failure?.message);
+    }
+  };
+  const rejected = await verdictOf(4000);
+  await call(tokens.approver, 'execution.reject', {
+    executionId: rejected.executionId,
+    stepId: 'pay',
+    rejectedBy: 'approver',
+    reason: 'Paid twice',
+  });
+  await verdictOf(2550);
+  await verdictOf(9000);
+
+  await page.getByRole('link', { name: 'Rules' }).click();
+  await button(page, 'Add rule…').click();
+  await page.getByRole('radio', { name: 'Allow' }).check();
+  await page.getByLabel('Tool', { exact: true }).selectOption(PAY);
+  await page.getByLabel('Amount condition').selectOption('up to');
+  await page.getByRole('textbox', { name: 'Amount' }).fill('1,500');
+  await confirm(page, 'Review rule', 'Ambiguous amount');
+  await page.getByRole('textbox', { name: 'Amount' }).fill('50');
+  await button(page, 'Add a condition').click();
+  await page.getByLabel('Argument 1').fill('too');
+  await page.getByLabel('Value 1').fill('Ann Lee');
+  await confirm(page, 'Review rule', 'did you mean');
+  await button(page, 'Back').click();
+  await page.getByLabel('Argument 1').fill('to');
+  await page.getByLabel('Kind of limit').selectOption('money');
+  await page.getByRole('textbox', { name: 'Limit', exact: true }).fill('500');
+  await checkPage('rule-form', page);
+  await button(page, 'Review rule').click();
+  await page.getByText('2 calls for 65.50 EUR would run without approval').waitFor();
+  await page
+    .locator('.note', { hasText: '1 call for 40.00 EUR that a person rejected' })
+    .getByText('Rejected by approver')
+    .waitFor();
+  await page.getByLabel('Run calls like the rejected ones').check();
+  await page.getByLabel('Lower the high risk').check();
+  await fill(page, { Message: 'Small payments to Ann' });
+  await checkPage('rule-review', page);
+  await confirm(page, 'Activate rule');
+  const rules = page.getByRole('list', { name: 'Rules', exact: true });
+  await rules
+    .getByText(`Allow calls to ${PAY} up to 50.00 EUR when to is Ann Lee, at most 500.00 EUR per day`)
+    .waitFor();
+  assert.equal((await verdictOf(1000)).verdict, 'autonomous');
+
+  await button(page, 'Add rule…').click();
+  await page.getByRole('radio', { name: 'Deny' }).check();
+  await page.getByLabel('Tool', { exact: true }).selectOption('shop');
+  await page.getByRole('combobox', { name: 'Position' }).selectOption('0');
+  await button(page, 'Review rule').click();
+  await page.getByText('1 call would be denied').waitFor();
+  await confirm(page, 'Activate rule');
+  await rules.getByRole('listitem').first().getByText('Deny calls to any tool of shop').waitFor();
+  await checkPage('rules', page);
+
+  // A rollback must not bring back a publisher that was removed later, or remove one that was added.
+  const { bundle } = await call(tokens.admin, 'policy.get');
+  const publicKey = generateKeyPairSync('ed25519').publicKey.export({ type: 'spki', format: 'pem' });
+  bundle.trust.publishers.push({ id: 'acme', provenances: ['development'], keys: [{ publicKey }] });
+  await call(tokens.admin, 'policy.activate', { bundle, message: 'Trust acme' });
+  const history = page.getByRole('list', { name: 'Policy history' }).getByRole('listitem');
+  await history.getByText('Trust acme').waitFor();
+  await button(history.filter({ hasText: 'Small payments to Ann' }), 'Roll back…').click();
+  await page.getByText('The current ones are kept').waitFor();
+  await page.getByText('1 call would run without approval').waitFor();
+  await checkPage('rollback', page);
+  await confirm(page, 'Roll back');
+  await history.first().getByText('Roll back to “Small payments to Ann”').waitFor();
+  assert.equal(await rules.getByRole('listitem').count(), 1);
+  assert.deepEqual((await call(tokens.admin, 'policy.get')).bundle.trust, bundle.trust);
+
+  await page.getByRole('link', { name: 'Tools' }).click();
+  await button(page, 'Remove shop').click();
+  await confirm(page, 'Remove tools');
+  await page.locator('.skill', { hasText: 'shop' }).getByText('not in use').waitFor();
+}
+
 await story({
-  async play({ tokens, call, open, checkPage }) {
+  configure: () => ['--allow-private-tools'],
+  async setUp(plane) {
+    await installBank(plane, ({ actions }) => Object.assign(actions.pay, { effect: 'money', risk: 'high' }));
+    return { shop: await startShop(plane) };
+  },
+  async play(plane) {
+    const { base, tokens, call, open, checkPage } = plane;
+    const page = await open(tokens.admin, '/');
+    const agent = await getStarted({ ...plane, page });
+    await writeRules({ ...plane, page, agent });
+
     const draft = { steps: [{ id: 'greet', uses: 'core.echo/echo', with: { message: 'Hello' } }] };
     const submit = (text) => call(tokens.submitter, 'intent.submit', { workspaceId: 'demo', text, draft });
     const before = await submit('Greet the first customer');
 
-    const page = await open(tokens.admin, '/admin');
+    await page.goto(`${base}/admin`);
     await button(page, 'Add user…').click();
     await fill(page, { 'User ID': 'First Last', 'Additional grants': 'team.finance' });
     await page.getByRole('checkbox', { name: /^approver/ }).check();
@@ -40,10 +208,10 @@ await story({
     await ann.getByText('Need help signing in?').click();
     await ann.getByLabel('Access token').fill(token);
     await button(ann, 'Sign in').click();
-    await ann.getByRole('row', { name: 'Greet the first customer' }).getByText('Completed').waitFor();
+    await ann.locator(`a[href^="/executions/${before.executionId}"]`).first().waitFor();
 
-    await page.getByRole('link', { name: 'Policies' }).click();
-    await page.getByRole('link', { name: 'Edit policy' }).click();
+    await page.getByRole('link', { name: 'Rules' }).click();
+    await page.getByRole('link', { name: 'Edit Cedar' }).click();
     await button(page, 'Settings').click();
     const settings = page.getByLabel('Source of Settings');
     const original = await settings.inputValue();
@@ -65,7 +233,7 @@ await story({
     await button(page, 'Run tests').click();
     await page.getByText('1 of 1 test failed').waitFor();
     await button(page, 'Run simulation').click();
-    await page.locator('.change-stricter').getByText('Greet the first customer').waitFor();
+    await page.getByText('1 call would need approval').waitFor();
     await button(page, 'Edit tests').click();
     await page
       .getByLabel('Source of Tests')
@@ -86,14 +254,17 @@ await story({
     await confirm(page, 'Back');
     await button(page, 'Merge changes into draft').click();
     await button(page, 'Review and activate…').click();
+    await fill(page, { Message: 'Review messages' });
     await confirm(page, 'Activate policy');
+    await page.getByRole('link', { name: 'Review messages' }).click();
     await page.getByRole('link', { name: 'messages.cedar' }).waitFor();
+    await checkPage('policy-version', page);
     bundle.policies['messages.cedar'] = RULE;
     bundle.thresholds.large_amount_minor = 75000;
     assert.deepEqual((await call(tokens.admin, 'policy.get')).bundle, bundle);
 
-    await ann.getByRole('link', { name: /^Approvals/ }).click();
     const after = await submit('Greet the second customer');
+    await ann.goto(`${base}/approvals?execution=${after.executionId}`);
     await ann.getByText('Messages must be reviewed').first().waitFor();
     const verdict = async ({ executionId }) =>
       (await call(token, 'execution.list', { executionId })).items[0].verdict;

@@ -91,16 +91,16 @@ async function installSkill({ page, base, first, second, checkPage }) {
     });
   await upload(first.replace('Delete an order', 'Archive an order'));
   await page.getByText('Signature not verified').waitFor();
-  assert(await button(page, 'Install skill').isDisabled());
+  assert(await button(page, 'Install tools').isDisabled());
   await confirm(page, 'Back');
   await upload(`\ufeff${first.replaceAll('\n', '\r\n')}`, 'utf16le');
-  await confirm(page, 'Install skill');
+  await confirm(page, 'Install tools');
   await page.getByRole('link', { name: /^purge/ }).waitFor();
   await upload(second);
   await page.getByText('This version removes purge').waitFor();
   await fill(page, { 'Reason for lowering': 'Updates are now reversible' });
   await checkPage('skill-review', page);
-  await confirm(page, 'Install skill');
+  await confirm(page, 'Install tools');
   await page.getByRole('link', { name: /^lookup/ }).waitFor();
 }
 
@@ -159,7 +159,7 @@ async function disableSkill({ page, base, api }) {
   await page.getByText('1 unfinished execution').waitFor();
   await page.getByText('0 schedules').waitFor();
   await page.getByLabel('Version').selectOption('1.0.0');
-  await confirm(page, 'Disable skill');
+  await confirm(page, 'Disable tools');
   await page.getByText('1.0.0 disabled').waitFor();
   const { items } = await api('skill.list');
   assert.deepEqual(

@@ -11,8 +11,9 @@ export function administrationSteps(walk) {
       await checkPage('skills');
       await goTo('Rules');
       await page.getByText('Active', { exact: true }).waitFor();
-      await page.getByText('@id').first().waitFor();
       await checkPage('policies');
+      await page.getByRole('link', { name: 'Cedar policy' }).click();
+      await page.getByText('@id').first().waitFor();
       await page.getByRole('link', { name: 'Simulate changes…' }).click();
       await page.getByRole('button', { name: 'Run simulation' }).click();
       await page.getByText('Evaluated', { exact: true }).waitFor();

@@ -3,6 +3,8 @@ import { parseJson, printJson } from '../api/json';
 import type { Bundle } from '../api/types';
 import { changesOf } from './diff';
 import { jsonLines, LineError, pointerSegment } from './json-lines';
+import { managedBy } from './managed';
+import { CONSOLE_FILE } from './rules';
 
 /** Text by tab. The tab of a Cedar file has a prefix, so that no file name collides with another tab. */
 export type Texts = Record<string, string>;
@@ -42,6 +44,15 @@ export function bundleOf(texts: Texts): Bundle {
     ...(schema ? { schema } : {}),
     policies: Object.fromEntries(Object.entries(files).map(([tab, text]) => [tabName(tab), text])),
   };
+}
+
+/** Returns where each read-only file is edited instead, by tab. */
+export function fileOwners(active: Bundle): Record<string, string> {
+  const { file, pointers } = managedBy(active);
+  const names = Object.keys(active.policies ?? {});
+  const managed = names.filter((name) => pointers.includes(`/policies/${pointerSegment(name)}`));
+  const owners = Object.fromEntries(managed.map((name) => [fileTab(name), `\`${file}\``]));
+  return active.console ? { ...owners, [fileTab(CONSOLE_FILE)]: 'the Rules page' } : owners;
 }
 
 export const changedTabs = (before: Texts, after: Texts) =>

@@ -1,6 +1,7 @@
 import type { FunctionComponent } from 'preact';
 import { may } from '../api/client';
 import { EmptyState } from '../parts/load';
+import { PageHeader } from '../parts/page-header';
 import { ADMIN_SECTIONS } from '../parts/pages';
 import { StandingApprovals } from '../parts/standing-approvals';
 import { useLocation } from '../router';
@@ -24,11 +25,12 @@ export function Admin() {
   const Content = CONTENT[current.id];
   return (
     <>
-      <div class="page-head">
-        <h1>Administration</h1>
-      </div>
+      <PageHeader
+        title="Settings"
+        description="Who has access, who is notified, and how long data is kept."
+      />
       <div class="admin">
-        <nav aria-label="Administration">
+        <nav aria-label="Workspace settings">
           {allowed.map(({ id, name }) => (
             <a key={id} href={`/admin?section=${id}`} aria-current={id === current.id ? 'page' : undefined}>
               {name}

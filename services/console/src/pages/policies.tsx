@@ -1,145 +1,114 @@
-import { address, get, may } from '../api/client';
-import { allPages } from '../api/invoke';
+import type { ComponentChild } from 'preact';
+import { useState } from 'preact/hooks';
+import { address, may } from '../api/client';
+import { allPages, invoke } from '../api/invoke';
+import { activePolicy } from '../api/policy';
+import { feedPosition, useFeed } from '../api/shared-feed';
 import type { Bundle, BundleSummary } from '../api/types';
-import type { Tone } from '../model/labels';
-import { diffsOf, textsOf } from '../model/policy-draft';
-import { Cedar } from '../parts/cedar';
-import { Diff } from '../parts/diff';
-import { EmptyState, ErrorState, Skeleton, useLoad } from '../parts/load';
-import { StatusBadge } from '../parts/plan-timeline';
-import { Timestamp } from '../parts/time';
-import { useLocation, withQuery } from '../router';
-
-const STATES: Record<BundleSummary['status'], { tone: Tone; label: string }> = {
-  active: { tone: 'done', label: 'Active' },
-  requested: { tone: 'active', label: 'Validating' },
-  replaced: { tone: 'idle', label: 'Replaced' },
-  refused: { tone: 'refused', label: 'Rejected' },
-};
-
-/** The `file` value of the changes tab. It cannot collide with a file name. */
-const CHANGES = '*';
+import { managedBy } from '../model/managed';
+import { type Rule, ruleSentence, rulesOf, without } from '../model/rules';
+import { EmptyState, useLoad } from '../parts/load';
+import { PageHeader } from '../parts/page-header';
+import { LoadStatus } from '../parts/settings';
+import { useLocation } from '../router';
+import '../styles/rules.css';
+import { History } from './policies/history';
+import { RuleForm } from './policies/rule-form';
+import { RuleList } from './policies/rule-list';
+import { RulesReview } from './policies/rules-review';
+import { Version } from './policies/version';
 
 export function Policies() {
-  const url = useLocation();
-  const list = useLoad('policies', (signal) => get<'policy.list'>('/v1/policies', { limit: 100 }, signal));
-  const requestedHash = url.searchParams.get('bundle');
-  const active = list.value?.items.find(({ status }) => status === 'active');
-  const hash = requestedHash ?? active?.hash ?? list.value?.items[0]?.hash;
-  const text = useLoad(`policy ${hash}`, async (signal) =>
-    hash ? get<'policy.get'>(`/v1/policies/${hash}`, {}, signal) : undefined,
-  );
-  const files = Object.entries(text.value?.bundle.policies ?? {});
-  const chosen = url.searchParams.get('file');
-  const file = files.find(([name]) => name === chosen) ?? files[0];
-  const items = list.value?.items ?? [];
-  const at = items.findIndex((bundle) => bundle.hash === hash);
-  /** The bundle that was active before this one. */
-  const previous = items.slice(at + 1).find(({ status }) => status === 'replaced' || status === 'active');
-  const showsChanges = chosen === CHANGES && previous !== undefined;
-  if (list.error) return <ErrorState error={list.error} retry={list.reload} />;
-  if (!list.value) return <Skeleton />;
-  return (
-    <>
-      <div class="page-head">
-        <h1>Policies</h1>
-        <a
-          class="button"
-          href={address('/policies', { edit: 1, bundle: hash === active?.hash ? null : hash })}
-        >
-          {may('policy.activate') ? 'Edit policy' : 'Simulate changes…'}
-        </a>
-      </div>
-      {may('skill.read') && <UntrustedSkills />}
-      {list.value.items.length === 0 ? (
-        <EmptyState title="No active policy">
-          Executions require an active policy. An administrator can write and activate one in the policy
-          editor.
-        </EmptyState>
-      ) : (
-        <div class="policies">
-          <ol class="bundles" aria-label="Policy history">
-            {list.value.items.map((bundle) => (
-              <li key={`${bundle.hash} ${bundle.requestedAt}`} data-row>
-                <a
-                  href={withQuery(url, { bundle: bundle.hash, file: null })}
-                  aria-current={bundle.hash === hash ? 'true' : undefined}
-                >
-                  <StatusBadge {...(STATES[bundle.status] ?? { tone: 'idle', label: bundle.status })} />
-                  <code>{bundle.hash.slice(0, 12)}</code>
-                  <small>
-                    by <b>{bundle.requestedBy}</b>, <Timestamp at={bundle.answeredAt ?? bundle.requestedAt} />
-                    {bundle.replacedAt && (
-                      <>
-                        {' '}
-                        until <Timestamp at={bundle.replacedAt} />
-                      </>
-                    )}
-                  </small>
-                </a>
-              </li>
-            ))}
-          </ol>
-          <section class="bundle" aria-label="Policy source">
-            {text.error !== undefined && <ErrorState error={text.error} retry={text.reload} />}
-            {!text.value && text.isLoading && <Skeleton />}
-            {text.value && (
-              <>
-                {text.value.findings.length > 0 && (
-                  <ul class="note note-failed">
-                    {text.value.findings.map((finding) => (
-                      <li key={`${finding.path} ${finding.message}`}>
-                        <code>{finding.path}</code> {finding.message}
-                      </li>
-                    ))}
-                  </ul>
-                )}
-                <Thresholds bundle={text.value.bundle} />
-                <nav class="files" aria-label="Files">
-                  {previous && (
-                    <a
-                      href={withQuery(url, { file: CHANGES })}
-                      aria-current={showsChanges ? 'true' : undefined}
-                    >
-                      Changes
-                    </a>
-                  )}
-                  {files.map(([name]) => (
-                    <a
-                      key={name}
-                      href={withQuery(url, { file: name })}
-                      aria-current={!showsChanges && name === file?.[0] ? 'true' : undefined}
-                    >
-                      {name}
-                    </a>
-                  ))}
-                </nav>
-                {showsChanges && <Changes now={text.value.bundle} previous={previous.hash} />}
-                {!showsChanges && file && <Cedar source={file[1]} />}
-              </>
-            )}
-          </section>
-        </div>
-      )}
-    </>
-  );
+  const { searchParams } = useLocation();
+  const policy = useLoad('policy', async (signal) => {
+    const active = await activePolicy(feedPosition() ?? undefined);
+    const { items } = await invoke('policy.list', { limit: 100, atLeast: active?.position }, signal);
+    return { active, versions: items };
+  });
+  useFeed({
+    onEvents: (events) => events.some(({ type }) => type.includes('.policy.')) && policy.reload(),
+    restart: policy.reload,
+  });
+  if (!policy.value) return <LoadStatus of={policy} />;
+  const { active, versions } = policy.value;
+  const props = { versions, activeHash: active?.summary.hash, reload: policy.reload };
+  const hash = searchParams.get('bundle') ?? (searchParams.has('file') ? props.activeHash : undefined);
+  return hash ? <Version key={hash} hash={hash} {...props} /> : <Rules bundle={active?.bundle} {...props} />;
 }
 
-/** The diff between a bundle and its predecessor. */
-function Changes({ now, previous }: { now: Bundle; previous: string }) {
-  const { value, error, reload } = useLoad(`policy ${previous}`, (signal) =>
-    get<'policy.get'>(`/v1/policies/${previous}`, {}, signal),
-  );
-  if (error) return <ErrorState error={error} retry={reload} />;
-  if (!value) return <Skeleton />;
-  const changed = diffsOf(textsOf(value.bundle), textsOf(now));
-  if (changed.length === 0) return <EmptyState title="No changes" />;
+interface Props {
+  bundle: Bundle | undefined;
+  activeHash: string | undefined;
+  versions: BundleSummary[];
+  reload: () => void;
+}
+
+function Rules({ bundle, activeHash, versions, reload }: Props) {
+  const [dialog, open] = useState<ComponentChild>(null);
+  const rules = rulesOf(bundle);
+  const managed = managedBy(bundle);
+  const isManaged = managed.rules.length > 0;
+  const mayEdit = may('policy.activate') && !isManaged;
+  const dialogProps = { onActivated: reload, close: () => open(null) };
+  const edit = (index?: number) =>
+    open(<RuleForm rules={rules} index={index} teams={managed.teams} {...dialogProps} />);
+  const remove = (rule: Rule) =>
+    open(
+      <RulesReview
+        title="Remove this rule?"
+        confirm="Remove rule"
+        message={`Remove rule: ${ruleSentence(rule).text}`}
+        edit={(current) => without(current, rule)}
+        {...dialogProps}
+      />,
+    );
   return (
-    <>
-      {changed.map((diff) => (
-        <Diff key={diff.title} {...diff} />
-      ))}
-    </>
+    <div class="rules-page">
+      <PageHeader
+        title="Rules"
+        description="The first rule that matches a call decides whether it runs, needs approval or is denied."
+        actions={
+          <>
+            <a class="button" href="/policies?edit=1">
+              {may('policy.activate') ? 'Edit Cedar' : 'Simulate changes…'}
+            </a>
+            {mayEdit && (
+              <button type="button" class="main" onClick={() => edit()}>
+                Add rule…
+              </button>
+            )}
+          </>
+        }
+      />
+      {may('skill.read') && <UntrustedSkills />}
+      {isManaged && (
+        <p class="note settings-banner settings-info">
+          These rules come from <code>{managed.file}</code>. To change them, edit that file.
+        </p>
+      )}
+      <section class="settings" aria-label="Rules">
+        {rules.length > 0 ? (
+          <RuleList rules={rules} hash={activeHash} controls={mayEdit ? { edit, remove } : undefined} />
+        ) : (
+          <EmptyState title="No rules yet">
+            A rule can allow small refunds, ask finance about large ones, or deny deleting files.
+          </EmptyState>
+        )}
+        <p class="rules-rest">
+          {activeHash ? (
+            <>
+              The <a href={address('/policies', { bundle: activeHash })}>Cedar policy</a> decides all{' '}
+              {rules.length > 0 && 'other '}calls. It can be stricter than a rule, for example about large
+              payments.
+            </>
+          ) : (
+            'No policy is active, so every call is denied. The first rule also activates the default policy.'
+          )}
+        </p>
+      </section>
+      {versions.length > 0 && <History versions={versions} onActivated={reload} />}
+      {dialog}
+    </div>
   );
 }
 
@@ -149,31 +118,8 @@ function UntrustedSkills() {
   const keys = new Set(value.flatMap((page) => page.untrusted ?? []).map(({ skillKey }) => skillKey));
   if (keys.size === 0) return null;
   return (
-    <p class="note untrusted-skills">
-      The active policy does not trust these installed skills: {[...keys].join(', ')}.{' '}
-      <a href="/skills">Review skills</a>
+    <p class="note settings-banner">
+      The active policy does not trust these tools: {[...keys].join(', ')}. <a href="/skills">Review tools</a>
     </p>
-  );
-}
-
-function Thresholds({ bundle }: { bundle: Bundle }) {
-  const thresholds = Object.entries(bundle.thresholds ?? {});
-  const publishers = bundle.trust?.publishers ?? [];
-  if (thresholds.length + publishers.length === 0) return null;
-  return (
-    <dl class="thresholds">
-      {thresholds.map(([name, value]) => (
-        <div key={name}>
-          <dt>{name}</dt>
-          <dd>{String(value)}</dd>
-        </div>
-      ))}
-      {publishers.length > 0 && (
-        <div>
-          <dt>trusted publishers</dt>
-          <dd>{publishers.map(({ id }) => id).join(', ')}</dd>
-        </div>
-      )}
-    </dl>
   );
 }

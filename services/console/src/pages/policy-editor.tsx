@@ -2,9 +2,12 @@ import type { ComponentChild } from 'preact';
 import { useState } from 'preact/hooks';
 import { may } from '../api/client';
 import { feedPosition, useFeed } from '../api/shared-feed';
-import { changedTabs, mergeTexts, TESTS, type Texts } from '../model/policy-draft';
+import { changedTabs, fileOwners, mergeTexts, TESTS, type Texts } from '../model/policy-draft';
 import { FormDialog } from '../parts/form-dialog';
 import { useLoad } from '../parts/load';
+import { PageHeader } from '../parts/page-header';
+import '../styles/policy-editor.css';
+import '../styles/rules.css';
 import { LoadStatus } from '../parts/settings';
 import { go, useLocation } from '../router';
 import { Files } from './policy-editor/files';
@@ -19,7 +22,7 @@ const CHECK_DELAY_MS = 400;
 interface Draft {
   texts: Texts;
   /** The bundle that was active when editing began. */
-  base: Version;
+  base: Pick<Version, 'hash' | 'texts'>;
 }
 
 export function PolicyEditor() {
@@ -45,7 +48,8 @@ function Editor({ active, source, refresh }: { active: Version; source: Version;
   const [isRestored, setRestored] = useState(draft.value !== undefined);
   const [tab, setTab] = useState('');
   const [dialog, open] = useState<ComponentChild>(null);
-  const { texts, base } = draft.value ?? { texts: source.texts, base: active };
+  const current = { hash: active.hash, texts: active.texts };
+  const { texts, base } = draft.value ?? { texts: source.texts, base: current };
   const testText = tests.value ?? EXAMPLE_TESTS;
   const revision = JSON.stringify(texts);
   const check = useLoad(revision, async (signal) => {
@@ -92,21 +96,24 @@ function Editor({ active, source, refresh }: { active: Version; source: Version;
     );
   return (
     <>
-      <div class="page-head">
-        <h1>Policy editor</h1>
-        <a href="/policies">Back to policies</a>
-        <div class="settings-controls editor-actions">
-          {draft.value && draft.isSaved && <span class="quiet">Draft saved in this browser</span>}
-          {draft.value && (
-            <button type="button" onClick={confirmDiscard}>
-              Discard draft…
+      <PageHeader
+        title="Policy editor"
+        description="For conditions that a rule cannot express. Nothing changes until you activate the draft."
+        actions={
+          <>
+            <a href="/policies">Back to rules</a>
+            {draft.value && draft.isSaved && <span class="quiet">Draft saved in this browser</span>}
+            {draft.value && (
+              <button type="button" onClick={confirmDiscard}>
+                Discard draft…
+              </button>
+            )}
+            <button type="button" class="main" disabled={!valid} onClick={review}>
+              {may('policy.activate') ? 'Review and activate…' : 'Review changes…'}
             </button>
-          )}
-          <button type="button" class="main" disabled={!valid} onClick={review}>
-            {may('policy.activate') ? 'Review and activate…' : 'Review changes…'}
-          </button>
-        </div>
-      </div>
+          </>
+        }
+      />
       {!(draft.isSaved && tests.isSaved) && (
         <p class="note settings-banner" role="alert">
           The browser could not save your changes. Copy them before you leave this page.
@@ -115,7 +122,7 @@ function Editor({ active, source, refresh }: { active: Version; source: Version;
       {source.hash !== active.hash && (
         <p class="note settings-banner settings-info">
           {isRestored ? 'Your earlier draft was restored. Discard it to start from' : 'You started from'} the
-          inactive bundle <code>{source.hash.slice(0, 12)}</code>.
+          earlier version <code>{source.hash.slice(0, 12)}</code>.
         </p>
       )}
       {base.hash !== active.hash && (
@@ -123,7 +130,7 @@ function Editor({ active, source, refresh }: { active: Version; source: Version;
           <b>{active.author} activated another policy after you began editing.</b> Activating your draft would
           replace those changes.{' '}
           {merged ? (
-            <button type="button" onClick={() => draft.set({ texts: merged, base: active })}>
+            <button type="button" onClick={() => draft.set({ texts: merged, base: current })}>
               Merge changes into draft
             </button>
           ) : (
@@ -136,6 +143,7 @@ function Editor({ active, source, refresh }: { active: Version; source: Version;
           <Files
             texts={{ ...texts, [TESTS]: testText }}
             modified={changedTabs(base.texts, texts)}
+            owners={fileOwners(active.bundle)}
             tab={tab}
             setTab={setTab}
             edit={edit}

@@ -1,16 +1,24 @@
 import { useMemo, useState } from 'preact/hooks';
 import { address, may } from '../api/client';
+import { type Connection, listConnections } from '../api/connections';
 import { allPages } from '../api/invoke';
+import { activePolicy } from '../api/policy';
+import { managedBy } from '../model/managed';
+import { isBuiltIn } from '../model/setup';
+import { PageHeader } from '../parts/page-header';
+import '../styles/skills.css';
 import type { ActionSummary, SkillSummary, UntrustedSkill } from '../api/types';
 import { sentenceCase } from '../model/labels';
-import { EFFECTS, type Manifest, parseManifest } from '../model/manifest';
+import { type Manifest, parseManifest } from '../model/manifest';
 import { EmptyState, ErrorState, Skeleton, useLoad } from '../parts/load';
 import { Risk } from '../parts/status-icon';
 import { Timestamp } from '../parts/time';
 import { Message, UntrustedText } from '../parts/untrusted-text';
 import { UploadButton } from '../parts/upload-button';
 import { setQuery, useLocation, withQuery } from '../router';
+import { ConnectTools, RemoveConnection } from './skills/connect';
 import { DisableSkill } from './skills/disable';
+import { Effect } from './skills/effect';
 import { InstallSkill } from './skills/install';
 import { Schema } from './skills/schema';
 
@@ -23,26 +31,42 @@ export function Skills() {
   const search = url.searchParams.get('text') ?? '';
   const [manifest, setManifest] = useState<Manifest>();
   const [disabling, setDisabling] = useState('');
+  const [isConnecting, setConnecting] = useState(false);
+  const [removing, setRemoving] = useState<Connection>();
   const [uploadFailure, setUploadFailure] = useState('');
   const [change, setChange] = useState<{ message: string; position: string | undefined }>();
   const onDone = (message: string, position: string | undefined) => setChange({ message, position });
   const { value, error, isLoading, reload } = useLoad(`skills ${change?.position}`, async (signal) => {
     // The catalog is small, and search needs all of it.
     const query = { limit: 200, atLeast: change?.position };
-    const [skills, actions] = await Promise.all([
+    const [skills, actions, policy] = await Promise.all([
       allPages('skill.list', { ...query, includeDisabled: true }, signal),
       allPages('action.list', query, signal),
+      activePolicy(),
     ]);
     return {
       skills: skills.flatMap(({ items }) => items),
       actions: actions.flatMap(({ items }) => items),
+      bundle: policy?.bundle,
       untrusted: skills.flatMap((page) => page.untrusted ?? []),
     };
   });
+  const { value: connections } = useLoad(`connections ${change?.message}`, listConnections);
+  const managed = managedBy(value?.bundle);
+  const upload = (text: string) => {
+    const uploaded = parseManifest(text);
+    if (managed.skills.includes(uploaded.skill.key)) {
+      throw new Error(`\`${managed.file}\` manages \`${uploaded.skill.key}\`. Edit that file instead.`);
+    }
+    setManifest(uploaded);
+  };
   const shown = useMemo(() => {
     const { skills = [], actions = [] } = value ?? {};
     const wanted = search.toLowerCase();
     const keys = [...new Set([...skills, ...actions].map((one) => one.skillKey))].sort();
+    const rank = (key: string) =>
+      actions.some(({ skillKey }) => skillKey === key) ? Number(isBuiltIn(key)) : 2;
+    keys.sort((one, other) => rank(one) - rank(other));
     return keys.flatMap((key) => {
       const own = actions.filter((action) => action.skillKey === key);
       const matching = own.filter(({ uses, description, labels }) =>
@@ -56,28 +80,84 @@ export function Skills() {
   const untrusted = (key: string) => value?.untrusted.filter((skill) => skill.skillKey === key) ?? [];
   const isDenied = ({ skillKey, version }: ActionSummary) =>
     untrusted(skillKey).some((skill) => skill.isDenied && skill.version === version);
+  const source = (key: string, versions: SkillSummary[]) => {
+    const connection = connections?.find(({ skills }) => skills.includes(key));
+    if (managed.skills.includes(key)) {
+      return (
+        <p>
+          To change these tools, edit <code>{managed.file}</code>
+        </p>
+      );
+    }
+    if (connection) {
+      return (
+        <>
+          <p>{connection.origin}</p>
+          {may('skill.install') && may('skill.disable') && (
+            <button type="button" aria-label={`Remove ${key}`} onClick={() => setRemoving(connection)}>
+              Remove…
+            </button>
+          )}
+        </>
+      );
+    }
+    if (isBuiltIn(key)) return <p>Built in</p>;
+    return (
+      <>
+        {versions.map(({ version, manifestDigest, status }) => (
+          <span key={`${version} ${manifestDigest}`} class={`version version-${status}`}>
+            {version}
+            {status !== 'installed' && ` ${status}`}
+          </span>
+        ))}
+        <Publisher
+          skill={versions.find(({ status }) => status === 'installed')}
+          isTrusted={untrusted(key).length === 0}
+        />
+        {may('skill.disable') && versions.some(canBeDisabled) && (
+          <button type="button" aria-label={`Disable ${key}`} onClick={() => setDisabling(key)}>
+            Disable…
+          </button>
+        )}
+      </>
+    );
+  };
   return (
     <>
-      <div class="page-head">
-        <h1>Skills</h1>
-        <search class="search">
-          <input
-            type="search"
-            placeholder="Search actions"
-            aria-label="Search actions"
-            value={search}
-            onInput={(event) => setQuery({ text: event.currentTarget.value })}
-          />
-        </search>
-        {may('skill.install') && (
-          <UploadButton
-            label="Upload manifest…"
-            accept=".json"
-            onText={(text) => setManifest(parseManifest(text))}
-            setFailure={setUploadFailure}
-          />
-        )}
-      </div>
+      <PageHeader
+        title="Tools"
+        description="What agents can call, and the effect of each call."
+        actions={
+          <>
+            <search class="search">
+              <input
+                type="search"
+                placeholder="Search tools"
+                aria-label="Search tools"
+                value={search}
+                onInput={(event) => setQuery({ text: event.currentTarget.value })}
+              />
+            </search>
+            {may('skill.install') && (
+              <>
+                <UploadButton
+                  label="Upload manifest…"
+                  accept=".json"
+                  onText={upload}
+                  setFailure={setUploadFailure}
+                />
+                <button type="button" class="main" onClick={() => setConnecting(true)}>
+                  Connect tools…
+                </button>
+              </>
+            )}
+          </>
+        }
+      />
+      {isConnecting && <ConnectTools onDone={onDone} close={() => setConnecting(false)} />}
+      {removing && (
+        <RemoveConnection connection={removing} onDone={onDone} close={() => setRemoving(undefined)} />
+      )}
       {uploadFailure && (
         <p class="note settings-banner" role="alert">
           <Message text={uploadFailure} />
@@ -96,32 +176,16 @@ export function Skills() {
       {error !== undefined && <ErrorState error={error} retry={reload} />}
       {!value && isLoading && <Skeleton />}
       {value && shown.length === 0 && (
-        <EmptyState title={search ? 'No matching actions' : 'No skills installed'}>
-          {!search && 'An administrator can install a skill by uploading its signed manifest.'}
+        <EmptyState title={search ? 'No matching tools' : 'No tools yet'}>
+          {!search && 'An administrator can connect an MCP server or an API.'}
         </EmptyState>
       )}
       {shown.map(({ key, versions, actions }) => (
         <section key={key} class="skill">
           <header>
             <h2>{key}</h2>
-            {versions.map((version) => (
-              <span
-                key={`${version.version} ${version.manifestDigest}`}
-                class={`version version-${version.status}`}
-              >
-                {version.version}
-                {version.status !== 'installed' && ` ${version.status}`}
-              </span>
-            ))}
-            <Publisher
-              skill={versions.find(({ status }) => status === 'installed')}
-              isTrusted={untrusted(key).length === 0}
-            />
-            {may('skill.disable') && versions.some(canBeDisabled) && (
-              <button type="button" aria-label={`Disable ${key}`} onClick={() => setDisabling(key)}>
-                Disable…
-              </button>
-            )}
+            {actions.length === 0 && !search && <span class="version version-disabled">not in use</span>}
+            {source(key, versions)}
           </header>
           {untrusted(key).map((skill) => (
             <TrustWarning key={`${skill.version} ${skill.isShared}`} skill={skill} />
@@ -137,9 +201,7 @@ export function Skills() {
                   <span class="action-about">
                     {action.description && <UntrustedText text={action.description} />}
                   </span>
-                  <span class={`effect effect-${action.effect}`}>
-                    {EFFECTS[action.effect] ?? action.effect}
-                  </span>
+                  <Effect effect={action.effect} />
                   <Risk tier={action.risk} isShort />
                   <Availability isDenied={isDenied(action)} isServed={action.isServed} />
                 </a>
@@ -150,7 +212,7 @@ export function Skills() {
                     {may('intent.submit') && !action.runsInCaller && (
                       <p>
                         <a class="button" href={address('/executions/new', { action: action.uses })}>
-                          Try action
+                          Try tool
                         </a>
                       </p>
                     )}
@@ -167,7 +229,7 @@ export function Skills() {
 
 function Availability({ isDenied, isServed }: { isDenied: boolean; isServed: ActionSummary['isServed'] }) {
   if (isDenied) return <span class="served served-not">denied</span>;
-  if (isServed === false) return <span class="served served-not">no worker</span>;
+  if (isServed === false) return <span class="served served-not">offline</span>;
   return <span class="served">{isServed && 'available'}</span>;
 }
 

@@ -1,6 +1,9 @@
 import { useEffect, useRef, useState } from 'preact/hooks';
 import type { Output } from '../../api/types';
+import { CLIENTS, type Client, clientConfiguration } from '../../model/connection';
+import { Segments } from '../../parts/form/segments';
 import { Timestamp } from '../../parts/time';
+import { Snippet, useCopy } from './copy';
 
 export type Issued = Output<'principal.add'>;
 
@@ -11,7 +14,7 @@ export function IssuedToken({ issued, dismiss }: { issued: Issued; dismiss: () =
   const expiry = principal.tokens.length === 1 ? principal.tokens[0]?.notAfter : undefined;
   const text = useRef<HTMLElement>(null);
   const button = useRef<HTMLButtonElement>(null);
-  const [status, setStatus] = useState('');
+  const { copy, status } = useCopy(text);
   useEffect(() => {
     // Wait for the closing dialog to restore the focus.
     setTimeout(() => button.current?.focus());
@@ -19,16 +22,6 @@ export function IssuedToken({ issued, dismiss }: { issued: Issued; dismiss: () =
     window.addEventListener('beforeunload', warn);
     return () => window.removeEventListener('beforeunload', warn);
   }, []);
-  const copy = async () => {
-    try {
-      await navigator.clipboard.writeText(token);
-      setStatus('Copied.');
-    } catch {
-      // The clipboard is available only in secure contexts.
-      if (text.current) getSelection()?.selectAllChildren(text.current);
-      setStatus('The token is selected. Copy it with your browser’s Copy command.');
-    }
-  };
   return (
     <section class="issued-token" aria-label={`Access token for ${principal.id}`}>
       <strong>Access token for {principal.id}</strong>
@@ -51,6 +44,23 @@ export function IssuedToken({ issued, dismiss }: { issued: Issued; dismiss: () =
         </button>
         <span role="status">{status}</span>
       </div>
+      {principal.type === 'agent' && <ClientConfiguration token={token} />}
     </section>
+  );
+}
+
+function ClientConfiguration({ token }: { token: string }) {
+  const [client, setClient] = useState<Client>('claude');
+  const url = `${location.origin}/mcp`;
+  const { advice, text } = clientConfiguration(client, url, token);
+  return (
+    <>
+      <Segments label="Connect the agent" options={CLIENTS} value={client} change={setClient} />
+      <p>{advice}</p>
+      <Snippet key={client} text={text} label="Copy configuration" />
+      <p>
+        Any other MCP client connects to <b>{url}</b>, with the token as a bearer token.
+      </p>
+    </>
   );
 }

@@ -2,9 +2,11 @@ import type { ComponentChild } from 'preact';
 import { useState } from 'preact/hooks';
 import { ApiError, may } from '../../api/client';
 import { invoke } from '../../api/invoke';
+import { activePolicy } from '../../api/policy';
 import type { Output } from '../../api/types';
 import { InvalidField, splitList } from '../../model/form-input';
 import type { StatusLabel } from '../../model/labels';
+import { managedBy } from '../../model/managed';
 import { applyRuleChange, type Rule, TRIGGERS } from '../../model/notice-rules';
 import { Checkboxes, FormDialog, TextField, type Values } from '../../parts/form-dialog';
 import { EmptyState, useLoad } from '../../parts/load';
@@ -40,6 +42,9 @@ export function Notifications() {
   const health = useLoad('health', async (signal) =>
     may('health.read') ? invoke('health.get', {}, signal) : undefined,
   );
+  const policy = useLoad('policy', () => activePolicy());
+  const managed = managedBy(policy.value?.bundle);
+  const isManaged = ({ to }: Rule) => to.every((name) => managed.destinations.includes(name));
   if (!notices.value) return <LoadStatus of={notices} />;
   const { rules, destinations } = notices.value;
   const names = [
@@ -91,7 +96,8 @@ export function Notifications() {
               key={index}
               title={triggersOf(rule)}
               controls={
-                may('notice.set') && (
+                may('notice.set') &&
+                !isManaged(rule) && (
                   <>
                     <button type="button" onClick={() => edit(rule)}>
                       Edit…
@@ -108,6 +114,7 @@ export function Notifications() {
                   to <b>{rule.to.join(', ')}</b>
                 </span>
                 {rule.minutesBefore && <span>{rule.minutesBefore} min before expiry</span>}
+                {isManaged(rule) && <span class="quiet">to change it, edit {managed.file}</span>}
               </p>
             </Row>
           ))}

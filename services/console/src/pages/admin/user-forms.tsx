@@ -61,31 +61,53 @@ function Permissions({ user, omit }: { user?: Principal; omit?: string }) {
   );
 }
 
+/** `readFields` runs after the ID is checked, so that errors appear in the order of the form. */
+async function addPrincipal({ text }: Values, readFields: () => { type: string; roles: string[] }) {
+  const principalId = text('principalId');
+  if (!/^[\w.@:+-]+$/.test(principalId)) {
+    throw new InvalidField(
+      'principalId',
+      'Use only the letters A to Z, digits and . _ @ : + -, without spaces.',
+    );
+  }
+  try {
+    return await invoke('principal.add', { principalId, ...readFields() });
+  } catch (error) {
+    if (error instanceof ApiError && error.status === 409)
+      throw new InvalidField('principalId', error.message);
+    if (!(error instanceof ApiError) || error.status !== 0) throw error;
+    throw new Error('The server did not respond. If the user now appears in the list, rotate its token.');
+  }
+}
+
+export function AddAgent({ onIssued, close }: IssuingProps) {
+  const add = async (values: Values) =>
+    onIssued(await addPrincipal(values, () => ({ type: 'agent', roles: ['agent'] })));
+  return (
+    <FormDialog title="Add an agent" confirm="Add agent" action={add} close={close}>
+      <p>
+        An agent can call tools as the rules allow, and sees only its own calls. It can never approve one.
+      </p>
+      <TextField
+        name="principalId"
+        label="Name"
+        hint="For example, support-agent. It stays in the audit trail permanently."
+        isRequired
+      />
+    </FormDialog>
+  );
+}
+
 export function AddUser({ revoked, onIssued, close }: IssuingProps & { revoked?: Principal }) {
   const [type, setType] = useState<string>(revoked?.type ?? 'user');
-  const add = async (values: Values) => {
-    const principalId = values.text('principalId');
-    if (!/^[\w.@:+-]+$/.test(principalId)) {
-      throw new InvalidField(
-        'principalId',
-        'Use only the letters A to Z, digits and . _ @ : + -, without spaces.',
-      );
-    }
-    const input = {
-      principalId,
-      type,
-      notAfter: expiry(values.text('notAfter')),
-      ...readPermissions(values),
-    };
-    try {
-      onIssued(await invoke('principal.add', input));
-    } catch (error) {
-      if (error instanceof ApiError && error.status === 409)
-        throw new InvalidField('principalId', error.message);
-      if (!(error instanceof ApiError) || error.status !== 0) throw error;
-      throw new Error('The server did not respond. If the user now appears in the list, rotate its token.');
-    }
-  };
+  const add = async (values: Values) =>
+    onIssued(
+      await addPrincipal(values, () => ({
+        type,
+        notAfter: expiry(values.text('notAfter')),
+        ...readPermissions(values),
+      })),
+    );
   return (
     <FormDialog title="Add a user" confirm="Add user" action={add} close={close}>
       {revoked && (

@@ -2,7 +2,10 @@ import type { ComponentChild } from 'preact';
 import { useState } from 'preact/hooks';
 import { may, me } from '../../api/client';
 import { allPages } from '../../api/invoke';
+import { activePolicy } from '../../api/policy';
+import { managedBy } from '../../model/managed';
 import { type Principal, permissionsOf } from '../../model/principals';
+import { ExportButton } from '../../parts/export-button';
 import { FormDialog, TextField } from '../../parts/form-dialog';
 import { EmptyState, useLoad } from '../../parts/load';
 import { LoadStatus, Row, Section } from '../../parts/settings';
@@ -10,7 +13,7 @@ import { serverNow, Timestamp } from '../../parts/time';
 import { UntrustedText } from '../../parts/untrusted-text';
 import { type Issued, IssuedToken } from './issued-token';
 import { RevokeUser } from './revoke-user';
-import { AddUser, ChangeUser, ReinstateUser, RotateToken } from './user-forms';
+import { AddAgent, AddUser, ChangeUser, ReinstateUser, RotateToken } from './user-forms';
 
 const PAGE = 50;
 const SOURCES = {
@@ -30,6 +33,9 @@ export function Users() {
     const pages = await allPages('principal.list', { includeRevoked: true, limit: 500 }, signal);
     return pages.flatMap(({ items }) => items);
   });
+  const policy = useLoad('policy', () => activePolicy());
+  const managed = managedBy(policy.value?.bundle);
+  const fileOf = ({ id }: Principal) => (managed.principals.includes(id) ? managed.file : undefined);
   const close = () => {
     open(null);
     users.reload();
@@ -49,12 +55,13 @@ export function Users() {
     if (user.revokedAt) {
       return user.source === 'provider'
         ? button('Reinstate…', <ReinstateUser user={user} close={close} />)
-        : button('Add again…', <AddUser revoked={user} {...issuing} />);
+        : !fileOf(user) && button('Add again…', <AddUser revoked={user} {...issuing} />);
     }
     return (
       <>
         {user.source === 'api' &&
           user.id !== me.value?.id &&
+          !fileOf(user) &&
           button('Change roles…', <ChangeUser user={user} close={close} />)}
         {user.source === 'api' && button('Rotate token…', <RotateToken user={user} {...issuing} />)}
         <button type="button" class="reject" onClick={() => setRevoking(user.id)}>
@@ -87,6 +94,7 @@ export function Users() {
                 />
               </FormDialog>,
             )}
+            {button('Add agent…', <AddAgent {...issuing} />)}
             <button type="button" class="main" onClick={() => open(<AddUser {...issuing} />)}>
               Add user…
             </button>
@@ -117,6 +125,15 @@ export function Users() {
           />
           Show revoked
         </label>
+        <ExportButton
+          name="users"
+          rows={matching.map((user) => ({
+            ID: user.id,
+            Type: user.type,
+            Permissions: permissionsOf(user),
+            Revoked: user.revokedAt && new Date(user.revokedAt),
+          }))}
+        />
       </search>
       <LoadStatus of={users} />
       {users.value && matching.length === 0 && <EmptyState title="No matching users" />}
@@ -128,7 +145,7 @@ export function Users() {
             title={user.id === me.value?.id ? `${user.id} (you)` : user.id}
             controls={may('principal.manage') && controls(user)}
           >
-            <Facts user={user} />
+            <Facts user={user} file={fileOf(user)} />
           </Row>
         ))}
       </ul>
@@ -151,7 +168,8 @@ export function Users() {
   );
 }
 
-function Facts({ user }: { user: Principal }) {
+/** `file` is the project file that manages the user, if any. */
+function Facts({ user, file }: { user: Principal; file: string | undefined }) {
   if (user.revokedAt)
     return (
       <p class="facts">
@@ -177,6 +195,7 @@ function Facts({ user }: { user: Principal }) {
             </span>
           ),
       )}
+      {file && <span class="quiet">to change roles, edit {file}</span>}
       {SOURCES[user.source] && <span class="quiet">{SOURCES[user.source]}</span>}
     </p>
   );

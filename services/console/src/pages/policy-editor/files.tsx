@@ -21,6 +21,8 @@ import type { Checked } from './requests';
 interface Props {
   texts: Texts;
   modified: string[];
+  /** Where each read-only file comes from, by tab. */
+  owners: Record<string, string>;
   tab: string;
   setTab: (tab: string) => void;
   /** `undefined` deletes the file. */
@@ -29,13 +31,13 @@ interface Props {
   isChecking: boolean;
 }
 
-export function Files({ texts, modified, tab: requested, setTab, edit, checked, isChecking }: Props) {
+export function Files({ texts, modified, owners, tab: requested, setTab, edit, checked, isChecking }: Props) {
   const [dialog, open] = useState<ComponentChild>(null);
   const [uploadFailure, setUploadFailure] = useState('');
   const [target, setTarget] = useState<{ line: number }>();
   const all = Object.keys(texts);
   const tabs = [...all.filter(isFile).sort(), ...all.filter((it) => !isFile(it))];
-  const tab = tabs.includes(requested) ? requested : (tabs[0] ?? SETTINGS);
+  const tab = tabs.includes(requested) ? requested : (tabs.find((it) => !owners[it]) ?? SETTINGS);
   const { problems = [], warnings = [] } = checked ?? {};
   const close = () => open(null);
   const show = (next: string, line?: number) => {
@@ -89,7 +91,15 @@ export function Files({ texts, modified, tab: requested, setTab, edit, checked, 
           </button>
         ))}
       </nav>
+      {owners[tab] && (
+        <p class="editor-bar quiet">
+          <span>
+            <Message text={`This file is read-only, because it comes from ${owners[tab]}.`} />
+          </span>
+        </p>
+      )}
       <Source
+        isReadOnly={tab in owners}
         key={tab}
         tab={tab}
         text={texts[tab] ?? ''}
@@ -97,7 +107,7 @@ export function Files({ texts, modified, tab: requested, setTab, edit, checked, 
         target={target}
         onInput={(text) => edit(tab, text)}
       />
-      <div class="outcome-ask">
+      <div class="editor-bar">
         <span class="state" role="status">
           <StatusIcon tone={isChecking ? 'idle' : problems.length > 0 ? 'failed' : 'done'} />
           {isChecking
@@ -115,7 +125,7 @@ export function Files({ texts, modified, tab: requested, setTab, edit, checked, 
               setFailure={setUploadFailure}
             />
           )}
-          {isFile(tab) && (
+          {isFile(tab) && !owners[tab] && (
             <button type="button" onClick={promptDelete}>
               Delete file…
             </button>
@@ -156,6 +166,7 @@ export function Files({ texts, modified, tab: requested, setTab, edit, checked, 
 interface SourceProps {
   tab: string;
   text: string;
+  isReadOnly: boolean;
   problems: Problem[];
   /** A new object moves the cursor to its line. */
   target: { line: number } | undefined;
@@ -163,7 +174,7 @@ interface SourceProps {
 }
 
 /** A transparent text area over a highlighted copy of its text. */
-function Source({ tab, text, problems, target, onInput }: SourceProps) {
+function Source({ tab, text, isReadOnly, problems, target, onInput }: SourceProps) {
   const input = useRef<HTMLTextAreaElement>(null);
   const copy = useRef<HTMLDivElement>(null);
   const lines = text.split(/\r\n?|\n/);
@@ -197,6 +208,7 @@ function Source({ tab, text, problems, target, onInput }: SourceProps) {
           aria-label={`Source of ${tabName(tab)}`}
           aria-invalid={problems.length > 0}
           aria-describedby="policy-problems"
+          readOnly={isReadOnly}
           spellcheck={false}
           autocapitalize="off"
           value={text}

@@ -8,6 +8,7 @@ import { bundleOf, locate, type Problem, SETTINGS, type Texts, textsOf } from '.
 export interface Version {
   hash: string;
   author: string;
+  bundle: Bundle;
   texts: Texts;
 }
 
@@ -17,10 +18,10 @@ export async function loadVersion(
 ): Promise<Version> {
   try {
     const { bundle, summary } = await invoke('policy.get', input);
-    return { hash: summary.hash, author: summary.requestedBy, texts: textsOf(bundle) };
+    return { hash: summary.hash, author: summary.requestedBy, bundle, texts: textsOf(bundle) };
   } catch (error) {
     if (input.hash || !(error instanceof ApiError) || error.status !== 404) throw error;
-    return { hash: '', author: '', texts: textsOf({}) };
+    return { hash: '', author: '', bundle: {}, texts: textsOf({}) };
   }
 }
 

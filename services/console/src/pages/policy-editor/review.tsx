@@ -1,13 +1,17 @@
-import { ApiError, errorMessage, may } from '../../api/client';
+import { errorMessage, may } from '../../api/client';
 import { invoke } from '../../api/invoke';
+import { activatePolicy } from '../../api/policy';
 import type { Bundle } from '../../api/types';
+import { changesManaged, managedBy } from '../../model/managed';
 import { diffsOf, textsOf } from '../../model/policy-draft';
 import { Dialog } from '../../parts/dialog';
 import { Diff } from '../../parts/diff';
-import { Acknowledge, FormDialog } from '../../parts/form-dialog';
+import { Acknowledge, FormDialog, type Values } from '../../parts/form-dialog';
 import { EmptyState, useLoad } from '../../parts/load';
 import { LoadStatus } from '../../parts/settings';
 import { Message } from '../../parts/untrusted-text';
+import { MessageField } from '../policies/change-review';
+import { PastCalls, usePastCalls } from '../policies/past-calls';
 import { loadVersion } from './requests';
 import { summarize } from './tests';
 
@@ -37,19 +41,18 @@ export function Review({ bundle, hash, warnings, tests, baseHash, onActivated, c
       : undefined,
   }));
   const { active, tested } = review.value ?? {};
-  const activate = async () => {
-    const input = { bundle, basedOn: active?.hash || NO_POLICY };
-    const { status, findings, position } = await invoke('policy.activate', input).catch((error) => {
-      if (!(error instanceof ApiError) || error.code !== 'VERSION_CONFLICT') throw error;
-      review.reload();
-      throw new Error(
-        'The active policy has just changed, so nothing was activated. Review the updated differences.',
-      );
-    });
-    if (status !== 'activated')
-      throw new Error(`The policy was rejected: ${findings.map(({ message }) => message).join('; ')}`);
-    // Wait until the policy history includes the activation, which has succeeded even if this fails.
-    await loadVersion({ atLeast: position }).catch(() => {});
+  const isChanged = active !== undefined && active.hash !== hash;
+  const isManaged = active !== undefined && changesManaged(active.bundle, bundle);
+  const past = usePastCalls(
+    `${hash} ${active?.hash}`,
+    active?.hash ? active.bundle : undefined,
+    isChanged ? bundle : undefined,
+  );
+  const activate = async ({ text }: Values) => {
+    await activatePolicy(
+      { bundle, basedOn: active?.hash || NO_POLICY, message: text('message') },
+      review.reload,
+    );
     onActivated();
   };
   const changes = (
@@ -60,6 +63,13 @@ export function Review({ bundle, hash, warnings, tests, baseHash, onActivated, c
       ) : (
         active && diffsOf(active.texts, textsOf(bundle)).map((diff) => <Diff key={diff.title} {...diff} />)
       )}
+      {isManaged && (
+        <p class="note" role="alert">
+          Your draft changes what <code>{managedBy(active.bundle).file}</code> manages, so it cannot be
+          activated. Edit that file instead.
+        </p>
+      )}
+      {isChanged && <PastCalls of={past} />}
       {warnings.map((warning) => (
         <p key={warning} class="note settings-info">
           <b>Warning:</b> <Message text={warning} />
@@ -90,13 +100,14 @@ export function Review({ bundle, hash, warnings, tests, baseHash, onActivated, c
       confirm="Activate policy"
       action={activate}
       close={close}
-      isDisabled={review.isLoading || !active || active.hash === hash}
+      isDisabled={review.isLoading || !isChanged || isManaged || past.isLoading}
     >
       <p>
-        These changes apply immediately. The previous policy stays in the history, and you can activate it
-        again.
+        These changes apply immediately. The previous policy stays in the history, and you can roll back to
+        it.
       </p>
       {changes}
+      <MessageField />
       {tested?.hasFailed && <Acknowledge>Activate although the tests did not pass</Acknowledge>}
       {active && ![baseHash, hash].includes(active.hash) && (
         <Acknowledge key={active.hash}>

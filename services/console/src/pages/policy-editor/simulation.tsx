@@ -1,22 +1,15 @@
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { errorMessage } from '../../api/client';
 import { invoke } from '../../api/invoke';
-import type { Bundle, ChangedVerdict, Simulation, StepVerdict } from '../../api/types';
-import { RISK } from '../../model/labels';
+import type { Bundle, Simulation } from '../../api/types';
+import { changedCalls } from '../../model/simulation';
 import { EmptyState } from '../../parts/load';
-import { Timestamp } from '../../parts/time';
-import { useTitles } from '../../parts/titles';
 import { Message } from '../../parts/untrusted-text';
+import { Impact } from '../policies/impact';
 
 /** The number of executions evaluated per request. */
 const PAGE = 100;
 const DEPTHS = [100, 1000, 10_000];
-
-const VERDICTS: Record<StepVerdict['verdict'], string> = {
-  autonomous: 'runs automatically',
-  assist: 'requires approval',
-  blocked: 'blocked',
-};
 
 interface Outcome extends Omit<Simulation, 'hash' | 'nextCursor'> {
   isFinished: boolean;
@@ -76,10 +69,10 @@ export function Simulator({ bundle }: { bundle: Bundle | undefined }) {
   };
 
   return (
-    <section class="outcome" aria-label="Simulation results">
-      <div class="outcome-ask">
+    <section class="editor-panel" aria-label="Simulation results">
+      <div class="editor-bar">
         <label>
-          Recent executions to evaluate{' '}
+          Recent requests{' '}
           <select value={depth} onChange={(event) => setDepth(Number(event.currentTarget.value))}>
             {DEPTHS.map((count) => (
               <option key={count} value={count}>
@@ -108,8 +101,7 @@ export function Simulator({ bundle }: { bundle: Bundle | undefined }) {
       )}
       {!outcome && !failure && (
         <EmptyState title="Edit the policy, then run a simulation">
-          Your version is evaluated against each recorded plan, using the facts recorded at the time. The
-          simulation affects no executions and stores nothing.
+          It shows which past calls your draft would decide differently. Nothing runs, and nothing is stored.
         </EmptyState>
       )}
       {outcome && <Changes outcome={outcome} />}
@@ -117,20 +109,13 @@ export function Simulator({ bundle }: { bundle: Bundle | undefined }) {
   );
 }
 
-const SHOWN = 50;
-
 function Changes({ outcome }: { outcome: Outcome }) {
-  const [count, setCount] = useState(SHOWN);
   const { judged: evaluated, provisional, changed, notJudged, isFinished } = outcome;
   const looser = changed.filter(({ change }) => change === 'looser');
-  // List less strict verdicts first, because they matter most.
-  const sorted = [...looser, ...changed.filter(({ change }) => change !== 'looser')];
-  const shown = sorted.slice(0, count);
-  const titles = useTitles(shown.map(({ executionId }) => executionId));
   const format = (value: number) => value.toLocaleString('en');
   return (
     <>
-      <dl class="tally" aria-live="polite">
+      <dl class="simulation-tally" aria-live="polite">
         <div>
           <dt>{isFinished ? 'Evaluated' : 'Evaluating…'}</dt>
           <dd>{format(evaluated)}</dd>
@@ -149,22 +134,13 @@ function Changes({ outcome }: { outcome: Outcome }) {
         </div>
       </dl>
       {isFinished && changed.length === 0 && evaluated > 0 && (
-        <EmptyState title="No changes">Every execution would get the same verdict.</EmptyState>
+        <EmptyState title="No changes">Every call would be decided as it was.</EmptyState>
       )}
-      {isFinished && evaluated === 0 && <EmptyState title="No executions to evaluate yet" />}
-      <ul class="changes">
-        {shown.map((one) => (
-          <Change key={one.executionId} change={one} title={titles.get(one.executionId)} />
-        ))}
-      </ul>
-      {sorted.length > count && (
-        <button type="button" class="more" onClick={() => setCount(count + SHOWN)}>
-          Show more ({format(sorted.length)} total)
-        </button>
-      )}
+      {isFinished && evaluated === 0 && <EmptyState title="No calls to evaluate yet" />}
+      <Impact calls={changedCalls(changed)} />
       {provisional > 0 && isFinished && (
         <p class="quiet">
-          {format(provisional)} of these executions have steps whose inputs were never resolved. Those steps
+          {format(provisional)} of these requests have steps whose inputs were never resolved. Those steps
           could get a stricter verdict.
         </p>
       )}
@@ -181,32 +157,5 @@ function Changes({ outcome }: { outcome: Outcome }) {
         </details>
       )}
     </>
-  );
-}
-
-function Change({ change, title }: { change: ChangedVerdict; title: string | undefined }) {
-  const steps = Object.entries(change.steps);
-  return (
-    <li class={`change-${change.change}`}>
-      <a href={`/executions/${change.executionId}`}>{title ?? change.executionId}</a>
-      <small>
-        <Timestamp at={change.createdAt} />
-      </small>
-      {steps.slice(0, 5).map(([id, { was, now }]) => (
-        <p key={id}>
-          <bdi>{id}</bdi>
-          <span>
-            {VERDICTS[was.verdict]}
-            {was.verdict === now.verdict && `, ${RISK[was.tier].toLowerCase()}`}
-          </span>
-          <span aria-hidden="true">→</span>
-          <b>
-            {VERDICTS[now.verdict]}
-            {was.verdict === now.verdict && `, ${RISK[now.tier].toLowerCase()}`}
-          </b>
-        </p>
-      ))}
-      {steps.length > 5 && <p class="quiet">and {steps.length - 5} more steps</p>}
-    </li>
   );
 }

@@ -38,8 +38,8 @@ export function Tests({
   });
   const { cases = [], untestedRules = [] } = result ?? {};
   return (
-    <section class="outcome" aria-label="Test results">
-      <div class="outcome-ask">
+    <section class="editor-panel" aria-label="Test results">
+      <div class="editor-bar">
         <h2 aria-live="polite">{result ? summarize(result).text : 'Tests'}</h2>
         <div class="settings-controls">
           <button type="button" onClick={edit}>

@@ -46,10 +46,10 @@ export function DisableSkill({ skillKey, skills, onDone, close }: Props) {
     onDone(`Disabled ${version ? `version ${version}` : 'all versions'} of ${skillKey}.`, position);
   };
   return (
-    <FormDialog title={`Disable ${skillKey}?`} confirm="Disable skill" action={disable} close={close}>
+    <FormDialog title={`Disable ${skillKey}?`} confirm="Disable tools" action={disable} close={close}>
       <p>
-        No further steps that use a disabled version can start, including approved steps and compensations. To
-        stop work temporarily, place a hold instead.
+        No further calls to a disabled version can start, including approved calls and compensations. To stop
+        work temporarily, place a hold instead.
       </p>
       {me.value?.workspace === 'global' && (
         <p class="note">This affects every workspace. The counts below cover only this one.</p>
@@ -62,12 +62,12 @@ export function DisableSkill({ skillKey, skills, onDone, close }: Props) {
             <a href={`/executions?skill=${skillKey}`}>
               <b>{countOf(executions.value.total, 'unfinished execution')}</b>
             </a>{' '}
-            with any version of this skill in the plan
+            with any version of these tools in the plan
           </li>
         )}
         {schedules.value && (
           <li>
-            <b>{countOf(schedules.value.length, 'schedule')}</b> with this skill in the draft, not counting
+            <b>{countOf(schedules.value.length, 'schedule')}</b> with these tools in the draft, not counting
             playbooks<small>{schedules.value.map(({ scheduleId }) => scheduleId).join(', ')}</small>
           </li>
         )}

@@ -51,7 +51,7 @@ export function InstallSkill({ manifest, onDone, close }: Props) {
   return (
     <FormDialog
       title={`Review ${skillKey} ${version}`}
-      confirm="Install skill"
+      confirm="Install tools"
       action={install}
       close={close}
       isDisabled={!isInstallable}
