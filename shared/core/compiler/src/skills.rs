@@ -7,7 +7,7 @@ use std::{fmt, str::FromStr};
 use contracts::{
     ids::{ActionName, Pin, SkillKey, SkillVersion, WorkspaceId},
     manifest::{ActionDefinition, CALLER_ENTRY_POINT, ManifestSignature, SkillMetadata},
-    operations::action::ActionSummary,
+    operations::action::{ActionSummary, MoneyInput},
     time::Timestamp,
     truncate,
 };
@@ -42,6 +42,7 @@ impl InstalledSkill {
             labels: action.labels.clone(),
             description: action.description.clone(),
             mcp: action.mcp.clone(),
+            money_inputs: action.amount.as_ref().map(MoneyInput::list),
             visible: (!action.visible.is_empty()).then(|| action.visible.keys().cloned().collect()),
             runs_in_caller: (self.entry_point == EntryPoint::Caller).then_some(true),
             is_served: None,

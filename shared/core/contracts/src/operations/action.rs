@@ -7,7 +7,7 @@ use serde_json::Value;
 use super::bounds::{LIMIT_MAX, SEARCH_CHARS_MAX};
 use crate::{
     ids::{ActionName, ExecutionId, SkillKey, SkillVersion},
-    manifest::{DeclaredRisk, Effect, McpListing},
+    manifest::{AmountPointer, DeclaredRisk, Effect, McpListing},
     position::Positions,
 };
 
@@ -71,5 +71,38 @@ message! {
         visible: BTreeSet<String>,
         /// Present if the action was imported from an MCP server.
         mcp: McpListing,
+        /// The inputs that contain money. Present if the action declares an amount.
+        money_inputs: Vec<MoneyInput>,
+    }
+
+    /// An input that contains an amount of money. In a pointer, `*` selects every item of an array.
+    output MoneyInput {
+        /// The JSON pointer of the input.
+        pointer: String,
+        /// True if the input is in minor units, such as 1250 for 12.50 EUR. Otherwise, it is a decimal.
+        is_minor: bool,
+    }, optional {
+        /// The JSON pointer of the ISO 4217 code.
+        currency: String,
+        /// The ISO 4217 code that applies when the inputs contain no currency.
+        default_currency: String,
+    }
+}
+
+impl MoneyInput {
+    /// Lists the input that contains an amount, followed by those that add to it.
+    pub fn list(amount: &AmountPointer) -> Vec<Self> {
+        let added = amount.plus.iter().map(|it| (&it.minor, &it.decimal));
+        std::iter::once((&amount.minor, &amount.decimal))
+            .chain(added)
+            .filter_map(|(minor, decimal)| {
+                Some(Self {
+                    pointer: minor.as_ref().or(decimal.as_ref())?.clone(),
+                    is_minor: minor.is_some(),
+                    currency: amount.currency.clone(),
+                    default_currency: amount.default_currency.clone(),
+                })
+            })
+            .collect()
     }
 }
