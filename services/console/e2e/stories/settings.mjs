@@ -10,7 +10,7 @@ import { story } from '../story.mjs';
 
 const received = [];
 const section = (page, name) =>
-  page.getByRole('navigation', { name: 'Administration' }).getByRole('link', { name }).click();
+  page.getByRole('navigation', { name: 'Workspace settings' }).getByRole('link', { name }).click();
 
 async function configure({ directory, defer }) {
   const server = createServer((request, response) => {
@@ -138,7 +138,7 @@ async function standingApprovals({ page, base, api, call, tokens, submit }) {
   });
   const { executionId } = await submit(token, 'Update order 8', 'acme.orders/update');
   await page.goto(`${base}/tasks?id=${taskId}`);
-  await page.getByRole('link', { name: 'Awaiting approval' }).waitFor();
+  await page.getByText('Waiting for an approver').first().waitFor();
   await call(tokens.approver, 'execution.approve', {
     executionId,
     stepId: 'call',
@@ -220,7 +220,8 @@ async function narrowRoles({ api, open }) {
     const page = await open(token, role === 'auditor' ? '/admin' : '/');
     await row(page, `${role} (you)`).waitFor();
     assert.deepEqual(await page.locator('.admin > nav a').allTextContents(), sections);
-    assert.equal((await page.locator('.admin button').count()) > 0, role === 'user-admin');
+    const changes = page.locator('.admin button').filter({ hasNotText: 'Export' });
+    assert.equal((await changes.count()) > 0, role === 'user-admin');
   }
 }
 

@@ -95,3 +95,17 @@ export function locate(
     .at(-1)?.[1];
   return { tab: line ? SETTINGS : undefined, line, message };
 }
+
+/** Whether two bundles differ in more than the console's rules and what is generated from them. */
+export function differsBeyondRules(one: Bundle, other: Bundle): boolean {
+  const rest = ({ console: record, ...bundle }: Bundle) => {
+    const generated = (record?.generated ?? []) as string[];
+    const own = <T>(table: string, entries: Record<string, T> = {}) =>
+      Object.fromEntries(
+        Object.entries(entries).filter(([name]) => !generated.includes(`/${table}/${pointerSegment(name)}`)),
+      );
+    const { policies, visible, limits, ...settings } = bundle;
+    return printJson([own('policies', policies), own('visible', visible), own('limits', limits), settings]);
+  };
+  return rest(one) !== rest(other);
+}

@@ -3,7 +3,7 @@ import { activatePolicy, activePolicy } from '../../api/policy';
 import type { Bundle, Output } from '../../api/types';
 import { countOf } from '../../model/count';
 import { managedBy } from '../../model/managed';
-import { diffsOf, textsOf } from '../../model/policy-draft';
+import { differsBeyondRules, diffsOf, textsOf } from '../../model/policy-draft';
 import { type Rule, ruleChanges, ruleSentence, rulesOf } from '../../model/rules';
 import { SentenceText } from '../../parts/call';
 import { Diff } from '../../parts/diff';
@@ -30,7 +30,7 @@ interface Props {
   revision?: number;
   /** Returns a control that fixes an error. */
   remedy?: (error: Prepared['errors'][number]) => ComponentChildren;
-  /** Whether the change may reach beyond the rules. */
+  /** Whether someone else wrote the bundle, so that its rules may not describe its Cedar. */
   showsSource?: boolean;
   onActivated: () => void;
   close: () => void;
@@ -91,7 +91,9 @@ export function ChangeReview({
           {diffs.length > 0 && (
             <>
               <PastCalls of={past} />
-              <details open={changes.length === 0 || showsSource}>
+              <details
+                open={showsSource || changes.length === 0 || differsBeyondRules(active ?? {}, bundle ?? {})}
+              >
                 <summary>Changes in Cedar and settings</summary>
                 {diffs.map((diff) => (
                   <Diff key={diff.title} {...diff} />

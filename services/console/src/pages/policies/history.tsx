@@ -59,7 +59,6 @@ export function RollBack({ version, ...props }: DialogProps) {
       confirm="Roll back"
       message={`Roll back to ${version.message ? `“${version.message}”` : `version ${version.hash.slice(0, 12)}`}`}
       prepare={() => invoke('policy.prepare', { restore: version.hash })}
-      showsSource
     />
   );
 }

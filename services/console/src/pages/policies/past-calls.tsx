@@ -57,7 +57,8 @@ export function PastCalls({ of }: { of: Loaded<Comparison> }) {
           {evaluated === 0 && 'There are no calls to compare yet.'}
           {evaluated > 0 && calls.length === 0 && 'No call would be decided differently. '}
           {evaluated > 0 && `Based on the last ${countOf(evaluated, 'request')}.`}
-          {skipped > 0 && ` ${countOf(skipped, 'request')} could not be evaluated.`}
+          {skipped > 0 &&
+            ` ${countOf(skipped, 'request')} could not be evaluated, such as a batch that never started, so the totals may be too low.`}
         </p>
       )}
       {may('policy.activate') && impactOf(calls).rejected.calls.length > 0 && (

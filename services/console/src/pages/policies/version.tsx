@@ -50,12 +50,13 @@ export function Version({ hash, activeHash, versions, reload }: Props) {
         title="Cedar policy"
         description={
           <>
-            <VersionStatus version={version} /> <VersionTitle version={version} />,{' '}
-            <VersionAuthor version={version} />. Version <code>{hash.slice(0, 12)}</code>
+            <VersionTitle version={version} />, <VersionAuthor version={version} />. Version{' '}
+            <code>{hash.slice(0, 12)}</code>
           </>
         }
         actions={
           <>
+            <VersionStatus version={version} />
             <a href="/policies">Back to rules</a>
             <a
               class="button"
