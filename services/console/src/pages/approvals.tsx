@@ -96,13 +96,14 @@ function Inbox({ url, all, execution }: Props) {
         )}
         {groups.length > 0 && (
           <div class="inbox-tools">
-            <label class={votable.length > 1 ? 'check' : 'check concealed'}>
+            <label class="check">
               <input
                 type="checkbox"
-                checked={chosen.length === votable.length}
+                disabled={votable.length === 0}
+                checked={chosen.length > 0 && chosen.length === votable.length}
                 onChange={() => select(votable, chosen.length < votable.length)}
               />
-              Select all {votable.length}
+              Select all {votable.length || ''}
             </label>
             <span>{totalText(pending.filter(({ amountText }) => amountText))}</span>
           </div>

@@ -44,7 +44,7 @@ export function CommandMenu({ close }: { close: () => void }) {
   };
   const groups = [...new Set(commands.map(({ group }) => group))];
   return (
-    <Dialog title="Command menu" close={close}>
+    <Dialog title="Command menu" close={close} isDisposable>
       <input
         class="command-search"
         role="combobox"
@@ -60,8 +60,6 @@ export function CommandMenu({ close }: { close: () => void }) {
           setText(event.currentTarget.value);
           setActiveId(undefined);
         }}
-        // The dialog would treat a change as an edit, and then stay open on a click outside it.
-        onChange={(event) => event.stopPropagation()}
         onKeyDown={onKeyDown}
       />
       <div id="commands" role="listbox" aria-label="Results" hidden={commands.length === 0} ref={list}>

@@ -5,11 +5,13 @@ import { Message } from './untrusted-text';
 interface Props {
   title: string;
   close: () => void;
+  /** Whether a click on the backdrop closes the dialog even after the user has typed in it. */
+  isDisposable?: boolean;
   children: ComponentChildren;
 }
 
 /** A modal dialog. The browser traps the focus and restores it on close. */
-export function Dialog({ title, close, children }: Props) {
+export function Dialog({ title, close, isDisposable, children }: Props) {
   const element = useRef<HTMLDialogElement>(null);
   const id = useId();
   // A stray click on the backdrop must not discard what the user has entered.
@@ -32,7 +34,7 @@ export function Dialog({ title, close, children }: Props) {
         event.preventDefault();
         close();
       }}
-      onChange={() => setEdited(true)}
+      onChange={() => setEdited(!isDisposable)}
       {...{ closedby: isEdited ? 'closerequest' : 'any' }}
     >
       <div class="dialog">
