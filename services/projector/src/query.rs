@@ -6,6 +6,7 @@
 pub mod access;
 pub mod action;
 pub mod approval;
+pub mod batch;
 pub mod cursor;
 pub mod erasure;
 pub mod event;

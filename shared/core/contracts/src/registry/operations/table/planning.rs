@@ -4,15 +4,16 @@ use serde_json::json;
 
 use crate::{
     event::EventName,
-    operations::{intent, plan},
+    operations::{batch, intent, plan},
     problem::Code,
     registry::{
         examples::{self, EXECUTION, INTENT, PLAN, WORKSPACE},
         grant::Grant,
         operations::{
             GrantVariation,
-            declare::{AUDIT, CORE, command, operations},
+            declare::{AUDIT, CORE, command, operations, query},
         },
+        section::Section,
     },
 };
 
@@ -27,6 +28,7 @@ operations! {
             output_pii: &[
                 "result/execution/text", "result/execution/comments/*/text", "result/values/*/inputs",
                 "result/values/*/output", "result/values/*/native", "result/values/*/deviations",
+                "result/summary/title", "result/summary/target", "result/calls/*/title", "result/calls/*/target",
             ],
             errors: &[
                 Code::ActorMismatch,
@@ -83,5 +85,12 @@ operations! {
                 EventName::PlanRejected,
             ],
             example: || json!({ "executionId": EXECUTION, "planId": PLAN }),
+        }
+    BatchPreview = "controlPlane.batch.preview", batch::PreviewInput => batch::PreviewOutput,
+        query(Grant::SkillRead) {
+            section: Section::Extension,
+            pii: &["file"],
+            output_pii: &["submission", "sample", "badRows"],
+            example: || json!({ "tool": "core.wait/wait", "file": "bXMKMTAKMjAK" }),
         }
 }
