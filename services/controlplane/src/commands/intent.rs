@@ -1,5 +1,8 @@
 //! `intent submit`: submits an intent and optionally follows its execution.
 
+mod preview;
+mod rows;
+
 use std::{path::PathBuf, time::Duration};
 
 use client::{failure::Failure, feed::Feed, input::InputText, secrets::random_secret};
@@ -31,7 +34,7 @@ pub enum Command {
 #[derive(Debug, clap::Args)]
 pub struct Submit {
     /// What you want done
-    #[arg(required_unless_present = "file", value_parser = parse_intent_text)]
+    #[arg(required_unless_present_any = ["file", "rows"], value_parser = parse_intent_text)]
     text: Option<String>,
     /// JSON file with a complete `controlPlane.intent.submit` request; other options override its fields
     #[arg(long, value_name = "FILE")]
@@ -56,6 +59,8 @@ pub struct Submit {
     /// Follow the execution until it finishes
     #[arg(long)]
     watch: bool,
+    #[command(flatten)]
+    rows: rows::RowArgs,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -85,7 +90,11 @@ pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
         )));
     }
     let session = global.session("submitter")?;
-    let body = submit.body(session.api.workspace.as_str())?;
+    let mut body = submit.body(session.api.workspace.as_str())?;
+    submit.rows.add_to_body(&session, &mut body).await?;
+    if submit.rows.is_dry_run() {
+        return Ok(());
+    }
     let key = submit.key.clone().unwrap_or_else(random_secret);
     let api = &session.api;
     let request = api.call_with_key(OperationName::IntentSubmit, &body, Some(&key));
