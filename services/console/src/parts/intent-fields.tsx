@@ -51,6 +51,7 @@ export function useIntent() {
     action?.input ?? chosen?.params,
     source === 'draft' ? EXAMPLE_DRAFT : undefined,
     action?.uses ?? `${source} ${chosen?.name}`,
+    action?.moneyInputs,
   );
   const subject = source === 'playbook' ? playbook.trim() : action?.uses;
   const defaultText = subject ? `Run ${subject}` : '';
