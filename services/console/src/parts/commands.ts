@@ -31,12 +31,6 @@ const ACTIONS: Action[] = [
     run: () => go('/executions/new'),
   },
   {
-    name: 'Import a spreadsheet',
-    grant: 'intent.submit',
-    keywords: 'batch csv xlsx excel upload',
-    run: () => go('/executions/import'),
-  },
-  {
     name: 'Start a batch from a spreadsheet',
     grant: 'intent.submit',
     keywords: 'import csv excel',
