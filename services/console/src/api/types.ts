@@ -49,6 +49,7 @@ export type Incident = Parsed<Api.IncidentSummary>;
 export type InputOrigin = Parsed<Api.InputOrigin>;
 export type InputChange = Parsed<Api.InputChange>;
 export type Mode = Parsed<Api.Mode>;
+export type MoneyInput = Api.MoneyInput;
 export type OpenApproval = Parsed<Api.OpenApproval>;
 export type Outcome = Parsed<Api.Outcome>;
 export type Resolution = Parsed<Api.Resolution>;
