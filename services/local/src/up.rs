@@ -48,6 +48,7 @@ pub mod tenants;
 use std::{
     collections::{BTreeMap, BTreeSet},
     net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr},
+    sync::Arc,
 };
 
 use anyhow::Context as _;
@@ -57,7 +58,7 @@ use client::{
     secrets::{random_secret, write_private},
 };
 use contracts::{event::Service, ids::WorkspaceId, registry::Role};
-use edge::session::codes::Codes;
+use edge::{http::tls::Tls, session::codes::Codes};
 use journal::{
     jetstream::{ConnectOptions, InstallOptions},
     layout::StreamCount,
@@ -69,10 +70,11 @@ use ops::{
     users::{EVENTS_READER, INSTALLER, Passwords, WORKER},
 };
 use terminal::screen::Screen;
+use tokio::net::TcpListener;
 
 use self::{
-    broker::Broker, child::Children, directory::Directory, maintenance::Maintenance,
-    setup::LocalSetup, tenant_updates::Updater, tenants::Tenants,
+    broker::Broker, child::Children, connections::Endpoint, directory::Directory,
+    maintenance::Maintenance, setup::LocalSetup, tenant_updates::Updater, tenants::Tenants,
 };
 
 pub use self::{
@@ -94,7 +96,7 @@ pub struct LocalControlPlane {
     /// Absent with an external broker.
     pub maintenance: Option<Maintenance>,
     bridges: Vec<bridges::RunningBridge>,
-    connections: connections::Endpoint,
+    connections: Endpoint,
     notifier: Notifier,
 }
 
@@ -278,20 +280,16 @@ async fn start_services(
     .await?;
     note_ready(screen, settings.notices.is_some());
 
-    let codes = Codes::default();
     let upstreams = addresses.upstreams;
-    let mcp = upstreams.mcp_endpoint(&url)?;
-    let workspace = settings.workspace.clone();
-    let connections = connections::Endpoint::new(
-        upstreams.clone(),
-        workspace,
-        directory,
-        args.allow_private_tools,
-    );
-    children.start_task(|stop| {
-        let own = mcp.routes(stop.clone()).merge(connections.clone().routes());
-        gateway::serve(codes.clone(), listener, encryption, upstreams, own, stop)
-    });
+    let connections = Endpoint::new(&upstreams, &settings.workspace, directory, args);
+    let codes = start_gateway(
+        listener,
+        encryption,
+        upstreams,
+        &url,
+        &connections,
+        children,
+    )?;
 
     let context = Context {
         url,
@@ -324,6 +322,24 @@ async fn start_services(
         notifier,
         metrics: addresses.all.into_iter().map(metrics_url).collect(),
     })
+}
+
+/// Returns the store of the gateway's sign-in codes.
+fn start_gateway(
+    listener: TcpListener,
+    tls: Option<Arc<Tls>>,
+    upstreams: gateway::Upstreams,
+    url: &str,
+    connections: &Endpoint,
+    children: &mut Children,
+) -> Result<Codes, Failure> {
+    let codes = Codes::default();
+    let mcp = upstreams.mcp_endpoint(url)?;
+    children.start_task(|stop| {
+        let own = mcp.routes(stop.clone()).merge(connections.clone().routes());
+        gateway::serve(codes.clone(), listener, tls, upstreams, own, stop)
+    });
+    Ok(codes)
 }
 
 fn metrics_url((service, address): (Service, SocketAddr)) -> (Service, String) {

@@ -46,7 +46,7 @@ use self::{
     discovery::{Discovered, invalid},
 };
 use super::{
-    LocalControlPlane,
+    Args, LocalControlPlane,
     child::Children,
     directory::{Directory, make_private},
     gateway::Upstreams,
@@ -100,16 +100,16 @@ pub struct Connections<'a> {
 
 impl Endpoint {
     pub fn new(
-        upstreams: Upstreams,
-        workspace: WorkspaceId,
+        upstreams: &Upstreams,
+        workspace: &WorkspaceId,
         directory: &Directory,
-        allows_private: bool,
+        args: &Args,
     ) -> Self {
         Self {
-            upstreams,
-            workspace,
+            upstreams: upstreams.clone(),
+            workspace: workspace.clone(),
             secrets: directory.connections(),
-            allows_private,
+            allows_private: args.allow_private_tools,
             requests: Arc::default(),
         }
     }

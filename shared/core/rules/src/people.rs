@@ -79,7 +79,8 @@ impl Roster {
                 true,
             ));
         } else {
-            let people = self.known.iter().filter(|(_, it)| it.0 == ActorType::User);
+            let approve = Grant::ExecutionApprove.as_str();
+            let people = self.known.iter().filter(|(_, it)| it.1.contains(approve));
             let known = self
                 .teams
                 .keys()

@@ -184,9 +184,10 @@ fn load(bundle: &Bundle) -> Result<Engine, Vec<Problem>> {
             Err(found) => findings = found,
         }
     }
-    let messages = findings
-        .iter()
-        .map(|it| format!("`{}` in the policy: {}", it.path, it.message));
+    let messages = findings.iter().map(|it| match it.path.as_str() {
+        "" => format!("the policy would be invalid: {}", it.message),
+        path => format!("`{path}` in the policy: {}", it.message),
+    });
     Err(messages.flat_map(general).collect())
 }
 

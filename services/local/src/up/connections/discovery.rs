@@ -341,7 +341,9 @@ async fn download(url: &str, api: &Remote, endpoint: &Endpoint) -> Result<Vec<u8
         let status = response.status();
         return Err(invalid(
             FIELD,
-            format!("the server returned HTTP {status}: check the address, or upload the document"),
+            format!(
+                "the server returned HTTP {status}: check the address and the token, or upload the document"
+            ),
         ));
     }
     let mut document = Vec::new();
