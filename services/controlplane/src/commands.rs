@@ -306,7 +306,7 @@ async fn dispatch(command: Command, global: &GlobalArgs) -> Result<ExitCode, Fai
         Command::Schedule(command) => schedule::run(command, global).await?,
         Command::Inbox(command) => inbox::run(command, global).await?,
         Command::Intent(command) => intent::run(command, global).await?,
-        Command::Execution(command) => execution::run(command, global).await?,
+        Command::Execution(command) => Box::pin(execution::run(command, global)).await?,
         Command::Plan(command) => plan::run(command, global.screen())?,
         Command::Drafter(args) => Box::pin(drafter::run(args, global)).await?,
         Command::Approvals(args) => approvals::run(args, global).await?,

@@ -4,6 +4,7 @@ pub mod approval;
 pub mod approvers;
 pub mod ballot;
 pub mod bundle_findings;
+pub mod call;
 pub mod execution;
 pub mod policy_references;
 pub mod rules;

@@ -111,10 +111,10 @@ mod service_commands;
 mod sides;
 #[path = "controlplane_it/skills.rs"]
 mod skills;
-#[path = "controlplane_it/stage.rs"]
-mod stage;
 #[path = "controlplane_it/spreadsheets.rs"]
 mod spreadsheets;
+#[path = "controlplane_it/stage.rs"]
+mod stage;
 #[path = "controlplane_it/stalling.rs"]
 mod stalling;
 #[path = "controlplane_it/store_encryption.rs"]

@@ -282,14 +282,8 @@ async fn start_services(
 
     let upstreams = addresses.upstreams;
     let connections = Endpoint::new(&upstreams, &settings.workspace, directory, args);
-    let codes = start_gateway(
-        listener,
-        encryption,
-        upstreams,
-        &url,
-        &connections,
-        children,
-    )?;
+    let socket = (listener, encryption);
+    let codes = start_gateway(socket, upstreams, &url, &connections, children)?;
 
     let context = Context {
         url,
@@ -326,8 +320,7 @@ async fn start_services(
 
 /// Returns the store of the gateway's sign-in codes.
 fn start_gateway(
-    listener: TcpListener,
-    tls: Option<Arc<Tls>>,
+    (listener, tls): (TcpListener, Option<Arc<Tls>>),
     upstreams: gateway::Upstreams,
     url: &str,
     connections: &Endpoint,

@@ -107,7 +107,7 @@ impl Fold {
             };
             self.effects.apply(event, sources);
             self.progress.apply(event);
-            self.decisions.apply(event);
+            self.decisions.apply(event, state);
             self.measures.apply(event, state);
             if let Some(movement) = self.payments.apply(event, state) {
                 self.measures.add_payment(movement);

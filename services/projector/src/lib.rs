@@ -48,6 +48,7 @@ pub mod read_position;
 mod search_terms;
 mod secrets;
 mod store;
+mod summaries;
 pub mod workers;
 
 use std::sync::Arc;

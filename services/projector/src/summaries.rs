@@ -13,7 +13,6 @@ use contracts::{
     subject::AggregateId,
 };
 use futures::StreamExt as _;
-use journal::history::ReadConsistency;
 use masking::Secrets;
 use summary::Summaries;
 
@@ -92,8 +91,7 @@ pub async fn read(
             return Ok((requester, Some(stored)));
         }
     }
-    let events = log::history(&api.host, &aggregate, ReadConsistency::Nearest).await?;
-    let events: Vec<_> = events.into_iter().map(|it| it.1).collect();
+    let events = log::intact_history(&api.host, workspace, id).await?;
     Ok((
         history::requester(&events).cloned(),
         derive(api, &events).await?,

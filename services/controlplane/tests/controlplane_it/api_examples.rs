@@ -63,7 +63,16 @@ fn examples(document: &Value) -> Vec<Example> {
                 None => {
                     // A query that cannot be expressed as a query string is sent with a body instead.
                     let lacks = |it: &Value| it["required"] == true && it["example"].is_null();
-                    if !path.ends_with("/events") && !parameters.iter().any(lacks) {
+                    let body =
+                        methods.pointer("/post/requestBody/content/application~1json/example");
+                    let is_only_documents = bare().query.is_empty()
+                        && body
+                            .and_then(Value::as_object)
+                            .is_some_and(|it| !it.is_empty());
+                    if !path.ends_with("/events")
+                        && !parameters.iter().any(lacks)
+                        && !is_only_documents
+                    {
                         examples.push(bare());
                     }
                 }

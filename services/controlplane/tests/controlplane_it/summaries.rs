@@ -238,6 +238,12 @@ async fn each_outcome_names_who_decided_and_why() {
     );
     assert_eq!(rejected["next"], Value::Null);
 
+    assert_other_views(world);
+    world.replays_without_differences();
+}
+
+/// Checks the log, the report, and the list as a reader without payload access sees it.
+fn assert_other_views(world: &World) {
     world.type_in(&["log"]).stdout_has_all(&[
         "Refund 20.00 EUR to AC2  Rejected by ann",
         "Denied by rule 1",
@@ -270,7 +276,6 @@ async fn each_outcome_names_who_decided_and_why() {
         [&json!("Refund 20.00 EUR"), &json!(true)]
     );
     assert!(!listed.to_string().contains("LT6"), "{listed}");
-    world.replays_without_differences();
 }
 
 #[tokio::test]
@@ -294,9 +299,10 @@ async fn a_plan_and_a_batch_report_the_money_that_moved() {
     assert_eq!(bank.get(&plan)["calls"][0]["outcome"], "done");
 
     // The history of this batch is long enough for the read model to store its summaries.
-    let items: Vec<_> = (1..=20)
+    let mut items: Vec<_> = (1..=20)
         .map(|it| body(&format!("B{it}"), 1100)["body"].clone())
         .collect();
+    items[19]["account"] = json!("closed");
     let step = json!({ "id": "pay", "uses": "bank/refund", "forEach": items, "maxItems": 20, "with": { "body": { "$item": "" } } });
     let batch = bank.submit(&[step]);
     assert_eq!(
@@ -319,19 +325,22 @@ async fn a_plan_and_a_batch_report_the_money_that_moved() {
     world
         .type_in(&["--as", "bob", "approve", &batch, "--yes"])
         .exits(0);
+    let failed = bank.reaches(&batch, "failed").await;
+    assert_eq!(words(&failed)[1], "Failed (18 of 20 done)");
+    world.ask(&["execution", "retry", &batch, "--drop", "pay-19", "--yes"]);
     let done = bank.reaches(&batch, "done").await;
     assert_eq!(
         words(&done)[..2],
         [
-            "Refund 209.00 EUR (19 items)",
-            "Done, approved by bob (19 of 20 done)"
+            "Refund 198.00 EUR (18 items)",
+            "Done, approved by bob (18 of 20 done)"
         ]
     );
-    assert_eq!(done["moved"][0]["minor"], 20_900);
+    assert_eq!(done["moved"][0]["minor"], 19_800);
     assert!(
         done["details"]
             .to_string()
-            .contains("ann removed item pay-3: Paid before"),
+            .contains("Item pay-3 was removed by ann: Paid before"),
         "{done}"
     );
 }

@@ -153,7 +153,8 @@ fn get(name: OperationName, output: &Value, in_path: &[&str], suffix: &str) -> V
             "schema": schema,
         });
         // Omit examples for objects, to discourage putting documents in a query string.
-        if let Some(value) = example.get(field).filter(|value| !value.is_object()) {
+        let is_document = |value: &Value| value.get(0).unwrap_or(value).is_object();
+        if let Some(value) = example.get(field).filter(|value| !is_document(value)) {
             parameter = with_field(parameter, "example", value.clone());
         }
         parameters.push(parameter);

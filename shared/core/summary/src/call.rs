@@ -28,7 +28,7 @@ pub fn summarize(
     let definition = action.map(|it| it.1);
     let effective = state.effective(&step.id);
     let amount = effective.and_then(|it| amount(it, step.approval.is_some()));
-    let facts = effective.and_then(|it| it.planned_facts());
+    let facts = effective.and_then(EffectiveStep::planned_facts);
     let effect = facts.map(|it| it.effect).or(definition.map(|it| it.effect));
     let title = describe(sources, step, definition, amount.as_ref());
     let described = outcome::of(sources, step);

@@ -5,6 +5,7 @@ use std::cmp::Reverse;
 use contracts::{
     manifest::Effect,
     operations::{
+        execution::StepSummary,
         explanation::{Explained, Standing},
         intent::called_action,
         summary::{CallSummary, Outcome, PartKind, Sentence, SentencePart},
@@ -46,9 +47,12 @@ pub fn summarize(
         call.outcome,
         Outcome::Done | Outcome::Undone | Outcome::NotRun
     );
+    let has_started = record.status == Status::Running;
     if let Some(start) = explanations.iter().find(|it| it.kind == Standing::Start) {
         "Waiting to be started".clone_into(&mut summary.outcome_text);
         summary.next = next::of_explanation(sources, start);
+    } else if has_started && others > 0 && call.outcome == Outcome::Running && call.next.is_none() {
+        "Running".clone_into(&mut summary.outcome_text);
     } else if is_overridden
         && others > 0
         && let Some(cancelled) = outcome::cancelled(sources)
@@ -68,7 +72,7 @@ pub fn summarize(
     }
     // A call can be rejected or cancelled while other calls have left something to do.
     let has_remains = record.unfinished_compensations.is_some()
-        || (others > 0 && sources.steps().any(|it| it.has_lasting_effect()));
+        || (others > 0 && sources.steps().any(StepSummary::has_lasting_effect));
     if summary.next.is_none() && has_remains {
         let failed = explanations.iter().rfind(|it| it.kind == Standing::Failed);
         summary.next = failed.and_then(|it| next::of_explanation(sources, it));
@@ -81,7 +85,7 @@ fn rank(status: Status, call: &CallSummary) -> impl Ord {
     (
         is_passed_over(status, call),
         call.outcome,
-        Reverse(call.denied_by.is_some()),
+        Reverse(call.denied_by.is_some() || call.next.is_some()),
         Reverse(call.amount.as_ref().map(|it| it.minor)),
         Reverse(call.approved_by.is_some()),
         Reverse(call.effect.unwrap_or(Effect::Read)),

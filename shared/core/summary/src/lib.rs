@@ -4,7 +4,7 @@
 //! * `call`: the summary of one call; `execution`: that of all calls together
 //! * `outcome`: what happened and who decided; `failure`: why a call failed; `next`: the safe next action
 //! * `reason`: turns recorded reasons into sentences
-//! * [`decisions`]: who rejected or cancelled, and why; [`payments`]: the money that has moved
+//! * [`decisions`]: who approved, rejected or cancelled; [`payments`]: the money that has moved
 
 mod call;
 pub mod decisions;
@@ -81,8 +81,9 @@ impl Summaries {
         let mut payments = Payments::default();
         for recorded in events {
             execution = execution.evolve(recorded);
-            decisions.apply(&recorded.event);
-            payments.apply(&recorded.event, execution.valid_state()?);
+            let state = execution.valid_state()?;
+            decisions.apply(&recorded.event, state);
+            payments.apply(&recorded.event, state);
         }
         let state = execution.valid_state()?;
         let mut record = record::record(state);

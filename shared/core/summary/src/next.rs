@@ -35,10 +35,13 @@ pub fn for_call(
     let explained = match outcome {
         Outcome::Held => of_kind(&[Standing::Held, Standing::Paused]),
         Outcome::Unknown => own.find(|it| it.kind == Standing::InDoubt),
-        Outcome::Failed | Outcome::Expired => own
-            .next_back()
-            .filter(|it| it.next.is_some())
-            .or(of_kind(&[Standing::Failed])),
+        // While a rollback is incomplete, only the explanation of its compensation has an operation.
+        Outcome::Failed | Outcome::Expired => {
+            let failures = explanations.iter().filter(|it| it.kind == Standing::Failed);
+            let mut candidates = own.chain(failures);
+            let actionable = candidates.find(|it| !it.operations.is_empty());
+            actionable.or(of_kind(&[Standing::Failed]))
+        }
         Outcome::Waiting | Outcome::Running => own.find(|it| it.next.is_some()),
         Outcome::Denied
         | Outcome::Rejected

@@ -7,7 +7,7 @@ use contracts::{
     facts::{Eligible, StepVerdict},
     ids::PrincipalId,
     operations::{
-        execution::{BatchProgress, OpenApproval, StepStatus, StepSummary},
+        execution::{BatchProgress, OpenApproval, StepStatus, StepSummary, Vote},
         summary::Outcome,
     },
     plan::{Mode, Status, Verdict},
@@ -15,7 +15,7 @@ use contracts::{
     time::Timestamp,
     wording::{count, sanitize_text},
 };
-use domain::execution::Block;
+use domain::execution::{Block, Step};
 
 use crate::{
     Sources,
@@ -94,10 +94,16 @@ pub fn of(sources: Sources<'_>, step: &StepSummary) -> Described {
 
 /// Returns the approvers whose votes count for a call: its own, its batch's, or those of a standing approval.
 pub fn approvers(sources: Sources<'_>, step: &StepSummary) -> Vec<PrincipalId> {
-    let voters: BTreeSet<_> = requests(sources, step)
-        .flat_map(|it| it.votes.values())
-        .map(|it| it.by.id.clone())
-        .collect();
+    let current = requests(sources, step).flat_map(|it| it.votes.values());
+    let mut voters: BTreeSet<_> = current.map(|it| it.by.id.clone()).collect();
+    let has_run = step.attempts > 0 || step.batch.is_some();
+    if has_run && step.approval.is_none() {
+        let recorded = &sources.decisions.approvers;
+        let started = recorded
+            .get(&step.id)
+            .or_else(|| recorded.get(step.item_of.as_ref()?));
+        voters.extend(started.into_iter().flatten().cloned());
+    }
     if voters.is_empty() {
         return standing_approvers(sources, step);
     }
@@ -120,7 +126,7 @@ pub fn cancelled(sources: Sources<'_>) -> Option<Described> {
 fn requests<'a>(sources: Sources<'a>, step: &StepSummary) -> impl Iterator<Item = &'a Block> {
     let own = sources.state.step(&step.id).filter(|it| it.block.is_some());
     let state = own.or_else(|| sources.state.step(step.item_of.as_ref()?));
-    state.into_iter().flat_map(|it| it.approval_requests())
+    state.into_iter().flat_map(Step::approval_requests)
 }
 
 fn standing_approvers(sources: Sources<'_>, step: &StepSummary) -> Vec<PrincipalId> {
@@ -137,7 +143,11 @@ fn standing_approvers(sources: Sources<'_>, step: &StepSummary) -> Vec<Principal
 /// Returns why a call required approval, or else the reasons for its verdict.
 fn policy_reasons(sources: Sources<'_>, step: &StepSummary) -> Reasons {
     let recorded = step.reasons.as_deref().unwrap_or_default();
-    let request = requests(sources, step).next().map(|it| &it.opened.reason);
+    let own = sources
+        .state
+        .step(&step.id)
+        .and_then(|it| it.block.as_ref());
+    let request = own.map(|it| &it.opened.reason);
     let request = request.filter(|_| step.verdict != Some(Verdict::Blocked));
     let joined = recorded.join("; ");
     // A request can add causes of its own, and a batch has the reasons of each group of items in one text.
@@ -146,7 +156,15 @@ fn policy_reasons(sources: Sources<'_>, step: &StepSummary) -> Reasons {
         Some(_) | None if step.batch.is_some() => reason::split(&joined),
         Some(_) | None => recorded.iter().map(String::as_str).collect(),
     };
-    Reasons::recorded(sources, reasons)
+    Reasons::recorded(sources, reasons.into_iter().map(without_item_markers))
+}
+
+/// Shortens a reason that applies to every item of a batch to the reason itself.
+fn without_item_markers(reason: &str) -> &str {
+    let reason = reason.strip_prefix("for every item, ").unwrap_or(reason);
+    reason
+        .rsplit_once(" (details are for `")
+        .map_or(reason, |it| it.0)
 }
 
 fn unknown(sources: Sources<'_>, step: &StepSummary) -> Described {
@@ -182,7 +200,7 @@ fn done(sources: Sources<'_>, step: &StepSummary) -> Described {
         "Done without approval in trial mode".to_owned()
     } else if approvers.is_empty() {
         "Done automatically".to_owned()
-    } else if requests(sources, step).next().is_none() {
+    } else if approvers == standing_approvers(sources, step) {
         format!("Done under a standing approval by {names}")
     } else {
         format!("Done, approved by {names}")
@@ -203,17 +221,14 @@ fn done(sources: Sources<'_>, step: &StepSummary) -> Described {
         text.extend([", corrected by ", corrected.by.as_str()]);
         reasons.add_detail(
             sources,
-            &format!(
-                "`{}` corrected the inputs: {}",
-                corrected.by, corrected.reason
-            ),
+            &format!("Corrected by {}: {}", corrected.by, corrected.reason),
         );
     }
     if let Some(resolved) = &step.resolved {
         text.extend([", resolved by ", resolved.by.as_str()]);
         reasons.add_detail(
             sources,
-            &format!("`{}` resolved the call: {}", resolved.by, resolved.reason),
+            &format!("Resolved by {}: {}", resolved.by, resolved.reason),
         );
     }
     Described {
@@ -386,8 +401,8 @@ fn add_items(sources: Sources<'_>, batch: &BatchProgress, described: &mut Descri
     }
     for item in &batch.dropped {
         let detail = format!(
-            "`{}` removed item `{}`: {}",
-            item.by, item.step_id, item.reason
+            "Item {} was removed by {}: {}",
+            item.step_id, item.by, item.reason
         );
         described.reasons.add_detail(sources, &detail);
     }
@@ -401,7 +416,7 @@ fn describe_missing_votes(approval: &OpenApproval) -> String {
         approval
             .votes
             .iter()
-            .flat_map(|it| it.names())
+            .flat_map(Vote::names)
             .any(|it| it == id)
     };
     let is_excluded = |id| approval.excluded.iter().flatten().any(|it| it == id);

@@ -9,6 +9,8 @@ use contracts::{
 };
 use serde_json::Value;
 
+use crate::title::PREPOSITIONS;
+
 /// How many objects deep inputs are searched. An imported HTTP API has most of them in `body`.
 const DEPTH_MAX: usize = 2;
 const INPUTS_MAX: usize = 256;
@@ -59,6 +61,13 @@ pub fn template(phrase: &str, action: &ActionDefinition) -> String {
     let mut words = words(phrase);
     words.retain(|it| !is_listed(it, "a an the"));
     words.truncate(PHRASE_WORDS_MAX);
+    // The amount follows the object of the verb: `Send payment of 5.00 EUR`.
+    let preposition = words
+        .iter()
+        .position(|it| PREPOSITIONS.contains(&it.as_str()));
+    if let Some(end @ 1..) = preposition.filter(|_| action.amount.is_some()) {
+        words.truncate(end);
+    }
     let inputs = inputs(action);
     let find = |role| inputs.iter().find(|it| it.role == role);
     let phrase = capitalize(&words.join(" "));

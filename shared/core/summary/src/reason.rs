@@ -104,13 +104,13 @@ pub fn split(text: &str) -> Vec<&str> {
     reasons
 }
 
-/// Removes the markup of a recorded text, and starts it with a capital unless it starts with a name.
+/// Puts the names in a recorded text in quotation marks instead of backticks, and starts it with a capital.
 pub fn plain(text: &str) -> String {
     let (recorded, words) = RECORDED_THRESHOLD;
     let text = capitalize(text.trim()).replace(recorded, words);
     let pieces = text.split_inclusive('”').map(|piece| {
         let (own, quoted) = piece.split_at(piece.find('“').unwrap_or(piece.len()));
-        own.replace('`', "") + quoted
+        own.replace('`', "\"") + quoted
     });
     sanitize_text(&pieces.collect::<String>())
 }

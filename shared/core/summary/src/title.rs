@@ -21,7 +21,7 @@ const CODE_CHARS_MAX: usize = 120;
 const ITEMS_MAX: usize = 3;
 
 /// The words that cannot end a title when the value after them is omitted.
-const PREPOSITIONS: [&str; 10] = [
+pub(crate) const PREPOSITIONS: [&str; 10] = [
     "to", "for", "from", "in", "into", "on", "at", "with", "of", "as",
 ];
 

@@ -1,4 +1,5 @@
 //! Templates and titles. The simulation checks outcomes, and `controlplane_it` checks what each view shows.
+#![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 use contracts::{
     facts::Amount,
@@ -52,6 +53,12 @@ fn the_default_names_the_target_and_never_free_text() {
     let plain = json!({});
     let read = json!({ "effect": "read" });
     let cases = [
+        (
+            "Send a payment from the company account",
+            "to",
+            payment(),
+            "Send payment of {amount} to {to}",
+        ),
         (
             "refund",
             "account amountMinor currency reason",

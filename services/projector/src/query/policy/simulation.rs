@@ -147,15 +147,7 @@ pub async fn simulate(
     };
     let mut page = permit.run_blocking(evaluate_page).await?;
     for change in &mut page.changed {
-        let execution =
-            contracts::subject::AggregateId::execution(workspace.clone(), change.execution_id);
-        secrets::mask(&secrets::of_execution(api, &execution).await?, change)?;
-        // An execution may have been erased or corrupted since it was indexed.
-        let summaries = summaries::load(api, principal, change.execution_id, Target::Any).await;
-        let summaries = summaries.ok().flatten();
-        for (id, step) in &mut change.steps {
-            step.call = summaries.as_ref().and_then(|it| it.call(id)).cloned();
-        }
+        describe_change(api, principal, change).await?;
     }
     Ok(SimulateOutput {
         hash,
@@ -168,6 +160,23 @@ pub async fn simulate(
             .map(|cursor| list_id.cursor_after(&execution::key_of(cursor))),
         position: Some(found.position),
     })
+}
+
+/// Masks the secrets in a change, and adds the summary of each call.
+async fn describe_change(
+    api: &Api,
+    principal: &Principal,
+    change: &mut ChangedVerdict,
+) -> Result<(), Problem> {
+    let id = change.execution_id;
+    let execution = contracts::subject::AggregateId::execution(principal.workspace.clone(), id);
+    secrets::mask(&secrets::of_execution(api, &execution).await?, change)?;
+    // An error must fail the page, because a missing call would understate the money that becomes automatic.
+    let summaries = summaries::load(api, principal, id, Target::Any).await?;
+    for (id, step) in &mut change.steps {
+        step.call = summaries.as_ref().and_then(|it| it.call(id)).cloned();
+    }
+    Ok(())
 }
 
 fn invalid_bundle_error(findings: Vec<BundleFinding>) -> Problem {

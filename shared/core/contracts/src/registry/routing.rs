@@ -12,8 +12,10 @@ pub const PREFIX: &str = "/v1/";
 
 /// The pages of the web console. The projector serves the same document for each, and its script renders the page
 /// for the path.
-pub const PAGES: [&str; 15] = [
+pub const PAGES: [&str; 17] = [
     "/",
+    "/setup",
+    "/agents",
     "/overview",
     "/admin",
     "/executions",

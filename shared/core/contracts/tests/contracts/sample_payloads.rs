@@ -466,6 +466,7 @@ fn plans(event: EventName) -> Value {
                 "excludesBatch": true,
                 "loweredBy": ["rule-1"],
                 "waived": approval(),
+                "deniedBy": ["rule-2"],
                 "policyVersion": digest(&bundle()),
                 "engineVersion": "cedar-4.14.1",
                 "judgedAt": AT,

@@ -169,6 +169,19 @@ class McpListing4(TypedDict):
 
 McpListing = McpListing1 | McpListing2 | McpListing3 | McpListing4
 
+
+class MoneyInput(TypedDict):
+    """An input that contains an amount of money. In a pointer, `*` selects every item of an array."""
+
+    # The JSON pointer of the ISO 4217 code.
+    currency: NotRequired[str]
+    # The ISO 4217 code that applies when the inputs contain no currency.
+    defaultCurrency: NotRequired[str]
+    # True if the input is in minor units, such as 1250 for 12.50 EUR. Otherwise, it is a decimal.
+    isMinor: bool
+    # The JSON pointer of the input.
+    pointer: str
+
 # The risk level declared by the publisher. Policies and facts can raise it but never lower it.
 DeclaredRisk = Literal["low", "medium", "high"]
 
@@ -189,6 +202,8 @@ class ActionSummary(TypedDict):
     labels: list[str]
     # Present if the action was imported from an MCP server.
     mcp: NotRequired[McpListing]
+    # The inputs that contain money. Present if the action declares an amount.
+    moneyInputs: NotRequired[list[MoneyInput]]
     # The JSON Schema of the action's output.
     output: Any
     # The risk declared by the publisher. Policy may assign a higher risk.
@@ -374,6 +389,8 @@ class ActionOutline(TypedDict):
     effect: Effect
     # The JSON Schema of the inputs. Omitted if it is larger than 16 KiB.
     inputSchema: NotRequired[Any]
+    # The inputs that contain money. Present if the action declares an amount.
+    moneyInputs: NotRequired[list[MoneyInput]]
     # The kind of each input that selects a target, by JSON pointer. Includes those that the active policy marks.
     sensitiveInputs: dict[str, str]
 
@@ -500,6 +517,85 @@ class StandingOptions(TypedDict):
     # Up to 32 top-level inputs that can be named in `vary`. Empty if the caller cannot read `inputs`.
     vary: list[str]
 
+NextActionKind = Literal[
+    "vote", "resolve", "retry", "resume", "lift_hold", "start", "signal", "resubmit", "investigate"
+]
+
+
+class NextAction(TypedDict):
+    action: NextActionKind
+    # One or two sentences that explain the action.
+    text: str
+
+# The outcome of a call. The values that most need attention are listed first.
+CallOutcome = Literal[
+    "failed", "cancelled", "done", "unknown", "waiting", "held", "denied", "rejected", "expired", "running", "undone",
+    "previewed", "not_run"
+]
+
+PartKind = Literal["text", "money", "value", "code"]
+
+
+class SentencePart(TypedDict):
+    # Present if `kind` is `money`.
+    amount: NotRequired[Amount]
+    kind: PartKind
+    text: str
+
+
+class Sentence(TypedDict):
+    """Plain text, and its parts for clients that format money and distinguish values from the surrounding words."""
+
+    parts: list[SentencePart]
+    # The concatenation of `parts`.
+    text: str
+
+
+class CallSummary(TypedDict):
+    """A call in plain words. The summary of an execution is that of its most important call, with the outcome of the
+    whole execution. Secrets are always masked."""
+
+    # The money that the call moves or would have moved. For a batch, the total of the items that were not dropped.
+    amount: NotRequired[Amount]
+    # The approvers whose votes count, including those of a standing approval.
+    approvedBy: NotRequired[list[str]]
+    # The time at which the call reached this outcome.
+    at: str
+    # The principal that rejected, cancelled, paused, held or resolved the call.
+    decidedBy: NotRequired[str]
+    # The IDs of the policies that denied the call.
+    deniedBy: NotRequired[list[str]]
+    # Further reasons and technical details, including error codes.
+    details: NotRequired[list[str]]
+    effect: NotRequired[Effect]
+    # The batch that the call belongs to, if it is an item.
+    itemOf: NotRequired[str]
+    # The number of items, if the call is a batch.
+    items: NotRequired[int]
+    # The money that has moved and was not returned, by currency. For an execution, this includes all calls.
+    moved: NotRequired[list[Amount]]
+    # The safe next action, if someone can or must act.
+    next: NotRequired[NextAction]
+    # The number of further calls. Only the summary of an execution has it.
+    otherCalls: NotRequired[int]
+    outcome: CallOutcome
+    # The outcome with who or what decided it, such as `Rejected by ann` or `Waiting for ann or bob`.
+    outcomeText: str
+    # The deciding reason: why the call failed, was stopped, required approval or was allowed.
+    reason: NotRequired[Sentence]
+    # Omitted if there is no plan.
+    stepId: NotRequired[str]
+    # The payee, path, URL or other value that the call acts on. It is also part of `title`.
+    target: NotRequired[str]
+    # What the call does, such as `Refund 950.00 EUR to LT601010012345678901`.
+    title: Sentence
+    # The action, as `skill.key/action`.
+    tool: NotRequired[str]
+    # True if the call would have required approval without trial mode.
+    trial: NotRequired[bool]
+    # True if `title` omits input values that the caller may not read.
+    valuesHidden: NotRequired[bool]
+
 # Whether a task accepts calls.
 TaskStatus = Literal["open", "closed", "expired", "implicit"]
 
@@ -583,6 +679,8 @@ class ApprovalSummary(TypedDict):
     # Present if a vote on the step can create a standing approval.
     standing: NotRequired[StandingOptions]
     stepId: str
+    # The call in plain words.
+    summary: NotRequired[CallSummary]
     # The execution's task, if a host opened it.
     task: NotRequired[TaskOverview]
     # The execution's task, which may be implicit.
@@ -599,6 +697,146 @@ class ApprovalListOutput(TypedDict):
     position: NotRequired[str]
     # The total number of matching items, regardless of `limit`.
     total: int
+
+AmountUnit = Literal["major", "minor"]
+
+# The order of day, month and year in a date such as 01/02/2026.
+DateOrder = Literal["dmy", "mdy"]
+
+# The character before the decimal places of a number.
+DecimalMark = Literal["point", "comma"]
+
+# What to do with rows that are hidden or filtered out in an XLSX file.
+HiddenRows = Literal["include", "skip"]
+
+
+class BatchPreviewInput(TypedDict):
+    """`controlPlane.batch.preview`: Converts the rows of a CSV or XLSX file to the items of a batch, without storing or
+    starting anything. Specify either `tool` or `playbook`. Not in the reference contract."""
+
+    # The unit of the amounts in the file.
+    amountUnit: NotRequired[AmountUnit]
+    # Maps a field to the name or letter of its column, or to an empty string for none. Other fields are matched by
+    # name.
+    columns: NotRequired[dict[str, str]]
+    dateOrder: NotRequired[DateOrder]
+    decimal: NotRequired[DecimalMark]
+    # The encoding of a CSV file, such as `windows-1250`.
+    encoding: NotRequired[str]
+    # The file in base64: up to 8 MiB and 10,000 rows.
+    file: str
+    # The line with the column names, starting at 1, or 0 if there is none.
+    headerLine: NotRequired[int]
+    hiddenRows: NotRequired[HiddenRows]
+    # The playbook's parameter for the rows. Required if it has several lists.
+    list: NotRequired[str]
+    # The playbook's other parameters.
+    params: NotRequired[dict[str, Any]]
+    # The playbook that receives the rows.
+    playbook: NotRequired[str]
+    sheet: NotRequired[str]
+    # Returns a `submission` of the valid rows even if other rows are invalid.
+    skipBadRows: NotRequired[bool]
+    # The IANA time zone of times that have no offset.
+    timeZone: NotRequired[str]
+    # The action to call for each row, as `skill.key/action`.
+    tool: NotRequired[str]
+    # Maps a field to its value in every row.
+    values: NotRequired[dict[str, str]]
+
+
+class CellError(TypedDict):
+    # The column's name, or else its letter.
+    column: NotRequired[str]
+    # The problem and its fix.
+    message: str
+    value: NotRequired[str]
+
+
+class BadRow(TypedDict):
+    errors: list[CellError]
+    line: int
+
+
+class Column(TypedDict):
+    # True if no field reads the column.
+    ignored: bool
+    letter: str
+    # Empty if the column has no header.
+    name: str
+
+
+class FieldMapping(TypedDict):
+    # The letter of the field's column.
+    column: NotRequired[str]
+    # True if the field is a currency that is read from the amounts or from their header.
+    fromAmount: NotRequired[bool]
+    # The field's path, such as `payee.account`.
+    name: str
+    required: bool
+    title: NotRequired[str]
+    # The unit in which the column's amounts were read.
+    unit: NotRequired[AmountUnit]
+    # The field's value in every row.
+    value: NotRequired[str]
+
+
+class Choice(TypedDict):
+    label: str
+    value: str
+
+# An input of `batch.preview`.
+PreviewSetting = Literal[
+    "list", "params", "columns", "sheet", "headerLine", "encoding", "decimal", "dateOrder", "timeZone", "amountUnit",
+    "hiddenRows"
+]
+
+
+class PreviewProblem(TypedDict):
+    # The possible values of `setting`, if they are known.
+    choices: list[Choice]
+    # The field that needs a column or a value.
+    field: NotRequired[str]
+    message: str
+    # The input that settles the problem.
+    setting: NotRequired[PreviewSetting]
+
+
+class SampleRow(TypedDict):
+    # The values that are money, by field.
+    amounts: dict[str, Amount]
+    line: int
+    # The converted values for display, by field.
+    values: dict[str, str]
+
+
+class SkippedRow(TypedDict):
+    line: int
+    reason: str
+
+
+class BatchPreviewOutput(TypedDict):
+    badRows: list[BadRow]
+    columns: list[Column]
+    fields: list[FieldMapping]
+    headerLine: NotRequired[int]
+    # What must be settled before the batch can start.
+    problems: list[PreviewProblem]
+    # The number of valid rows.
+    rows: int
+    # The first valid rows.
+    sample: list[SampleRow]
+    # The sheet that was read.
+    sheet: NotRequired[str]
+    # The sheets of an XLSX file.
+    sheets: list[str]
+    # Titles, totals and other rows that are not items.
+    skippedRows: list[SkippedRow]
+    # The fields to add to an `intent.submit` request. Present if the batch can start.
+    submission: NotRequired[dict[str, Any]]
+    # The total of the valid rows in each currency.
+    totals: list[Amount]
+    warnings: list[str]
 
 
 class ProposedAction(TypedDict):
@@ -1105,6 +1343,8 @@ class ExecutionGetInput(TypedDict):
     # Whether to include each step's inputs and output. Also requires the `trace.read` and `trace.payloads` grants,
     # unless the caller is the requester.
     includePayloads: NotRequired[bool]
+    # Whether to include `summary` and `calls`. Their titles contain inputs if the caller may read those.
+    includeSummaries: NotRequired[bool]
     # Whether to return secrets unmasked. Requires the same grants as `includePayloads`, and is recorded in the access
     # log. Nothing is masked for the requester.
     revealSecrets: NotRequired[bool]
@@ -1461,6 +1701,8 @@ class StepValues(TypedDict):
 
 
 class ExecutionGetOutput(TypedDict):
+    # Each call in plain words, in the order of the plan. A compensation is listed once it is due.
+    calls: NotRequired[list[CallSummary]]
     execution: ExecutionRecord
     # A human-readable explanation of what the execution is waiting for and how to unblock it. Contains at least one
     # sentence, most urgent first.
@@ -1469,6 +1711,8 @@ class ExecutionGetOutput(TypedDict):
     position: NotRequired[str]
     # True if secrets were replaced by `[MASKED SECRET]`.
     secretsMasked: NotRequired[bool]
+    # The execution in plain words.
+    summary: NotRequired[CallSummary]
     # The inputs and output of each step. Present if `includePayloads` is set.
     values: NotRequired[list[StepValues]]
 
@@ -1499,6 +1743,8 @@ class ExecutionListInput(TypedDict):
     errorCode: NotRequired[str | list[str]]
     # Filters by execution ID. The other filters still apply.
     executionId: NotRequired[str | list[str]]
+    # Whether to include the `summary` of each execution.
+    includeSummaries: NotRequired[bool]
     limit: NotRequired[int]
     # Filters by whether a step has an unknown outcome.
     mayHaveBeenDone: NotRequired[bool]
@@ -1554,6 +1800,10 @@ class ExecutionSummary(TypedDict):
     # The schedule that submitted the execution.
     scheduleId: NotRequired[str]
     status: Status
+    # Present if `includeSummaries` is set, unless the execution's events cannot be read.
+    summary: NotRequired[CallSummary]
+    # The task that the execution belongs to, which may be implicit.
+    taskId: NotRequired[str]
     text: NotRequired[str]
     updatedAt: str
     verdict: NotRequired[Verdict]
@@ -2022,6 +2272,8 @@ class IntentSubmitInput(TypedDict):
 
 
 class GetOutput(TypedDict):
+    # Each call in plain words, in the order of the plan. A compensation is listed once it is due.
+    calls: NotRequired[list[CallSummary]]
     execution: ExecutionRecord
     # A human-readable explanation of what the execution is waiting for and how to unblock it. Contains at least one
     # sentence, most urgent first.
@@ -2030,6 +2282,8 @@ class GetOutput(TypedDict):
     position: NotRequired[str]
     # True if secrets were replaced by `[MASKED SECRET]`.
     secretsMasked: NotRequired[bool]
+    # The execution in plain words.
+    summary: NotRequired[CallSummary]
     # The inputs and output of each step. Present if `includePayloads` is set.
     values: NotRequired[list[StepValues]]
 
@@ -2341,6 +2595,8 @@ class Bundle(TypedDict):
     # The maximum number of simultaneous calls, by `skill.key` or `skill.key/action`. An action with its own entry does
     # not count toward its skill's limit.
     concurrency: NotRequired[dict[str, int]]
+    # The rules that were written in the console, as `policy.prepare` records them. Policies cannot read it.
+    console: NotRequired[dict[str, Any]]
     # The inputs that policies can read as `context.inputs.<name>` and that budgets can count by. A skill's manifest
     # maps the inputs of its actions to these names.
     inputs: NotRequired[dict[str, InputType]]
@@ -2379,6 +2635,8 @@ class PolicyActivateInput(TypedDict):
     # The hash of the bundle that this one replaces. If another is active, the request is rejected.
     basedOn: NotRequired[str]
     bundle: Bundle
+    # What the bundle changes, and why: one line for the policy history. It is kept permanently.
+    message: NotRequired[str]
 
 
 class BundleFinding(TypedDict):
@@ -2548,6 +2806,8 @@ class BundleSummary(TypedDict):
     answeredAt: NotRequired[str]
     # The SHA-256 digest of the bundle's canonical JSON.
     hash: str
+    # The message of the request.
+    message: NotRequired[str]
     # The time another bundle replaced this one.
     replacedAt: NotRequired[str]
     requestedAt: str
@@ -2584,6 +2844,96 @@ class PolicyListOutput(TypedDict):
     # The total number of matching items, regardless of `limit`.
     total: int
 
+# A string. A number or a boolean needs no quotes.
+ScalarText = str | int | bool
+
+RuleAccess = Literal["reads", "writes"]
+
+# The value of an input that is visible to policies.
+InputValue = bool | int | str
+
+
+class RuleTests(TypedDict):
+    # A URL or an email address in one of these domains, or in a subdomain.
+    domain: NotRequired[str | list[str]]
+    max: NotRequired[int]
+    min: NotRequired[int]
+    startsWith: NotRequired[str | list[str]]
+    # A path that is one of these folders, or inside one.
+    under: NotRequired[str | list[str]]
+
+# A value, a list of values, or tests. An argument that is absent does not match.
+RuleCondition = InputValue | list[InputValue] | RuleTests
+
+
+class Rule(TypedDict):
+    """A rule. Set one of `allow`, `ask` and `deny` to tools such as `files/write_file`, `files/read_*` or `"*"`. All
+    other conditions must hold too."""
+
+    # The agents or people that make the call.
+    agent: NotRequired[str | list[str]]
+    # Runs the calls automatically.
+    allow: NotRequired[str | list[str]]
+    # `up to 50 EUR`, or `over 50 EUR`, which also matches other currencies and unknown amounts.
+    amount: NotRequired[ScalarText]
+    # For `ask`: the teams and people who decide. The default is any approver.
+    approvers: NotRequired[str | list[str]]
+    # Requires approval.
+    ask: NotRequired[str | list[str]]
+    deny: NotRequired[str | list[str]]
+    # For `allow`: `20 per hour`, `500 EUR per day` or `5 per month per agent`. Further calls do not match.
+    limit: NotRequired[ScalarText]
+    # Matches only the tools that read, or only all others.
+    only: NotRequired[RuleAccess]
+    # For `ask`: the number of approvers who must agree.
+    quorum: NotRequired[int]
+    # The explanation that agents and approvers see.
+    reason: NotRequired[str]
+    # The end users that the agent acts for.
+    user: NotRequired[str | list[str]]
+    # Conditions by argument. `body.country` is a nested argument.
+    when: NotRequired[dict[str, RuleCondition]]
+
+
+class PolicyPrepareInput(TypedDict):
+    """`controlPlane.policy.prepare`: Returns the active bundle with other rules, or rolled back to an earlier version.
+    Nothing is stored: pass the result to `policy.simulate` and `policy.activate`. Not in the reference contract."""
+
+    # The hash of a bundle to roll back to. The trusted publishers, and what a project file manages, are kept.
+    restore: NotRequired[str]
+    # Replaces the rules that were written in the console. They have the format of a project file's rules, but paths
+    # must be absolute, and variables are not expanded. Specify either this or `restore`.
+    rules: NotRequired[list[Rule]]
+
+
+class RuleNote(TypedDict):
+    message: str
+    # The index in `rules`, starting at 0.
+    rule: NotRequired[int]
+
+# A part of a bundle that a rollback does not change.
+KeptPart = Literal["trust", "project"]
+
+
+class PolicyPrepareOutput(TypedDict):
+    # The hash of the active bundle, for `policy.activate`.
+    basedOn: str
+    # Omitted if there are errors.
+    bundle: NotRequired[Bundle]
+    # The reasons why there is no bundle.
+    errors: list[RuleNote]
+    # The parts of the active bundle that are kept, although the restored one differs in them.
+    kept: list[KeptPart]
+    # The high-risk tools whose risk would be lowered for the first time. Outside development, a second administrator
+    # must activate the same bundle.
+    loweredRisks: list[str]
+    # The tools with calls that would start to run automatically, with an example if only some would.
+    newlyAutomatic: list[str]
+    # An opaque log position. Pass it back unchanged; do not parse or compare it.
+    position: NotRequired[str]
+    # Probable mistakes, such as a rule that has no effect.
+    warnings: list[RuleNote]
+
 
 class PolicySimulateInput(TypedDict):
     """`controlPlane.policy.simulate`: Evaluates past plans against a different bundle, newest first, using the facts
@@ -2619,6 +2969,8 @@ class StepVerdict(TypedDict):
     """The policy verdict for one step."""
 
     approval: NotRequired[ApprovalRule]
+    # The IDs of the policies that deny the step even with approval. Like `reasons`, they only explain the verdict.
+    deniedBy: NotRequired[list[str]]
     # Whether the verdict is provisional. The step is re-evaluated before it starts, because its inputs depend on
     # outputs or its policies read the time or a budget.
     dynamic: bool
@@ -2642,6 +2994,8 @@ class StepVerdict(TypedDict):
 class ChangedStep(TypedDict):
     """A step's recorded and simulated verdicts. If the step was re-evaluated, the later verdict is used."""
 
+    # The call and its actual outcome, in plain words.
+    call: NotRequired[CallSummary]
     now: StepVerdict
     was: StepVerdict
 
@@ -3488,6 +3842,8 @@ class TaskStep(TypedDict):
 
 
 class TaskExecution(TypedDict):
+    # Each call in plain words, as in `controlPlane.execution.get`.
+    calls: NotRequired[list[CallSummary]]
     createdAt: str
     executionId: str
     # Why the execution failed.
@@ -3499,6 +3855,8 @@ class TaskExecution(TypedDict):
     # The steps of the plan. Empty if there is no plan.
     steps: list[TaskStep]
     subtask: NotRequired[int]
+    # The execution in plain words.
+    summary: NotRequired[CallSummary]
 
 
 class TaskGetOutput(TypedDict):
@@ -3705,6 +4063,11 @@ class Asks:
 
     @overload
     def ask(
+        self, operation: Literal["batch.preview"], input: BatchPreviewInput
+    ) -> BatchPreviewOutput: ...
+
+    @overload
+    def ask(
         self, operation: Literal["call.authorize"], input: CallAuthorizeInput
     ) -> CallAuthorizeOutput: ...
 
@@ -3947,6 +4310,11 @@ class Asks:
     def ask(
         self, operation: Literal["policy.list"], input: PolicyListInput = ...
     ) -> PolicyListOutput: ...
+
+    @overload
+    def ask(
+        self, operation: Literal["policy.prepare"], input: PolicyPrepareInput = ...
+    ) -> PolicyPrepareOutput: ...
 
     @overload
     def ask(
@@ -4131,6 +4499,11 @@ class AsksAsync:
 
     @overload
     async def ask(
+        self, operation: Literal["batch.preview"], input: BatchPreviewInput
+    ) -> BatchPreviewOutput: ...
+
+    @overload
+    async def ask(
         self, operation: Literal["call.authorize"], input: CallAuthorizeInput
     ) -> CallAuthorizeOutput: ...
 
@@ -4373,6 +4746,11 @@ class AsksAsync:
     async def ask(
         self, operation: Literal["policy.list"], input: PolicyListInput = ...
     ) -> PolicyListOutput: ...
+
+    @overload
+    async def ask(
+        self, operation: Literal["policy.prepare"], input: PolicyPrepareInput = ...
+    ) -> PolicyPrepareOutput: ...
 
     @overload
     async def ask(

@@ -264,10 +264,10 @@ fn resubmit_advice(record: &ExecutionRecord) -> &'static str {
 
 fn retry_advice(step: Option<&StepSummary>, is_batch: bool) -> &'static str {
     if is_batch {
-        "Fix the cause, then retry the execution. Only the failed and remaining items run. To give up on a failed item, add `--drop`."
+        "Fix the cause, then retry the execution. Only the failed and remaining items run. To give up on a failed item, drop it when you retry."
     } else if step.is_some_and(|it| it.uses.key.as_str() == compiler::skills::builtins::FAIL_SKILL)
     {
-        "The plan failed deliberately. Fix the cause, then retry with `--from` and the step whose result must change."
+        "The plan failed deliberately. Fix the cause, then retry from the step whose result must change."
     } else {
         "Fix the cause, then retry the execution. Completed steps are not repeated."
     }
