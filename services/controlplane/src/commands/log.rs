@@ -152,26 +152,18 @@ impl Call {
         if is_complete || summary.outcome != Outcome::Done || summary.trial.is_some() {
             lines.extend(call::reason(summary));
         }
-        let next = summary
-            .next
-            .as_ref()
-            .filter(|_| is_complete || summary.outcome == Outcome::Unknown);
-        lines.extend(next.map(|it| sanitize_text(&it.text)));
-        let arguments = self.arguments.as_ref().map(|it| format!(" {it}"));
-        let tool = summary
-            .tool
-            .iter()
-            .map(|it| format!("{it}{}", arguments.as_deref().unwrap_or_default()));
-        let details = summary
-            .details
-            .iter()
-            .flatten()
-            .filter(|_| is_complete)
-            .cloned();
-        let details = tool
-            .chain(details)
-            .map(|it| truncate_text(&sanitize_text(&it), chars_max));
-        lines.extend(details.map(|it| screen.faint(&it)));
+        if is_complete || summary.outcome == Outcome::Unknown {
+            lines.extend(summary.next.iter().map(|it| sanitize_text(&it.text)));
+        }
+        let mut details = Vec::from_iter(summary.tool.as_ref().map(|tool| match &self.arguments {
+            Some(arguments) => format!("{tool} {arguments}"),
+            None => tool.clone(),
+        }));
+        if is_complete {
+            details.extend(summary.details.iter().flatten().cloned());
+        }
+        let shorten = |text: &String| truncate_text(&sanitize_text(text), chars_max);
+        lines.extend(details.iter().map(|it| screen.faint(&shorten(it))));
         lines.join("\n    ")
     }
 }

@@ -125,7 +125,8 @@ fn print_summary(
              {url}/mcp  (Model Context Protocol endpoint for agents)\n  metrics of each service: see \
              {targets}\n\nWorkspace `{workspace}` has these identities (their tokens are in {context}):\n  \
              submitter      submits intents\n  approver       approves or rejects requests\n  \
-             admin          manages skills, policies and users\n{agent}\nNext, in another terminal:\n  {submit}\n  \
+             admin          manages skills, policies and users\n{agent}\nTo add tools, agents and rules in the console:\n  \
+             {command_prefix} open --as admin\n\nTo try a request, in another terminal:\n  {submit}\n  \
              {command_prefix} execution list\n\nPress Ctrl-C to stop.",
             up = screen.success("The control plane is up."),
             url = context.url,

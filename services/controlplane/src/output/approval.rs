@@ -26,8 +26,10 @@ pub fn render_brief(item: &ApprovalSummary) -> String {
         .summary
         .as_ref()
         .is_some_and(|it| it.target.is_some() || it.items.is_some());
-    let inputs = item.inputs.as_ref().filter(|_| !has_target);
-    let subject = inputs.map_or_else(|| subject.clone(), |it| format!("{subject}  {it}"));
+    let subject = match &item.inputs {
+        Some(inputs) if !has_target => format!("{subject}  {inputs}"),
+        Some(_) | None => subject,
+    };
     let requester = item.actor_id.as_ref().map(|it| format!("{it}  "));
     let line = format!(
         "{}  {}{subject}",

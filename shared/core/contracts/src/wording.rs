@@ -46,14 +46,21 @@ pub fn minor_digits(currency: &str) -> usize {
     }
 }
 
-/// Formats an amount for display. For example, 2450 minor units of EUR become 24.50 EUR.
+/// The ISO 4217 code for "no currency". An import proposes it for a tool that names none.
+pub const NO_CURRENCY: &str = "XXX";
+
+/// Formats an amount for display. For example, 2450 minor units of EUR become 24.50 EUR. [`NO_CURRENCY`] is omitted.
 pub fn format_money(Amount { minor, currency }: &Amount) -> String {
     let digits = minor_digits(currency);
     let sign = if *minor < 0 { "-" } else { "" };
     let written = format!("{:0>width$}", minor.unsigned_abs(), width = digits + 1);
     let (whole, fraction) = written.split_at(written.len() - digits);
     let point = if digits == 0 { "" } else { "." };
-    format!("{sign}{whole}{point}{fraction} {currency}")
+    let number = format!("{sign}{whole}{point}{fraction}");
+    if currency == NO_CURRENCY {
+        return number;
+    }
+    format!("{number} {currency}")
 }
 
 /// Makes untrusted text safe to display. Invisible and cursor-control characters are escaped, because approvers

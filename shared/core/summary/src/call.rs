@@ -98,7 +98,7 @@ fn describe(
     let effective = sources.state.effective(&step.id);
     let is_batch = effective.is_some_and(|it| it.planned.batch.is_some());
     // Inputs that depend on other calls are omitted until they are known.
-    let inputs = effective.filter(|_| !is_batch).map(|it| {
+    let inputs = effective.filter(|it| it.planned.batch.is_none()).map(|it| {
         let constants = |_| resolve_constants(BindingForms::All, &it.planned.with);
         it.inputs().unwrap_or_else(constants)
     });

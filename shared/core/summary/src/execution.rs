@@ -120,14 +120,16 @@ fn without_plan(sources: Sources<'_>, explanations: &[Explained]) -> CallSummary
     };
     let described = outcome::cancelled(sources).unwrap_or_else(|| match &record.failure {
         Some(failure) => {
-            let findings: Vec<_> = record
+            let mut findings: Vec<_> = record
                 .findings
                 .iter()
                 .flatten()
                 .map(describe_finding)
                 .collect();
-            let timeout = failure.message.iter().filter(|_| findings.is_empty());
-            let reasons = findings.iter().chain(timeout).map(String::as_str);
+            if findings.is_empty() {
+                findings.extend(failure.message.clone());
+            }
+            let reasons = findings.iter().map(String::as_str);
             Described::new(
                 Outcome::NotRun,
                 "Not run",
@@ -136,9 +138,11 @@ fn without_plan(sources: Sources<'_>, explanations: &[Explained]) -> CallSummary
         }
         None => Described::new(Outcome::Running, "Waiting for a plan", Reasons::default()),
     });
-    let next = explanations
-        .first()
-        .filter(|_| described.outcome != Outcome::Cancelled);
+    let next = if described.outcome == Outcome::Cancelled {
+        None
+    } else {
+        explanations.first()
+    };
     let mut summary = CallSummary {
         title: Sentence::of(title),
         outcome: described.outcome,

@@ -7,7 +7,6 @@ use contracts::{
 use crate::{Sources, reason::Reasons};
 
 /// Whether the error's message adds to our words. The control plane's own messages only repeat them in more detail.
-#[derive(Clone, Copy, PartialEq, Eq)]
 enum Message {
     Quote,
     Omit,
@@ -22,10 +21,14 @@ pub fn explain(sources: Sources<'_>, step: &StepSummary) -> Reasons {
     let failure = state.and_then(|it| it.failure.as_deref());
     let message = match failure.filter(|it| it.error_code == code) {
         Some(failure) => failure.error_message.as_deref(),
-        None => step.error_message.as_deref().filter(|_| unknown.is_none()),
+        None if unknown.is_some() => None,
+        None => step.error_message.as_deref(),
     };
     let (words, usage) = describe(code);
-    let quoted = message.filter(|_| usage == Message::Quote);
+    let quoted = match usage {
+        Message::Quote => message,
+        Message::Omit => None,
+    };
     let mut reasons = Reasons::quoting(sources, words, quoted);
     if let Some(code) = &step.error_code {
         let message = step.error_message.as_deref().unwrap_or("no message");

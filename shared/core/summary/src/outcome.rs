@@ -148,11 +148,11 @@ fn policy_reasons(sources: Sources<'_>, step: &StepSummary) -> Reasons {
         .step(&step.id)
         .and_then(|it| it.block.as_ref());
     let request = own.map(|it| &it.opened.reason);
-    let request = request.filter(|_| step.verdict != Some(Verdict::Blocked));
+    let is_denied = step.verdict == Some(Verdict::Blocked);
     let joined = recorded.join("; ");
     // A request can add causes of its own, and a batch has the reasons of each group of items in one text.
     let reasons = match request {
-        Some(request) if *request != joined => reason::split(request),
+        Some(request) if !is_denied && *request != joined => reason::split(request),
         Some(_) | None if step.batch.is_some() => reason::split(&joined),
         Some(_) | None => recorded.iter().map(String::as_str).collect(),
     };

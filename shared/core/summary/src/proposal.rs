@@ -50,6 +50,8 @@ const ROLES: [(Role, &str); 8] = [
 /// Names of tools that say no more than "run".
 const RUNNING_WORDS: &str = "shell bash sh exec execute run command terminal query sql";
 
+const PAYING_VERBS: &str = "pay refund charge reimburse credit debit tip";
+
 struct Input {
     /// As written in a placeholder.
     name: String,
@@ -65,7 +67,9 @@ pub fn template(phrase: &str, action: &ActionDefinition) -> String {
     let preposition = words
         .iter()
         .position(|it| PREPOSITIONS.contains(&it.as_str()));
-    if let Some(end @ 1..) = preposition.filter(|_| action.amount.is_some()) {
+    if action.amount.is_some()
+        && let Some(end @ 1..) = preposition
+    {
         words.truncate(end);
     }
     let inputs = inputs(action);
@@ -74,22 +78,26 @@ pub fn template(phrase: &str, action: &ActionDefinition) -> String {
     let is_payment = action.amount.is_some() || action.effect == Effect::Money;
     let mut text = phrase.clone();
     if action.amount.is_some() {
-        text.push_str(if words.len() > 1 {
+        // `Pay supplier 5.00 EUR`, but `Create payout of 5.00 EUR`.
+        let is_paying = words.first().is_some_and(|it| is_listed(it, PAYING_VERBS));
+        text.push_str(if words.len() > 1 && !is_paying {
             " of {amount}"
         } else {
             " {amount}"
         });
     }
-    let payee = find(Role::Recipient).or_else(|| {
-        let payee = find(Role::Account).or(find(Role::Destination));
-        payee.filter(|_| is_payment)
-    });
-    if let Some(command) = find(Role::Command).filter(|_| !is_payment) {
+    let mut payee = find(Role::Recipient);
+    if is_payment {
+        payee = payee.or(find(Role::Account)).or(find(Role::Destination));
+    }
+    if !is_payment && let Some(command) = find(Role::Command) {
         if words.iter().all(|it| is_listed(it, RUNNING_WORDS)) {
             "Run".clone_into(&mut text);
         }
         text.extend([" `{", &command.name, "}`"]);
-    } else if let Some(payee) = payee.filter(|_| action.effect != Effect::Read) {
+    } else if action.effect != Effect::Read
+        && let Some(payee) = payee
+    {
         text.extend([" to {", &payee.name, "}"]);
     } else if let Some((source, destination)) = find(Role::Source).zip(find(Role::Destination)) {
         text.extend([" {", &source.name, "} to {", &destination.name, "}"]);
@@ -185,8 +193,9 @@ fn add_declared(
     });
     for (name, schema) in properties.into_iter().filter(|it| is_plain(it.0)) {
         let kind = schema.get("type").and_then(Value::as_str);
-        let role = role(name).filter(|_| !matches!(kind, Some("object" | "boolean")));
-        if let Some(role) = role {
+        if !matches!(kind, Some("object" | "boolean"))
+            && let Some(role) = role(name)
+        {
             let name = format!("{prefix}{name}");
             inputs.push(Input { name, role });
         } else if depth < DEPTH_MAX {

@@ -148,6 +148,7 @@ fn add_words_and_money(parts: &mut Vec<SentencePart>, text: &str) {
 
 /// Reads an amount that [`format_money`] wrote.
 fn leading_money(text: &str) -> Option<Amount> {
+    // A number without a currency cannot be told from other numbers.
     let (number, rest) = text.split_once(' ')?;
     let currency = rest.split(|it: char| !it.is_alphanumeric()).next()?;
     let amount = Amount {

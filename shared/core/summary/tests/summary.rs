@@ -4,8 +4,9 @@
 use contracts::{
     facts::Amount,
     manifest::ActionDefinition,
-    operations::summary::{PartKind, Sentence},
+    operations::summary::{PartKind, Sentence, SentencePart},
     template::Template,
+    wording::NO_CURRENCY,
 };
 use masking::Secrets;
 use serde_json::{Value, json};
@@ -53,6 +54,12 @@ fn the_default_names_the_target_and_never_free_text() {
     let plain = json!({});
     let read = json!({ "effect": "read" });
     let cases = [
+        (
+            "refund_customer",
+            "iban",
+            payment(),
+            "Refund customer {amount} to {iban}",
+        ),
         (
             "Send a payment from the company account",
             "to",
@@ -184,6 +191,15 @@ fn an_absent_or_hidden_value_is_omitted_with_its_words() {
         None,
     );
     assert_eq!(without_values(&full).text, "Send email");
+}
+
+#[test]
+fn an_amount_without_a_currency_has_no_code() {
+    let amount = Amount {
+        minor: 90_000,
+        currency: NO_CURRENCY.to_owned(),
+    };
+    assert_eq!(SentencePart::money(amount).text, "900.00");
 }
 
 #[test]

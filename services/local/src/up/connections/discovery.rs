@@ -307,7 +307,7 @@ async fn remote(field: &str, written: &str, endpoint: &Endpoint) -> Result<Remot
         return Err(invalid(
             field,
             format!(
-                "`{origin}` is in a private network: add it to the project file, or have the operator run `up --allow-private-tools`"
+                "`{origin}` is in a private network: restart the control plane with `controlplane up --allow-private-tools`, or add the tool to `controlplane.yaml`"
             ),
         ));
     }

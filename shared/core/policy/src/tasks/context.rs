@@ -75,7 +75,8 @@ fn value_reasons(step: &StepFacts, task: &TaskFacts) -> Vec<(Rank, String)> {
         .iter()
         .filter(|it| it.label != DataLabel::Untrusted && flow::sends_externally(step));
     reasons.extend(sensitive.map(|it| {
-        let (label, call) = (it.label.describe(), it.first.describe());
+        let label = it.label.describe();
+        let call = it.first.describe();
         (
             Rank::TaskDetail,
             format!("the task first read {label} in {call}"),

@@ -12,7 +12,7 @@ from openpyxl.styles import Font
 HERE = pathlib.Path(__file__).parent
 
 
-def payouts():
+def payouts() -> openpyxl.Workbook:
     """A list as an accountant keeps it: a title, formats, formulas, a hidden row and a total."""
     book = openpyxl.Workbook()
     book.active.title = "Notes"
@@ -36,7 +36,7 @@ def payouts():
     return book
 
 
-def months():
+def months() -> None:
     book = xlsxwriter.Workbook(HERE / "xlsxwriter.xlsx", {"date_1904": True})
     date = book.add_format({"num_format": "mm/dd/yy"})
     dollars = book.add_format({"num_format": "[$$-409]#,##0.00"})
@@ -45,7 +45,8 @@ def months():
         columns = [{"header": it} for it in ["Name", "Account", "Amount", "Due", "Currency"]]
         columns[2]["total_function"] = "sum"
         sheet.add_table("B2:F6", {"columns": columns, "total_row": True})
-        for row, (payee, amount, currency) in enumerate([("Ann", 12, "USD"), ("Bob", "=2*3", "USD"), ("Cy", 5, "EUR")], 2):
+        rows = [("Ann", 12, "USD"), ("Bob", "=2*3", "USD"), ("Cy", 5, "EUR")]
+        for row, (payee, amount, currency) in enumerate(rows, 2):
             sheet.write_row(row, 1, [payee, f"0000000{row}"])
             sheet.write(row, 3, amount, dollars)
             sheet.write(row, 4, datetime.date(2026, 1, 2), date)
