@@ -24,9 +24,9 @@ export function batchSteps({ page, base, run, submit, checkPage }) {
       await checkPage('approvals-batch');
 
       await page.goto(`${base}/executions/${id}`);
-      await page.getByLabel('Find an item').fill('greet-100');
+      await page.getByLabel('Find an item').fill('row 101');
       await page.getByText('Guest 100').waitFor();
-      await button('Reject greet-100').click();
+      await button('Reject Row 101').click();
       await page.getByLabel('Reason').fill('Not invited');
       await button('Reject item').click();
       await page.getByText('One vote covers 100 items').waitFor();

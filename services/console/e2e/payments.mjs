@@ -72,7 +72,7 @@ export function paymentSteps({ page, base, run, action, submit, checkPage, signI
       await page.goto(`${base}${path}`);
       await page.getByRole('button', { name: 'Reject' }).click();
       await page.getByLabel('Reason').fill('Already refunded');
-      await page.getByRole('button', { name: 'Reject and stop run' }).click();
+      await page.getByRole('button', { name: 'Confirm rejection' }).click();
       await page.getByText('Step second is no longer waiting for approval').waitFor();
     },
   };

@@ -44,7 +44,7 @@ export function taskSteps({ base, contextFile, action, openInNewContext, checkPa
       await page.getByRole('button', { name: 'Approve', exact: true }).click();
       await page.getByLabel('Also approve later calls').check();
       await page.getByLabel('Number of calls').fill('3');
-      await page.getByLabel('amountMinor may differ').check();
+      await page.getByLabel('Amount may differ').check();
       assert.equal(await page.getByLabel('to may differ').count(), 0);
       await checkPage('standing-approval', page);
       await page.getByRole('button', { name: 'Confirm approval' }).click();
@@ -53,7 +53,7 @@ export function taskSteps({ base, contextFile, action, openInNewContext, checkPa
       await page.getByText('customer-17').waitFor();
       await checkPage('tasks', page);
       await page.getByRole('link', { name: 'Pay the invoice in my inbox' }).click();
-      await page.getByText('may differ: amountMinor').waitFor();
+      await page.getByText('may differ: Amount').waitFor();
       await page.getByText('uses left: 3').waitFor();
       await page.getByText(', approved by approver').waitFor();
       await checkPage('task', page);

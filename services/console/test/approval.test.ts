@@ -1,6 +1,15 @@
 import { expect, test } from 'vitest';
-import type { ApprovalSummary } from '../src/api/types';
-import { canComment, effectText, listedChanges, permissions, stepLink } from '../src/model/approval';
+import type { ApprovalSummary, CallSummary } from '../src/api/types';
+import {
+  approvableCount,
+  canComment,
+  effectText,
+  listedChanges,
+  noVoteReason,
+  permissions,
+  rejectionText,
+  stepLink,
+} from '../src/model/approval';
 import { totals } from '../src/model/totals';
 
 const maria = { id: 'maria', grants: ['execution.approve'] };
@@ -63,4 +72,29 @@ test('a list of changes never hides another input or disguises another tool', ()
 
 test('a step link escapes the step ID', () => {
   expect(stepLink('e', 'a&b')).toBe('/executions/e?step=a%26b');
+});
+
+test('a call that the viewer corrected does not await their approval', () => {
+  expect(approvableCount({ total: 3, items: [item(true), item(false, { excluded: ['maria'] })] })).toBe(2);
+});
+
+test('someone without a vote learns why', () => {
+  const pending = item(false, { votes: [{ by: 'omar' }] });
+  expect(noVoteReason(pending, { id: 'admin', grants: [] })).toContain('approver role');
+  expect(noVoteReason(pending, { ...maria, id: 'agent' })).toContain('your own request');
+  expect(noVoteReason(pending, { ...maria, id: 'omar' })).toContain('already voted');
+  expect(noVoteReason(pending, maria)).toContain('other approvers');
+});
+
+test('a rejection mentions other calls unless there are none', () => {
+  const pay = { ...item(true), stepId: 'pay' };
+  const calls = (...ids: string[]) => ids.map((stepId) => ({ stepId }) as CallSummary);
+  expect(rejectionText(pay, calls('pay'))).toBe('The call does not run.');
+  expect(rejectionText(pay, calls('pay', 'notify'))).toContain('The entire request stops');
+  expect(rejectionText(pay, undefined)).toContain('neither does anything requested with it');
+  expect(rejectionText({ ...pay, stepId: 'pay-3' }, undefined)).toContain('The entire request stops');
+});
+
+test('amounts without a currency have a total of their own', () => {
+  expect(totals(['900.00', '5.00 EUR + 100.50'])).toEqual(['1,000.50', '5.00 EUR']);
 });

@@ -38,8 +38,8 @@ test('sorts outliers, then duplicates, then the rest in natural order', () => {
   ];
   expect(listRows(items, () => undefined).map(({ stepId, warnings }) => [stepId, ...warnings])).toEqual([
     ['r-7', '50× the median of 10.00 EUR'],
-    ['r-3', 'Same payee and amount as r-4'],
-    ['r-4', 'Same payee and amount as r-3'],
+    ['r-3', 'Same payee and amount as row 5'],
+    ['r-4', 'Same payee and amount as row 4'],
     ['r-2'],
     ['r-10'],
   ]);

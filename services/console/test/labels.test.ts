@@ -115,9 +115,7 @@ test('distinguishes waiting time from running time', () => {
 test('describes the eligible approvers', () => {
   expect(describeApprovers([{ grant: 'execution.approve' }])).toBe('an approver');
   expect(describeApprovers([{ principal: 'lead' }, { principal: 'deputy' }])).toBe('lead or deputy');
-  expect(describeApprovers([{ grant: 'team.finance' }], 2)).toBe(
-    'two of the users with the grant team.finance',
-  );
+  expect(describeApprovers([{ grant: 'team.finance' }], 2)).toBe('two of team finance');
 });
 
 test('formats durations', () => {

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import type { ExecutionRecord, StepSummary } from '../src/api/types';
 import { budgetChange, budgetName } from '../src/model/budget';
 import { stateOfRecord } from '../src/model/history';
-import { resolutionChoices, retryResumesPlan, withRecord } from '../src/model/record';
+import { isOutputNeeded, resolutionChoices, retryResumesPlan, withRecord } from '../src/model/record';
 
 const step: StepSummary = { id: 'pay', uses: 'bank', action: 'pay', status: 'waiting', attempts: 1 };
 const record: ExecutionRecord = {
@@ -23,9 +23,25 @@ test('the record supplies the awaited signal', () => {
   expect(state.steps.get('pay')?.awaitedSignal).toBe('delivered');
 });
 
-test('a rollback accepts only done and not_done', () => {
-  expect(Object.keys(resolutionChoices({ status: 'stopping' }, step))).toEqual(['done', 'not_done']);
-  expect(Object.keys(resolutionChoices({ status: 'failed' }, step))).toEqual(['done', 'not_done', 'retry']);
+test('only a stopped request can leave a call that did not happen, and a rollback sends nothing again', () => {
+  const choices = (status: ExecutionRecord['status']) =>
+    resolutionChoices({ ...record, status }, step).map(
+      (one) => one.resolution + (one.staysStopped ? ' only' : ''),
+    );
+  expect(choices('stopping')).toEqual(['done', 'not_done']);
+  expect(choices('running')).toEqual(['done', 'not_done', 'retry']);
+  expect(choices('failed')).toEqual(['done', 'not_done', 'not_done only', 'retry']);
+});
+
+test('an output is needed only if another step may read it', () => {
+  const isNeeded = (other: Partial<StepSummary>, own = step) =>
+    isOutputNeeded({ ...record, steps: [step, { ...step, id: 'other', ...other }] }, own);
+  expect(isOutputNeeded(record, step)).toBe(false);
+  expect(isNeeded({})).toBe(false);
+  expect(isNeeded({ needs: ['pay'] })).toBe(true);
+  expect(isNeeded({ undoes: 'pay' })).toBe(true);
+  expect(isNeeded({ when: 'true' })).toBe(true);
+  expect(isNeeded({ needs: ['pay'] }, { ...step, id: 'pay-1', itemOf: 'pay' })).toBe(true);
 });
 
 test('the plan cannot resume after a compensation was attempted', () => {

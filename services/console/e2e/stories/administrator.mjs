@@ -153,14 +153,30 @@ async function writeRules({ page, agent, tokens, call, checkPage }) {
   await call(tokens.admin, 'policy.activate', { bundle, message: 'Trust acme' });
   const history = page.getByRole('list', { name: 'Policy history' }).getByRole('listitem');
   await history.getByText('Trust acme').waitFor();
-  await button(history.filter({ hasText: 'Small payments to Ann' }), 'Roll back…').click();
+  await button(history.filter({ hasText: 'Small payments to Ann' }), 'Restore this version…').click();
   await page.getByText('The current ones are kept').waitFor();
   await page.getByText('1 call would run without approval').waitFor();
   await checkPage('rollback', page);
-  await confirm(page, 'Roll back');
-  await history.first().getByText('Roll back to “Small payments to Ann”').waitFor();
+  await confirm(page, 'Restore version');
+  await history.first().getByText('Restore “Small payments to Ann”').waitFor();
   assert.equal(await rules.getByRole('listitem').count(), 1);
   assert.deepEqual((await call(tokens.admin, 'policy.get')).bundle.trust, bundle.trust);
+  for (const count of [2, 1]) {
+    await button(history.first(), 'Undo…').click();
+    await confirm(page, 'Undo change');
+    await history
+      .first()
+      .getByText(count === 2 ? 'Restore “Trust acme”' : 'Restore “Small payments to Ann”')
+      .waitFor();
+    assert.equal(await rules.getByRole('listitem').count(), count);
+  }
+
+  await page.getByRole('link', { name: 'Agents' }).click();
+  await button(page, 'Add an agent…').click();
+  await fill(page, { Name: 'night-agent' });
+  await confirm(page, 'Add agent');
+  await row(page, 'night-agent').getByText('No calls in this period').waitFor();
+  await checkPage('agent-added', page);
 
   await page.getByRole('link', { name: 'Tools' }).click();
   await button(page, 'Remove shop').click();
@@ -211,7 +227,7 @@ await story({
     await ann.locator(`a[href^="/executions/${before.executionId}"]`).first().waitFor();
 
     await page.getByRole('link', { name: 'Rules' }).click();
-    await page.getByRole('link', { name: 'Edit Cedar' }).click();
+    await page.getByRole('link', { name: 'Advanced: edit Cedar' }).click();
     await button(page, 'Settings').click();
     const settings = page.getByLabel('Source of Settings');
     const original = await settings.inputValue();

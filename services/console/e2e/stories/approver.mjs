@@ -59,7 +59,7 @@ async function batchOnPhone({ submit, open, tokens, bank, checkPage }) {
   await assertReachable(button(page, 'Approve'));
   await checkPage('approver-batch', page);
   await button(page, 'Approve').tap();
-  await button(page, 'Reject refund-17').tap();
+  await button(page, 'Reject Row 18').tap();
   await page.getByLabel('Reason').fill('Not a customer');
   await button(page, 'Reject item').tap();
   await rows.first().getByText('Rejected').waitFor();
@@ -115,26 +115,26 @@ async function listOnPhone({ submit, pending, open, tokens, bank, checkPage }) {
   const items = refunds(12, 2000, 5);
   const id = await submit('Refund the late deliveries', [refundStep(items)], 12);
   const page = await open(tokens.approver, `/approvals?all=1&execution=${id}`, ON_PHONE);
-  await assertReachable(page.getByText('Rejecting one row stops the entire execution'));
+  await assertReachable(page.getByText('Rejecting one row stops the entire request'));
   await assertReachable(button(page, 'Approve 12 items…'));
   await checkPage('approver-list', page);
   await button(page, 'Show 2 more').tap();
-  const order = [5, 0, 1, 2, 3, 4, 6, 7, 8, 9, 10, 11].map((index) => `refund-${index}`);
+  const order = [5, 0, 1, 2, 3, 4, 6, 7, 8, 9, 10, 11].map((index) => `Row ${index + 1}`);
   assert.deepEqual(await page.getByRole('rowheader').allTextContents(), order);
   await button(page, 'Select 11 without warnings').tap();
   await button(page, 'Approve…').click();
   await assertReachable(page.getByText('Total: 226.10 EUR'));
   await assertReachable(page.getByRole('heading', { name: 'Approve 11 calls?' }));
-  await button(page.getByRole('dialog'), 'Details of refund-0').click();
+  await button(page.getByRole('dialog'), 'Details of Row 1').click();
   await button(page, 'Close').click();
   await button(page, 'Approve 11 calls').click();
   await button(page, 'Done').click();
   await until(() => bank.payments.length >= 11);
-  await button(page, 'Reject refund-5').click();
-  await assertReachable(page.getByRole('dialog').getByText('The entire execution stops').first());
+  await button(page, 'Reject Row 6').click();
+  await assertReachable(page.getByRole('dialog').getByText('The entire request stops').first());
   await page.getByRole('dialog').getByText('19× the median').waitFor();
   await page.getByLabel('Reason').fill('Not a customer');
-  await button(page, 'Reject 1 call and stop run').click();
+  await button(page, 'Reject 1 call and stop request').click();
   await until(async () => (await pending(id)).length === 0);
   assert.deepEqual(describe(bank.payments.splice(0)), describe(items.filter(({ to }) => to !== BAD)));
   await page.close();
@@ -230,7 +230,7 @@ async function lostRace({ submit, asColleague, open, tokens, checkPage }) {
   await page.close();
 }
 
-async function correctionInGerman({ submit, pending, open, tokens }) {
+async function correctionInGerman({ submit, pending, call, open, tokens, checkPage }) {
   const id = await submit('Refund a sofa', [pay('sofa', 'Mia', 195_000)]);
   const page = await open(tokens.approver, '/approvals', { ...ON_PHONE, locale: 'de-DE' });
   await requestRow(page, id).getByText('1.950,00 EUR').tap();
@@ -249,6 +249,15 @@ async function correctionInGerman({ submit, pending, open, tokens }) {
   await until(async () => (await pending(id, true))[0]?.amountText === '1500 JPY');
   await page.goBack();
   await requestRow(page, id).first().getByText('Corrected by approver').waitFor();
+  await requestRow(page, id).last().getByText('For another approver').waitFor();
+  const { total } = await call(tokens.approver, 'approval.list');
+  await page.getByRole('link', { name: `Inbox ${total - 1} awaiting your approval` }).waitFor();
+
+  // An administrator sees what is waiting, and why she has no vote.
+  const admin = await open(tokens.admin, '/approvals');
+  await (await openRequest(admin, id)).getByText('you do not have the approver role').waitFor();
+  await checkPage('inbox-without-vote', admin);
+  await admin.close();
   await page.close();
 }
 
@@ -272,7 +281,7 @@ async function changingExecution({ submit, pending, asColleague, open, tokens })
     ({ stepId }) => stepId === 'b',
   ).approval;
   await asColleague('approve', { executionId, stepId: 'b', blockId, planHash, inputsDigest }, 'omar');
-  await page.getByText('Step b is no longer waiting').waitFor();
+  await page.getByText('This call is no longer waiting').waitFor();
   assert.equal(await button(page, 'Approve').count(), 0, 'the next step replaced the decided one');
 }
 

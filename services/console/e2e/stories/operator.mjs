@@ -127,14 +127,15 @@ await story({
     await button(dialog, 'Back').click();
 
     await button(page, 'Resolve…').click();
-    await dialog.getByLabel('Mark as done').check();
+    await dialog.getByLabel('It happened').check();
+    await dialog.getByLabel('Enter what the tool returned').check();
     await dialog.getByLabel('status', { exact: true }).fill('200');
     await dialog.getByLabel('How you verified the outcome').fill('The bank statement lists it');
-    await button(dialog, 'Resolve and continue').click();
+    await button(dialog, 'Record outcome').click();
     await dialog.getByText('Enter a value.').waitFor();
     await checkPage('resolve-output', page);
     await dialog.getByLabel('paymentId').fill(bank.payments[0].paymentId);
-    await button(dialog, 'Resolve and continue').click();
+    await button(dialog, 'Record outcome').click();
     await verdict(page, /resolved by olga/);
 
     await button(page, 'Lift hold…').click();
@@ -168,9 +169,7 @@ await story({
     bank.lockedAccounts.clear();
     await button(page, 'Resolve…').click();
     await dialog.getByText(/Continuing can also retry .*Dara/).waitFor();
-    await dialog.getByLabel('Mark as done').check();
-    await dialog.getByLabel('status', { exact: true }).fill('200');
-    await dialog.getByLabel('paymentId').fill(bank.payments.at(-1).paymentId);
+    await dialog.getByLabel('It happened').check();
     await dialog.getByLabel('How you verified the outcome').fill('The bank statement lists it');
     await checkPage('resolve-item', page);
     await button(dialog, 'Record outcome').click();
@@ -184,5 +183,22 @@ await story({
     await dialog.locator('[type=submit]').click();
     await page.getByRole('list', { name: 'Calls' }).getByText(/^Done/).waitFor();
     assert.deepEqual(paid().slice(3), ['Emil']);
+
+    // Recording that a call did not happen sends it again only if the operator chooses that.
+    for (const [name, choice, confirm, outcome] of [
+      ['Gus', 'leave it', 'Record outcome', '.verdict-failed'],
+      ['Hana', 'send it again', 'Send again', '.verdict-done'],
+    ]) {
+      const id = await refund('desktop-agent', name);
+      bank.loseNextResponse();
+      await approve(id);
+      await page.goto(`${base}/executions/${id}`);
+      await button(page, 'Resolve…').click();
+      await dialog.getByLabel(`It did not happen: ${choice}`).check();
+      await dialog.getByLabel('How you verified the outcome').fill('The bank has returned it');
+      await button(dialog, confirm).click();
+      await page.locator(outcome).waitFor();
+    }
+    assert.deepEqual(paid().slice(4), ['Gus', 'Hana', 'Hana']);
   },
 });

@@ -60,6 +60,12 @@ await story({
     await page.getByLabel('Currency', { exact: true }).selectOption({ label: 'Same value in every row…' });
     await page.getByLabel('Currency in every row').fill('EUR');
     await total(page, '1,330.75 EUR');
+
+    // Another file with the same headings keeps the mapping, wherever its columns are.
+    await upload(page, 'april.csv', 'Betrag;Empfänger;Reference;Cost center\n7,50;Ann;1;Berlin\n');
+    await total(page, '7.50 EUR');
+    await upload(page, 'payouts.csv', PAYOUTS);
+    await total(page, '1,330.75 EUR');
     await page.getByRole('row', { name: /5 Betrag 12,5O Not a number/ }).waitFor();
     await page.getByText('Ignored: Cost center (D)').waitFor();
     const submit = button(page, 'Submit 2 rows');

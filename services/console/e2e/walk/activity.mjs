@@ -94,11 +94,12 @@ export function activitySteps(walk) {
       const operator = await openInNewContext(`/executions/${id}`, options.operator);
       await operator.getByRole('button', { name: 'Resolve…' }).click();
       const dialog = operator.getByRole('dialog');
-      await dialog.getByLabel('Mark as done').check();
+      await dialog.getByLabel('It happened').check();
+      await dialog.getByLabel('Enter what the tool returned').check();
       await dialog.getByRole('button', { name: 'Edit as JSON' }).click();
       await dialog.getByLabel('Output (JSON)').fill('{ "waitedMs": ');
       await dialog.getByLabel('How you verified the outcome').fill('I was there');
-      const send = dialog.getByRole('button', { name: 'Resolve and continue' });
+      const send = dialog.getByRole('button', { name: 'Record outcome' });
       await send.click();
       await dialog.getByText('This is not valid JSON').waitFor();
       await dialog.getByLabel('Output (JSON)').fill('{ "waitedMs": "long" }');

@@ -12,7 +12,7 @@ export function administrationSteps(walk) {
       await goTo('Rules');
       await page.getByText('Active', { exact: true }).waitFor();
       await checkPage('policies');
-      await page.getByRole('link', { name: 'Cedar policy' }).click();
+      await page.getByRole('link', { name: 'advanced policy' }).click();
       await page.getByText('@id').first().waitFor();
       await page.getByRole('link', { name: 'Simulate changes…' }).click();
       await page.getByRole('button', { name: 'Run simulation' }).click();

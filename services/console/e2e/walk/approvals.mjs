@@ -31,7 +31,7 @@ export function approvalSteps(walk) {
       await checkPage('approvals');
       await request.getByRole('button', { name: 'Reject' }).click();
       await request.getByLabel('Reason').fill('Guests are greeted by people');
-      await request.getByRole('button', { name: 'Reject and stop run' }).click();
+      await request.getByRole('button', { name: 'Reject and stop request' }).click();
       await request.getByText('You rejected this call.').waitFor();
       await elsewhere.getByRole('status').getByText('Guests are greeted by people').waitFor();
       await other.close();
@@ -50,7 +50,7 @@ export function approvalSteps(walk) {
         return request.getByRole('button', { name: confirm });
       };
       const approve = await choose(page, 'Approve', 'Confirm approval');
-      const reject = await choose(maria, 'Reject', 'Reject and stop run');
+      const reject = await choose(maria, 'Reject', 'Reject and stop request');
       await Promise.all([approve.click(), reject.click()]);
       // The slower voter sees the outcome, and the vote buttons disappear for both.
       for (const one of [page, maria]) {

@@ -1,5 +1,7 @@
 /** Permissions and display text for a pending approval. */
-import type { ApprovalSummary, EarlierEffect, InputChange, Me } from '../api/types';
+
+import type { ApprovalSummary, CallSummary, EarlierEffect, InputChange, Me } from '../api/types';
+import { isRow } from './batch';
 import { isObject } from './schema';
 import { headlineLabels } from './similar';
 import { localAmount } from './totals';
@@ -29,6 +31,20 @@ export function permissions({ approval, mayVote, actorId }: ApprovalSummary, vie
     isExcluded,
   };
 }
+
+/** Explains why an approver who is not excluded has no vote on a call. */
+export function noVoteReason({ approval, actorId, actorVia }: ApprovalSummary, viewer: Viewer): string {
+  if (!viewer?.grants.includes('execution.approve'))
+    return 'You cannot vote, because you do not have the approver role.';
+  if ([actorId, actorVia].includes(viewer.id)) return 'You cannot vote on your own request.';
+  if (approval.votes.some(({ by, onBehalfOf }) => [by, onBehalfOf].includes(viewer.id)))
+    return 'You have already voted.';
+  return 'You cannot vote, because this call is assigned to other approvers.';
+}
+
+/** The number of calls that the viewer can approve. Their list also has those that they can only reject or correct. */
+export const approvableCount = ({ total, items }: { total: number; items: ApprovalSummary[] }) =>
+  total - items.filter(({ mayVote }) => !mayVote).length;
 
 const COMMENT_GRANTS = ['execution.comment', 'execution.signal', 'execution.signal.own', 'execution.approve'];
 
@@ -99,36 +115,42 @@ export const reviewKey = (item: ApprovalSummary) =>
     warningsOf(item),
   ].join(' ');
 
-const REJECTIONS = {
-  stops_execution: 'The entire execution stops. No remaining call starts, even if it was approved.',
-  drops_item: 'This item is dropped. The other items of the batch continue.',
-  skips_compensation: 'This rollback step is skipped, so the original effect remains.',
-};
-
 export const rejectionEffect = ({ impact }: ApprovalSummary) => impact?.onRejection ?? 'stops_execution';
 
-const stepNames = (steps: { stepId: string }[] = []) => steps.map(({ stepId }) => stepId).join(', ');
+/** The calls of an approval's request, or `undefined` if they are not loaded. */
+export type RequestCalls = CallSummary[] | undefined;
 
-export function rejectionText(item: ApprovalSummary): string {
-  const rollback = stepNames(item.impact?.compensations);
-  return REJECTIONS[rejectionEffect(item)] + (rollback && ` Completed work is rolled back by ${rollback}.`);
+/** Whether a rejection is known to stop more than the rejected call or batch. */
+export function stopsOthers(item: ApprovalSummary, calls: RequestCalls): boolean {
+  const { impact, stepId } = item;
+  if (rejectionEffect(item) !== 'stops_execution') return false;
+  if (impact?.nextSteps.length || impact?.compensations.length) return true;
+  return calls ? calls.some((call) => (call.itemOf ?? call.stepId) !== stepId) : isRow(stepId);
+}
+
+export function rejectionText(item: ApprovalSummary, calls: RequestCalls): string {
+  const effect = rejectionEffect(item);
+  if (effect === 'drops_item') return 'This item is dropped. The other items of the batch continue.';
+  if (effect === 'skips_compensation')
+    return 'This rollback call is skipped, so the original effect remains.';
+  if (stopsOthers(item, calls))
+    return 'The entire request stops. No remaining call starts, even if it was approved.';
+  const own = item.approval.batch ? 'No remaining item runs' : 'The call does not run';
+  return calls ? `${own}.` : `${own}, and neither does anything requested with it.`;
 }
 
 export function approvalText(
-  { approval, impact, held, definition }: ApprovalSummary,
+  { approval, held, definition }: ApprovalSummary,
   subject = approval.batch ? 'The batch' : 'The call',
 ): string {
   const conditions = [
     approval.quorum - approval.votes.length > 1 && `it has ${approval.quorum} approvals`,
     held && 'the hold is lifted',
   ].filter(Boolean);
-  const next = stepNames(impact?.nextSteps);
   return [
     conditions.length > 0 ? `${subject} runs once ${conditions.join(' and ')}.` : `${subject} runs.`,
     subject !== 'The call' && 'A failed item can stop the remaining ones.',
-    impact?.compensates && `It reverses ${impact.compensates}.`,
     definition?.effect === 'irreversible' && 'It cannot be undone.',
-    next && `Next in the plan: ${next}.`,
   ]
     .filter(Boolean)
     .join(' ');

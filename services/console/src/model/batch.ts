@@ -9,6 +9,19 @@ export function itemInputs(inputs: Json | undefined): Json[] | undefined {
   return Array.isArray(items) ? items : undefined;
 }
 
+const ROW_INDEX = /-(\d+)$/;
+
+export const isRow = (stepId: string) => ROW_INDEX.test(stepId);
+
+/** The ID of the batch or list that a step is a row of, or else the step's own. */
+export const listId = (stepId: string) => stepId.replace(ROW_INDEX, '');
+
+/** Names an item, counting from 1. "Item 1" could be mistaken for the step `item-1`, which is the second. */
+export function rowName(stepId: string): string {
+  const index = ROW_INDEX.exec(stepId)?.[1];
+  return index ? `Row ${Number(index) + 1}` : stepId;
+}
+
 export const newProgress = (items: number, skipped = 0): BatchProgress => ({
   items,
   skipped,

@@ -1,7 +1,7 @@
 /** Arranges approvals as rows, and keeps the displayed ones in place when the list changes. */
 import type { ApprovalSummary } from '../api/types';
 import { warningsOf } from './approval';
-import { itemCount, itemInputs } from './batch';
+import { itemCount, itemInputs, listId } from './batch';
 import { plainText } from './call';
 import { batchRows, groupBy, listRows } from './item-rows';
 
@@ -42,7 +42,7 @@ export function warningSummary(group: Group, isPending: (blockId: string) => boo
   ];
 }
 
-export const listName = ({ stepId }: ApprovalSummary) => stepId.replace(/-\d+$/, '');
+export const listName = ({ stepId }: ApprovalSummary) => listId(stepId);
 
 const groupKey = (item: ApprovalSummary) =>
   item.approval.batch || listName(item) === item.stepId

@@ -15,7 +15,7 @@ export interface InputField {
   isDefault: boolean;
 }
 
-function labelOf(name: string, schema: Schema | undefined): string {
+export function labelOf(name: string, schema: Schema | undefined): string {
   const words = name
     .replace(/(?<=[a-z])[A-Z](?![A-Z])/g, (letter) => ` ${letter.toLowerCase()}`)
     .replaceAll('_', ' ');

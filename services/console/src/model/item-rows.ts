@@ -3,8 +3,9 @@ import type { Json } from '../api/json';
 import type { ApprovalSummary } from '../api/types';
 import { batchWarnings, warningsOf } from './approval';
 import { type Target, targetsOf } from './input-fields';
+import { parseAmount } from './money';
 import { matchesByItem, REJECTED_WITH_OTHERS, similarLabels } from './similar';
-import { localAmount, parseAmount } from './totals';
+import { localAmount } from './totals';
 
 export interface Row {
   key: string;

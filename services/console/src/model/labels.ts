@@ -89,10 +89,11 @@ const list = (items: string[], conjunction: string) =>
 export function describeApprovers(eligible: Eligible[], quorum = 1): string {
   const principals = eligible.flatMap((one) => ('principal' in one ? [one.principal] : []));
   const grants = eligible.flatMap((one) => ('grant' in one ? [one.grant] : []));
-  const named = grants.filter((grant) => grant !== 'execution.approve');
+  const teams = grants.filter((grant) => grant.startsWith('team.'));
+  const named = grants.filter((grant) => grant !== 'execution.approve' && !teams.includes(grant));
   const count = quorum === 1 ? '' : `${quorum === 2 ? 'two' : quorum} of `;
-  const parts = [...principals];
-  if (grants.length > named.length) parts.push(quorum === 1 ? 'an approver' : 'the approvers');
+  const parts = [...principals, ...teams.map((grant) => grant.replace('.', ' '))];
+  if (grants.includes('execution.approve')) parts.push(quorum === 1 ? 'an approver' : 'the approvers');
   if (named.length > 0)
     parts.push(`${quorum === 1 ? 'a user' : 'the users'} with the grant ${list(named, 'or')}`);
   return count + (list(parts, 'or') || 'an approver');

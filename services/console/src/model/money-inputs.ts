@@ -2,7 +2,7 @@
 import type { Json } from '../api/json';
 import type { MoneyInput } from '../api/types';
 import { readNumber } from './form-values';
-import { namesOf, valuesAt } from './input-fields';
+import { labelOf, namesOf, valuesAt } from './input-fields';
 import { decimalsOf, decimalText, formatMoney, type MoneyValue, parseMoney } from './money';
 import { type FormValue, isNumber, type Schema, Unparsed } from './schema';
 
@@ -73,4 +73,10 @@ export function moneyLabel(label: string): string {
     '',
   );
   return name || 'Amount';
+}
+
+/** Labels an input whose schema is not available. */
+export function inputLabel(name: string): string {
+  const label = labelOf(name, undefined);
+  return / (minor|cents)$/.test(label) ? moneyLabel(label) : label;
 }

@@ -16,6 +16,13 @@ const CURRENCIES_BY_DECIMALS: [number, string][] = [
 /** The API stores minor units as a signed 64-bit integer. */
 const MINOR_MAX = 2n ** 63n - 1n;
 
+/** The ISO 4217 code of a tool that names no currency. It is never displayed. */
+export const NO_CURRENCY = 'XXX';
+
+/** The code to display or export next to an amount, if any. */
+export const currencyCode = (currency: string | undefined) =>
+  currency === NO_CURRENCY ? undefined : currency;
+
 export function decimalsOf(currency: string): number {
   return CURRENCIES_BY_DECIMALS.find(([, codes]) => codes.split(' ').includes(currency))?.[0] ?? 2;
 }
@@ -25,14 +32,22 @@ export const minorOf = (amount: MoneyValue) => BigInt(String(amount.minor));
 /** Formats an amount in the reader's locale, such as "1,950.00 EUR" or "1.950,00 EUR". */
 export function formatMoney(amount: MoneyValue, locale?: string): string {
   const number = decimalText(amount, '.') as Intl.StringNumericLiteral;
-  return `${numberFormat(decimalsOf(amount.currency), locale).format(number)} ${amount.currency}`;
+  const text = numberFormat(decimalsOf(amount.currency), locale).format(number);
+  return amount.currency === NO_CURRENCY ? text : `${text} ${amount.currency}`;
 }
 
-/** Reformats an amount that the API returns only as text, such as "1950.00 EUR". Other text is unchanged. */
+/** Reads an amount that the API returns only as text, such as "1950.00 EUR", or "1950.00" without a currency. */
+export function parseAmount(text: string): { minor: bigint; currency: string } | undefined {
+  const [, whole, fraction = '', currency = NO_CURRENCY] =
+    /^(-?\d+)(?:\.(\d+))?(?: (\S+))?$/.exec(text) ?? [];
+  if (!whole || fraction.length !== decimalsOf(currency)) return undefined;
+  return { minor: BigInt(whole + fraction), currency };
+}
+
+/** Reformats such an amount in the reader's locale. Other text is unchanged. */
 export function localizeMoney(text: string, locale?: string): string {
-  const [, whole, fraction = '', currency] = /^(-?\d+)(?:\.(\d+))? ([A-Z]{3})$/.exec(text) ?? [];
-  if (!whole || !currency || fraction.length !== decimalsOf(currency)) return text;
-  return formatMoney({ minor: BigInt(whole + fraction), currency }, locale);
+  const amount = parseAmount(text);
+  return amount ? formatMoney(amount, locale) : text;
 }
 
 /** Formats an amount for an input field or a spreadsheet, without grouping or currency, such as "1950,00". */
@@ -75,7 +90,8 @@ export function parseMoney(text: string, currency: string, locale?: string): Par
   const [, sign, number, code] = /^([-−]?)([\d.,'’\s]*\d)\s*([a-z]{3})?$/i.exec(typed) ?? [];
   if (number === undefined) return invalid;
   if (code && code.toUpperCase() !== currency) {
-    return { error: `Invalid currency "${code}": enter the amount in ${currency}` };
+    const advice = currency === NO_CURRENCY ? 'without a currency' : `in ${currency}`;
+    return { error: `Invalid currency "${code}": enter the amount ${advice}` };
   }
 
   const [, beforeMark, lastMark, afterMark] = /^(.*)([.,])(\d+)$/.exec(number) ?? [];
@@ -94,7 +110,9 @@ export function parseMoney(text: string, currency: string, locale?: string): Par
   }
   if (!/^(\d+|[1-9]\d{0,2}(?=(\D))(\2\d{2,3})*\2\d{3})$/.test(whole)) return invalid;
   if (/[1-9]/.test(fraction.slice(decimals))) {
-    return { error: `Invalid amount "${typed}": ${currency} has ${decimals || 'no'} decimal places` };
+    return {
+      error: `Invalid amount "${typed}": ${currencyCode(currency) ?? 'this amount'} has ${decimals || 'no'} decimal places`,
+    };
   }
 
   const minor = BigInt(whole.replace(/\D/g, '') + fraction.slice(0, decimals).padEnd(decimals, '0'));

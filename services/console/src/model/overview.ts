@@ -1,7 +1,9 @@
 /** Turns the response of `overview.get` into chart data, with a link to the executions behind each number. */
+
 import { address } from '../api/client';
 import type { Output, Verdict } from '../api/types';
-import { formatMoney } from './money';
+import { groupBy } from './item-rows';
+import { currencyCode, formatMoney } from './money';
 import { duration } from './time';
 
 export type Overview = Output<'overview.get'>;
@@ -63,6 +65,28 @@ export function rangeLabel(fromMs: number | undefined, underMs: number | undefin
   return fromMs === undefined ? `Under ${duration(underMs)}` : `${duration(fromMs)} to ${duration(underMs)}`;
 }
 
+/** Names a policy as its author knows it. One rule compiles to several, such as `rule-2` and `rule-2.approval`. */
+export function ruleName(policyId: string): string {
+  const number = /^rule-(\d+)(?:\.|$)/.exec(policyId)?.[1];
+  return number ? `Rule ${number}` : policyId;
+}
+
+/** Returns one row for each rule, largest first. It has no segment if no single filter lists all of its calls. */
+export function ruleCounts(policies: Overview['rules']) {
+  const ids = new Set(policies.map(({ policyId }) => policyId));
+  // The policy that permits a call with approval matches the same calls as the one that requires it.
+  const distinct = policies.filter(
+    ({ policyId }) => !ids.has(/^(rule-.+)\.approval$/.exec(policyId)?.[1] ?? ''),
+  );
+  return groupBy(distinct, ({ policyId }) => ruleName(policyId))
+    .map((group) => ({
+      label: ruleName(group[0].policyId),
+      count: group.reduce((sum, { count }) => sum + count, 0),
+      segment: group.length === 1 ? group[0].segment : undefined,
+    }))
+    .sort((a, b) => b.count - a.count);
+}
+
 export const EXECUTION_NAMES: Record<Verdict, string> = {
   autonomous: 'Allowed automatically',
   assist: 'Needed approval',
@@ -80,9 +104,9 @@ export function segmentLabel(segment: string): string {
   const verdict = rest.at(-1) as Verdict;
   const labels = new Map([
     ['verdict', EXECUTION_NAMES[verdict]],
-    ['money', `${rest[0]}: ${MONEY_NAMES[verdict]}`],
+    ['money', [currencyCode(rest[0]), MONEY_NAMES[verdict]].filter(Boolean).join(': ')],
     ['decision', 'Selected time to decision'],
-    ['rule', `Approval required by ${rest.join(':')}`],
+    ['rule', `Approval required by ${ruleName(rest.join(':'))}`],
     ['budget', `Budget ${rest.join(':')}`],
   ]);
   return labels.get(kind) ?? segment;

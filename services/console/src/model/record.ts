@@ -34,44 +34,69 @@ export function retriedWith(record: ExecutionRecord, step: StepSummary): string[
     .map(({ id }) => id);
 }
 
-type Choices = Partial<Record<Resolution, [label: string, consequence: string]>>;
+export interface ResolutionChoice {
+  resolution: Resolution;
+  label: string;
+  consequence: string;
+  /** The label of the submit button, if the choice sends the call. */
+  confirm?: string;
+  /** Whether the outcome is only recorded. */
+  staysStopped?: boolean;
+}
 
 /** The resolutions that the server accepts for a step. It rejects `retry` during a rollback. */
-export function resolutionChoices(record: Pick<ExecutionRecord, 'status'>, step: StepSummary): Choices {
+export function resolutionChoices(record: ExecutionRecord, step: StepSummary): ResolutionChoice[] {
   const isRollback = record.status === 'stopping';
-  const retry: Choices = isRollback
-    ? {}
-    : {
-        retry: ['Retry anyway', 'The effect may happen twice. Any required approval is requested again.'],
-      };
+  const done = (consequence: string): ResolutionChoice => ({
+    resolution: 'done',
+    label: 'It happened',
+    consequence,
+  });
+  const notDone = (consequence: string): ResolutionChoice => ({
+    resolution: 'not_done',
+    label: 'It did not happen',
+    consequence,
+  });
+  const retry = isRollback ? [] : [RETRY];
   if (step.undoes) {
-    return {
-      done: [
-        'Mark as done',
-        `The effect of ${step.undoes} was reversed. The compensation does not run again.`,
-      ],
-      not_done: [
-        'Mark as not done',
-        `The effect of ${step.undoes} was not reversed. The rollback continues.`,
-      ],
+    return [
+      done('The original effect was reversed. This call is not sent again.'),
+      notDone('The original effect remains. The rollback continues.'),
       ...retry,
-    };
+    ];
   }
   if (isRollback) {
-    return {
-      done: [
-        'Mark as done',
-        'The step is recorded as completed. The rollback runs its compensation, if any.',
-      ],
-      not_done: ['Mark as not done', 'The step had no effect and needs no compensation.'],
-    };
+    return [done('The rollback reverses it, if it can.'), notDone('The rollback has nothing to reverse.')];
   }
-  return {
-    done: [
-      'Mark as done',
-      'The call took effect. It is not sent again, and the request continues with this output.',
-    ],
-    not_done: ['Mark as not done', 'The call had no effect, so it is sent again.'],
-    ...retry,
-  };
+  const leave = record.status === 'failed' ? [LEAVE] : [];
+  return [done('The call is recorded as done, and is not sent again.'), SEND_AGAIN, ...leave, ...retry];
+}
+
+const SEND_AGAIN: ResolutionChoice = {
+  resolution: 'not_done',
+  label: 'It did not happen: send it again',
+  consequence: 'The tool receives the same call again, usually without a new vote.',
+  confirm: 'Send again',
+};
+
+const LEAVE: ResolutionChoice = {
+  resolution: 'not_done',
+  label: 'It did not happen: leave it',
+  consequence: 'Nothing is sent. The call is recorded as not done.',
+  staysStopped: true,
+};
+
+const RETRY: ResolutionChoice = {
+  resolution: 'retry',
+  label: 'I cannot tell: send it again anyway',
+  consequence: 'The effect may happen twice. Any required approval is requested again.',
+  confirm: 'Send again',
+};
+
+/** Whether another step may read this step's output. The server makes the final decision. */
+export function isOutputNeeded({ steps = [] }: ExecutionRecord, step: StepSummary): boolean {
+  const own = [step.id, step.itemOf];
+  return steps
+    .filter(({ id, itemOf }) => !own.includes(id) && !itemOf)
+    .some(({ needs = [], undoes, when }) => when || [...needs, undoes].some((id) => id && own.includes(id)));
 }

@@ -1,7 +1,7 @@
 /** A rule as the fields of a form, and back. */
 import type { ActionSummary } from '../api/types';
 import { InvalidField, splitList } from './form-input';
-import { decimalText, parseMoney } from './money';
+import { decimalText, NO_CURRENCY, parseMoney } from './money';
 import {
   amountOf,
   type Decision,
@@ -179,4 +179,10 @@ export function defaultPosition({ decision, tools }: RuleFields, others: Rule[])
     );
   const index = decision === 'deny' ? others.findIndex(overlaps) : -1;
   return index < 0 ? others.length : index;
+}
+
+/** Whether the tools that move money all name no currency, so that a rule's amounts cannot have one. */
+export function lacksCurrency(actions: Pick<ActionSummary, 'moneyInputs'>[]): boolean {
+  const inputs = actions.flatMap(({ moneyInputs }) => moneyInputs ?? []);
+  return inputs.length > 0 && inputs.every((one) => !one.currency && one.defaultCurrency === NO_CURRENCY);
 }

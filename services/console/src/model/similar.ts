@@ -1,5 +1,7 @@
 /** Labels for the similar requests that the server reports. The console compares no inputs itself. */
+
 import type { ApprovalSummary, SimilarRejection, SimilarStep } from '../api/types';
+import { isRow, listId, rowName } from './batch';
 
 /** The label of a row whose match was rejected only as part of a batch or plan. */
 export const REJECTED_WITH_OTHERS = 'In a rejected request';
@@ -9,11 +11,16 @@ interface Matches {
   rejections?: SimilarRejection[] | undefined;
 }
 
+/** Names another call of an approval's own request. */
+export function siblingName(item: ApprovalSummary, stepId: string): string {
+  const isInTable =
+    isRow(stepId) && listId(stepId) === (item.approval.batch ? item.stepId : listId(item.stepId));
+  return isInTable ? rowName(stepId).toLowerCase() : 'another call in this request';
+}
+
 /** Returns the labels for one step or batch item of an approval. */
-export function similarLabels(
-  { executionId, definition }: ApprovalSummary,
-  { alike = [], rejections = [] }: Matches,
-): string[] {
+export function similarLabels(item: ApprovalSummary, { alike = [], rejections = [] }: Matches): string[] {
+  const { executionId, definition } = item;
   const labels: string[] = [];
   if (rejections.some(({ withOthers }) => !withOthers)) labels.push('Rejected before');
   else if (rejections.length > 0) labels.push(REJECTED_WITH_OTHERS);
@@ -23,7 +30,7 @@ export function similarLabels(
   const [sibling] = siblings.sort((a, b) => a.stepId.localeCompare(b.stepId));
   if (sibling) {
     const isPayment = !sibling.isSame && definition?.effect === 'money';
-    labels.push(`Same ${isPayment ? 'payee and amount' : 'inputs'} as ${sibling.stepId}`);
+    labels.push(`Same ${isPayment ? 'payee and amount' : 'inputs'} as ${siblingName(item, sibling.stepId)}`);
   }
   return labels;
 }

@@ -5,6 +5,9 @@ const LABELS = { untrusted: 'untrusted content', personal: 'personal data', secr
 
 export const TASK_STATUSES = { open: 'Open', closed: 'Closed', expired: 'Expired', implicit: 'Implicit' };
 
+/** The server derives the ID of an implicit task from its principal, as a version 5 UUID. */
+export const isImplicitTask = (id: string) => id[14] === '5';
+
 export const taskLink = (id: string) => `/tasks?id=${id}`;
 
 export const describeRead = ({ label, first }: TaskRead) => `read ${LABELS[label]} in call ${first.number}`;

@@ -1,11 +1,5 @@
 /** Displays and sums the server's `amountText` values, such as "24.50 EUR" or "5.00 EUR + 700 JPY". */
-import { decimalsOf, formatMoney, sumMoney } from './money';
-
-export function parseAmount(text: string): { minor: bigint; currency: string } | undefined {
-  const [, whole, fraction = '', currency] = /^(-?\d+)(?:\.(\d+))? (\S+)$/.exec(text) ?? [];
-  if (!whole || !currency || fraction.length !== decimalsOf(currency)) return undefined;
-  return { minor: BigInt(whole + fraction), currency };
-}
+import { formatMoney, parseAmount, sumMoney } from './money';
 
 /**
  * Returns the total of each currency in the reader's locale. Returns no totals if any value has an unexpected format,

@@ -23,9 +23,9 @@ export function outcomeLabel(outcome: ApprovalOutcome | undefined): string | und
 
 const DECIDED: Record<string, string> = {
   NO_OPEN_BLOCK: 'This approval has already been decided.',
-  EXECUTION_ENDED: 'The execution has already finished.',
+  EXECUTION_ENDED: 'The request has already finished.',
   APPROVAL_EXPIRED: 'This approval has expired.',
-  EXECUTION_NOT_FOUND: 'The execution no longer exists.',
+  EXECUTION_NOT_FOUND: 'The request no longer exists.',
 };
 
 const CHANGED: Record<string, string> = {

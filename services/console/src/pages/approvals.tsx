@@ -1,7 +1,8 @@
 import { useEffect, useState } from 'preact/hooks';
-import { me } from '../api/client';
+import { may, me } from '../api/client';
 import type { ApprovalSummary } from '../api/types';
 import { permissions } from '../model/approval';
+import { countOf } from '../model/count';
 import { type Group, idOf } from '../model/inbox';
 import { listWarnings } from '../model/item-rows';
 import { totalText } from '../model/totals';
@@ -15,6 +16,7 @@ import { EmptyState, ErrorState, Skeleton } from '../parts/load';
 import { PageHeader } from '../parts/page-header';
 import { useInbox } from '../parts/use-inbox';
 import { useFocusAfterRender, usePointerAnchor } from '../parts/use-vote-focus';
+import { WhoCan } from '../parts/who-can';
 import { useLocation, withQuery } from '../router';
 import { ExportApprovals } from './approvals/export';
 import { NextRequest, RequestPane, UnlistedRequest } from './approvals/pane';
@@ -27,7 +29,7 @@ const PAGE_MAX = 500;
 
 export function Approvals() {
   const url = useLocation();
-  const all = url.searchParams.has('all');
+  const all = url.searchParams.has('all') || !may('execution.approve');
   const execution = url.searchParams.get('execution');
   useEffect(() => forgetInputs, []);
   return <Inbox key={`${all} ${execution}`} {...{ url, all, execution }} />;
@@ -85,26 +87,44 @@ function Inbox({ url, all, execution }: Props) {
 
   const nextButton = next && <NextRequest isReplacement={isReplacement} open={() => open(next, 'details')} />;
   const isEmpty = inbox.groups?.length === 0;
+  const others = !!value?.totalOfOthers && (
+    <a href={withQuery(url, { all: '1' })}>
+      Show {countOf(value.totalOfOthers, 'call')} waiting for other approvers
+    </a>
+  );
   return (
     <div class={key ? 'inbox has-request' : 'inbox'}>
       <section class="inbox-list" aria-label="Inbox">
-        <PageHeader title="Inbox" actions={<AudienceFilter url={url} all={all} />} />
+        <PageHeader
+          title="Inbox"
+          actions={
+            may('execution.approve') ? (
+              <AudienceFilter url={url} all={all} />
+            ) : (
+              <WhoCan grant="execution.approve" to="vote" />
+            )
+          }
+        />
         {execution && (
           <p class="inbox-note">
-            Filtered to one execution. <a href={withQuery(url, { execution: null })}>Clear filter</a>
+            Filtered to one request. <a href={withQuery(url, { execution: null })}>Clear filter</a>
           </p>
         )}
         {groups.length > 0 && (
           <div class="inbox-tools">
-            <label class="check">
-              <input
-                type="checkbox"
-                disabled={votable.length === 0}
-                checked={chosen.length > 0 && chosen.length === votable.length}
-                onChange={() => select(votable, chosen.length < votable.length)}
-              />
-              Select all {votable.length || ''}
-            </label>
+            {!may('execution.approve') ? (
+              <span>{countOf(pending.length, 'call')} waiting</span>
+            ) : (
+              <label class="check">
+                <input
+                  type="checkbox"
+                  disabled={votable.length === 0}
+                  checked={chosen.length > 0 && chosen.length === votable.length}
+                  onChange={() => select(votable, chosen.length < votable.length)}
+                />
+                Select all {votable.length || ''}
+              </label>
+            )}
             <span>{totalText(pending.filter(({ amountText }) => amountText))}</span>
           </div>
         )}
@@ -112,7 +132,11 @@ function Inbox({ url, all, execution }: Props) {
           {error !== undefined && !isLoading && <ErrorState error={error} retry={reload} />}
           {!inbox.groups && isLoading && <Skeleton rows={6} />}
           {isEmpty && (
-            <EmptyState title="No pending approvals" icon={ICONS.check}>
+            <EmptyState
+              title={others ? 'Nothing needs your approval' : 'No pending approvals'}
+              icon={ICONS.check}
+              action={others}
+            >
               {all
                 ? 'No calls in this workspace are waiting for approval.'
                 : 'Calls that need your approval appear here automatically.'}
@@ -129,6 +153,7 @@ function Inbox({ url, all, execution }: Props) {
               ))}
             </ul>
           )}
+          {groups.length > 0 && others && <p class="inbox-note">{others}</p>}
           {groups.length > 0 && <ExportApprovals all={all} executionId={execution} />}
           {value?.nextCursor && (
             <p class="inbox-note">

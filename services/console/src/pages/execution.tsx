@@ -5,7 +5,7 @@ import type { CallSummary, ExecutionRecord } from '../api/types';
 import { compensationOf, findStep } from '../model/batch';
 import { plainText, requestText, summaryOf } from '../model/call';
 import { hasEnded } from '../model/history';
-import { taskLink } from '../model/task';
+import { isImplicitTask, taskLink } from '../model/task';
 import { AgentLink, CallTitle, RequestTitle } from '../parts/call';
 import { Comments } from '../parts/comments';
 import { UnfinishedCompensations } from '../parts/compensations';
@@ -81,7 +81,7 @@ export function Execution({ id }: { id: string }) {
       </nav>
       {chosen !== undefined && !step && !isPast && trace.isComplete && url.searchParams.has('step') && (
         <p class="notice" role="status">
-          This execution has no step{' '}
+          This request has no step{' '}
           <b>
             <UntrustedText text={chosen} length={120} />
           </b>
@@ -132,7 +132,7 @@ function Heading({ record, summary, linked }: HeadingProps) {
           </span>
         )}
         <Timestamp at={record.createdAt} />
-        {record.taskId && (
+        {record.taskId && !isImplicitTask(record.taskId) && (
           <span>
             Part of a <a href={taskLink(record.taskId)}>task</a>
           </span>

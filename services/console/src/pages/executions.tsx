@@ -15,6 +15,7 @@ import { EmptyState, ErrorState, Skeleton, useLoad, useThrottled } from '../part
 import { PageHeader } from '../parts/page-header';
 import { Timestamp } from '../parts/time';
 import { Line } from '../parts/untrusted-text';
+import { WhoCan } from '../parts/who-can';
 import { useLocation } from '../router';
 
 const PAGE = 100;
@@ -141,6 +142,7 @@ export function Executions() {
         title="Activity"
         actions={
           <>
+            <WhoCan grant="intent.submit" to="make a request or import a spreadsheet" />
             <ExportCalls name="activity" filter={filter} />
             {may('intent.submit') && (
               <a class="button" href="/executions/import">

@@ -14,6 +14,7 @@ import { StatusIcon } from '../parts/status-icon';
 import { Age, Timestamp } from '../parts/time';
 import { Message, UntrustedText } from '../parts/untrusted-text';
 import { useSummaries } from '../parts/use-summaries';
+import { WhoCan } from '../parts/who-can';
 import { useLocation, withQuery } from '../router';
 import '../styles/story.css';
 
@@ -44,6 +45,7 @@ export function Incidents() {
         description="Problems that the control plane cannot repair without an operator."
         actions={
           <>
+            <WhoCan grant="incident.resolve" to="resolve incidents" />
             <nav class="choice" aria-label="Filter by status">
               <a href={withQuery(url, { all: null })} aria-current={isAll ? undefined : 'true'}>
                 Open{value?.open ? ` ${value.open.toLocaleString('en')}` : ''}

@@ -2,7 +2,7 @@ import type { ComponentChildren } from 'preact';
 import { address, get } from '../api/client';
 import { feedPosition, useFeed } from '../api/shared-feed';
 import { countOf } from '../model/count';
-import { localizeMoney } from '../model/money';
+import { currencyCode, localizeMoney } from '../model/money';
 import {
   automaticShare,
   columnsOf,
@@ -11,6 +11,8 @@ import {
   listLink,
   MONEY_NAMES,
   rangeLabel,
+  ruleCounts,
+  ruleName,
   type Overview as Statistics,
   sizeOf,
 } from '../model/overview';
@@ -136,7 +138,9 @@ function Trends({
             onChange={(event) => setQuery({ currency: event.currentTarget.value })}
           >
             {currencies.map((one) => (
-              <option key={one}>{one}</option>
+              <option key={one} value={one}>
+                {currencyCode(one) ?? 'No currency'}
+              </option>
             ))}
           </select>
         )}
@@ -153,14 +157,14 @@ function Trends({
 }
 
 function Approvals({ total, decisionTimes, rules }: Statistics) {
-  const bars = (rows: { label: string; count: number; segment: string }[]) => (
+  const bars = (rows: { label: string; count: number; segment: string | undefined }[]) => (
     <ul>
       {rows.map(({ label, count, segment }) => (
         <Bar
-          key={segment}
+          key={label}
           label={<Line text={label} />}
           value={count.toLocaleString('en')}
-          href={listLink(segment, total.from)}
+          href={segment && listLink(segment, total.from)}
           share={count / Math.max(...rows.map((one) => one.count))}
         />
       ))}
@@ -183,7 +187,7 @@ function Approvals({ total, decisionTimes, rules }: Statistics) {
         title="Rules that require the most approvals"
         empty={rules.length === 0 && 'No rule required approval in this period.'}
       >
-        {bars(rules.map((one) => ({ ...one, label: one.policyId })))}
+        {bars(ruleCounts(rules))}
       </Chart>
     </>
   );
@@ -218,8 +222,8 @@ function Budgets({ totals }: { totals: NonNullable<Statistics['budgets']> }) {
               >
                 {threshold && (
                   <>
-                    {threshold.usedPercent}% of {localizeMoney(threshold.label)} in rule{' '}
-                    <Line text={threshold.policyId} /> ·{' '}
+                    {threshold.usedPercent}% of {localizeMoney(threshold.label)} in{' '}
+                    <Line text={ruleName(threshold.policyId)} /> ·{' '}
                   </>
                 )}
                 {amountText && `${calls} · `}

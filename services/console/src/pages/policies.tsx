@@ -10,6 +10,7 @@ import { type Rule, ruleSentence, rulesOf, without } from '../model/rules';
 import { EmptyState, useLoad } from '../parts/load';
 import { PageHeader } from '../parts/page-header';
 import { LoadStatus } from '../parts/settings';
+import { WhoCan } from '../parts/who-can';
 import { useLocation } from '../router';
 import '../styles/rules.css';
 import { History } from './policies/history';
@@ -69,8 +70,9 @@ function Rules({ bundle, activeHash, versions, reload }: Props) {
         description="The first rule that matches a call decides whether it runs, needs approval or is denied."
         actions={
           <>
+            <WhoCan grant="policy.activate" to="change rules" />
             <a class="button" href="/policies?edit=1">
-              {may('policy.activate') ? 'Edit Cedar' : 'Simulate changes…'}
+              {may('policy.activate') ? 'Advanced: edit Cedar' : 'Simulate changes…'}
             </a>
             {mayEdit && (
               <button type="button" class="main" onClick={() => edit()}>
@@ -97,9 +99,9 @@ function Rules({ bundle, activeHash, versions, reload }: Props) {
         <p class="rules-rest">
           {activeHash ? (
             <>
-              The <a href={address('/policies', { bundle: activeHash })}>Cedar policy</a> decides all{' '}
-              {rules.length > 0 && 'other '}calls. It can be stricter than a rule, for example about large
-              payments.
+              The <a href={address('/policies', { bundle: activeHash })}>advanced policy</a>, written in
+              Cedar, decides all {rules.length > 0 && 'other '}calls. It can be stricter than a rule, for
+              example about large payments.
             </>
           ) : (
             'No policy is active, so every call is denied. The first rule also activates the default policy.'

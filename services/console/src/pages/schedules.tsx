@@ -13,6 +13,7 @@ import { StatusIcon } from '../parts/status-icon';
 import { Timestamp } from '../parts/time';
 import { UntrustedText } from '../parts/untrusted-text';
 import { useSummaries } from '../parts/use-summaries';
+import { WhoCan } from '../parts/who-can';
 import { useLocation, withQuery } from '../router';
 import '../styles/schedules.css';
 
@@ -68,6 +69,7 @@ function List() {
               </a>
             </nav>
             <ExportButton name="schedules" rows={(signal) => exportedSchedules(isAll, signal)} />
+            <WhoCan grant="schedule.create" to="create schedules" />
             {may('schedule.create') && (
               <a class="button main" href="/schedules/new">
                 New schedule

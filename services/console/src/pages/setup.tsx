@@ -10,6 +10,7 @@ import { useLoad, useThrottled } from '../parts/load';
 import { PageHeader } from '../parts/page-header';
 import { LoadStatus } from '../parts/settings';
 import { StatusIcon } from '../parts/status-icon';
+import { WhoCan } from '../parts/who-can';
 import '../styles/setup.css';
 import { type Issued, IssuedToken } from './admin/issued-token';
 import { AddAgent } from './admin/user-forms';
@@ -47,7 +48,7 @@ export function Setup() {
         {label}
       </button>
     ) : (
-      !done[index] && <small>Another administrator must do this</small>
+      !done[index] && <WhoCan grant={grant} to="do this" />
     );
   const onIssued = (token: Issued) => setIssued((before) => [token, ...before]);
   return (

@@ -102,7 +102,9 @@ export function SignIn() {
           <b>Lost your token?</b> Your administrator can issue a new one.
         </p>
         <p>
-          <b>Started this server yourself?</b> Open the sign-in link that it displayed at startup.
+          <b>Started this server yourself?</b> <code>controlplane up</code> prints one sign-in link for the
+          approver and one for the administrator. For a new link, run <code>controlplane open --as NAME</code>
+          .
         </p>
       </details>
     </>

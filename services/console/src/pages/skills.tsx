@@ -6,6 +6,7 @@ import { activePolicy } from '../api/policy';
 import { managedBy } from '../model/managed';
 import { isBuiltIn } from '../model/setup';
 import { PageHeader } from '../parts/page-header';
+import { WhoCan } from '../parts/who-can';
 import '../styles/skills.css';
 import type { ActionSummary, SkillSummary, UntrustedSkill } from '../api/types';
 import { sentenceCase } from '../model/labels';
@@ -64,8 +65,7 @@ export function Skills() {
     const { skills = [], actions = [] } = value ?? {};
     const wanted = search.toLowerCase();
     const keys = [...new Set([...skills, ...actions].map((one) => one.skillKey))].sort();
-    const rank = (key: string) =>
-      actions.some(({ skillKey }) => skillKey === key) ? Number(isBuiltIn(key)) : 2;
+    const rank = (key: string) => Number(!actions.some(({ skillKey }) => skillKey === key));
     keys.sort((one, other) => rank(one) - rank(other));
     return keys.flatMap((key) => {
       const own = actions.filter((action) => action.skillKey === key);
@@ -77,6 +77,7 @@ export function Skills() {
     });
   }, [value, search]);
   const chosen = url.searchParams.get('action');
+  const [isBuiltInOpen, setBuiltInOpen] = useState(isBuiltIn(chosen ?? ''));
   const untrusted = (key: string) => value?.untrusted.filter((skill) => skill.skillKey === key) ?? [];
   const isDenied = ({ skillKey, version }: ActionSummary) =>
     untrusted(skillKey).some((skill) => skill.isDenied && skill.version === version);
@@ -101,7 +102,7 @@ export function Skills() {
         </>
       );
     }
-    if (isBuiltIn(key)) return <p>Built in</p>;
+    if (isBuiltIn(key)) return null;
     return (
       <>
         {versions.map(({ version, manifestDigest, status }) => (
@@ -122,6 +123,51 @@ export function Skills() {
       </>
     );
   };
+  const section = ({ key, versions, actions }: (typeof shown)[number]) => (
+    <section key={key} class="skill">
+      <header>
+        <h2>{key}</h2>
+        {actions.length === 0 && !search && <span class="version version-disabled">not in use</span>}
+        {source(key, versions)}
+      </header>
+      {untrusted(key).map((skill) => (
+        <TrustWarning key={`${skill.version} ${skill.isShared}`} skill={skill} />
+      ))}
+      <ul>
+        {actions.map((action) => (
+          <li key={action.uses} class={chosen === action.uses ? 'open' : undefined} data-row>
+            <a
+              href={withQuery(url, { action: chosen === action.uses ? null : action.uses })}
+              aria-expanded={chosen === action.uses}
+            >
+              <b>{action.action}</b>
+              <span class="action-about">
+                {action.description && <UntrustedText text={action.description} />}
+              </span>
+              <Effect effect={action.effect} />
+              <Risk tier={action.risk} isShort />
+              <Availability isDenied={isDenied(action)} isServed={action.isServed} />
+            </a>
+            {chosen === action.uses && (
+              <div class="schemas">
+                <Schema title="Inputs" schema={action.input} />
+                <Schema title="Output" schema={action.output} />
+                {may('intent.submit') && !action.runsInCaller && (
+                  <p>
+                    <a class="button" href={address('/executions/new', { action: action.uses })}>
+                      Try tool
+                    </a>
+                  </p>
+                )}
+              </div>
+            )}
+          </li>
+        ))}
+      </ul>
+    </section>
+  );
+  const builtIn = shown.filter(({ key }) => isBuiltIn(key));
+  const connected = shown.filter(({ key }) => !isBuiltIn(key));
   return (
     <>
       <PageHeader
@@ -129,6 +175,7 @@ export function Skills() {
         description="What agents can call, and the effect of each call."
         actions={
           <>
+            <WhoCan grant="skill.install" to="connect tools" />
             <search class="search">
               <input
                 type="search"
@@ -175,54 +222,22 @@ export function Skills() {
       )}
       {error !== undefined && <ErrorState error={error} retry={reload} />}
       {!value && isLoading && <Skeleton />}
-      {value && shown.length === 0 && (
+      {value && (search ? shown : connected).length === 0 && (
         <EmptyState title={search ? 'No matching tools' : 'No tools yet'}>
-          {!search && 'An administrator can connect an MCP server or an API.'}
+          {!search && 'Tools come from an MCP server or an API.'}
         </EmptyState>
       )}
-      {shown.map(({ key, versions, actions }) => (
-        <section key={key} class="skill">
-          <header>
-            <h2>{key}</h2>
-            {actions.length === 0 && !search && <span class="version version-disabled">not in use</span>}
-            {source(key, versions)}
-          </header>
-          {untrusted(key).map((skill) => (
-            <TrustWarning key={`${skill.version} ${skill.isShared}`} skill={skill} />
-          ))}
-          <ul>
-            {actions.map((action) => (
-              <li key={action.uses} class={chosen === action.uses ? 'open' : undefined} data-row>
-                <a
-                  href={withQuery(url, { action: chosen === action.uses ? null : action.uses })}
-                  aria-expanded={chosen === action.uses}
-                >
-                  <b>{action.action}</b>
-                  <span class="action-about">
-                    {action.description && <UntrustedText text={action.description} />}
-                  </span>
-                  <Effect effect={action.effect} />
-                  <Risk tier={action.risk} isShort />
-                  <Availability isDenied={isDenied(action)} isServed={action.isServed} />
-                </a>
-                {chosen === action.uses && (
-                  <div class="schemas">
-                    <Schema title="Inputs" schema={action.input} />
-                    <Schema title="Output" schema={action.output} />
-                    {may('intent.submit') && !action.runsInCaller && (
-                      <p>
-                        <a class="button" href={address('/executions/new', { action: action.uses })}>
-                          Try tool
-                        </a>
-                      </p>
-                    )}
-                  </div>
-                )}
-              </li>
-            ))}
-          </ul>
-        </section>
-      ))}
+      {connected.map(section)}
+      {builtIn.length > 0 && (
+        <details
+          class="built-in-tools"
+          open={isBuiltInOpen || search !== ''}
+          onToggle={(event) => search || setBuiltInOpen(event.currentTarget.open)}
+        >
+          <summary>Built-in tools ({builtIn.flatMap(({ actions }) => actions).length})</summary>
+          {builtIn.map(section)}
+        </details>
+      )}
     </>
   );
 }

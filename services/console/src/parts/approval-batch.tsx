@@ -2,7 +2,7 @@ import { useMemo, useRef, useState } from 'preact/hooks';
 import { me } from '../api/client';
 import type { ApprovalSummary } from '../api/types';
 import { permissions } from '../model/approval';
-import { itemCount, itemInputs } from '../model/batch';
+import { itemCount, itemInputs, rowName } from '../model/batch';
 import { batchRows, type Row } from '../model/item-rows';
 import { dropItem } from '../model/votes';
 import { Warnings } from './approval-summary';
@@ -57,7 +57,7 @@ export function BatchReview({ item, refresh }: Props) {
             <button
               type="button"
               class="reject"
-              aria-label={`Reject ${row.stepId}`}
+              aria-label={`Reject ${rowName(row.stepId)}`}
               onClick={(event) => {
                 droppedRow.current = event.currentTarget.closest('tr');
                 setDropping(row);
@@ -69,7 +69,7 @@ export function BatchReview({ item, refresh }: Props) {
         }
       />
       {opened && (
-        <Dialog title={`Item ${opened.stepId}`} close={() => setOpened(undefined)}>
+        <Dialog title={rowName(opened.stepId)} close={() => setOpened(undefined)}>
           <RowDetails item={item} row={opened} />
           {rejection && (
             <p class="notice">
@@ -118,7 +118,7 @@ function DropDialog({
     onDropped();
   });
   return (
-    <Dialog title={`Reject ${row.stepId}?`} close={close}>
+    <Dialog title={`Reject ${rowName(row.stepId).toLowerCase()}?`} close={close}>
       <form onSubmit={submit}>
         <RowDetails item={item} row={row} />
         <p class="notice">

@@ -13,6 +13,7 @@ import { Changes, EarlierEffects } from './approval-warnings';
 import { CommentList } from './comments';
 import { Disconnected } from './disconnected';
 import { Inputs } from './inputs';
+import { WithRequestCalls } from './request-calls';
 import { PossibleDuplicates, Rejections } from './similar-requests';
 import { Risk } from './status-icon';
 import { Timestamp } from './time';
@@ -35,34 +36,38 @@ export function ApprovalDetails({ item, refresh, decision, isOver = false, child
   const isBatch = item.approval.batch !== undefined;
   const changes = listedChanges(item);
   return (
-    <div class="approval-details">
-      <Headline item={item} warnings={warningSummary([item])} isOver={isOver} />
-      {decision && <div class={isBatch && !isOver ? 'decision-bar pinned' : 'decision-bar'}>{decision}</div>}
-      <div class="request-body">
-        <Notices item={item} />
-        <Rejections item={item} />
-        <Changes item={item} />
-        <EarlierEffects effects={item.earlierEffects ?? []} />
-        {!isBatch && <PossibleDuplicates item={item} />}
-        <Origins item={item} />
-        {isBatch ? (
-          <>
-            <BatchReview item={item} refresh={refresh} />
-            <PossibleDuplicates item={item} />
-          </>
-        ) : (
-          <>
-            <h3>{changes ? 'Changes' : 'Inputs'}</h3>
-            <Inputs item={item} />
-          </>
+    <WithRequestCalls executionId={item.executionId} isEnabled={decision !== undefined}>
+      <div class="approval-details">
+        <Headline item={item} warnings={warningSummary([item])} isOver={isOver} />
+        {decision && (
+          <div class={isBatch && !isOver ? 'decision-bar pinned' : 'decision-bar'}>{decision}</div>
         )}
-        <RequestContext item={item} />
-        <Budgets item={item} />
-        {!changes && <Consequences item={item} />}
-        <Discussion item={item}>{children}</Discussion>
-        <TechnicalDetails item={item} />
+        <div class="request-body">
+          <Notices item={item} />
+          <Rejections item={item} />
+          <Changes item={item} />
+          <EarlierEffects effects={item.earlierEffects ?? []} />
+          {!isBatch && <PossibleDuplicates item={item} />}
+          <Origins item={item} />
+          {isBatch ? (
+            <>
+              <BatchReview item={item} refresh={refresh} />
+              <PossibleDuplicates item={item} />
+            </>
+          ) : (
+            <>
+              <h3>{changes ? 'Changes' : 'Inputs'}</h3>
+              <Inputs item={item} />
+            </>
+          )}
+          <RequestContext item={item} />
+          <Budgets item={item} />
+          {!changes && <Consequences item={item} />}
+          <Discussion item={item}>{children}</Discussion>
+          <TechnicalDetails item={item} />
+        </div>
       </div>
-    </div>
+    </WithRequestCalls>
   );
 }
 
@@ -170,7 +175,7 @@ function RecentComments({ item }: { item: ApprovalSummary }) {
       {count > comments.length && (
         <p class="quiet">
           Showing the last {comments.length}.{' '}
-          <a href={stepLink(item.executionId, item.stepId)}>See the execution page for earlier comments</a>
+          <a href={stepLink(item.executionId, item.stepId)}>Show earlier comments</a>
         </p>
       )}
       <CommentList comments={comments} />

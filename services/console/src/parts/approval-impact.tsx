@@ -2,6 +2,8 @@ import type { ApprovalSummary } from '../api/types';
 import { approvalText, rejectionText } from '../model/approval';
 import { describeOrigin } from '../model/task';
 import { localAmount } from '../model/totals';
+import { CallTitle } from './call';
+import { useRequestCalls } from './request-calls';
 import { UntrustedText } from './untrusted-text';
 
 export function Origins({ item }: { item: ApprovalSummary }) {
@@ -34,7 +36,7 @@ export function Budgets({ item }: { item: ApprovalSummary }) {
             {name} ({window}) would reach <b>{amountText ? localAmount(amountText) : count}</b>
             {threshold && (
               <>
-                : {threshold.usedPercent}% of {threshold.label}
+                : {threshold.usedPercent}% of {localAmount(threshold.label)}
                 <progress max={100} value={threshold.usedPercent} aria-label={`Usage of ${name}`} />
               </>
             )}
@@ -47,11 +49,26 @@ export function Budgets({ item }: { item: ApprovalSummary }) {
 }
 
 export function Consequences({ item, isList }: { item: ApprovalSummary; isList?: boolean }) {
+  const { compensates, nextSteps = [] } = item.impact ?? {};
   return (
     <dl class="consequences">
       <div>
         <dt>If approved</dt>
-        <dd>{approvalText(item, isList ? 'Each approved item' : undefined)}</dd>
+        <dd>
+          {approvalText(item, isList ? 'Each approved item' : undefined)}
+          {compensates && (
+            <>
+              {' '}
+              It reverses <RelatedCalls steps={[{ stepId: compensates, uses: 'an earlier call' }]} />.
+            </>
+          )}
+          {nextSteps.length > 0 && (
+            <>
+              {' '}
+              Next: <RelatedCalls steps={nextSteps} />.
+            </>
+          )}
+        </dd>
       </div>
       <div>
         <dt>
@@ -61,8 +78,49 @@ export function Consequences({ item, isList }: { item: ApprovalSummary; isList?:
               ? 'If any item is rejected'
               : 'If rejected'}
         </dt>
-        <dd>{rejectionText(item)}</dd>
+        <dd>
+          <RejectionText item={item} />
+        </dd>
       </div>
     </dl>
+  );
+}
+
+export function RejectionText({ item }: { item: ApprovalSummary }) {
+  const rollback = item.impact?.compensations ?? [];
+  return (
+    <>
+      {rejectionText(item, useRequestCalls())}
+      {rollback.length > 0 && (
+        <>
+          {' '}
+          Completed work is rolled back by <RelatedCalls steps={rollback} />.
+        </>
+      )}
+    </>
+  );
+}
+
+/** Names calls by their titles, or by their tools while the titles are unknown. */
+function RelatedCalls({ steps }: { steps: { stepId: string; uses: string }[] }) {
+  const calls = useRequestCalls();
+  return (
+    <>
+      {steps.map(({ stepId, uses }, index) => {
+        const call = calls?.find((one) => one.stepId === stepId);
+        return (
+          <span key={stepId}>
+            {index > 0 && ', '}
+            {call ? (
+              <q>
+                <CallTitle call={call} />
+              </q>
+            ) : (
+              uses
+            )}
+          </span>
+        );
+      })}
+    </>
   );
 }

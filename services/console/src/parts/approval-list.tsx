@@ -1,10 +1,11 @@
 /** The steps of a `forEach` list in one table. Unlike the items of a batch, each has its own approval. */
+
 import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
 import { me } from '../api/client';
 import type { ApprovalSummary } from '../api/types';
-import { permissions, rejectionEffect } from '../model/approval';
-import { itemCount } from '../model/batch';
+import { noVoteReason, permissions, rejectionEffect } from '../model/approval';
+import { itemCount, rowName } from '../model/batch';
 import { type Group, idOf, warningSummary } from '../model/inbox';
 import { listRows, listWarnings } from '../model/item-rows';
 import { totalText } from '../model/totals';
@@ -17,6 +18,7 @@ import { Headline, Warnings } from './approval-summary';
 import { Dialog } from './dialog';
 import { LoadInputs } from './inputs';
 import { ItemTable } from './item-table';
+import { WithRequestCalls } from './request-calls';
 
 interface DetailsProps {
   items: Group;
@@ -41,52 +43,56 @@ export function ListDetails({ items, outcomes, warnings, card, controls, decisio
     warnings: warnings?.get(row.key) ?? row.warnings,
   }));
   return (
-    <div class="approval-details">
-      <Headline
-        warnings={warningSummary(items, (id) => !outcomes.has(id))}
-        item={first}
-        list={pending.length > 0 ? pending : items}
-        isOver={pending.length === 0}
-      />
-      {decision && <div class={pending.length > 0 ? 'decision-bar pinned' : 'decision-bar'}>{decision}</div>}
-      <div class="request-body">
-        <Notices item={first} />
-        {controls && rejectionEffect(first) === 'stops_execution' && (
-          <p class="table-rule">
-            <b>Rejecting one row stops the entire execution.</b> To run only some rows, select and approve
-            them first.
-          </p>
-        )}
-        <LoadInputs items={pending} />
-        {items.some(({ inputsAreMasked }) => inputsAreMasked) && (
-          <p class="cut">A vote also covers the masked values. Open a row to reveal them.</p>
-        )}
-        {first.inputs === undefined && <p class="cut">You do not have permission to view the inputs.</p>}
-        <ItemTable
-          rows={rows}
-          definition={first.definition}
-          open={({ key }) => setOpenedId(key)}
-          controls={({ key }) => {
-            const item = byId.get(key);
-            return item && controls?.(item);
-          }}
+    <WithRequestCalls executionId={first.executionId} isEnabled={decision !== undefined}>
+      <div class="approval-details">
+        <Headline
+          warnings={warningSummary(items, (id) => !outcomes.has(id))}
+          item={first}
+          list={pending.length > 0 ? pending : items}
+          isOver={pending.length === 0}
         />
-        <RequestContext item={first} />
-        <Consequences item={first} isList />
-        <Discussion item={first}>{children}</Discussion>
+        {decision && (
+          <div class={pending.length > 0 ? 'decision-bar pinned' : 'decision-bar'}>{decision}</div>
+        )}
+        <div class="request-body">
+          <Notices item={first} />
+          {controls && rejectionEffect(first) === 'stops_execution' && (
+            <p class="table-rule">
+              <b>Rejecting one row stops the entire request.</b> To run only some rows, select and approve
+              them first.
+            </p>
+          )}
+          <LoadInputs items={pending} />
+          {items.some(({ inputsAreMasked }) => inputsAreMasked) && (
+            <p class="cut">A vote also covers the masked values. Open a row to reveal them.</p>
+          )}
+          {first.inputs === undefined && <p class="cut">You do not have permission to view the inputs.</p>}
+          <ItemTable
+            rows={rows}
+            definition={first.definition}
+            open={({ key }) => setOpenedId(key)}
+            controls={({ key }) => {
+              const item = byId.get(key);
+              return item && controls?.(item);
+            }}
+          />
+          <RequestContext item={first} />
+          <Consequences item={first} isList />
+          <Discussion item={first}>{children}</Discussion>
+        </div>
+        {opened && (
+          <Dialog title={rowName(opened.stepId)} close={() => setOpenedId('')}>
+            <Warnings labels={rows.find(({ key }) => key === openedId)?.warnings ?? []} />
+            {card(opened)}
+            <div class="actions">
+              <button type="button" onClick={() => setOpenedId('')}>
+                Close
+              </button>
+            </div>
+          </Dialog>
+        )}
       </div>
-      {opened && (
-        <Dialog title={`Item ${opened.stepId}`} close={() => setOpenedId('')}>
-          <Warnings labels={rows.find(({ key }) => key === openedId)?.warnings ?? []} />
-          {card(opened)}
-          <div class="actions">
-            <button type="button" onClick={() => setOpenedId('')}>
-              Close
-            </button>
-          </div>
-        </Dialog>
-      )}
-    </div>
+    </WithRequestCalls>
   );
 }
 
@@ -123,7 +129,7 @@ export function ListCard({
         <button
           type="button"
           class="reject"
-          aria-label={`Reject ${item.stepId}`}
+          aria-label={`Reject ${rowName(item.stepId)}`}
           onClick={() => confirm('reject', [item])}
         >
           Reject
@@ -132,7 +138,7 @@ export function ListCard({
       {votable.includes(item) && (
         <input
           type="checkbox"
-          aria-label={`Select ${item.stepId}`}
+          aria-label={`Select ${item.stepId} (${rowName(item.stepId)})`}
           checked={selected.has(idOf(item))}
           onChange={(event) => select([item], event.currentTarget.checked)}
         />
@@ -162,6 +168,7 @@ export function ListCard({
       <>
         <div class="vote-outcome" role="status">
           <b>{pending.length > 0 ? 'Waiting for other approvers.' : 'No items are waiting for your vote.'}</b>
+          {pending[0] && <p class="quiet">{noVoteReason(pending[0], me.value)}</p>}
           {pending.length === 0 && <ListResult item={items[0]} />}
         </div>
         {next}

@@ -1,5 +1,7 @@
 /** The top of a request: what will happen, who requested it, and why it requires approval. */
+
 import type { ApprovalSummary } from '../api/types';
+import { rowName } from '../model/batch';
 import { age } from '../model/time';
 import { localAmount, totalText } from '../model/totals';
 import { CallReason, CallTitle } from './call';
@@ -79,7 +81,11 @@ export function Headline({ item, list, warnings, isOver }: HeadlineProps) {
       </p>
       <div class="decision-reason">
         {summary?.reason ? <CallReason call={summary} /> : <Reasons text={approval.reason} />}
-        {!hasOneReason && <small>This applies to {item.stepId}. Open other rows for their reasons.</small>}
+        {!hasOneReason && (
+          <small>
+            This applies to {rowName(item.stepId).toLowerCase()}. Open other rows for their reasons.
+          </small>
+        )}
         {!!approval.batch?.dropped.length && <small>This was recorded before items were rejected.</small>}
       </div>
       <Warnings labels={warnings} />

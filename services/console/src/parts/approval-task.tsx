@@ -3,25 +3,25 @@ import { taskLink } from '../model/task';
 import { UntrustedText } from './untrusted-text';
 
 /** The task of a pending step, so that an approver can compare the call with what the user requested. */
-export function ApprovalTask({ item: { taskId, task, runsInCaller } }: { item: ApprovalSummary }) {
-  if (!taskId) return null;
+export function ApprovalTask({ item: { task, runsInCaller } }: { item: ApprovalSummary }) {
+  if (!task) return null;
   return (
     <>
-      <Message title="User’s request" text={task?.request} />
-      <Message title="User’s latest message" text={task?.latestRequest} />
+      <Message title="User’s request" text={task.request} />
+      <Message title="User’s latest message" text={task.latestRequest} />
       <p class="facts">
-        {task?.endUser && (
+        {task.endUser && (
           <span>
             from <UntrustedText text={task.endUser} />
           </span>
         )}
-        <a href={taskLink(taskId)}>View all calls of the task</a>
+        <a href={taskLink(task.taskId)}>View all calls of the task</a>
       </p>
-      {task && task.status !== 'open' && (
+      {task.status !== 'open' && (
         <p class="notice">
           {runsInCaller
             ? 'The task has ended, so its agent can no longer run this call.'
-            : 'The task has ended. An approved step still runs, but its agent will not receive the result.'}
+            : 'The task has ended. An approved call still runs, but its agent will not receive the result.'}
         </p>
       )}
     </>

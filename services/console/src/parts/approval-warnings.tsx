@@ -1,8 +1,10 @@
 /** The parts of `ApprovalDetails` that warn about changed inputs and repeated effects. */
+
 import type { ApprovalSummary, EarlierEffect, InputChange } from '../api/types';
 import { changeVerb, effectText, stepLink } from '../model/approval';
 import { type ChangedValue, changedFields } from '../model/input-changes';
-import { Money } from './call';
+import { Money, StepName } from './call';
+import { useRequestCalls } from './request-calls';
 import { Timestamp } from './time';
 import { UntrustedText } from './untrusted-text';
 import { Value } from './value';
@@ -31,7 +33,7 @@ function Change({ item, change }: { item: ApprovalSummary; change: InputChange }
           'this call'
         ) : (
           <a href={stepLink(item.executionId, stepId)}>
-            step <bdi>{stepId}</bdi>
+            <OtherCall stepId={stepId} />
           </a>
         )}{' '}
         at <Timestamp at={at} />
@@ -96,4 +98,9 @@ export function EarlierEffects({ effects }: { effects: EarlierEffect[] }) {
       </ul>
     </div>
   );
+}
+
+function OtherCall({ stepId }: { stepId: string }) {
+  const calls = useRequestCalls();
+  return calls ? <StepName id={stepId} calls={calls} /> : <>another call</>;
 }

@@ -4,7 +4,7 @@ import { useState } from 'preact/hooks';
 import type { Json } from '../api/json';
 import type { BatchProgress, CallSummary } from '../api/types';
 import { stepLink } from '../model/approval';
-import { describeProgress, findStep, itemInputs, itemsNeedingAttention } from '../model/batch';
+import { describeProgress, findStep, itemInputs, itemsNeedingAttention, rowName } from '../model/batch';
 import type { State, StepState } from '../model/history';
 import { stepLabel } from '../model/labels';
 import { StepName } from './call';
@@ -39,7 +39,7 @@ function ItemList({ stepId, batch, inputs, showInputs, children }: ListProps) {
           const dropped = batch.dropped.find((one) => one.stepId === id);
           return (
             <li key={id} class={dropped && 'dropped'}>
-              <b>{id}</b>
+              <b>{rowName(id)}</b>
               {value === null ? <span class="quiet">Skipped</span> : !dropped && children(id, index)}
               {dropped && (
                 <span>

@@ -1,11 +1,12 @@
 import { useEffect, useState } from 'preact/hooks';
 import type { ApprovalSummary } from '../api/types';
-import { rejectionEffect, rejectionText, reviewKey, warningsOf } from '../model/approval';
+import { rejectionText, reviewKey, stopsOthers, warningsOf } from '../model/approval';
 import { type Group, groupsOf, idOf, warningSummary } from '../model/inbox';
-import { natural } from '../model/item-rows';
+import { groupBy, natural } from '../model/item-rows';
 import { totalText } from '../model/totals';
 import { type ApprovalOutcome, type Choice, type Outcome, vote } from '../model/votes';
 import { ApprovalDetails } from './approval-details';
+import { RejectionText } from './approval-impact';
 import { ListDetails } from './approval-list';
 import { OutcomeNotice } from './approval-outcome';
 import { RequestTitle, Warnings } from './approval-summary';
@@ -24,6 +25,13 @@ interface Props {
   close: (hasVoted: boolean) => void;
 }
 
+/** Differs between approvals whose rejections have different consequences. */
+const rejectionKey = (item: ApprovalSummary) =>
+  [
+    rejectionText(item, undefined),
+    item.impact?.compensations.map(({ stepId, uses }) => `${stepId} ${uses}`),
+  ].join();
+
 /** Casts the same vote on several approvals. What it displays changes only on request. */
 export function BulkVote({ choice, items, warnings, onOutcome, close }: Props) {
   const [snapshot, setSnapshot] = useState(items);
@@ -36,7 +44,7 @@ export function BulkVote({ choice, items, warnings, onOutcome, close }: Props) {
   const isApproval = choice === 'approve';
   const label = `${isApproval ? 'Approve' : 'Reject'} ${shown.length === 1 ? '1 call' : `${shown.length} calls`}`;
   const versionOf = (all: ApprovalSummary[]) =>
-    all.map((item) => reviewKey(item) + (isApproval ? '' : rejectionText(item))).join();
+    all.map((item) => reviewKey(item) + (isApproval ? '' : rejectionKey(item))).join();
   const isStale = versionOf(items) !== versionOf(snapshot);
   const needsInputs = isApproval && shown.some(isTruncated);
   const { submit, isBusy } = useSubmit(async () => {
@@ -88,15 +96,15 @@ export function BulkVote({ choice, items, warnings, onOutcome, close }: Props) {
     );
   }
   const groups = groupsOf(shown);
-  const stops = !isApproval && shown.some((item) => rejectionEffect(item) === 'stops_execution');
+  const stops = !isApproval && shown.some((item) => stopsOthers(item, undefined));
   return (
     <Dialog title={`${label}?`} close={leave}>
       {/* Takes the initial focus, which would otherwise scroll the warning out of view. */}
       <div class="bulk-intro" tabIndex={-1} autofocus>
         {!isApproval &&
-          [...new Set(shown.map(rejectionText))].map((text) => (
-            <p key={text} class="note note-failed">
-              {text}
+          groupBy(shown, rejectionKey).map(([item]) => (
+            <p key={idOf(item)} class="note note-failed">
+              <RejectionText item={item} />
             </p>
           ))}
       </div>
@@ -154,7 +162,7 @@ export function BulkVote({ choice, items, warnings, onOutcome, close }: Props) {
           disabled={isStale || needsInputs || (!isApproval && !note.trim())}
         >
           {label}
-          {stops && ' and stop run'}
+          {stops && ' and stop request'}
         </button>
       </form>
     </Dialog>

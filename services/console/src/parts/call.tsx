@@ -1,5 +1,6 @@
 import type { ComponentChildren } from 'preact';
 import type { CallSummary, Sentence } from '../api/types';
+import { rowName } from '../model/batch';
 import { agentLink, OUTCOME_TONES } from '../model/call';
 import { countOf } from '../model/count';
 import { formatMoney, type MoneyValue } from '../model/money';
@@ -110,7 +111,7 @@ export function StepName({ id, calls }: { id: string; calls: CallSummary[] }) {
       <q>
         <CallTitle call={call} />
       </q>
-      {isAmbiguous && <bdi> ({id})</bdi>}
+      {isAmbiguous && <bdi> ({call.itemOf ? rowName(id) : id})</bdi>}
     </>
   );
 }

@@ -111,7 +111,7 @@ function Figure({ data, verdict }: { data: Datum[]; verdict: Verdict }) {
 interface BarProps {
   label: ComponentChildren;
   value: string;
-  href: string;
+  href: string | undefined;
   /** The filled part, from 0 to 1. Without it, there is no bar. */
   share: number | undefined;
   isAlarming?: boolean;

@@ -1,6 +1,6 @@
 import { me } from '../api/client';
 import type { ApprovalSummary } from '../api/types';
-import { listedChanges, permissions } from '../model/approval';
+import { listedChanges, noVoteReason, permissions } from '../model/approval';
 import type { Outcome } from '../model/votes';
 import { Correct } from './correct';
 import { VoteForm } from './vote-form';
@@ -24,6 +24,7 @@ export function Decision({ item, onOutcome, refresh }: Props) {
           {canReject && ` You can still reject the call${canCorrect ? ' or correct its inputs' : ''}.`}
         </p>
       )}
+      {!canReject && !isExcluded && <p class="quiet">{noVoteReason(item, me.value)}</p>}
       {canReject && (
         <VoteForm {...{ item, canApprove, onOutcome, refresh }}>
           {canCorrect && <Correct item={item} refresh={refresh} />}

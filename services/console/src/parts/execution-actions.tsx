@@ -67,14 +67,11 @@ export function ExecutionActions({ record, summary, calls, stepId, next, refresh
     <div class="execution-actions">
       {failure && <em role="alert">{failure}</em>}
       {next === 'resolve' && offers[0]?.action !== 'resolve' && (
-        <small>
-          You cannot resolve this call now. Ask an operator who did not request it, and has the grant{' '}
-          <code>execution.resolve</code>.
-        </small>
+        <small>A user with the operator or admin role, who did not request this call, can resolve it.</small>
       )}
       {record.waitingFor?.includes('start') && mayFor('execution.start', actor) && (
         <button type="button" class="main" onClick={start}>
-          Start execution
+          Start request
         </button>
       )}
       {children}

@@ -1,6 +1,7 @@
 import { allActivity, type Filter } from '../api/activity';
 import { callLink, plainText } from '../model/call';
 import type { CsvRow } from '../model/csv';
+import { currencyCode } from '../model/money';
 import { createdAt, type Entry, itemizedEntriesOf } from '../model/story';
 import { absoluteLink, ExportButton } from './export-button';
 
@@ -25,7 +26,7 @@ function rowsOf({ call, execution }: Entry): CsvRow[] {
     Amount: call.amount?.currency === currency ? call.amount : undefined,
     // Unlike the amount, this column can be summed: it omits what was stopped, failed or returned.
     Moved: call.moved?.find((one) => one.currency === currency),
-    Currency: currency,
+    Currency: currencyCode(currency),
     Outcome: call.outcomeText,
     Approvers: call.approvedBy?.join(', '),
     Reason: call.reason && plainText(call.reason),

@@ -1,6 +1,6 @@
 import type { ComponentChildren } from 'preact';
 import { useMemo, useState } from 'preact/hooks';
-import { itemCount } from '../model/batch';
+import { itemCount, rowName } from '../model/batch';
 import { type Definition, rowFields, textOf } from '../model/input-fields';
 import { groupBy, payeeOf, type Row } from '../model/item-rows';
 import { amountOf, unitAt } from '../model/money-inputs';
@@ -34,7 +34,7 @@ export function ItemTable({ rows, definition, open, controls }: Props) {
     .filter(
       (row) =>
         !term ||
-        `${row.stepId} ${row.amountText ?? ''} ${localAmount(row.amountText)} ${textOf(row.inputs ?? '')}`
+        `${rowName(row.stepId)} ${row.stepId} ${row.amountText ?? ''} ${localAmount(row.amountText)} ${textOf(row.inputs ?? '')}`
           .toLowerCase()
           .includes(term),
     )
@@ -89,10 +89,10 @@ export function ItemTable({ rows, definition, open, controls }: Props) {
                 <button
                   type="button"
                   class="plain"
-                  aria-label={`Details of ${row.stepId}`}
+                  aria-label={`Details of ${rowName(row.stepId)}`}
                   onClick={() => open(row)}
                 >
-                  {row.stepId}
+                  {rowName(row.stepId)}
                 </button>
               </th>
               <td class="item-inputs">

@@ -1,7 +1,9 @@
 /** The console's pages, and the grant that each one requires. */
+
 import { may, mayOwn, me } from '../api/client';
 import { ICONS } from './icon';
 import { EmptyState } from './load';
+import { whoCan } from './who-can';
 
 export interface NavItem {
   path: string;
@@ -128,7 +130,7 @@ export function NoAccess({ page }: { page: NavItem | undefined }) {
   if (page && PAGES.some(mayOpen)) {
     return (
       <EmptyState title={`You do not have access to ${page.name}`} icon={ICONS.lock}>
-        This page requires the grant <code>{page.grant}</code> in workspace <b>{me.value?.workspace}</b>.
+        {whoCan({ grant: page.grant, to: `open it in workspace ${me.value?.workspace}` })}
       </EmptyState>
     );
   }

@@ -1,8 +1,8 @@
 import { useState } from 'preact/hooks';
 import { actionOfStep } from '../api/catalog';
-import { me, post } from '../api/client';
-import type { CallSummary, ExecutionRecord, Resolution, StepSummary } from '../api/types';
-import { resolutionChoices, retriedWith } from '../model/record';
+import { ApiError, me, post } from '../api/client';
+import type { CallSummary, ExecutionRecord, StepSummary } from '../api/types';
+import { isOutputNeeded, resolutionChoices, retriedWith } from '../model/record';
 import { DialogSubject, StepName, StepNames } from './call';
 import { Dialog, FormFooter } from './dialog';
 import { reportTo, SchemaForm, useSchemaForm } from './form/schema-form';
@@ -28,8 +28,10 @@ export function canResolve({ actor, mode }: ExecutionRecord, step: StepSummary):
 /** Records the actual outcome of a step that failed or has an unknown outcome. */
 export function ResolveDialog({ record, calls, step, refresh, close }: Props) {
   const choices = resolutionChoices(record, step);
-  const [selected, setResolution] = useState<Resolution>();
-  const resolution = selected && choices[selected] ? selected : undefined;
+  const [selected, select] = useState<string>();
+  const choice = choices.find(({ label }) => label === selected);
+  const isDone = choice?.resolution === 'done';
+  const [hasOutput, setHasOutput] = useState(isOutputNeeded(record, step));
   // Specify the run that the user reviewed, so that a late submission cannot apply to a later run.
   const [{ executionId, runId }] = useState(record);
   const action = useLoad('', () => actionOfStep(step));
@@ -37,13 +39,18 @@ export function ResolveDialog({ record, calls, step, refresh, close }: Props) {
   const [reason, setReason] = useState('');
   const others = retriedWith(record, step);
   const [isRecordOnly, setRecordOnly] = useState(others.length > 0);
-  const canStayStopped = record.status === 'failed' && resolution !== 'retry';
-  const resume = !(canStayStopped && isRecordOnly);
+  const canStayStopped = isDone && record.status === 'failed' && (calls.length > 1 || others.length > 0);
+  const resume = !choice?.staysStopped && !(canStayStopped && isRecordOnly);
   const { submit, isBusy, failure } = useSubmit(async () => {
-    const output = resolution === 'done' ? form.read() : undefined;
-    if (resolution === 'done' && output === undefined) return;
+    const output = isDone && hasOutput ? form.read() : undefined;
+    if (isDone && hasOutput && output === undefined) return;
+    const resolution = choice?.resolution;
     const body = { executionId, runId, stepId: step.id, resolution, output, resume, reason: reason.trim() };
-    await post('/v1/execution.resolve', body).catch(reportTo(form, '/output'));
+    await post('/v1/execution.resolve', body).catch((error) => {
+      if (error instanceof ApiError && error.findings.some(({ path }) => path.startsWith('/output')))
+        setHasOutput(true);
+      reportTo(form, '/output')(error);
+    });
     refresh();
     close();
   });
@@ -55,13 +62,13 @@ export function ResolveDialog({ record, calls, step, refresh, close }: Props) {
         </DialogSubject>
         <fieldset class="choices">
           <legend>Check the target system, then select the outcome</legend>
-          {Object.entries(choices).map(([one, [label, consequence]]) => (
-            <label key={one}>
+          {choices.map(({ label, consequence }) => (
+            <label key={label}>
               <input
                 type="radio"
                 name="resolution"
-                checked={resolution === one}
-                onChange={() => setResolution(one as Resolution)}
+                checked={selected === label}
+                onChange={() => select(label)}
               />
               <span>
                 <b>{label}</b>
@@ -70,16 +77,24 @@ export function ResolveDialog({ record, calls, step, refresh, close }: Props) {
             </label>
           ))}
         </fieldset>
-        {resolution === 'done' &&
+        {isDone && (
+          <label class="check">
+            <input type="checkbox" checked={hasOutput} onChange={() => setHasOutput(!hasOutput)} />
+            Enter what the tool returned
+            {isOutputNeeded(record, step) ? ', which later calls may need' : ' (optional)'}
+          </label>
+        )}
+        {isDone &&
+          hasOutput &&
           (action.isLoading ? <Skeleton rows={2} /> : <SchemaForm form={form} label="Output" />)}
         <TextField label="How you verified the outcome" value={reason} change={setReason} required />
-        {others.length > 0 && (
+        {others.length > 0 && !choice?.staysStopped && (
           <p class="note" role="alert">
             <b>
               Continuing can also retry <StepNames ids={others} calls={calls} />
             </b>
             , possibly without a new vote. Check that no other request has done that work since.
-            {step.itemOf && ' To drop a failed item, only record the outcome, and then retry from that item.'}
+            {step.itemOf && ' To drop a failed item, leave it, and then retry from that item.'}
           </p>
         )}
         {canStayStopped && (
@@ -91,9 +106,10 @@ export function ResolveDialog({ record, calls, step, refresh, close }: Props) {
         <FormFooter
           close={close}
           failure={failure}
-          isDisabled={isBusy || action.isLoading || !resolution || !reason.trim()}
+          isDisabled={isBusy || action.isLoading || !choice || !reason.trim()}
         >
-          {resume ? 'Resolve and continue' : 'Record outcome'}
+          {choice?.confirm ??
+            (choice && resume && calls.length > 1 ? 'Resolve and continue' : 'Record outcome')}
         </FormFooter>
       </form>
     </Dialog>

@@ -4,6 +4,7 @@ import { get, may, mayOwn, me, reachable } from '../api/client';
 import { workspaces } from '../api/session';
 import { feedPosition, link, openFeed, useFeed } from '../api/shared-feed';
 import { rememberWorkspace } from '../api/workspace';
+import { approvableCount } from '../model/approval';
 import { clock } from '../model/time';
 import { useLocation } from '../router';
 import { Store, useStore } from '../store';
@@ -24,6 +25,8 @@ export const pendingApprovalCount = new Store<number | undefined>(undefined);
 /** Approvals can also expire, which no event reports immediately. */
 const POLL_INTERVAL_MS = 60_000;
 const COUNT_MS = 1000;
+/** Only an entry shows whether the user can approve it. Entries beyond this number are assumed to be approvable. */
+const COUNTED_MAX = 50;
 
 /** The subject of the current page. If set, it replaces the page name in the document title. */
 export const topic = new Store('');
@@ -31,8 +34,8 @@ export const topic = new Store('');
 export async function refreshPendingCount() {
   if (!may('execution.read')) return;
   try {
-    const page = await get<'approval.list'>('/v1/approvals', { limit: 1, atLeast: feedPosition() });
-    pendingApprovalCount.set(page.total);
+    const page = await get<'approval.list'>('/v1/approvals', { limit: COUNTED_MAX, atLeast: feedPosition() });
+    pendingApprovalCount.set(approvableCount(page));
   } catch {
     // Keep the previous count. The page itself reports the error.
   }

@@ -1,9 +1,11 @@
 /** The parts of `ApprovalDetails` that warn about other requests with a similar effect. */
+
 import type { ComponentChildren } from 'preact';
 import type { ApprovalSummary, SimilarStep } from '../api/types';
 import { stepLink } from '../model/approval';
-import { itemCount } from '../model/batch';
+import { itemCount, rowName } from '../model/batch';
 import { groupBy } from '../model/item-rows';
+import { siblingName } from '../model/similar';
 import { Age } from './time';
 import { UntrustedText } from './untrusted-text';
 
@@ -29,7 +31,7 @@ export function Rejections({ item }: { item: ApprovalSummary }) {
     const [{ executionId, stepId, by, at, reason, withOthers, item: own }] = matches;
     return (
       <li key={`${executionId} ${at}`}>
-        {own && `${matches.length === 1 ? own : itemCount(matches.length)}: `}
+        {own && `${matches.length === 1 ? rowName(own) : itemCount(matches.length)}: `}
         <a href={stepLink(executionId, stepId)}>
           Rejected{withOthers && ' with its batch or plan'} <Age at={at} /> ago
         </a>{' '}
@@ -48,11 +50,11 @@ export function PossibleDuplicates({ item }: { item: ApprovalSummary }) {
     : `${alikeCount} possible duplicate${alikeCount === 1 ? '' : 's'}`;
   const lines = alike.map(({ executionId, stepId, status, since, isSame, item: own }) => (
     <li key={`${executionId} ${stepId} ${since} ${own}`}>
-      {own && `${own}: `}
+      {own && `${rowName(own)}: `}
       <a href={stepLink(executionId, stepId)}>
         {STATUSES[status] ?? status} <Age at={since} /> ago
       </a>
-      {executionId === item.executionId && ` as ${stepId}`}
+      {executionId === item.executionId && ` as ${siblingName(item, stepId)}`}
       {isSame && ', with the same inputs'}
     </li>
   ));

@@ -5,7 +5,9 @@ import { allPages, invoke } from '../api/invoke';
 import { feedPosition } from '../api/shared-feed';
 import type { StandingApproval } from '../api/types';
 import { actionName } from '../model/labels';
+import { inputLabel } from '../model/money-inputs';
 import { taskLink } from '../model/task';
+import { localAmount } from '../model/totals';
 import { EmptyState, useLoad } from './load';
 import { LoadStatus, Row, Section } from './settings';
 import { Timestamp } from './time';
@@ -37,7 +39,7 @@ export function StandingApprovals() {
               )}
               {amountMaxText && (
                 <span>
-                  up to <b>{amountMaxText}</b> per call
+                  up to <b>{localAmount(amountMaxText)}</b> per call
                 </span>
               )}
             </p>
@@ -86,7 +88,7 @@ export function StandingRow({
         </span>
         {approval.vary && (
           <span>
-            may differ: <UntrustedText text={approval.vary.join(', ')} />
+            may differ: <UntrustedText text={approval.vary.map(inputLabel).join(', ')} />
           </span>
         )}
       </p>

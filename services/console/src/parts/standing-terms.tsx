@@ -1,5 +1,8 @@
-import type { StandingRequest } from '../api/types';
-import { UntrustedText } from './untrusted-text';
+import type { ApprovalSummary, StandingRequest } from '../api/types';
+import { inputFields } from '../model/input-fields';
+import { unitAt } from '../model/money-inputs';
+import { isObject, pointerTo, Schema } from '../model/schema';
+import { FieldLabel } from './input-view';
 
 const HOUR_MS = 3_600_000;
 const DURATIONS = {
@@ -11,15 +14,17 @@ const DURATIONS = {
 const INITIAL: StandingRequest = { uses: 10, forMs: HOUR_MS };
 
 interface Props {
-  /** The inputs that may be allowed to differ. */
-  inputs: string[];
+  item: ApprovalSummary;
   /** Undefined if the vote covers only this step. */
   terms: StandingRequest | undefined;
   onChange: (terms: StandingRequest | undefined) => void;
 }
 
 /** The fields with which an approver extends a vote to later calls of the task. */
-export function StandingTerms({ inputs, terms, onChange }: Props) {
+export function StandingTerms({ item, terms, onChange }: Props) {
+  const { inputs, definition, standing, task, actorId = 'this agent' } = item;
+  const fields = isObject(inputs) ? inputFields(inputs, new Schema(definition?.inputSchema)) : [];
+  const isMoney = (name: string) => !!unitAt(definition?.moneyInputs, inputs, pointerTo('', name));
   const vary = terms?.vary ?? [];
   const toggle = (name: string) =>
     onChange({ ...terms, vary: vary.includes(name) ? vary.filter((it) => it !== name) : [...vary, name] });
@@ -27,7 +32,7 @@ export function StandingTerms({ inputs, terms, onChange }: Props) {
     <div class="standing-terms">
       <label>
         <input type="checkbox" checked={!!terms} onChange={() => onChange(terms ? undefined : INITIAL)} />
-        Also approve later calls of this action in this task
+        Also approve later calls of this tool {task ? 'in this task' : `by ${actorId}`}
       </label>
       {terms && (
         <fieldset aria-label="Terms of the standing approval">
@@ -55,17 +60,20 @@ export function StandingTerms({ inputs, terms, onChange }: Props) {
               ))}
             </select>
           </label>
-          {inputs.map((name) => (
-            <label key={name}>
-              <input type="checkbox" checked={vary.includes(name)} onChange={() => toggle(name)} />
-              <span>
-                <code>
-                  <UntrustedText text={name} />
-                </code>{' '}
-                may differ
-              </span>
-            </label>
-          ))}
+          {fields
+            .filter(({ name }) => standing?.vary.includes(name))
+            .map((field) => (
+              <label key={field.name}>
+                <input
+                  type="checkbox"
+                  checked={vary.includes(field.name)}
+                  onChange={() => toggle(field.name)}
+                />
+                <span>
+                  <FieldLabel field={field} isMoney={isMoney(field.name)} /> may differ
+                </span>
+              </label>
+            ))}
           <p class="quiet">
             Later calls must otherwise have the same inputs. Sensitive values cannot change, and an amount
             cannot be higher.

@@ -92,7 +92,7 @@ export function StepApproval({ id, stepId, blockId, revision, refresh }: Props) 
     ) : (
       <OutcomeNotice item={displayed} outcome={outcome} />
     ));
-  if (item === null) return result ?? <NotWaiting stepId={stepId} />;
+  if (item === null) return result ?? <NotWaiting />;
   lastItem.current = item;
   const controls =
     isReplacement && item.mayVote ? (
@@ -124,10 +124,10 @@ export function StepApproval({ id, stepId, blockId, revision, refresh }: Props) 
   );
 }
 
-export function NotWaiting({ stepId }: { stepId: string }) {
+export function NotWaiting() {
   return (
     <p class="notice" role="status">
-      Step <bdi>{stepId}</bdi> is no longer waiting for approval.{' '}
+      This call is no longer waiting for approval.{' '}
       {may('execution.approve') && <a href="/approvals">Show pending approvals</a>}
     </p>
   );

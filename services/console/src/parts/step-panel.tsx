@@ -121,7 +121,7 @@ export function StepPanel(props: Props) {
           )}
         </div>
       )}
-      {isVoteOver && <NotWaiting stepId={step.id} />}
+      {isVoteOver && <NotWaiting />}
       {summary?.dueAt && isTimer(step) && (
         <p class="notice">
           Waiting until <Timestamp at={summary.dueAt} />.

@@ -16,9 +16,15 @@ const DECIDING =
 
 /** Loads pending approvals and follows their changes. Only `limit` may change between renders. */
 export function useInbox(query: { all: true | null; executionId: string | null; limit: number }) {
-  const { value, error, isLoading, reload } = useLoad(JSON.stringify(query), (signal) =>
-    get<'approval.list'>('/v1/approvals', { ...query, atLeast: feedPosition() }, signal),
-  );
+  const { value, error, isLoading, reload } = useLoad(JSON.stringify(query), async (signal) => {
+    const list = (changes = {}) =>
+      get<'approval.list'>('/v1/approvals', { ...query, ...changes, atLeast: feedPosition() }, signal);
+    const [page, everyone] = await Promise.all([
+      list(),
+      query.all ? undefined : list({ all: true, limit: 1 }),
+    ]);
+    return { ...page, totalOfOthers: Math.max(0, (everyone ?? page).total - page.total) };
+  });
   const [groups, setGroups] = useState<Group[]>();
   const [withheld, setWithheld] = useState(0);
   const [outcomes, setOutcomes] = useState<ReadonlyMap<string, ApprovalOutcome>>(new Map());

@@ -2,12 +2,14 @@ import type { ComponentChildren } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { me } from '../api/client';
 import type { ApprovalSummary, StandingRequest } from '../api/types';
-import { rejectionEffect, rejectionText, reviewKey } from '../model/approval';
+import { reviewKey, stopsOthers } from '../model/approval';
 import { itemCount } from '../model/batch';
 import { targetsOf } from '../model/input-fields';
 import { localAmount } from '../model/totals';
 import { type Choice, type Outcome, vote } from '../model/votes';
+import { RejectionText } from './approval-impact';
 import { isTruncated } from './inputs';
+import { useRequestCalls } from './request-calls';
 import { StandingTerms } from './standing-terms';
 import { Line } from './untrusted-text';
 import { useSubmit } from './use-submit';
@@ -43,6 +45,7 @@ export function VoteForm({ item, canApprove, onOutcome, refresh, children }: Pro
   // The confirmation applies to the request as it was when the viewer chose a vote.
   const [chosen, setChosen] = useState<{ choice: Choice; item: ApprovalSummary }>();
   const [terms, setTerms] = useState<StandingRequest>();
+  const calls = useRequestCalls();
   const field = useRef<HTMLInputElement>(null);
   const buttons = useRef<HTMLDivElement>(null);
   const focus = useFocusAfterRender();
@@ -100,8 +103,7 @@ export function VoteForm({ item, canApprove, onOutcome, refresh, children }: Pro
   const isApproval = chosen.choice === 'approve';
   const isStale = isApproval && !isBusy && reviewKey(chosen.item) !== reviewKey(item);
   const approveLabel = batch ? `Approve ${itemCount(batch.remaining)}` : 'Confirm approval';
-  const rejectLabel =
-    rejectionEffect(item) === 'stops_execution' ? 'Reject and stop run' : 'Confirm rejection';
+  const rejectLabel = stopsOthers(item, calls) ? 'Reject and stop request' : 'Confirm rejection';
   return (
     <form
       class="vote-form"
@@ -112,10 +114,14 @@ export function VoteForm({ item, canApprove, onOutcome, refresh, children }: Pro
       {...ignoreRepeats}
     >
       {isStale && <p role="alert">This request has changed. Select Back, and review it again.</p>}
-      {isApproval && item.standing && (
-        <StandingTerms inputs={item.standing.vary} terms={terms} onChange={setTerms} />
+      {isApproval && item.standing && <StandingTerms item={item} terms={terms} onChange={setTerms} />}
+      {isApproval ? (
+        <Subject item={chosen.item} />
+      ) : (
+        <p>
+          <RejectionText item={item} />
+        </p>
       )}
-      {isApproval ? <Subject item={chosen.item} /> : <p>{rejectionText(item)}</p>}
       <input
         ref={field}
         value={note}

@@ -9,6 +9,7 @@ import { EmptyState, useLoad } from '../../parts/load';
 import { LoadStatus, Row, Section } from '../../parts/settings';
 import { Timestamp } from '../../parts/time';
 import { Message, UntrustedText } from '../../parts/untrusted-text';
+import { WhoCan } from '../../parts/who-can';
 import { ErasureMatches } from './erasure-matches';
 import { ErasureSearch, type Matches } from './erasure-search';
 import { PermanentReason, TargetLink } from './records';
@@ -35,11 +36,14 @@ export function Erasure() {
         title="Erasure requests"
         about="Data remains readable until the next erasure run removes it permanently."
         controls={
-          mayRequest &&
-          !matches && (
-            <button type="button" class="main" onClick={() => setSearching(true)}>
-              Find data to erase…
-            </button>
+          !mayRequest ? (
+            <WhoCan grant="erasure.request" to="erase data" />
+          ) : (
+            !matches && (
+              <button type="button" class="main" onClick={() => setSearching(true)}>
+                Find data to erase…
+              </button>
+            )
           )
         }
       >

@@ -14,6 +14,7 @@ import { LoadStatus, Row, Section } from '../../parts/settings';
 import { Timestamp } from '../../parts/time';
 import { Message } from '../../parts/untrusted-text';
 import { useSubmit } from '../../parts/use-submit';
+import { WhoCan } from '../../parts/who-can';
 
 type Destination = Output<'notice.test'>['destination'];
 
@@ -77,7 +78,9 @@ export function Notifications() {
         title="Notification rules"
         about="Each rule sends events to destinations. It applies to events that occur after you save it."
         controls={
-          may('notice.set') && (
+          !may('notice.set') ? (
+            <WhoCan grant="notice.set" to="change notifications" />
+          ) : (
             <button type="button" class="main" onClick={() => edit()}>
               Add rule…
             </button>

@@ -11,6 +11,7 @@ import { EmptyState, useLoad } from '../../parts/load';
 import { LoadStatus, Row, Section } from '../../parts/settings';
 import { Timestamp } from '../../parts/time';
 import { UntrustedText } from '../../parts/untrusted-text';
+import { WhoCan } from '../../parts/who-can';
 import { PermanentReason, TargetLink } from './records';
 
 export function Retention() {
@@ -23,7 +24,9 @@ export function Retention() {
     retention.reload();
   };
   const button = (label: string, content: ComponentChild) =>
-    may('retention.manage') && (
+    !may('retention.manage') ? (
+      <WhoCan grant="retention.manage" to="change this" />
+    ) : (
       <button type="button" onClick={() => open(content)}>
         {label}
       </button>

@@ -11,6 +11,7 @@ import { EmptyState, useLoad } from '../../parts/load';
 import { LoadStatus, Row, Section } from '../../parts/settings';
 import { serverNow, Timestamp } from '../../parts/time';
 import { UntrustedText } from '../../parts/untrusted-text';
+import { WhoCan } from '../../parts/who-can';
 import { type Issued, IssuedToken } from './issued-token';
 import { RevokeUser } from './revoke-user';
 import { AddAgent, AddUser, ChangeUser, ReinstateUser, RotateToken } from './user-forms';
@@ -75,7 +76,9 @@ export function Users() {
       title="Users"
       about="The people, services and agents that can access this workspace."
       controls={
-        may('principal.manage') && (
+        !may('principal.manage') ? (
+          <WhoCan grant="principal.manage" to="add and change users" />
+        ) : (
           <>
             {button(
               'Revoke by ID…',

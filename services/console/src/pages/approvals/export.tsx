@@ -1,5 +1,6 @@
 import { get } from '../../api/client';
 import { callLink, plainText } from '../../model/call';
+import { currencyCode } from '../../model/money';
 import { absoluteLink, ExportButton } from '../../parts/export-button';
 
 /** Exports every pending approval that matches the inbox's filters. */
@@ -19,7 +20,7 @@ export function ExportApprovals({ all, executionId }: { all: boolean; executionI
         Tool: summary?.tool,
         Target: summary?.target,
         Amount: item.amount,
-        Currency: item.amount?.currency,
+        Currency: currencyCode(item.amount?.currency),
         Outcome: summary?.outcomeText,
         Reason: summary?.reason && plainText(summary.reason),
         Link: absoluteLink(callLink(item.executionId, item.stepId)),

@@ -1,4 +1,4 @@
-import { me } from '../../api/client';
+import { may, me } from '../../api/client';
 import type { ApprovalSummary } from '../../api/types';
 import { permissions } from '../../model/approval';
 import { type Group, idOf, requestKey, titleText, warningSummary } from '../../model/inbox';
@@ -66,6 +66,7 @@ export function RequestRow({ url, items, outcomes, isCurrent, selected, select, 
         <span class="inbox-meta">
           <span>{item.actorId}</span>
           {pending.some(({ riskTier }) => riskTier === 'high') && <Risk tier="high" />}
+          {!outcome && votable.length === 0 && may('execution.approve') && <span>For another approver</span>}
           {!outcome && <RowWarnings items={items} outcomes={outcomes} />}
           {outcome &&
             (isList ? <span>No longer pending</span> : <OutcomeLabel item={item} outcome={outcome} />)}

@@ -71,7 +71,7 @@ function Problem({ problem, state }: { problem: Preview['problems'][number]; sta
         <div class="page-actions">
           {choices.map(({ value, label }) => (
             <button key={value} type="button" onClick={() => choose(value)}>
-              <Line text={label.replace(/[\d.]+ [A-Z]{3}$/, (amount) => localizeMoney(amount))} />
+              <Line text={label.replace(/[\d.]+( [A-Z]{3})?$/, (amount) => localizeMoney(amount))} />
             </button>
           ))}
         </div>

@@ -1,9 +1,11 @@
 /** The state of an import: the receiver, the file, the user's choices and the server's preview. */
+
 import { useMemo, useState } from 'preact/hooks';
 import { listActions, listPlaybooks } from '../../api/catalog';
 import { type Input, invoke } from '../../api/invoke';
 import { stringifyJson } from '../../api/json';
 import type { Output } from '../../api/types';
+import { type Column, carryMapping } from '../../model/column-mapping';
 import { syntaxProblems } from '../../model/form-values';
 import { listParameters, withoutParameter } from '../../model/playbook-lists';
 import { useSchemaForm } from '../../parts/form/schema-form';
@@ -18,6 +20,24 @@ export interface ChosenFile {
   id: string;
   name: string;
   base64: string;
+}
+
+interface Choices {
+  /** The tool or playbook. */
+  target: string;
+  file: ChosenFile | undefined;
+  columns: Column[];
+  settings: Settings;
+}
+
+/** Options such as the unit would misread another file, but still apply to a corrected copy with the same name. */
+function settingsFor(choices: Choices, file: ChosenFile, columns: Column[] | undefined): Settings {
+  if (choices.file?.id === file.id) return choices.settings;
+  const { columns: _columns, values: _values, ...options } = choices.settings;
+  return {
+    ...(choices.file?.name === file.name && options),
+    ...(columns && carryMapping(choices.settings, choices.columns, columns)),
+  };
 }
 
 /** Typing changes the request with every key, and each request uploads the file. */
@@ -39,10 +59,17 @@ export function useImport() {
   const receiver = tool ? { tool: tool.uses } : playbook && { playbook: playbook.name };
   const [file, setFile] = useState<ChosenFile>();
 
-  // The choices for one file would misread another, but still apply to a corrected copy with the same name.
-  const scope = stringifyJson([receiver ?? null, file?.name ?? null]);
-  const [choices, setChoices] = useState<{ scope: string; settings: Settings }>();
-  const settings = choices?.scope === scope ? choices.settings : {};
+  const target = stringifyJson(receiver ?? null);
+  const scope = `${target} ${file?.id}`;
+  const [choices, setChoices] = useState<Choices>();
+  const [layout, setLayout] = useState<{ scope: string; columns: Column[] }>();
+  const columns = layout?.scope === scope ? layout.columns : undefined;
+  // The next file inherits the mapping as it is displayed, with the current headings.
+  const replaceFile = (next: ChosenFile | undefined) => {
+    if (columns) setChoices({ target, file, columns, settings });
+    setFile(next);
+  };
+  const settings: Settings = choices?.target === target && file ? settingsFor(choices, file, columns) : {};
 
   const lists = listParameters(playbook?.params);
   const list = settings.list ?? (lists.length === 1 ? lists[0] : undefined);
@@ -59,7 +86,10 @@ export function useImport() {
     await new Promise((resolve) => setTimeout(resolve, DEBOUNCE_MS));
     signal.throwIfAborted();
     const input = { ...request, file: file.base64, skipBadRows: true };
-    return { scope, revision, preview: await invoke('batch.preview', input, signal) };
+    const preview = await invoke('batch.preview', input, signal);
+    signal.throwIfAborted();
+    setLayout({ scope, columns: preview.columns });
+    return { scope, revision, preview };
   });
   const preview = loaded.value?.scope === scope ? loaded.value.preview : undefined;
   const error = loaded.isLoading ? undefined : loaded.error;
@@ -72,10 +102,10 @@ export function useImport() {
     tool,
     playbook,
     file,
-    setFile,
+    setFile: replaceFile,
     settings,
     update: (changes: { [Name in keyof Settings]?: Settings[Name] | undefined }) =>
-      setChoices({ scope, settings: { ...settings, ...changes } as Settings }),
+      setChoices({ target, file, columns: columns ?? [], settings: { ...settings, ...changes } as Settings }),
     paramsForm: otherParams && form,
     preview,
     error,

@@ -94,7 +94,7 @@ export function ChangeReview({
               <details
                 open={showsSource || changes.length === 0 || differsBeyondRules(active ?? {}, bundle ?? {})}
               >
-                <summary>Changes in Cedar and settings</summary>
+                <summary>Advanced: changes in Cedar and settings</summary>
                 {diffs.map((diff) => (
                   <Diff key={diff.title} {...diff} />
                 ))}
@@ -121,7 +121,9 @@ export function MessageField({ initial = '' }: { initial?: string }) {
 
 /** A note from the compiler, as a sentence. */
 export function RuleNote({ text }: { text: string }) {
-  return <Message text={`${text.charAt(0).toUpperCase()}${text.slice(1)}${text.endsWith('?') ? '' : '.'}`} />;
+  // The form has one field for people and teams.
+  const note = text.replace('unknown team `', 'unknown person or team `');
+  return <Message text={`${note.charAt(0).toUpperCase()}${note.slice(1)}${text.endsWith('?') ? '' : '.'}`} />;
 }
 
 function ChangedRule({ kind, rule, number }: { kind: keyof typeof CHANGES; rule: Rule; number: number }) {
@@ -151,7 +153,7 @@ function Notes({ prepared, file }: { prepared: Prepared; file: string }) {
       )}
       {kept.includes('project') && (
         <p class="note settings-info">
-          What <code>{file}</code> manages is kept. To roll that back, edit the file.
+          What <code>{file}</code> manages is kept. To change that, edit the file.
         </p>
       )}
       {warnings.map(({ message }) => (

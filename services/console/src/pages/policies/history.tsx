@@ -6,6 +6,7 @@ import { needsSecondPerson } from '../../api/policy';
 import type { Bundle, BundleSummary } from '../../api/types';
 import type { Tone } from '../../model/labels';
 import { changesManaged, managedBy } from '../../model/managed';
+import { previousVersion, restoreMessage, undoMessage } from '../../model/policy-history';
 import { useLoad } from '../../parts/load';
 import { Section } from '../../parts/settings';
 import { StatusBadge } from '../../parts/status-icon';
@@ -41,7 +42,7 @@ export function VersionAuthor({ version }: { version: BundleSummary }) {
   );
 }
 
-export function mayRollBack(version: BundleSummary, activeHash: string | undefined) {
+export function mayRestore(version: BundleSummary, activeHash: string | undefined) {
   return may('policy.activate') && version.status === 'replaced' && version.hash !== activeHash;
 }
 
@@ -51,14 +52,31 @@ interface DialogProps {
   close: () => void;
 }
 
-export function RollBack({ version, ...props }: DialogProps) {
+export function Restore({ version, ...props }: DialogProps) {
   return (
     <ChangeReview
       {...props}
-      title="Roll back to this version?"
-      confirm="Roll back"
-      message={`Roll back to ${version.message ? `“${version.message}”` : `version ${version.hash.slice(0, 12)}`}`}
+      title="Restore this version, and undo all later changes?"
+      confirm="Restore version"
+      message={restoreMessage(version)}
       prepare={() => invoke('policy.prepare', { restore: version.hash })}
+    />
+  );
+}
+
+function Undo({ version, previous, ...props }: DialogProps & { previous: BundleSummary }) {
+  const prepare = async (): Promise<Prepared> => {
+    const prepared = await invoke('policy.prepare', { restore: previous.hash });
+    if (prepared.basedOn !== version.hash) throw new Error('This is no longer the latest change.');
+    return prepared;
+  };
+  return (
+    <ChangeReview
+      {...props}
+      title="Undo this change?"
+      confirm="Undo change"
+      message={undoMessage(version, previous)}
+      prepare={prepare}
     />
   );
 }
@@ -88,6 +106,7 @@ export function History({ versions, onActivated }: { versions: BundleSummary[]; 
   const [dialog, open] = useState<ComponentChild>(null);
   const props = { onActivated, close: () => open(null) };
   const activeHash = versions.find(({ status }) => status === 'active')?.hash;
+  const previous = previousVersion(versions);
   // Confirming an older request would also revert the changes after it.
   const [latest] = versions;
   const { value: request } = useLoad(`${latest?.hash} ${latest?.status}`, async (signal) =>
@@ -129,9 +148,14 @@ export function History({ versions, onActivated }: { versions: BundleSummary[]; 
                   Confirm…
                 </button>
               )}
-            {mayRollBack(version, activeHash) && (
-              <button type="button" onClick={() => open(<RollBack version={version} {...props} />)}>
-                Roll back…
+            {version.status === 'active' && previous && may('policy.activate') && (
+              <button type="button" onClick={() => open(<Undo {...{ version, previous }} {...props} />)}>
+                Undo…
+              </button>
+            )}
+            {mayRestore(version, activeHash) && (
+              <button type="button" onClick={() => open(<Restore version={version} {...props} />)}>
+                Restore this version…
               </button>
             )}
           </li>

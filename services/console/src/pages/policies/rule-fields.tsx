@@ -136,7 +136,7 @@ export function ToolFields({ fields, change, actions }: FieldsProps & { actions:
   );
 }
 
-export function AmountFields({ fields, change }: FieldsProps) {
+export function AmountFields({ fields, change, hasCurrency }: FieldsProps & { hasCurrency: boolean }) {
   return (
     <Controls>
       <Select
@@ -148,12 +148,16 @@ export function AmountFields({ fields, change }: FieldsProps) {
       {fields.comparison && (
         <>
           <Input label="Amount" value={fields.amount} change={(amount) => change({ amount })} />
-          <Input
-            label="Currency"
-            isShort
-            value={fields.currency}
-            change={(currency) => change({ currency, ...(fields.limit ? {} : { limitCurrency: currency }) })}
-          />
+          {hasCurrency && (
+            <Input
+              label="Currency"
+              isShort
+              value={fields.currency}
+              change={(currency) =>
+                change({ currency, ...(fields.limit ? {} : { limitCurrency: currency }) })
+              }
+            />
+          )}
         </>
       )}
     </Controls>
@@ -208,7 +212,12 @@ export function ConditionFields({
   );
 }
 
-export function LimitFields({ fields, change, hasMoney }: FieldsProps & { hasMoney: boolean }) {
+export function LimitFields({
+  fields,
+  change,
+  hasMoney,
+  hasCurrency,
+}: FieldsProps & { hasMoney: boolean; hasCurrency: boolean }) {
   const money = hasMoney || fields.limitKind === 'money' ? { money: 'Total amount' } : {};
   return (
     <>
@@ -222,7 +231,7 @@ export function LimitFields({ fields, change, hasMoney }: FieldsProps & { hasMon
         {fields.limitKind && (
           <Input label="Limit" value={fields.limit} change={(limit) => change({ limit })} />
         )}
-        {fields.limitKind === 'money' && (
+        {fields.limitKind === 'money' && hasCurrency && (
           <Input
             label="Currency of the limit"
             isShort

@@ -4,10 +4,12 @@ import { listActions } from '../../api/catalog';
 import { may } from '../../api/client';
 import { allPages } from '../../api/invoke';
 import { InvalidField } from '../../model/form-input';
+import { NO_CURRENCY } from '../../model/money';
 import {
   argumentNames,
   defaultPosition,
   fieldsOf,
+  lacksCurrency,
   movesMoney,
   type RuleFields,
   ruleOf,
@@ -78,7 +80,11 @@ export function RuleForm({ rules, index, teams, onActivated, close }: Props) {
   const original = index === undefined ? undefined : rules[index];
   const others = rules.filter((_, at) => at !== index);
   const choices = useLoad('choices', loadChoices);
-  const [fields, setFields] = useState(() => fieldsOf(original ?? { ask: [''] }));
+  const { actions = [], agents = [], approvers = [] } = choices.value ?? {};
+  const [entered, setFields] = useState(() => fieldsOf(original ?? { ask: [''] }));
+  const selected = selectedActions(actions, entered.tools);
+  const hasCurrency = !lacksCurrency(selected);
+  const fields = hasCurrency ? entered : { ...entered, currency: NO_CURRENCY, limitCurrency: NO_CURRENCY };
   const [chosenPosition, setPosition] = useState(index);
   const [isSubmitted, setSubmitted] = useState(false);
   const [isReviewing, setReviewing] = useState(false);
@@ -105,8 +111,6 @@ export function RuleForm({ rules, index, teams, onActivated, close }: Props) {
     );
   }
 
-  const { actions = [], agents = [], approvers = [] } = choices.value ?? {};
-  const selected = selectedActions(actions, fields.tools);
   const hasMoney = selected.some(movesMoney);
   const change = (changes: Partial<RuleFields>) => setFields((before) => ({ ...before, ...changes }));
   const props = { fields, change };
@@ -159,11 +163,12 @@ export function RuleForm({ rules, index, teams, onActivated, close }: Props) {
           change={(decision) => change({ decision })}
         />
         {group('tools', 'Tools', <ToolFields {...props} actions={actions} />)}
-        {(hasMoney || fields.comparison) && group('amount', 'Amount', <AmountFields {...props} />)}
+        {(hasMoney || fields.comparison) &&
+          group('amount', 'Amount', <AmountFields {...props} hasCurrency={hasCurrency} />)}
         {group('conditions', 'Only when', <ConditionFields {...props} names={argumentNames(selected)} />)}
         {text('agents', 'Agents', 'Any agent', agents)}
         {fields.decision === 'allow' &&
-          group('limit', 'Limit', <LimitFields {...props} hasMoney={hasMoney} />)}
+          group('limit', 'Limit', <LimitFields {...props} hasMoney={hasMoney} hasCurrency={hasCurrency} />)}
         {fields.decision === 'ask' && (
           <>
             {text('approvers', 'Approvers', 'Any approver, or names with commas', [...teams, ...approvers])}

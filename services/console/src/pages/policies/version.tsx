@@ -9,7 +9,7 @@ import { PageHeader } from '../../parts/page-header';
 import { LoadStatus } from '../../parts/settings';
 import { go, useLocation, withQuery } from '../../router';
 import '../../styles/policy-editor.css';
-import { mayRollBack, RollBack, VersionAuthor, VersionStatus, VersionTitle } from './history';
+import { mayRestore, Restore, VersionAuthor, VersionStatus, VersionTitle } from './history';
 
 /** The `file` value of the changes tab. It cannot collide with a file name. */
 const CHANGES = '*';
@@ -24,7 +24,7 @@ interface Props {
 /** One version of the policy, in Cedar. */
 export function Version({ hash, activeHash, versions, reload }: Props) {
   const url = useLocation();
-  const [isRollingBack, setRollingBack] = useState(false);
+  const [isRestoring, setRestoring] = useState(false);
   const text = useLoad(`${hash} ${activeHash}`, (signal) =>
     get<'policy.get'>(`/v1/policies/${encodeURIComponent(hash)}`, {}, signal),
   );
@@ -47,7 +47,7 @@ export function Version({ hash, activeHash, versions, reload }: Props) {
   return (
     <>
       <PageHeader
-        title="Cedar policy"
+        title="Advanced policy (Cedar)"
         description={
           <>
             <VersionTitle version={version} />, <VersionAuthor version={version} />. Version{' '}
@@ -64,9 +64,9 @@ export function Version({ hash, activeHash, versions, reload }: Props) {
             >
               {may('policy.activate') ? 'Edit Cedar' : 'Simulate changes…'}
             </a>
-            {mayRollBack(version, activeHash) && (
-              <button type="button" class="main" onClick={() => setRollingBack(true)}>
-                Roll back…
+            {mayRestore(version, activeHash) && (
+              <button type="button" class="main" onClick={() => setRestoring(true)}>
+                Restore this version…
               </button>
             )}
           </>
@@ -102,8 +102,8 @@ export function Version({ hash, activeHash, versions, reload }: Props) {
         {showsChanges && <Changes now={bundle} previous={previous.hash} />}
         {!showsChanges && file && <Cedar source={file[1]} />}
       </section>
-      {isRollingBack && (
-        <RollBack version={version} onActivated={onActivated} close={() => setRollingBack(false)} />
+      {isRestoring && (
+        <Restore version={version} onActivated={onActivated} close={() => setRestoring(false)} />
       )}
     </>
   );

@@ -173,7 +173,8 @@ function Review({
       <div class="settings-review">
         <p>
           The server describes its own tools, so check each effect. By default, a read-only tool runs without
-          approval. A tool that the server adds or changes later is not used.
+          approval. If an effect is wrong, connect the tools, and add a rule that denies that tool or asks for
+          approval before any agent uses it. A tool that the server adds or changes later is not used.
         </p>
         <ul class="connect-tools">
           {preview.tools.map(({ name, description, effect, risk }) => (

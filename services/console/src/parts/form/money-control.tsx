@@ -1,6 +1,6 @@
 import { createContext } from 'preact';
 import { useContext, useLayoutEffect, useRef, useState } from 'preact/hooks';
-import { decimalText, formatMoney } from '../../model/money';
+import { currencyCode, decimalText, formatMoney } from '../../model/money';
 import { amountOf, type MoneyUnit, readMoney } from '../../model/money-inputs';
 import { type FormValue, Unparsed } from '../../model/schema';
 import type { ControlProps } from './controls';
@@ -45,7 +45,7 @@ export function MoneyControl({ schema, value, change, attributes, unit, path }: 
         placeholder={value === null ? 'null' : preset ? `Default: ${formatMoney(preset)}` : ''}
         onInput={(event) => change(read(event.currentTarget.value))}
       />
-      <span>{unit.currency}</span>
+      <span>{currencyCode(unit.currency)}</span>
     </div>
   );
 }
