@@ -67,13 +67,13 @@ export function paymentSteps({ page, base, run, action, submit, checkPage, signI
         await maria.context().close();
       }
       await page.goto(`${base}/executions/${id}?step=missing`);
-      await page.getByText('This execution has no step missing').waitFor();
+      await page.getByText('This request has no step missing').waitFor();
       assert.equal(await approve(page).count(), 0, 'another step is offered for approval');
       await page.goto(`${base}${path}`);
       await page.getByRole('button', { name: 'Reject' }).click();
       await page.getByLabel('Reason').fill('Already refunded');
-      await page.getByRole('button', { name: 'Confirm rejection' }).click();
-      await page.getByText('Step second is no longer waiting for approval').waitFor();
+      await page.getByRole('button', { name: 'Reject and stop request' }).click();
+      await page.getByText('This call is no longer waiting for approval').waitFor();
     },
   };
   return action ? steps : { 'review payments': () => 'no action that moves money' };

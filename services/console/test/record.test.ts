@@ -40,7 +40,8 @@ test('an output is needed only if another step may read it', () => {
   expect(isNeeded({})).toBe(false);
   expect(isNeeded({ needs: ['pay'] })).toBe(true);
   expect(isNeeded({ undoes: 'pay' })).toBe(true);
-  expect(isNeeded({ when: 'true' })).toBe(true);
+  expect(isNeeded({ when: 'true' })).toBe(false);
+  expect(isNeeded({ when: 'outputs.pay.ok' })).toBe(true);
   expect(isNeeded({ needs: ['pay'] }, { ...step, id: 'pay-1', itemOf: 'pay' })).toBe(true);
 });
 

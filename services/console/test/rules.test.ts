@@ -18,7 +18,7 @@ const RULES: [Rule, string][] = [
   [
     {
       deny: ['files', 'mail/send*'],
-      when: { code: ['7', 'a, b'], size: { min: 1, max: 9 } },
+      when: { code: ['7', 'a, b'], size: { min: 0.25, max: 9 } },
       agent: ['bot'],
     },
     'Deny calls to any tool of files or mail/send* when code is 7 or a, b and size is at least 1 and size is at most 9 and the agent is bot',
@@ -35,7 +35,8 @@ test.each<[Partial<RuleFields>, string]>([
   [{ comparison: 'over', amount: '5' }, 'only up to an amount'],
   [{ comparison: 'up to', amount: '-5' }, 'cannot be negative'],
   [{ limitKind: 'calls', limit: '1.5' }, 'whole number'],
-  [{ conditions: [{ argument: 'size', operator: 'max', value: '1e3' }] }, 'whole number'],
+  [{ conditions: [{ argument: 'size', operator: 'max', value: '1e3' }] }, 'with a number'],
+  [{ conditions: [{ argument: 'size', operator: 'max', value: '9007199254740993' }] }, 'with a number'],
   [
     {
       conditions: [

@@ -13,12 +13,12 @@ const field = (page, name) => page.getByLabel(name, { exact: true });
 const verdict = (page, text) => page.locator('.verdict-outcome').filter({ hasText: text }).waitFor();
 
 async function preview(page, text) {
-  await button(page, 'Preview verdict').click();
+  await button(page, 'Preview request').click();
   await page.getByText(text).first().waitFor();
 }
 
 async function submit(page) {
-  await button(page, 'Submit intent').click();
+  await button(page, 'Submit request').click();
   await page.waitForURL(/executions\/[\da-f-]{36}/);
   return page.url().split('/').at(-1);
 }
@@ -77,13 +77,13 @@ await story({
     await preview(page, 'Requires approval');
     await checkPage('new-execution', page);
     await page.route('**/v1/intent.submit', (route) => route.fetch().then(() => route.abort()), { times: 1 });
-    await button(page, 'Submit intent').click();
+    await button(page, 'Submit request').click();
     await page.getByText('The submission was not confirmed').waitFor();
     await field(page, 'Amount').fill('24,01');
     await page.getByText('The request has changed').waitFor();
-    assert(await button(page, 'Submit intent').isDisabled());
+    assert(await button(page, 'Submit request').isDisabled());
     await preview(page, 'Requires approval');
-    await button(page, 'Submit intent').click();
+    await button(page, 'Submit request').click();
     await page.getByText('Your earlier submission was accepted').waitFor();
     await field(page, 'Amount').fill('24');
     await preview(page, 'Requires approval');
@@ -182,7 +182,7 @@ await story({
     await field(page, 'Schedule name').fill('rent');
     await field(page, 'Cron expression').fill('0 25 1 * *');
     await page.getByLabel('Time zone').selectOption('Asia/Tokyo');
-    await page.getByLabel('Action to run').selectOption(PAY);
+    await page.getByLabel('Tool to call').selectOption(PAY);
     await fillPayment(page, 'Landlord', '90');
     await preview(page, 'Requires approval');
     await button(page, 'Create schedule').click();

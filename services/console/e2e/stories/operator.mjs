@@ -83,7 +83,7 @@ await story({
     // The stop needs no further code, and a misspelled name is caught.
     await page.route('**/assets/**', (route) => route.abort());
     await button(page, 'Emergency stop').click();
-    await dialog.getByLabel('One skill').check();
+    await dialog.getByLabel('One set of tools').check();
     await button(dialog, 'acme.bank').waitFor();
     await dialog.getByLabel('One requester').check();
     await dialog.getByLabel('Requester ID').fill('desktop-agnet');
@@ -139,7 +139,7 @@ await story({
     await verdict(page, /resolved by olga/);
 
     await button(page, 'Lift hold…').click();
-    await dialog.getByRole('link', { name: 'Review held executions' }).click();
+    await dialog.getByRole('link', { name: 'Review held requests' }).click();
     await page.getByRole('row', { name: 'Refund Bela' }).waitFor();
     assert.equal(await page.getByText('Refund Chen').count(), 0);
     await button(page, 'Lift hold…').click();

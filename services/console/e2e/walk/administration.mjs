@@ -6,6 +6,7 @@ export function administrationSteps(walk) {
   return {
     async 'see tools and rules'() {
       await goTo('Tools');
+      await page.getByText('Built-in tools').click();
       await page.getByRole('link', { name: /^echo/ }).click();
       await page.getByRole('heading', { name: 'Inputs' }).waitFor();
       await checkPage('skills');

@@ -98,5 +98,7 @@ export function isOutputNeeded({ steps = [] }: ExecutionRecord, step: StepSummar
   const own = [step.id, step.itemOf];
   return steps
     .filter(({ id, itemOf }) => !own.includes(id) && !itemOf)
-    .some(({ needs = [], undoes, when }) => when || [...needs, undoes].some((id) => id && own.includes(id)));
+    .some(({ needs = [], undoes, when }) =>
+      own.some((id) => id && (needs.includes(id) || undoes === id || when?.includes(id))),
+    );
 }

@@ -129,10 +129,10 @@ function conditionsOf(rows: ConditionRow[]): NonNullable<Rule['when']> {
     const operators = new Set(own.map(({ operator }) => operator));
     if (own.every(({ operator }) => operator === 'min' || operator === 'max')) {
       if (operators.size < own.length) throw invalid(`\`${argument}\` has the same bound twice.`);
-      if (own.some((row) => typeof scalarOf(row) !== 'number')) {
-        throw invalid(`Compare \`${argument}\` with a whole number.`);
+      if (own.some((row) => boundOf(row) === undefined)) {
+        throw invalid(`Compare \`${argument}\` with a number, such as 5 or 0.25.`);
       }
-      return [argument, Object.fromEntries(own.map((row) => [row.operator, scalarOf(row)]))];
+      return [argument, Object.fromEntries(own.map((row) => [row.operator, boundOf(row)]))];
     }
     const [operator = 'is', ...others] = operators;
     if (others.length > 0) throw invalid(`Use one kind of comparison for \`${argument}\`.`);
@@ -142,6 +142,14 @@ function conditionsOf(rows: ConditionRow[]): NonNullable<Rule['when']> {
     ];
   });
   return Object.fromEntries(conditions);
+}
+
+/** Reads a bound with up to six decimals, unless a double would round it. */
+function boundOf({ value }: ConditionRow): number | undefined {
+  const typed = value.trim();
+  if (!/^-?\d+(\.\d{1,6})?$/.test(typed)) return undefined;
+  const shortest = typed.includes('.') ? typed.replace(/\.?0+$/, '') : typed;
+  return String(Number(typed)) === shortest ? Number(typed) : undefined;
 }
 
 /** As in YAML, a value can be a number or a boolean. The server converts it if the argument is a string. */

@@ -37,7 +37,9 @@ function describe(schema: Schema): string {
     const value = schema.keywords[name];
     return value === undefined ? [] : `${name} ${printJson(value).replace(/\s+/g, ' ')}`;
   });
-  return [kindOf(schema), ...constraints, schema.text('description')].filter(Boolean).join(', ');
+  return [[kindOf(schema), ...constraints].join(', '), schema.text('description')]
+    .filter(Boolean)
+    .join(' · ');
 }
 
 const typeOf = (schema: Schema) => schema.text('type') ?? (schema.control === 'object' ? 'object' : 'any');

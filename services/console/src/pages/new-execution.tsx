@@ -40,7 +40,7 @@ function Composer() {
         <SubmitFailure error={error} failure={failure} />
         <div class="actions">
           <button type="submit" class={preview.allowsSubmit ? undefined : 'main'}>
-            Preview verdict
+            Preview request
           </button>
           <button
             type="button"
@@ -48,7 +48,7 @@ function Composer() {
             disabled={isBusy || !preview.allowsSubmit}
             onClick={submit}
           >
-            Submit intent
+            Submit request
           </button>
         </div>
       </section>

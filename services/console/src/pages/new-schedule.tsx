@@ -91,7 +91,7 @@ export function NewSchedule() {
           <div class="actions">
             {canPreview && (
               <button type="submit" class={isReady ? undefined : 'main'}>
-                Preview verdict
+                Preview request
               </button>
             )}
             {/* A denial does not block a schedule, because budgets and time-based rules can differ when it runs. */}

@@ -10,7 +10,7 @@ import { TextField } from './form/text-field';
 import { useLoad } from './load';
 import { useSubmit } from './use-submit';
 
-const SCOPES = { all: 'Everything', actor: 'One requester', skill: 'One skill' };
+const SCOPES = { all: 'Everything', actor: 'One requester', skill: 'One set of tools' };
 
 export const isEmergencyStopOpen = new Store(false);
 
@@ -66,7 +66,7 @@ function StopDialog({ refresh, close }: { refresh: () => void; close: () => void
   const scope = kind === 'all' ? kind : `${kind}:${name}`;
   const isKnown = kind === 'all' || names.includes(name);
   const matches = names.filter((one) => isKnown || one.toLowerCase().includes(name.toLowerCase()));
-  const noun = kind === 'actor' ? 'requester' : 'skill';
+  const noun = kind === 'actor' ? 'requester' : 'set of tools';
   const workspace = me.value?.workspace;
   const { submit, isBusy, failure } = useSubmit(async () => {
     await post('/v1/hold.place', { scope, reason: reason.trim() || undefined });
@@ -78,7 +78,7 @@ function StopDialog({ refresh, close }: { refresh: () => void; close: () => void
       <form class="stop-form" onSubmit={submit}>
         <p>
           Place a hold in <b>{workspace === 'global' ? 'all workspaces' : `workspace ${workspace}`}</b>.
-          Within one second, no new steps start. Executions wait until the hold is lifted.
+          Within one second, no new calls start. They wait until the hold is lifted.
         </p>
         <Segments
           label="What to stop"
@@ -92,7 +92,7 @@ function StopDialog({ refresh, close }: { refresh: () => void; close: () => void
         {kind !== 'all' && (
           <>
             <TextField
-              label={kind === 'actor' ? 'Requester ID' : 'Skill key'}
+              label={kind === 'actor' ? 'Requester ID' : 'Name under Tools'}
               value={typed}
               change={setTyped}
               placeholder="Type to search"
@@ -139,8 +139,8 @@ function StopDialog({ refresh, close }: { refresh: () => void; close: () => void
           <b>A hold does not stop:</b>
           <ul>
             <li>Running calls. Calls queued in a bridge can still be sent for 10 seconds.</li>
-            <li>New requests and votes. They are accepted, and their steps wait.</li>
-            <li>Deadlines and approval expiry. An execution held for too long fails.</li>
+            <li>New requests and votes. They are accepted, and their calls wait.</li>
+            <li>Deadlines and approval expiry. A request held for too long fails.</li>
             <li>Anything that an agent does outside the control plane.</li>
           </ul>
         </div>

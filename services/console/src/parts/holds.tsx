@@ -111,7 +111,7 @@ const Scope = ({ hold }: { hold: Hold }) => (
   </b>
 );
 
-/** The server's maximum resume rate, in executions per second. */
+/** The server's maximum resume rate, in requests per second. */
 const RATE_MAX = 1000;
 
 function Lift({ hold, close, refresh }: { hold: Hold; close: () => void; refresh: () => void }) {
@@ -139,27 +139,27 @@ function Lift({ hold, close, refresh }: { hold: Hold; close: () => void; refresh
         </p>
         {hold.revocation !== undefined && (
           <p class="note">
-            These executions were requested by a principal that has been revoked. Cancel any that must not run
-            before you lift the hold. The principal stays revoked.
+            These requests come from a user who has been revoked. Cancel any that must not run before you lift
+            the hold. The principal stays revoked.
           </p>
         )}
         <p>
-          Held executions resume unless another hold applies to them. New executions start without waiting.
-          Steps that await approval are not counted as held, and run once approved.
+          Held requests resume unless another hold applies to them. New requests start without waiting. Calls
+          that await approval are not counted as held, and run once approved.
         </p>
         {!!held && (
           <p class="notice">
-            {held === 1 ? '1 execution is' : `${held.toLocaleString('en')} executions are`} on hold in this
+            {held === 1 ? '1 request is' : `${held.toLocaleString('en')} requests are`} on hold in this
             workspace.{' '}
             <a href="/executions?state=held" onClick={close}>
-              Review held executions
+              Review held requests
             </a>
             , and cancel any that must not run.
           </p>
         )}
         <TextField label="Reason (optional)" value={reason} change={setReason} maxLength={500} />
         <label class="field">
-          Resume rate in executions per second (default: 1,000)
+          Resume rate in requests per second (default: 1,000)
           <input
             type="number"
             min={1}

@@ -12,16 +12,16 @@ import { TextField } from './form/text-field';
 import { ErrorState, useLoad } from './load';
 import { UntrustedText } from './untrusted-text';
 
-const SOURCES = { action: 'Action', playbook: 'Playbook', draft: 'Draft', text: 'Text' };
+const SOURCES = { action: 'Tool', playbook: 'Playbook', draft: 'Draft', text: 'Text' };
 type Source = keyof typeof SOURCES;
 
 /** The form's label, and the path of its value in the compiler's findings. */
 const FORMS: Record<Source, { label: string; prefix: string; hint: string }> = {
-  action: { label: 'Inputs', prefix: '/steps/0/with', hint: 'Call one action of an installed skill.' },
+  action: { label: 'Inputs', prefix: '/steps/0/with', hint: 'Call one connected tool.' },
   playbook: {
     label: 'Parameters',
     prefix: '/metadata/params',
-    hint: 'Run a reusable plan of an installed skill.',
+    hint: 'Run a saved sequence of calls.',
   },
   draft: { label: 'Draft', prefix: '', hint: 'Write the steps of the plan in JSON.' },
   text: {
@@ -117,7 +117,7 @@ export function IntentFields({ intent }: { intent: Intent }) {
           checked={intent.isAssisted}
           onChange={() => update({ isAssisted: !intent.isAssisted })}
         />
-        Require approval for every step
+        Require approval for every call
       </label>
     </>
   );
@@ -129,7 +129,7 @@ function ActionPicker({ actions, action, uses }: Intent) {
   return (
     <>
       <label class="field">
-        Action to run
+        Tool to call
         <select
           required
           value={action?.uses ?? ''}
@@ -150,8 +150,8 @@ function ActionPicker({ actions, action, uses }: Intent) {
       {actions.error !== undefined && <ErrorState error={actions.error} retry={actions.reload} />}
       {uses && actions.value && !action && (
         <p class="note" role="alert">
-          The action <UntrustedText text={uses} length={120} /> is not installed, is disabled, or runs only in
-          its caller. Select another action.
+          The tool <UntrustedText text={uses} length={120} /> is not installed, is disabled, or runs only in
+          its caller. Select another tool.
         </p>
       )}
       {action?.description && (
@@ -160,7 +160,7 @@ function ActionPicker({ actions, action, uses }: Intent) {
         </p>
       )}
       {action?.isServed === false && (
-        <p class="notice">No worker is connected for this action, so the step will wait for one.</p>
+        <p class="notice">No worker is connected for this tool, so the call will wait for one.</p>
       )}
     </>
   );

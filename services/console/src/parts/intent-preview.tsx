@@ -53,7 +53,7 @@ export function usePreview(intent: Intent) {
 }
 
 function headline({ status, verdict }: ExecutionRecord, isAssisted: boolean): [Tone, string] {
-  if (verdict === 'blocked') return ['refused', 'Policy denies this request'];
+  if (verdict === 'blocked') return ['refused', 'A rule denies this request'];
   if (status === 'awaiting_draft') return ['held', 'Waiting for a planner'];
   if (!hasEnded(status)) return ['active', 'Evaluating…'];
   if (status !== 'completed') return ['failed', 'The plan is not valid'];
@@ -65,11 +65,11 @@ function headline({ status, verdict }: ExecutionRecord, isAssisted: boolean): [T
 export function Preview({ preview }: { preview: ReturnType<typeof usePreview> }) {
   const { record, isBusy, isOutdated, failure } = preview;
   const idle = isOutdated
-    ? 'The request has changed. Preview the verdict again.'
-    : 'Check what policy decides before you continue. A preview is recorded, but runs no steps.';
+    ? 'The request has changed. Preview it again.'
+    : 'Check what the rules decide before you continue. A preview is recorded, but runs nothing.';
   return (
     <>
-      <h2>Verdict</h2>
+      <h2>Preview</h2>
       <div role="status">
         {record ? (
           <Result record={record} isAssisted={preview.isAssisted} />
@@ -102,7 +102,7 @@ function Result({ record, isAssisted }: { record: ExecutionRecord; isAssisted: b
       )}
       {record.status === 'awaiting_draft' && (
         <p>
-          No playbook matches this text, so there is no verdict until a planner drafts a plan. You can submit
+          No playbook matches this text, so nothing is decided until a planner drafts a plan. You can submit
           without one.
         </p>
       )}
@@ -129,7 +129,7 @@ function Result({ record, isAssisted }: { record: ExecutionRecord; isAssisted: b
         </p>
       ))}
       <small>
-        Each run is planned and evaluated again.{' '}
+        The rules decide again when it runs.{' '}
         <a
           href={inWorkspace(`/executions/${record.executionId}`, me.value?.workspace ?? '')}
           target="_blank"

@@ -40,7 +40,7 @@ function explain(error: unknown) {
     );
   }
   if (error.status === 0 || error.status >= 500)
-    return 'The submission was not confirmed. Submit again from this page: the intent runs at most once.';
+    return 'The submission was not confirmed. Submit again from this page: the request runs at most once.';
   return undefined;
 }
 
