@@ -8,7 +8,7 @@ use contracts::{
     facts::facts_digest,
     ids::{ScheduleId, SkillKey},
     manifest::SkillManifest,
-    operations::schedule::CreateInput,
+    operations::{action::MoneyInput, schedule::CreateInput},
     pointer,
 };
 use domain::schedule::timing::{self, Timing};
@@ -202,6 +202,7 @@ fn actions_of(manifest: &SkillManifest) -> Vec<Action> {
             "uses": format!("{}/{name}", skill.key), "skillKey": skill.key, "version": skill.version, "action": name,
             "input": action.input, "output": action.output, "effect": action.effect, "risk": action.risk,
             "labels": action.labels, "description": action.description, "visible": action.visible.keys().collect::<Vec<_>>(),
+            "moneyInputs": action.amount.as_ref().map(MoneyInput::list),
         });
         let listed = serde_json::from_value(listed).ok()?;
         let tool = Tool {

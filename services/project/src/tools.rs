@@ -93,6 +93,11 @@ impl Entry<'_> {
                 format!("`{field}` does not apply to this kind of tool"),
             ));
         }
+        if let Some(url) = tool.openapi.as_ref().and_then(|it| it.to_str())
+            && url.contains("://")
+        {
+            return Err(self.problem("openapi", download_advice(url, self.name)));
+        }
         self.words().map(drop)
     }
 
@@ -238,4 +243,18 @@ impl Entry<'_> {
             self.remote(None).map(McpServer::Http)
         }
     }
+}
+
+/// A document on a server could change at any time, so it is saved and reviewed like the project file.
+fn download_advice(url: &str, name: &SkillKey) -> String {
+    // Credentials and queries may contain secrets, and quotes would break the command.
+    let url = if url.contains(['@', '?', '\'']) {
+        "URL"
+    } else {
+        url
+    };
+    format!(
+        "`openapi` is a URL, but must be a file: save the document with `curl -fsSL -o {name}.openapi.json '{url}'`, \
+         and write `openapi: {name}.openapi.json`"
+    )
 }

@@ -23,3 +23,5 @@ mod errors;
 mod first_match;
 #[path = "project/kit.rs"]
 mod kit;
+#[path = "project/payments.rs"]
+mod payments;

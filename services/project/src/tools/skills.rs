@@ -185,9 +185,20 @@ impl Entry<'_> {
 }
 
 fn overridden(action: &ActionDefinition, fields: &Value) -> serde_json::Result<ActionDefinition> {
+    let mut fields = fields.as_object().cloned().unwrap_or_default();
+    // An `amount` that locates no input corrects the imported one, so that its other safeguards remain.
+    if let Some(Value::Object(amount)) = fields.get_mut("amount")
+        && !amount.contains_key("minor")
+        && !amount.contains_key("decimal")
+        && let Value::Object(imported) = json!(action.amount)
+    {
+        for (name, value) in imported {
+            amount.entry(name).or_insert(value);
+        }
+    }
     let mut action = json!(action);
     if let Some(action) = action.as_object_mut() {
-        action.extend(fields.as_object().cloned().unwrap_or_default());
+        action.extend(fields);
     }
     serde_json::from_value(action)
 }
@@ -233,4 +244,29 @@ pub(crate) fn read_imported(file: &Path, key: &SkillKey) -> Result<DiscoveredAct
         }
     }
     merged.ok_or_else(|| Failure::Usage(format!("`{}` does not serve `{key}`", file.display())))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_amount_is_replaced_only_by_one_that_locates_an_input() {
+        let imported = json!({ "decimal": "/sum", "defaultCurrency": "XXX", "unknownIf": ["fee"] });
+        let action = json!({ "input": {}, "output": {}, "effect": "money", "risk": "medium", "amount": imported });
+        let action = serde_json::from_value(action).unwrap();
+        let with = |amount: &Value| {
+            json!(
+                overridden(&action, &json!({ "amount": amount }))
+                    .unwrap()
+                    .amount
+            )
+        };
+        assert_eq!(
+            with(&json!({ "defaultCurrency": "EUR" })),
+            json!({ "decimal": "/sum", "defaultCurrency": "EUR", "unknownIf": ["fee"] })
+        );
+        let whole = json!({ "minor": "/sum", "defaultCurrency": "EUR" });
+        assert_eq!(with(&whole), whole);
+    }
 }

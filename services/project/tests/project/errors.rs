@@ -40,6 +40,8 @@ fn each_mistake_names_its_line() {
         "teams: { editors: [ann] }\nrules:\n  - ask: files/write\n    approvers: [editors]\n    quorum: 2",
         "tools:\n  own: { command: x, url: 'https://example.com' }",
         "tools:\n  own:\n    command: x",
+        "tools:\n  own:\n    openapi: http://127.0.0.1:8000/openapi.json",
+        "rules:\n  - deny: files/write\n    when: { count: { max: 0.0000001 } }",
         "timeZone: Mars/Olympus",
         "schedules:\n  nightly: { cron: never, call: files/read }",
     ];
@@ -78,6 +80,8 @@ fn each_mistake_names_its_line() {
         controlplane.yaml:4: rule 1: 2 votes are required, but only 1 could vote: add members, or lower `quorum`
         controlplane.yaml:2: tool `own`: set exactly one of `command`, `url`, `openapi`, `functions` and `imported`
         controlplane.yaml:2: tool `own`: its tools are not pinned yet: run `controlplane check`
+        controlplane.yaml:3: tool `own`: `openapi` is a URL, but must be a file: save the document with `curl -fsSL -o own.openapi.json 'http://127.0.0.1:8000/openapi.json'`, and write `openapi: own.openapi.json`
+        controlplane.yaml:3: rule 1: `count`: `min` and `max` have too many digits: write integers, or at most 9 digits before the decimal point and 6 after it
         controlplane.yaml:1: unknown time zone `Mars/Olympus`; use a name such as `Europe/Berlin`
         controlplane.yaml:2: schedule `nightly`: use five fields: minute, hour, day of the month, month and day of the week; for example, `30 2 * * *` runs every day at 02:30
     "#]].assert_eq(&errors);

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, fmt};
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use serde_json::json;
+use serde_json::{Number, json};
 
 use crate::{ids::PrincipalId, limit::InputValue, operations::several::Several};
 
@@ -81,10 +81,12 @@ pub struct Tests {
     pub domain: Option<Several<String>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub starts_with: Option<Several<String>>,
+    /// The smallest number that matches, such as 5 or 0.25. The argument may also be a string that contains a number.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub min: Option<i64>,
+    pub min: Option<Number>,
+    /// The largest number that matches.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub max: Option<i64>,
+    pub max: Option<Number>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -164,8 +166,9 @@ impl Rule {
                                 .map(|it| format!("{name} {verb} {}", any_of(it.iter()))),
                         );
                     }
-                    parts.extend(tests.min.map(|it| format!("{name} is at least {it}")));
-                    parts.extend(tests.max.map(|it| format!("{name} is at most {it}")));
+                    for (limit, bound) in [("least", &tests.min), ("most", &tests.max)] {
+                        parts.extend(bound.iter().map(|it| format!("{name} is at {limit} {it}")));
+                    }
                 }
             }
         }

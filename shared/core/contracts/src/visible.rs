@@ -26,6 +26,8 @@ pub struct VisibleInput {
 pub enum ValueType {
     String,
     Integer,
+    /// A number with or without decimals, or a string that contains one.
+    Number,
     Boolean,
     /// A POSIX file path.
     Path,
@@ -65,6 +67,8 @@ pub struct LocatedValue {
 pub enum NormalizedValue {
     String(String),
     Integer(i64),
+    /// The exact digits of a number, in JSON's notation.
+    Number(String),
     Boolean(bool),
     Path(String),
     Url(String),
@@ -95,9 +99,11 @@ impl NormalizedValue {
             }
         };
         match self {
-            Self::String(text) | Self::Path(text) | Self::Url(text) | Self::Email(text) => {
-                text.clone()
-            }
+            Self::String(text)
+            | Self::Number(text)
+            | Self::Path(text)
+            | Self::Url(text)
+            | Self::Email(text) => text.clone(),
             Self::Integer(value) => value.to_string(),
             Self::Boolean(value) => value.to_string(),
             Self::Command(words) => words.iter().map(quote).collect::<Vec<_>>().join(" "),

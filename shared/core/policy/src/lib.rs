@@ -44,7 +44,7 @@ mod load;
 mod nesting;
 pub mod overlay;
 mod probe;
-mod reason_text;
+pub mod reason_text;
 pub mod reclassification;
 mod references;
 mod request;

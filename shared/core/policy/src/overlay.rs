@@ -2,7 +2,7 @@
 //!
 //! * `check`: validates them
 //! * `extract`: finds the values of an input in a step's inputs
-//! * `path`, `url`, `email`, `command`: the normalized form of each type
+//! * `number`, `path`, `url`, `email`, `command`: the normalized form of each type
 //! * `context`: the Cedar types and values
 //! * `literals`: finds comparisons that can never match
 //! * `rulings`: evaluates a step once for each value
@@ -13,6 +13,7 @@ pub(crate) mod context;
 mod email;
 mod extract;
 mod literals;
+pub mod number;
 pub mod path;
 pub(crate) mod rulings;
 mod url;

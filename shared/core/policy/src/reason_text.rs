@@ -15,6 +15,9 @@ use crate::{
 /// The reason of the default policy for large payments. Activated bundles contain this text, so it cannot be reworded there.
 const LARGE_AMOUNT: &str = "the amount exceeds `large_amount_minor` or is unknown";
 
+/// Replaces the reason of the limit for large payments if a call has no amount.
+pub const UNKNOWN_AMOUNT: &str = "the amount is unknown";
+
 /// The kinds of reasons, starting with the one that explains a verdict best.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Rank {
@@ -100,7 +103,7 @@ fn with_thresholds(engine: &Engine, step: &StepFacts, reason: &str) -> String {
         match exceeded.and_then(money) {
             Some(limit) => return format!("the amount is over the {limit} limit"),
             None if amount.is_some() => {}
-            None if step.inputs_known => return "the amount is unknown".to_owned(),
+            None if step.inputs_known => return UNKNOWN_AMOUNT.to_owned(),
             None => return "the amount is not known yet".to_owned(),
         }
     }

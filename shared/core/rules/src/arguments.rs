@@ -11,8 +11,11 @@ use contracts::{
     visible::{ValueType, VisibleInput},
 };
 use domain::task::is_iban;
-use policy::effect::normalize_account;
-use serde_json::{Value, json};
+use policy::{
+    effect::normalize_account,
+    overlay::number::{Micros, PLACES},
+};
+use serde_json::{Number, Value, json};
 
 use crate::{
     cedar::{any, literal, prefix_pattern, set},
@@ -21,6 +24,9 @@ use crate::{
 };
 /// The depth to which `$ref` and alternatives are followed in a schema, which may be recursive.
 const SCHEMA_DEPTH_MAX: usize = 6;
+
+/// With its decimals, a bound has at most 15 digits, which every JSON and YAML parser preserves.
+const WHOLE_DIGITS_MAX: usize = 9;
 
 /// The endings of the names of arguments that contain paths.
 const PATH_NAMES: [&str; 14] = [
@@ -141,6 +147,7 @@ impl<'a> Argument<'a> {
         let types = self.types();
         let wanted: &[&str] = match kind {
             ValueType::Integer => &["integer", "number"],
+            ValueType::Number => &["integer", "number", "string"],
             ValueType::Boolean => &["boolean"],
             ValueType::String
             | ValueType::Account
@@ -235,7 +242,8 @@ enum Comparison {
     /// An attribute, which is a set, has one of these strings.
     HasAny(&'static str, Vec<String>),
     StartsWith(Vec<String>),
-    Bound(&'static str, i64),
+    /// The value, or its attribute, compared with an operator.
+    Bound(&'static str, &'static str, i64),
 }
 
 /// What a condition is resolved against.
@@ -276,6 +284,18 @@ impl Test {
             has_local_path: false,
             missing: Vec::new(),
         };
+        let micros: Option<Vec<i64>> = values
+            .iter()
+            .map(|it| exact_micros(json!(it).as_number()?))
+            .collect();
+        if let (ValueType::Integer, Some(micros)) = (kind, micros) {
+            // Read as an integer, 19.99 would be unreadable instead of different.
+            test.kind = ValueType::Number;
+            test.comparisons = [".floorMicros", ".ceilingMicros"]
+                .map(|it| Comparison::OneOf(it, json!(micros).to_string()))
+                .into();
+            return Ok(test);
+        }
         if kind != ValueType::String {
             test.comparisons.push(Comparison::OneOf(
                 "",
@@ -372,13 +392,7 @@ impl Test {
                 });
                 vec![Comparison::StartsWith(prefixes.collect())]
             }
-            (None, None, None, true) => {
-                let bounds = [(">=", tests.min), ("<=", tests.max)];
-                bounds
-                    .iter()
-                    .filter_map(|(operator, bound)| Some(Comparison::Bound(operator, (*bound)?)))
-                    .collect()
-            }
+            (None, None, None, true) => test.resolve_bounds(tests)?,
             _ => {
                 return Err(
                     "set one of `under`, `domain` and `startsWith`, or `min` and `max`".to_owned(),
@@ -386,6 +400,33 @@ impl Test {
             }
         };
         Ok(test)
+    }
+
+    fn resolve_bounds(&mut self, tests: &Tests) -> Result<Vec<Comparison>, String> {
+        let written = [
+            (".floorMicros", ">=", &tests.min),
+            (".ceilingMicros", "<=", &tests.max),
+        ];
+        let bounds = written
+            .iter()
+            .filter_map(|(attribute, operator, it)| Some((*attribute, *operator, it.as_ref()?)));
+        let in_micros = bounds.clone().map(|(attribute, operator, bound)| {
+            Some(Comparison::Bound(attribute, operator, exact_micros(bound)?))
+        });
+        if let Some(comparisons) = in_micros.collect() {
+            self.kind = ValueType::Number;
+            return Ok(comparisons);
+        }
+        // Integers that are too large for millionths, such as IDs, are compared as they are.
+        self.kind = ValueType::Integer;
+        let as_integers = bounds
+            .map(|(_, operator, bound)| Some(Comparison::Bound("", operator, bound.as_i64()?)));
+        as_integers.collect::<Option<_>>().ok_or_else(|| {
+            format!(
+                "`min` and `max` have too many digits: write integers, or at most {WHOLE_DIGITS_MAX} digits before \
+                 the decimal point and {PLACES} after it"
+            )
+        })
     }
 
     /// Returns all spellings of the paths.
@@ -418,7 +459,9 @@ impl Test {
             Comparison::StartsWith(prefixes) => any(prefixes
                 .iter()
                 .map(|it| format!("{value} like {}", prefix_pattern(it)))),
-            Comparison::Bound(operator, bound) => format!("{value} {operator} {bound}"),
+            Comparison::Bound(attribute, operator, bound) => {
+                format!("{value}{attribute} {operator} {bound}")
+            }
         });
         let tests: Vec<_> = [format!("context has inputs.{input}")]
             .into_iter()
@@ -426,6 +469,16 @@ impl Test {
             .collect();
         tests.join(" && ")
     }
+}
+
+/// Returns a number of a rule in millionths, unless it has too many digits.
+fn exact_micros(number: &Number) -> Option<i64> {
+    let written = number.to_string();
+    let whole = written.trim_start_matches('-').split('.').next()?;
+    if number.is_f64() && whole.len() > WHOLE_DIGITS_MAX {
+        return None;
+    }
+    Micros::of(&written).exact()
 }
 
 /// Returns a domain as policies see it: in lowercase ASCII.

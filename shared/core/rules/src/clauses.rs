@@ -11,6 +11,7 @@ use contracts::{
     rule::{Access, Condition, Decision, Rule},
     truncate,
     visible::ValueType,
+    wording::NO_CURRENCY,
 };
 
 use crate::{
@@ -19,7 +20,7 @@ use crate::{
     compile::{Compiler, Location, rule_problem},
     problem::{Problem, alternatives},
     quantity::{AmountTest, Quota},
-    scope::Scope,
+    scope::{Action, Scope, Skill},
 };
 
 /// One rule, applied to one of its scopes.
@@ -77,6 +78,7 @@ impl Compiler<'_> {
                 .collect();
         }
         let shared = self.caller_tests(index, rule, &scopes)?;
+        self.warn_of_missing_currencies(index, rule, &scopes);
         let approvers = self.approvers(index, rule)?;
         let mut clauses = Vec::new();
         let mut shadowing = None;
@@ -160,6 +162,48 @@ impl Compiler<'_> {
             return Ok(());
         }
         Err("none of its tools is known to move money: set `effect: money` and `amount` in their `overrides`".to_owned())
+    }
+
+    fn warn_of_missing_currencies(&mut self, index: usize, rule: &Rule, scopes: &[Scope]) {
+        let amount = (rule.amount.as_ref()).and_then(|it| AmountTest::parse(&it.to_string()).ok());
+        let limit = (rule.limit.as_ref()).and_then(|it| Quota::parse(&it.to_string()).ok());
+        let currencies = [
+            ("amount", amount.as_ref().map(AmountTest::currency)),
+            ("limit", limit.as_ref().and_then(Quota::currency)),
+        ];
+        for (field, currency) in currencies {
+            let messages = self.missing_currencies(scopes, currency);
+            let warnings = messages.iter().map(|it| rule_problem(index, field, it));
+            self.compiled.warnings.extend(warnings);
+        }
+    }
+
+    /// Describes the tools that have no currency, and that therefore exceed every bound in `currency`.
+    pub(crate) fn missing_currencies(
+        &self,
+        scopes: &[Scope],
+        currency: Option<&str>,
+    ) -> Vec<String> {
+        let Some(currency) = currency.filter(|it| *it != NO_CURRENCY) else {
+            return Vec::new();
+        };
+        let actions = scopes.iter().flat_map(|it| it.actions(self.context.skills));
+        let missing = actions.filter(|(_, action)| {
+            let mut inputs = action.listed.money_inputs.iter().flatten();
+            inputs.any(|it| {
+                it.currency.is_none() && it.default_currency.as_deref() == Some(NO_CURRENCY)
+            })
+        });
+        let describe = |(skill, action): (&Skill, &Action)| {
+            format!(
+                "`{}` has no currency, so each of its calls counts as over any amount in {currency}: add \
+                 `overrides: {{ {}: {{ amount: {{ defaultCurrency: {currency} }} }} }}` to the tool `{}`",
+                action.tool.name(),
+                action.tool.action,
+                skill.name
+            )
+        };
+        missing.map(describe).collect()
     }
 
     fn approvers(&mut self, index: usize, rule: &Rule) -> Result<BTreeSet<Eligible>, Problem> {

@@ -3,7 +3,8 @@
 use std::collections::BTreeSet;
 
 use contracts::{
-    rule::{Budget, Decision},
+    bundle::ALL_TOOLS,
+    rule::{Access, Budget, Decision, Rule},
     truncate,
 };
 
@@ -141,6 +142,10 @@ impl Compiler<'_> {
                 .map(policy::survey::Tool::name)
                 .collect();
         }
+        let missing = self.missing_currencies(&scopes, quota.currency());
+        self.compiled
+            .warnings
+            .extend(missing.into_iter().map(problem));
         let total = format!("budget_{}", identifier(name));
         for (number, entry) in of.iter().enumerate() {
             let scope = match entry.split_once('/') {
@@ -170,6 +175,41 @@ impl Compiler<'_> {
 }
 
 impl Clause<'_> {
+    /// Continues a sentence that starts with the rule's number: `requires approval for all writes`.
+    fn predicate(&self) -> String {
+        let verb = match self.decision {
+            Decision::Allow => "allows",
+            Decision::Ask => "requires approval for",
+            Decision::Deny => "denies",
+        };
+        let calls = match self.rule.only {
+            None => "calls",
+            Some(Access::Reads) => "reads",
+            Some(Access::Writes) => "writes",
+        };
+        let patterns = self.rule.decision().into_iter().flat_map(|it| it.1.iter());
+        let tools: Vec<_> = patterns.map(String::as_str).collect();
+        let object = if tools.contains(&ALL_TOOLS) {
+            format!("all {calls}")
+        } else if self.rule.only.is_some() {
+            format!("{calls} with {}", tools.join(", "))
+        } else {
+            tools.join(", ")
+        };
+        let mut predicate = format!("{verb} {object}");
+        if self.rule.is_conditional() {
+            let unlimited = Rule {
+                limit: None,
+                ..self.rule.clone()
+            };
+            predicate = format!("{predicate} if {}", unlimited.describe_conditions());
+        }
+        match &self.rule.limit {
+            Some(limit) => format!("{predicate}, up to {limit}"),
+            None => predicate,
+        }
+    }
+
     /// Returns a permit for the calls that this clause matches, apart from its limit, and that no earlier one does.
     fn policy<'a>(&self, earlier: impl Iterator<Item = &'a Clause<'a>>) -> Policy {
         let number = self.index + 1;
@@ -179,8 +219,8 @@ impl Clause<'_> {
                 reason.split_whitespace().collect::<Vec<_>>().join(" ")
             ),
             None => format!(
-                "rule {number}: {}",
-                self.rule.describe().replace(char::is_control, " ")
+                "rule {number} {}",
+                self.predicate().replace(char::is_control, " ")
             ),
         };
         let overlapping = earlier.filter(|it| it.scope.may_overlap(&self.scope));

@@ -33,6 +33,10 @@ impl AmountTest {
         Ok(Self { is_over, bound })
     }
 
+    pub fn currency(&self) -> &str {
+        &self.bound.currency
+    }
+
     pub fn test(&self) -> String {
         let negation = if self.is_over { "!" } else { "" };
         format!(
@@ -82,6 +86,13 @@ impl Quota {
 
     pub const fn is_money(&self) -> bool {
         matches!(self.max, Max::Money(_))
+    }
+
+    pub fn currency(&self) -> Option<&str> {
+        match &self.max {
+            Max::Calls(_) => None,
+            Max::Money(max) => Some(&max.currency),
+        }
     }
 
     /// Returns the budget that counts the calls to `of`.

@@ -8,17 +8,20 @@ use contracts::{
     manifest::Effect,
     operations::action::ActionSummary,
     plan::{RiskTier, Verdict},
-    rule::{Decision, Rule},
+    rule::{Condition, Decision, Rule},
 };
 use policy::{
     defaults::default_bundle,
     engine::Engine,
+    overlay::number::Micros,
+    reason_text::UNKNOWN_AMOUNT,
     survey::{Preview, Previews, Survey, Tool},
 };
 use serde::Serialize;
 use skills::entry_point::is_reserved;
 
 use crate::{
+    arguments::Argument,
     compile::{Location, Origin},
     ownership::{CONSOLE_FILE, PROJECT_FILE},
     people::{Roster, describe_approvers},
@@ -379,7 +382,7 @@ impl Subject<'_> {
                 .is_some_and(|it| preview.allowed_by.contains(it))
                 && verdict.approval.is_some();
             if is_overridden {
-                let cause = verdict.reasons.first().map_or("", String::as_str);
+                let cause = self.describe_override(tool, preview, origin);
                 let separator = if row.when.is_empty() { "" } else { ", " };
                 row.when = format!("{}{separator}but {cause}", row.when);
             }
@@ -415,6 +418,48 @@ impl Subject<'_> {
         rows.into_iter().map(|it| it.1).collect()
     }
 
+    /// Explains why a call that a policy allows requires approval.
+    fn describe_override(&self, tool: &Tool, preview: &Preview, origin: Option<&Origin>) -> String {
+        let cause = preview.verdict.reasons.first();
+        if cause.is_none_or(|it| it != UNKNOWN_AMOUNT) {
+            return cause.cloned().unwrap_or_default();
+        }
+        // The row also stands for large amounts, if the rule matches any.
+        match origin {
+            Some(Origin::Rule(index))
+                if self.excludes_large_amounts(*index, tool) == Some(true) =>
+            {
+                "the call's total or currency cannot be read".to_owned()
+            }
+            Some(_) | None => self.large_amount(),
+        }
+    }
+
+    /// Returns whether a rule has a `max` on the tool's only amount input, at or below the limit for large payments.
+    fn excludes_large_amounts(&self, index: usize, tool: &Tool) -> Option<bool> {
+        let mut actions = self.skills.iter().flat_map(|it| &it.actions);
+        let listed = &actions.find(|it| it.tool == *tool)?.listed;
+        let [input] = listed.money_inputs.as_deref()? else {
+            return None;
+        };
+        let limit = self.engine.threshold("large_amount_minor")?;
+        let micros_per_minor = if input.is_minor { 1_000_000 } else { 10_000 };
+        let max = self
+            .rules
+            .get(index)?
+            .when
+            .iter()
+            .find_map(|(name, condition)| {
+                let Condition::Tests(tests) = condition else {
+                    return None;
+                };
+                let at = Argument::find(&listed.input, name)?.pointer;
+                let is_whole_amount = at == input.pointer && !at.contains('*');
+                is_whole_amount.then_some(tests.max.as_ref()?)
+            })?;
+        Some(Micros::of(&max.to_string()).ceiling <= limit.saturating_mul(micros_per_minor))
+    }
+
     fn large_amount(&self) -> String {
         match self.engine.threshold("large_amount_minor") {
             Some(minor) => format!(
@@ -422,7 +467,7 @@ impl Subject<'_> {
                 minor / 100,
                 minor % 100
             ),
-            None => "the amount is unknown".to_owned(),
+            None => UNKNOWN_AMOUNT.to_owned(),
         }
     }
 

@@ -114,6 +114,17 @@ export type McpListing = {
 } | {
     readResource: Record<string, unknown>;
 };
+/** An input that contains an amount of money. In a pointer, `*` selects every item of an array. */
+export interface MoneyInput {
+    /** The JSON pointer of the ISO 4217 code. */
+    currency?: string;
+    /** The ISO 4217 code that applies when the inputs contain no currency. */
+    defaultCurrency?: string;
+    /** True if the input is in minor units, such as 1250 for 12.50 EUR. Otherwise, it is a decimal. */
+    isMinor: boolean;
+    /** The JSON pointer of the input. */
+    pointer: string;
+}
 /** The risk level declared by the publisher. Policies and facts can raise it but never lower it. */
 export type DeclaredRisk = "low" | "medium" | "high";
 /** An action that a step can use. */
@@ -133,6 +144,8 @@ export interface ActionSummary {
     labels: string[];
     /** Present if the action was imported from an MCP server. */
     mcp?: McpListing;
+    /** The inputs that contain money. Present if the action declares an amount. */
+    moneyInputs?: MoneyInput[];
     /** The JSON Schema of the action's output. */
     output: unknown;
     /** The risk declared by the publisher. Policy may assign a higher risk. */
@@ -292,6 +305,8 @@ export interface ActionOutline {
     effect: Effect;
     /** The JSON Schema of the inputs. Omitted if it is larger than 16 KiB. */
     inputSchema?: unknown;
+    /** The inputs that contain money. Present if the action declares an amount. */
+    moneyInputs?: MoneyInput[];
     /** The kind of each input that selects a target, by JSON pointer. Includes those that the active policy marks. */
     sensitiveInputs: Record<string, string>;
 }
@@ -402,6 +417,73 @@ export interface StandingOptions {
     /** Up to 32 top-level inputs that can be named in `vary`. Empty if the caller cannot read `inputs`. */
     vary: string[];
 }
+export type NextActionKind = "vote" | "resolve" | "retry" | "resume" | "lift_hold" | "start" | "signal" | "resubmit" | "investigate";
+export interface NextAction {
+    action: NextActionKind;
+    /** One or two sentences that explain the action. */
+    text: string;
+}
+/** The outcome of a call. The values that most need attention are listed first. */
+export type CallOutcome = "failed" | "cancelled" | "done" | "unknown" | "waiting" | "held" | "denied" | "rejected" | "expired" | "running" | "undone" | "previewed" | "not_run";
+export type PartKind = "text" | "money" | "value" | "code";
+export interface SentencePart {
+    /** Present if `kind` is `money`. */
+    amount?: Amount;
+    kind: PartKind;
+    text: string;
+}
+/** Plain text, and its parts for clients that format money and distinguish values from the surrounding words. */
+export interface Sentence {
+    parts: SentencePart[];
+    /** The concatenation of `parts`. */
+    text: string;
+}
+/**
+ * A call in plain words. The summary of an execution is that of its most important call, with the outcome of the whole
+ * execution. Secrets are always masked.
+ */
+export interface CallSummary {
+    /** The money that the call moves or would have moved. For a batch, the total of the items that were not dropped. */
+    amount?: Amount;
+    /** The approvers whose votes count, including those of a standing approval. */
+    approvedBy?: string[];
+    /** The time at which the call reached this outcome. */
+    at: string;
+    /** The principal that rejected, cancelled, paused, held or resolved the call. */
+    decidedBy?: string;
+    /** The IDs of the policies that denied the call. */
+    deniedBy?: string[];
+    /** Further reasons and technical details, including error codes. */
+    details?: string[];
+    effect?: Effect;
+    /** The batch that the call belongs to, if it is an item. */
+    itemOf?: string;
+    /** The number of items, if the call is a batch. */
+    items?: number;
+    /** The money that has moved and was not returned, by currency. For an execution, this includes all calls. */
+    moved?: Amount[];
+    /** The safe next action, if someone can or must act. */
+    next?: NextAction;
+    /** The number of further calls. Only the summary of an execution has it. */
+    otherCalls?: number;
+    outcome: CallOutcome;
+    /** The outcome with who or what decided it, such as `Rejected by ann` or `Waiting for ann or bob`. */
+    outcomeText: string;
+    /** The deciding reason: why the call failed, was stopped, required approval or was allowed. */
+    reason?: Sentence;
+    /** Omitted if there is no plan. */
+    stepId?: string;
+    /** The payee, path, URL or other value that the call acts on. It is also part of `title`. */
+    target?: string;
+    /** What the call does, such as `Refund 950.00 EUR to LT601010012345678901`. */
+    title: Sentence;
+    /** The action, as `skill.key/action`. */
+    tool?: string;
+    /** True if the call would have required approval without trial mode. */
+    trial?: boolean;
+    /** True if `title` omits input values that the caller may not read. */
+    valuesHidden?: boolean;
+}
 /** Whether a task accepts calls. */
 export type TaskStatus = "open" | "closed" | "expired" | "implicit";
 /** A task in a list. Fields with personal data require the same access as in `controlPlane.task.get`. */
@@ -496,6 +578,8 @@ export interface ApprovalSummary {
     /** Present if a vote on the step can create a standing approval. */
     standing?: StandingOptions;
     stepId: string;
+    /** The call in plain words. */
+    summary?: CallSummary;
     /** The execution's task, if a host opened it. */
     task?: TaskOverview;
     /** The execution's task, which may be implicit. */
@@ -511,6 +595,130 @@ export interface ApprovalListOutput {
     position?: string;
     /** The total number of matching items, regardless of `limit`. */
     total: number;
+}
+export type AmountUnit = "major" | "minor";
+/** The order of day, month and year in a date such as 01/02/2026. */
+export type DateOrder = "dmy" | "mdy";
+/** The character before the decimal places of a number. */
+export type DecimalMark = "point" | "comma";
+/** What to do with rows that are hidden or filtered out in an XLSX file. */
+export type HiddenRows = "include" | "skip";
+/**
+ * `controlPlane.batch.preview`: Converts the rows of a CSV or XLSX file to the items of a batch, without storing or
+ * starting anything. Specify either `tool` or `playbook`. Not in the reference contract.
+ */
+export interface BatchPreviewInput {
+    /** The unit of the amounts in the file. */
+    amountUnit?: AmountUnit;
+    /**
+     * Maps a field to the name or letter of its column, or to an empty string for none. Other fields are matched by name.
+     */
+    columns?: Record<string, string>;
+    dateOrder?: DateOrder;
+    decimal?: DecimalMark;
+    /** The encoding of a CSV file, such as `windows-1250`. */
+    encoding?: string;
+    /** The file in base64: up to 8 MiB and 10,000 rows. */
+    file: string;
+    /** The line with the column names, starting at 1, or 0 if there is none. */
+    headerLine?: number;
+    hiddenRows?: HiddenRows;
+    /** The playbook's parameter for the rows. Required if it has several lists. */
+    list?: string;
+    /** The playbook's other parameters. */
+    params?: Record<string, unknown>;
+    /** The playbook that receives the rows. */
+    playbook?: string;
+    sheet?: string;
+    /** Returns a `submission` of the valid rows even if other rows are invalid. */
+    skipBadRows?: boolean;
+    /** The IANA time zone of times that have no offset. */
+    timeZone?: string;
+    /** The action to call for each row, as `skill.key/action`. */
+    tool?: string;
+    /** Maps a field to its value in every row. */
+    values?: Record<string, string>;
+}
+export interface CellError {
+    /** The column's name, or else its letter. */
+    column?: string;
+    /** The problem and its fix. */
+    message: string;
+    value?: string;
+}
+export interface BadRow {
+    errors: CellError[];
+    line: number;
+}
+export interface Column {
+    /** True if no field reads the column. */
+    ignored: boolean;
+    letter: string;
+    /** Empty if the column has no header. */
+    name: string;
+}
+export interface FieldMapping {
+    /** The letter of the field's column. */
+    column?: string;
+    /** True if the field is a currency that is read from the amounts or from their header. */
+    fromAmount?: boolean;
+    /** The field's path, such as `payee.account`. */
+    name: string;
+    required: boolean;
+    title?: string;
+    /** The unit in which the column's amounts were read. */
+    unit?: AmountUnit;
+    /** The field's value in every row. */
+    value?: string;
+}
+export interface Choice {
+    label: string;
+    value: string;
+}
+/** An input of `batch.preview`. */
+export type PreviewSetting = "list" | "params" | "columns" | "sheet" | "headerLine" | "encoding" | "decimal" | "dateOrder" | "timeZone" | "amountUnit" | "hiddenRows";
+export interface PreviewProblem {
+    /** The possible values of `setting`, if they are known. */
+    choices: Choice[];
+    /** The field that needs a column or a value. */
+    field?: string;
+    message: string;
+    /** The input that settles the problem. */
+    setting?: PreviewSetting;
+}
+export interface SampleRow {
+    /** The values that are money, by field. */
+    amounts: Record<string, Amount>;
+    line: number;
+    /** The converted values for display, by field. */
+    values: Record<string, string>;
+}
+export interface SkippedRow {
+    line: number;
+    reason: string;
+}
+export interface BatchPreviewOutput {
+    badRows: BadRow[];
+    columns: Column[];
+    fields: FieldMapping[];
+    headerLine?: number;
+    /** What must be settled before the batch can start. */
+    problems: PreviewProblem[];
+    /** The number of valid rows. */
+    rows: number;
+    /** The first valid rows. */
+    sample: SampleRow[];
+    /** The sheet that was read. */
+    sheet?: string;
+    /** The sheets of an XLSX file. */
+    sheets: string[];
+    /** Titles, totals and other rows that are not items. */
+    skippedRows: SkippedRow[];
+    /** The fields to add to an `intent.submit` request. Present if the batch can start. */
+    submission?: Record<string, unknown>;
+    /** The total of the valid rows in each currency. */
+    totals: Amount[];
+    warnings: string[];
 }
 /** A tool's signature. */
 export interface ProposedAction {
@@ -995,6 +1203,8 @@ export interface ExecutionGetInput {
      * unless the caller is the requester.
      */
     includePayloads?: boolean;
+    /** Whether to include `summary` and `calls`. Their titles contain inputs if the caller may read those. */
+    includeSummaries?: boolean;
     /**
      * Whether to return secrets unmasked. Requires the same grants as `includePayloads`, and is recorded in the access
      * log. Nothing is masked for the requester.
@@ -1325,6 +1535,8 @@ export interface StepValues {
     stepId: string;
 }
 export interface ExecutionGetOutput {
+    /** Each call in plain words, in the order of the plan. A compensation is listed once it is due. */
+    calls?: CallSummary[];
     execution: ExecutionRecord;
     /**
      * A human-readable explanation of what the execution is waiting for and how to unblock it. Contains at least one
@@ -1335,6 +1547,8 @@ export interface ExecutionGetOutput {
     position?: string;
     /** True if secrets were replaced by `[MASKED SECRET]`. */
     secretsMasked?: boolean;
+    /** The execution in plain words. */
+    summary?: CallSummary;
     /** The inputs and output of each step. Present if `includePayloads` is set. */
     values?: StepValues[];
 }
@@ -1366,6 +1580,8 @@ export interface ExecutionListInput {
     errorCode?: string | string[];
     /** Filters by execution ID. The other filters still apply. */
     executionId?: string | string[];
+    /** Whether to include the `summary` of each execution. */
+    includeSummaries?: boolean;
     limit?: number;
     /** Filters by whether a step has an unknown outcome. */
     mayHaveBeenDone?: boolean;
@@ -1424,6 +1640,10 @@ export interface ExecutionSummary {
     /** The schedule that submitted the execution. */
     scheduleId?: string;
     status: Status;
+    /** Present if `includeSummaries` is set, unless the execution's events cannot be read. */
+    summary?: CallSummary;
+    /** The task that the execution belongs to, which may be implicit. */
+    taskId?: string;
     text?: string;
     updatedAt: string;
     verdict?: Verdict;
@@ -1885,6 +2105,8 @@ export interface IntentSubmitInput {
     workspaceId: string;
 }
 export interface GetOutput {
+    /** Each call in plain words, in the order of the plan. A compensation is listed once it is due. */
+    calls?: CallSummary[];
     execution: ExecutionRecord;
     /**
      * A human-readable explanation of what the execution is waiting for and how to unblock it. Contains at least one
@@ -1895,6 +2117,8 @@ export interface GetOutput {
     position?: string;
     /** True if secrets were replaced by `[MASKED SECRET]`. */
     secretsMasked?: boolean;
+    /** The execution in plain words. */
+    summary?: CallSummary;
     /** The inputs and output of each step. Present if `includePayloads` is set. */
     values?: StepValues[];
 }
@@ -2188,7 +2412,7 @@ export interface Trust {
     publishers?: TrustedPublisher[];
 }
 /** How the values of a visible input are parsed and normalized. */
-export type ValueType = "string" | "integer" | "boolean" | "path" | "url" | "email" | "account" | "command";
+export type ValueType = "string" | "integer" | "boolean" | "number" | "path" | "url" | "email" | "account" | "command";
 /** An input that policies read as `context.inputs.<name>`, without a change to any manifest. */
 export interface VisibleInput {
     /**
@@ -2210,6 +2434,8 @@ export interface Bundle {
      * not count toward its skill's limit.
      */
     concurrency?: Record<string, number>;
+    /** The rules that were written in the console, as `policy.prepare` records them. Policies cannot read it. */
+    console?: Record<string, unknown>;
     /**
      * The inputs that policies can read as `context.inputs.<name>` and that budgets can count by. A skill's manifest maps
      * the inputs of its actions to these names.
@@ -2252,6 +2478,8 @@ export interface PolicyActivateInput {
     /** The hash of the bundle that this one replaces. If another is active, the request is rejected. */
     basedOn?: string;
     bundle: Bundle;
+    /** What the bundle changes, and why: one line for the policy history. It is kept permanently. */
+    message?: string;
 }
 /** A validation error in a bundle. */
 export interface BundleFinding {
@@ -2408,6 +2636,8 @@ export interface BundleSummary {
     answeredAt?: string;
     /** The SHA-256 digest of the bundle's canonical JSON. */
     hash: string;
+    /** The message of the request. */
+    message?: string;
     /** The time another bundle replaced this one. */
     replacedAt?: string;
     requestedAt: string;
@@ -2442,6 +2672,94 @@ export interface PolicyListOutput {
     /** The total number of matching items, regardless of `limit`. */
     total: number;
 }
+/** A string. A number or a boolean needs no quotes. */
+export type ScalarText = string | number | boolean;
+export type RuleAccess = "reads" | "writes";
+/** The value of an input that is visible to policies. */
+export type InputValue = boolean | number | string;
+export interface RuleTests {
+    /** A URL or an email address in one of these domains, or in a subdomain. */
+    domain?: string | string[];
+    /** The largest number that matches. */
+    max?: number;
+    /** The smallest number that matches, such as 5 or 0.25. The argument may also be a string that contains a number. */
+    min?: number;
+    startsWith?: string | string[];
+    /** A path that is one of these folders, or inside one. */
+    under?: string | string[];
+}
+/** A value, a list of values, or tests. An argument that is absent does not match. */
+export type RuleCondition = InputValue | InputValue[] | RuleTests;
+/**
+ * A rule. Set one of `allow`, `ask` and `deny` to tools such as `files/write_file`, `files/read_*` or `"*"`. All other
+ * conditions must hold too.
+ */
+export interface Rule {
+    /** The agents or people that make the call. */
+    agent?: string | string[];
+    /** Runs the calls automatically. */
+    allow?: string | string[];
+    /** `up to 50 EUR`, or `over 50 EUR`, which also matches other currencies and unknown amounts. */
+    amount?: ScalarText;
+    /** For `ask`: the teams and people who decide. The default is any approver. */
+    approvers?: string | string[];
+    /** Requires approval. */
+    ask?: string | string[];
+    deny?: string | string[];
+    /** For `allow`: `20 per hour`, `500 EUR per day` or `5 per month per agent`. Further calls do not match. */
+    limit?: ScalarText;
+    /** Matches only the tools that read, or only all others. */
+    only?: RuleAccess;
+    /** For `ask`: the number of approvers who must agree. */
+    quorum?: number;
+    /** The explanation that agents and approvers see. */
+    reason?: string;
+    /** The end users that the agent acts for. */
+    user?: string | string[];
+    /** Conditions by argument. `body.country` is a nested argument. */
+    when?: Record<string, RuleCondition>;
+}
+/**
+ * `controlPlane.policy.prepare`: Returns the active bundle with other rules, or rolled back to an earlier version.
+ * Nothing is stored: pass the result to `policy.simulate` and `policy.activate`. Not in the reference contract.
+ */
+export interface PolicyPrepareInput {
+    /** The hash of a bundle to roll back to. The trusted publishers, and what a project file manages, are kept. */
+    restore?: string;
+    /**
+     * Replaces the rules that were written in the console. They have the format of a project file's rules, but paths must
+     * be absolute, and variables are not expanded. Specify either this or `restore`.
+     */
+    rules?: Rule[];
+}
+export interface RuleNote {
+    message: string;
+    /** The index in `rules`, starting at 0. */
+    rule?: number;
+}
+/** A part of a bundle that a rollback does not change. */
+export type KeptPart = "trust" | "project";
+export interface PolicyPrepareOutput {
+    /** The hash of the active bundle, for `policy.activate`. */
+    basedOn: string;
+    /** Omitted if there are errors. */
+    bundle?: Bundle;
+    /** The reasons why there is no bundle. */
+    errors: RuleNote[];
+    /** The parts of the active bundle that are kept, although the restored one differs in them. */
+    kept: KeptPart[];
+    /**
+     * The high-risk tools whose risk would be lowered for the first time. Outside development, a second administrator
+     * must activate the same bundle.
+     */
+    loweredRisks: string[];
+    /** The tools with calls that would start to run automatically, with an example if only some would. */
+    newlyAutomatic: string[];
+    /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
+    position?: string;
+    /** Probable mistakes, such as a rule that has no effect. */
+    warnings: RuleNote[];
+}
 /**
  * `controlPlane.policy.simulate`: Evaluates past plans against a different bundle, newest first, using the facts
  * recorded with their verdicts. Budget usage is computed from the recorded steps, as that bundle would have counted
@@ -2473,6 +2791,8 @@ export interface Ruling {
 /** The policy verdict for one step. */
 export interface StepVerdict {
     approval?: ApprovalRule;
+    /** The IDs of the policies that deny the step even with approval. Like `reasons`, they only explain the verdict. */
+    deniedBy?: string[];
     /**
      * Whether the verdict is provisional. The step is re-evaluated before it starts, because its inputs depend on outputs
      * or its policies read the time or a budget.
@@ -2500,6 +2820,8 @@ export interface StepVerdict {
 }
 /** A step's recorded and simulated verdicts. If the step was re-evaluated, the later verdict is used. */
 export interface ChangedStep {
+    /** The call and its actual outcome, in plain words. */
+    call?: CallSummary;
     now: StepVerdict;
     was: StepVerdict;
 }
@@ -3287,6 +3609,8 @@ export interface TaskStep {
     verdict?: Verdict;
 }
 export interface TaskExecution {
+    /** Each call in plain words, as in `controlPlane.execution.get`. */
+    calls?: CallSummary[];
     createdAt: string;
     executionId: string;
     /** Why the execution failed. */
@@ -3298,6 +3622,8 @@ export interface TaskExecution {
     /** The steps of the plan. Empty if there is no plan. */
     steps: TaskStep[];
     subtask?: number;
+    /** The execution in plain words. */
+    summary?: CallSummary;
 }
 export interface TaskGetOutput {
     nextCursor?: string;
@@ -3491,6 +3817,10 @@ export interface Operations {
         input: ApprovalListInput;
         output: ApprovalListOutput;
     };
+    "batch.preview": {
+        input: BatchPreviewInput;
+        output: BatchPreviewOutput;
+    };
     "call.authorize": {
         input: CallAuthorizeInput;
         output: CallAuthorizeOutput;
@@ -3682,6 +4012,10 @@ export interface Operations {
     "policy.list": {
         input: PolicyListInput;
         output: PolicyListOutput;
+    };
+    "policy.prepare": {
+        input: PolicyPrepareInput;
+        output: PolicyPrepareOutput;
     };
     "policy.simulate": {
         input: PolicySimulateInput;

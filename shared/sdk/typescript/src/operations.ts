@@ -2672,7 +2672,7 @@ export interface Trust {
 }
 
 /** How the values of a visible input are parsed and normalized. */
-export type ValueType = "string" | "integer" | "boolean" | "path" | "url" | "email" | "account" | "command";
+export type ValueType = "string" | "integer" | "boolean" | "number" | "path" | "url" | "email" | "account" | "command";
 
 /** An input that policies read as `context.inputs.<name>`, without a change to any manifest. */
 export interface VisibleInput {
@@ -2966,7 +2966,9 @@ export type InputValue = boolean | number | string;
 export interface RuleTests {
   /** A URL or an email address in one of these domains, or in a subdomain. */
   domain?: string | string[];
+  /** The largest number that matches. */
   max?: number;
+  /** The smallest number that matches, such as 5 or 0.25. The argument may also be a string that contains a number. */
   min?: number;
   startsWith?: string | string[];
   /** A path that is one of these folders, or inside one. */

@@ -6,13 +6,14 @@ use cedar_policy::RestrictedExpression as Value;
 use contracts::visible::{NormalizedValue, ValueType};
 use url::Url;
 
-use super::url::is_ip_address;
+use super::{number::Micros, url::is_ip_address};
 use crate::cedar_values::{RequestBuildError, pair, record, string_value};
 
 pub(crate) const fn cedar_type(kind: ValueType) -> &'static str {
     match kind {
         ValueType::String | ValueType::Account => "String",
         ValueType::Integer => "Long",
+        ValueType::Number => "{ text: String, floorMicros: Long, ceilingMicros: Long }",
         ValueType::Boolean => "Bool",
         ValueType::Path => {
             "{ text: String, within: Set<String>, parts: Set<String>, extension: String }"
@@ -34,6 +35,13 @@ pub(crate) fn cedar_value(value: &NormalizedValue) -> Result<Value, RequestBuild
         NormalizedValue::String(text) => return Ok(string_value(text)),
         NormalizedValue::Integer(value) => return Ok(Value::new_long(*value)),
         NormalizedValue::Boolean(value) => return Ok(Value::new_bool(*value)),
+        NormalizedValue::Number(number) => {
+            let Micros { floor, ceiling } = Micros::of(number);
+            vec![
+                pair("floorMicros", Value::new_long(floor)),
+                pair("ceilingMicros", Value::new_long(ceiling)),
+            ]
+        }
         NormalizedValue::Path(path) => path_fields(path),
         NormalizedValue::Url(url) => {
             url_fields(&Url::parse(url).map_err(|error| RequestBuildError::new(&error))?)
@@ -137,6 +145,7 @@ pub(crate) fn sample(kind: ValueType) -> NormalizedValue {
     match kind {
         ValueType::String | ValueType::Account => NormalizedValue::String(String::new()),
         ValueType::Integer => NormalizedValue::Integer(1),
+        ValueType::Number => NormalizedValue::Number("1".to_owned()),
         ValueType::Boolean => NormalizedValue::Boolean(true),
         ValueType::Path => NormalizedValue::Path("/a".to_owned()),
         ValueType::Url => NormalizedValue::Url("https://example.com/".to_owned()),

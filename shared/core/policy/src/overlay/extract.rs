@@ -14,7 +14,7 @@ use contracts::{
 };
 use serde_json::{Map, Value};
 
-use super::{command, email, path, url};
+use super::{command, email, number, path, url};
 use crate::facts::is_lookalike;
 
 /// The maximum number of values of one input, and of combinations of the values of several inputs. Policy is
@@ -156,6 +156,7 @@ impl Reader<'_> {
             ValueType::Integer => {
                 NormalizedValue::Integer(value.as_i64().ok_or("it is not an integer")?)
             }
+            ValueType::Number => NormalizedValue::Number(number::normalize(value)?),
             ValueType::Boolean => {
                 NormalizedValue::Boolean(value.as_bool().ok_or("it is not a boolean")?)
             }

@@ -20,7 +20,7 @@ use uuid::Uuid;
 use super::{Survey, Tool, literals::OTHER};
 use crate::{
     engine::{BUILT_IN, Engine},
-    overlay::{entries_for, read_scalars},
+    overlay::{entries_for, number::from_micros, read_scalars},
     probe,
 };
 
@@ -180,6 +180,11 @@ fn argument_values(kind: ValueType, attribute: Option<&str>, literal: &Value) ->
         (ValueType::Integer, _) => {
             return [-1, 0, 1].map(|it| number.saturating_add(it).into()).into();
         }
+        (ValueType::Number, _) => {
+            return [-1, 0, 1]
+                .map(|it| from_micros(number.saturating_add(it)))
+                .into();
+        }
         (ValueType::Path, Some("within")) => format!("{}/{OTHER}", text.trim_end_matches('/')),
         (ValueType::Path, Some("parts")) => format!("/{OTHER}/{text}"),
         (ValueType::Path, Some("extension")) => format!("/{OTHER}.{text}"),
@@ -199,6 +204,7 @@ fn argument_values(kind: ValueType, attribute: Option<&str>, literal: &Value) ->
         ValueType::String
         | ValueType::Account
         | ValueType::Integer
+        | ValueType::Number
         | ValueType::Boolean
         | ValueType::Command => OTHER.to_owned(),
     };

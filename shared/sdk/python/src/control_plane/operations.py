@@ -2580,7 +2580,7 @@ class Trust(TypedDict):
     publishers: NotRequired[list[TrustedPublisher]]
 
 # How the values of a visible input are parsed and normalized.
-ValueType = Literal["string", "integer", "boolean", "path", "url", "email", "account", "command"]
+ValueType = Literal["string", "integer", "boolean", "number", "path", "url", "email", "account", "command"]
 
 VisibleInput = TypedDict("VisibleInput", {
     "base": "NotRequired[str]",
@@ -2856,8 +2856,10 @@ InputValue = bool | int | str
 class RuleTests(TypedDict):
     # A URL or an email address in one of these domains, or in a subdomain.
     domain: NotRequired[str | list[str]]
-    max: NotRequired[int]
-    min: NotRequired[int]
+    # The largest number that matches.
+    max: NotRequired[float]
+    # The smallest number that matches, such as 5 or 0.25. The argument may also be a string that contains a number.
+    min: NotRequired[float]
     startsWith: NotRequired[str | list[str]]
     # A path that is one of these folders, or inside one.
     under: NotRequired[str | list[str]]
