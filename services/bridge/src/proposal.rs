@@ -13,6 +13,7 @@ mod amounts;
 mod classification;
 mod earlier_versions;
 mod merging;
+pub(crate) mod named_currency;
 mod renaming;
 mod revision;
 mod shape;
@@ -35,7 +36,6 @@ use serde_json::Value;
 
 pub use self::{
     access::{Access, ConfiguredServer, OAuthClient, Scheme},
-    amounts::NO_CURRENCY,
     classification::{classify, may_handle_secrets},
     merging::Change,
     renaming::keep_names,

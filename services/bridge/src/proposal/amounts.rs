@@ -9,16 +9,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use contracts::{
     manifest::{AddedAmount, AmountPointer},
     pointer::join,
+    wording::NO_CURRENCY,
 };
 use serde_json::Value;
 
 use super::{
+    named_currency,
     shape::Shape,
     words::{has_any, is_listed, words},
 };
-
-/// The ISO 4217 code for "no currency". It is proposed for an action whose inputs have no currency field.
-pub const NO_CURRENCY: &str = "XXX";
 
 /// The maximum nesting of the main amount, and the maximum number of schemas inspected for other money fields.
 const MAIN_DEPTH_MAX: usize = 3;
@@ -62,6 +61,8 @@ struct Located {
     pointer: String,
     is_minor: bool,
     currency: Option<Currency>,
+    /// The code in the field's name, title or description.
+    named_currency: Option<&'static str>,
 }
 
 #[derive(Clone)]
@@ -102,13 +103,15 @@ pub fn propose(input: &Value) -> Option<AmountPointer> {
         pointer,
         is_minor,
         currency,
+        named_currency,
     } = main.located;
     let mut amount = AmountPointer {
         minor: is_minor.then(|| pointer.clone()),
         decimal: (!is_minor).then_some(pointer),
-        default_currency: currency
-            .as_ref()
-            .map_or(Some(NO_CURRENCY.to_owned()), |it| it.default.clone()),
+        default_currency: match &currency {
+            Some(field) => field.default.clone(),
+            None => Some(named_currency.unwrap_or(NO_CURRENCY).to_owned()),
+        },
         currency: currency.map(|it| it.pointer),
         plus,
         unknown_if: BTreeSet::new(),
@@ -215,7 +218,12 @@ fn additions(main: &Candidate<'_>) -> Vec<AddedAmount> {
             is_scalar(&field).then(|| locate_scalar(pointer, name, &field, None))
         };
         // A unit that differs from the main amount's is more likely a wrong guess than a fact.
-        if let Some(located) = located.filter(|it| it.is_minor == main.located.is_minor) {
+        let is_alike = |it: &Located| {
+            it.is_minor == main.located.is_minor
+                && (named_currency::in_name(name))
+                    .is_none_or(|it| Some(it) == main.located.named_currency)
+        };
+        if let Some(located) = located.filter(is_alike) {
             added.push(AddedAmount {
                 minor: located.is_minor.then(|| located.pointer.clone()),
                 decimal: (!located.is_minor).then_some(located.pointer),
@@ -286,7 +294,7 @@ fn is_scalar(field: &Shape<'_>) -> bool {
 }
 
 fn is_amount(name: &str, field: &Shape<'_>, has_currency: bool) -> bool {
-    let name = words(name).concat();
+    let name = named_currency::other_words(name).concat();
     let is_in = |list: &str| list.split(' ').any(|it| it == name);
     (is_in(AMOUNT_NAMES) || (has_currency && is_in(AMOUNT_NAMES_WITH_CURRENCY))) && is_scalar(field)
 }
@@ -315,7 +323,15 @@ fn locate_scalar(
     let descriptions = field.keyword("description").filter_map(Value::as_str);
     let hints: Vec<String> = descriptions.chain([name]).flat_map(words).collect();
     let kinds = field.types();
-    let is_minor = if kinds.contains(&"integer") {
+    // `amount_usd` is in dollars, whatever a currency field next to it means.
+    let currency = match named_currency::in_name(name) {
+        Some(_) => None,
+        None => currency.cloned(),
+    };
+    let named_currency = named_currency::of(name, field);
+    let is_minor = if kinds.contains(&"integer") && currency.is_none() && named_currency.is_some() {
+        has_any(&hints, "cent minor smallest pence")
+    } else if kinds.contains(&"integer") {
         has_any(&hints, "cent minor") || !has_any(&hints, "dollar euro major")
     } else {
         kinds.contains(&"number") && has_any(&hints, "cent minor")
@@ -323,7 +339,8 @@ fn locate_scalar(
     Located {
         pointer: join(owner, name),
         is_minor,
-        currency: currency.cloned(),
+        currency,
+        named_currency,
     }
 }
 

@@ -19,13 +19,14 @@
 //! * [`caller`]: how a principal calls operations over NATS
 //! * [`size`], [`object`]: size limits for inputs, results and stored payloads
 //! * [`pointer`](mod@pointer): JSON Pointers; [`truncate`]: length limits for untrusted text
-//! * [`wording`]: helpers for user-facing text; [`masked`]: the placeholder for secrets
+//! * [`wording`]: helpers for user-facing text; [`masked`]: the placeholder for secrets; [`currency`]: ISO codes
 
 pub mod batch;
 pub mod bundle;
 pub mod caller;
 pub mod canonical;
 pub mod concurrency;
+pub mod currency;
 pub mod draft;
 pub mod duration;
 pub mod envelope;

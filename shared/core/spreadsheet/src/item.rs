@@ -8,6 +8,8 @@ use contracts::{
     operations::batch::{CellError, PreviewProblem},
     pointer,
 };
+use domain::task::is_iban;
+use policy::effect::normalize_account;
 use serde_json::{Value, json};
 
 use crate::{
@@ -88,7 +90,10 @@ impl Converter<'_> {
             }
         }
         if rejected.errors.is_empty() && rejected.problems.is_empty() {
-            let violations = self.target.violations(&item.value);
+            let mut violations = self.target.violations(&item.value);
+            if compact_ibans(&mut item.value, &violations) {
+                violations = self.target.violations(&item.value);
+            }
             rejected.errors = violations.iter().map(|it| self.explain(row, it)).collect();
         }
         if rejected.errors.is_empty() && rejected.problems.is_empty() {
@@ -198,9 +203,16 @@ impl Converter<'_> {
             mapped.is_some_and(|it| it.cell(row).text.bytes().all(|b| b.is_ascii_digit()));
         let is_minor =
             mapped.is_some_and(|it| it.field.unit.is_some() && it.field.unit != it.notation.unit);
+        let is_wrong_iban = mapped.is_some_and(|it| {
+            it.field.name.to_lowercase().ends_with("iban")
+                && !is_iban(&normalize_account(&it.cell(row).text))
+        });
         let fix = match violation.keyword.as_str() {
             "pattern" | "minLength" if is_digits => {
                 "if leading zeros were lost, format the column as text and enter them again"
+            }
+            "pattern" | "maxLength" if is_wrong_iban => {
+                "this is not a valid IBAN, so check it for typing errors"
             }
             "required" => "enter it, or map a column to it",
             _ if is_minor => "this limit is in the field's unit, not the column's",
@@ -208,6 +220,22 @@ impl Converter<'_> {
         };
         self.error(row, mapped, format!("{}: {fix}", violation.message))
     }
+}
+
+/// Removes the spaces from each valid IBAN that its field rejects as written. Returns whether there was one.
+fn compact_ibans(item: &mut Value, violations: &[SchemaViolation]) -> bool {
+    let mut has_changed = false;
+    for violation in violations {
+        let Some(Value::String(text)) = item.pointer_mut(&violation.path) else {
+            continue;
+        };
+        let account = normalize_account(text);
+        if account != *text && is_iban(&account) {
+            *text = account;
+            has_changed = true;
+        }
+    }
+    has_changed
 }
 
 /// Writes a currency code in the letter case that the field expects.

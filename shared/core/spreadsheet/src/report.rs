@@ -10,7 +10,7 @@ use contracts::{
         Setting, SkippedRow,
     },
     size::INPUT_BYTES_MAX,
-    wording::count,
+    wording::{NO_CURRENCY, count},
 };
 use serde_json::Value;
 
@@ -24,7 +24,7 @@ use crate::{
     role::{self, Role},
     table::Row,
     target::Target,
-    value::display,
+    value::{currency, display, money},
 };
 
 const SAMPLE_ROWS: usize = 5;
@@ -98,6 +98,7 @@ pub fn convert_rows(
             output.bad_rows.push(BadRow { line, errors });
         }
     }
+    check_undeclared_currency(&items, mapping, output);
     if !output.problems.is_empty() {
         return Ok(Vec::new());
     }
@@ -256,6 +257,46 @@ fn add_totals(items: &[(&Row, Item)], target: &Target<'_>, output: &mut PreviewO
     output.totals = totals
         .map(|(currency, minor)| Amount { minor, currency })
         .collect();
+}
+
+/// A tool without a currency receives only the numbers, so all of them must be in the same one.
+fn check_undeclared_currency(
+    items: &[(&Row, Item)],
+    mapping: &Mapping<'_>,
+    output: &mut PreviewOutput,
+) {
+    let mut first_lines = BTreeMap::new();
+    for (row, item) in items {
+        for mapped in &mapping.mapped {
+            let amount = item.amounts.get(&mapped.field.name);
+            if amount.is_some_and(|it| it.currency == NO_CURRENCY) {
+                for marker in money::markers(mapped.cell(row), &mapped.notation) {
+                    first_lines.entry(marker).or_insert(row.line);
+                }
+            }
+        }
+    }
+    // `$` agrees with both `USD` and `CAD`, so the others are compared with the most specific marker.
+    let specific =
+        (first_lines.iter()).min_by_key(|(it, line)| (currency::codes(it).len(), **line));
+    let Some((marker, line)) = specific else {
+        return;
+    };
+    let codes = currency::codes(marker);
+    let differs =
+        |it: &String| it != marker && !currency::codes(it).iter().any(|it| codes.contains(it));
+    match first_lines.iter().find(|(it, _)| differs(it)) {
+        Some((other, other_line)) => {
+            let message = format!(
+                "line {line} is in {marker} and line {other_line} is in {other}, but the tool has no currency: keep \
+                 only the rows in the currency that it uses"
+            );
+            output.problems.push(problem(message, None, &[]));
+        }
+        None => output.warnings.push(format!(
+            "the amounts are in {marker}, but the tool has no currency: check that it uses the same one"
+        )),
+    }
 }
 
 fn duplicate_warning(items: &[(&Row, Item)]) -> Option<String> {

@@ -7,7 +7,7 @@ use contracts::truncate;
 use serde_json::{Map, Value, json};
 
 use super::document::Node;
-use crate::proposal::truncate_text;
+use crate::proposal::{named_currency, truncate_text};
 
 const TYPES: [&str; 7] = [
     "null", "boolean", "integer", "number", "string", "array", "object",
@@ -53,7 +53,16 @@ pub fn translate(
 ) -> Map<String, Value> {
     let mut schema = Map::new();
     schema.extend(types(node).map(|types| ("type".to_owned(), types)));
-    let description = node.text("description").map(truncate_text);
+    // Titles are omitted, unless one states a currency that the description does not.
+    let has_currency = |it: &&str| !named_currency::in_text(it).is_empty();
+    let description = match (
+        node.text("title").filter(has_currency),
+        node.text("description"),
+    ) {
+        (Some(title), Some(text)) if !has_currency(&text) => Some(format!("{title}: {text}")),
+        (title, text) => text.or(title).map(str::to_owned),
+    };
+    let description = description.as_deref().map(truncate_text);
     schema.extend(description.map(|it| ("description".to_owned(), it.into())));
     for (keyword, Node { value, .. }) in node.fields() {
         let mut keyword = keyword;

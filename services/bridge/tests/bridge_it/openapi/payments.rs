@@ -145,3 +145,58 @@ fn verbs_and_summaries_determine_the_effect() {
         );
     }
 }
+
+#[test]
+fn a_currency_that_the_amount_field_states_is_the_default() {
+    let number = |keyword: &str, text: &str| json!({ "type": "number", keyword: text });
+    let whole = |text: &str| json!({ "type": "integer", "description": text });
+    for (name, field, unit, currency) in [
+        (
+            "amount",
+            number("description", "Amount in EUR, e.g. 12.50"),
+            "decimal",
+            "EUR",
+        ),
+        ("amount", number("title", "Amount (CHF)"), "decimal", "CHF"),
+        ("amount_usd", typed("number"), "decimal", "USD"),
+        ("amountInGbp", typed("string"), "decimal", "GBP"),
+        ("amount_usd_cents", typed("integer"), "minor", "USD"),
+        ("amount", whole("Amount in EUR"), "decimal", "EUR"),
+        (
+            "amount",
+            whole("In the smallest unit of EUR"),
+            "minor",
+            "EUR",
+        ),
+        (
+            "amount",
+            number("description", "In EUR or USD"),
+            "decimal",
+            "XXX",
+        ),
+        (
+            "amount",
+            number("description", "In the account's currency, e.g. USD"),
+            "decimal",
+            "XXX",
+        ),
+        (
+            "amount",
+            number("description", "Try to pay ALL of it"),
+            "decimal",
+            "XXX",
+        ),
+    ] {
+        check_amount(
+            &posting("/payments", &json!({ name: field })),
+            &json!({ unit: format!("/body/{name}"), "defaultCurrency": currency }),
+        );
+    }
+    check_amount(
+        &posting(
+            "/payments",
+            &json!({ "amount_usd": typed("number"), "currency": typed("string") }),
+        ),
+        &json!({ "decimal": "/body/amount_usd", "defaultCurrency": "USD" }),
+    );
+}

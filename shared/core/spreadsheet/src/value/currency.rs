@@ -1,14 +1,8 @@
 //! Currency codes and symbols.
 
-/// The ISO 4217 codes in use.
-const CODES: &str = "AED AFN ALL AMD ANG AOA ARS AUD AWG AZN BAM BBD BDT BGN BHD BIF BMD BND BOB BRL BSD BTN BWP BYN \
-    BZD CAD CDF CHF CLF CLP CNY COP CRC CUP CVE CZK DJF DKK DOP DZD EGP ERN ETB EUR FJD FKP GBP GEL GHS GIP GMD GNF GTQ \
-    GYD HKD HNL HTG HUF IDR ILS INR IQD IRR ISK JMD JOD JPY KES KGS KHR KMF KPW KRW KWD KYD KZT LAK LBP LKR LRD LSL LYD \
-    MAD MDL MGA MKD MMK MNT MOP MRU MUR MVR MWK MXN MYR MZN NAD NGN NIO NOK NPR NZD OMR PAB PEN PGK PHP PKR PLN PYG QAR \
-    RON RSD RUB RWF SAR SBD SCR SDG SEK SGD SHP SLE SOS SRD SSP STN SYP SZL THB TJS TMT TND TOP TRY TTD TWD TZS UAH UGX \
-    USD UYU UZS VES VND VUV WST XAF XCD XCG XOF XPF YER ZAR ZMW ZWG";
+use contracts::currency::known_code;
 
-/// Returns the currencies that a code or a symbol can mean.
+/// Returns the currencies that a code or a symbol can mean, the most common one first.
 pub fn codes(marker: &str) -> Vec<&'static str> {
     let marker = marker.trim_end_matches('.').to_uppercase();
     let codes = match marker.as_str() {
@@ -30,8 +24,7 @@ pub fn codes(marker: &str) -> Vec<&'static str> {
         "KČ" => "CZK",
         "FR" => "CHF",
         "KR" => "SEK NOK DKK ISK",
-        code if code.len() == 3 => return CODES.split(' ').filter(|it| *it == code).collect(),
-        _ => return Vec::new(),
+        code => return known_code(code).into_iter().collect(),
     };
     codes.split(' ').collect()
 }

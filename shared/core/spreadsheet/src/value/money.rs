@@ -3,7 +3,7 @@
 use contracts::{
     facts::Amount,
     operations::batch::{AmountUnit, DecimalMark, Setting},
-    wording::{format_money, minor_digits},
+    wording::{NO_CURRENCY, format_money, minor_digits},
 };
 use serde_json::Value;
 
@@ -31,15 +31,8 @@ pub fn convert(
     let Some(currency) = currency else {
         return Ok((without_currency(number, field, notation)?, None));
     };
-    for marker in [currency_of(cell), notation.header_currency.clone()]
-        .into_iter()
-        .flatten()
-    {
-        if !currency::codes(&marker).contains(&currency) {
-            return invalid(format!(
-                "the amount is in {marker}, but the call is in {currency}: correct the amount or the currency"
-            ));
-        }
+    for marker in markers(cell, notation) {
+        check_marker(&marker, currency, field)?;
     }
     let digits = minor_digits(currency);
     check_text(cell, notation, digits)?;
@@ -82,6 +75,33 @@ pub fn convert(
     Ok((value, Some(amount)))
 }
 
+/// Returns the currency symbols and codes in a cell and in its header.
+pub fn markers(cell: &Cell, notation: &Notation) -> impl Iterator<Item = String> + use<> {
+    [currency_of(cell), notation.header_currency.clone()]
+        .into_iter()
+        .flatten()
+}
+
+/// A tool without a currency accepts any marker, unless that changes what a minor unit is.
+fn check_marker(marker: &str, currency: &str, field: &Field) -> Result<(), Unread> {
+    let codes = currency::codes(marker);
+    if currency != NO_CURRENCY {
+        if codes.contains(&currency) {
+            return Ok(());
+        }
+        return invalid(format!(
+            "the amount is in {marker}, but the call is in {currency}: correct the amount or the currency"
+        ));
+    }
+    let digits = codes.first().map(|it| minor_digits(it));
+    if field.unit == Some(AmountUnit::Minor) && digits != Some(minor_digits(NO_CURRENCY)) {
+        return invalid(format!(
+            "the tool has no currency, so {marker} cannot be converted to its minor units: set its `defaultCurrency`"
+        ));
+    }
+    Ok(())
+}
+
 fn without_currency(number: Decimal, field: &Field, notation: &Notation) -> Result<Value, Unread> {
     match notation.unit {
         None => Err(unit_question("", "")),
@@ -115,7 +135,10 @@ fn looks_major(cell: &Cell) -> bool {
 
 /// Rejects the notations that are acceptable for other numbers, but are probably mistakes in an amount.
 fn check_text(cell: &Cell, notation: &Notation, digits: usize) -> Result<(), Unread> {
-    let (CellKind::Text, Some(written)) = (&cell.kind, WrittenNumber::parse(&cell.text)) else {
+    if !matches!(cell.kind, CellKind::Text) {
+        return Ok(());
+    }
+    let Some(written) = WrittenNumber::parse(&cell.text) else {
         return Ok(());
     };
     if written.may_be_rounded(digits) {
@@ -134,6 +157,9 @@ fn check_text(cell: &Cell, notation: &Notation, digits: usize) -> Result<(), Unr
 fn amount(minor: Option<Decimal>, currency: &str) -> Result<Amount, Unread> {
     let minor = match minor.map(Decimal::integer) {
         Some(Some(minor)) if minor <= MINOR_MAX => i64::try_from(minor).ok(),
+        Some(None) if currency == NO_CURRENCY => {
+            return invalid("the amount has more than 2 decimal places: round it");
+        }
         Some(None) => {
             return invalid(format!(
                 "{currency} has {} decimal places: round the amount",

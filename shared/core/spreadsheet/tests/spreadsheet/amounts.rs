@@ -266,3 +266,41 @@ fn a_mistyped_amount_is_not_reported_as_a_missing_currency() {
         "#]],
     );
 }
+
+#[test]
+fn a_tool_without_a_currency_takes_a_file_in_one_currency() {
+    check(
+        "note;amount\na;1.250,50 €\nb;3,00 EUR\nc;4,00\n",
+        json!({ "tool": "bank/supplier" }),
+        expect![[r#"
+            {"amount":1250.5,"note":"a"}
+            {"amount":3,"note":"b"}
+            {"amount":4,"note":"c"}
+            total 1257.50
+            warning: the amounts are in €, but the tool has no currency: check that it uses the same one
+        "#]],
+    );
+}
+
+#[test]
+fn a_tool_without_a_currency_takes_no_mix_of_currencies() {
+    check(
+        "note,amount\na,$1.00\nb,2.00 USD\nc,3.00 CAD\n",
+        json!({ "tool": "bank/supplier", "skipBadRows": true }),
+        expect![[r#"
+            problem: line 3 is in USD and line 4 is in CAD, but the tool has no currency: keep only the rows in the currency that it uses
+        "#]],
+    );
+}
+
+#[test]
+fn yen_are_not_multiplied_for_a_tool_without_a_currency() {
+    check(
+        "to,amount\na,¥1250\n",
+        json!({ "tool": "bank/tip" }),
+        expect![[r#"
+            bad 2 ["amount", "¥1250"]: the tool has no currency, so ¥ cannot be converted to its minor units: set its `defaultCurrency`
+            problem: no row is valid: check the columns
+        "#]],
+    );
+}

@@ -46,12 +46,17 @@ impl Bank {
                 "sendAt": { "type": "string", "format": "date-time" }, "extra": { "type": "object" },
             },
         });
+        let supplier = json!({ "properties": {
+            "iban": { "type": "string", "pattern": "^DE\\d{20}$" }, "amount": { "type": "number" }, "note": text,
+        } });
         let row = json!({ "type": "object", "required": ["to", "sum"], "properties": { "to": text, "sum": { "type": "integer" } } });
         let with = json!({ "account": { "$item": "/to" }, "amount": { "$item": "/sum" }, "currency": { "$param": "/currency" } });
         let metadata = json!({
             "actions": {
                 "pay": action(pay, json!({ "minor": "/amount", "currency": "/currency", "defaultCurrency": "EUR" })),
                 "refund": action(json!({ "properties": { "order": text, "amount": { "type": "integer" } } }), json!({ "minor": "/amount", "defaultCurrency": "EUR" })),
+                "supplier": action(supplier, json!({ "decimal": "/amount", "defaultCurrency": "XXX" })),
+                "tip": action(json!({ "properties": { "to": text, "amount": { "type": "integer" } } }), json!({ "minor": "/amount", "defaultCurrency": "XXX" })),
                 "bulk": action(json!({ "type": "object" }), json!({ "minor": "/lines/*/sum", "defaultCurrency": "EUR" })),
                 "transfer": action(transfer, json!({ "decimal": "/value", "currency": "/currency" })),
             },

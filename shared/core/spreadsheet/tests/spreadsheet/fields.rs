@@ -182,3 +182,22 @@ fn a_cell_is_data_and_never_a_binding() {
         "#]],
     );
 }
+
+#[test]
+fn a_valid_iban_loses_its_spaces_only_if_its_field_rejects_them() {
+    check(
+        "iban,amount,note\n\
+         DE89 3704 0044 0532 0130 00,1,DE89 3704 0044 0532 0130 00\n\
+         de02\u{a0}1203 0000 0000 2020 51,2,\n\
+         DE89 3704 0044 0532 0130 01,3,\n\
+         GB82 WEST 1234 5698 7654 32,4,\n",
+        json!({ "tool": "bank/supplier", "skipBadRows": true }),
+        expect![[r#"
+            {"iban":"DE89370400440532013000","amount":1,"note":"DE89 3704 0044 0532 0130 00"}
+            {"iban":"DE02120300000000202051","amount":2}
+            total 3.00
+            bad 4 ["iban", "DE89 3704 0044 0532 0130 01"]: value does not match "^DE\d{20}$": this is not a valid IBAN, so check it for typing errors
+            bad 5 ["iban", "GB82 WEST 1234 5698 7654 32"]: value does not match "^DE\d{20}$": correct the value
+        "#]],
+    );
+}

@@ -4,12 +4,13 @@ use std::collections::BTreeMap;
 
 use bridge::{
     file::Tools,
-    proposal::{Change, DiscoveredActions, NO_CURRENCY, Note, Revision, may_handle_secrets},
+    proposal::{Change, DiscoveredActions, Note, Revision, may_handle_secrets},
 };
 use contracts::{
     ids::ActionName,
     manifest::{ActionDefinition, AmountPointer, DeclaredRisk, Effect, OPEN_WORLD},
     truncate,
+    wording::NO_CURRENCY,
 };
 use serde_json::{Value, json};
 use terminal::{
