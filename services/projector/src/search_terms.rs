@@ -136,8 +136,19 @@ fn leading_words(text: &str) -> &str {
     start.rsplit_once(char::is_whitespace).unwrap_or_default().0
 }
 
+/// Returns every amount that a search can mean. `4.800` is 4.8 in English and 4800 in German.
+pub fn amount_readings(text: &str) -> Vec<String> {
+    let text = text.replace(char::is_whitespace, " ").replace('’', "'");
+    let is_group = |it: &str| it.bytes().take_while(u8::is_ascii_digit).count() == 3;
+    let mut readings = Vec::from_iter(amount_term(&text));
+    if text.contains('.') && !text.contains(',') && text.split('.').skip(1).all(is_group) {
+        readings.extend(amount_term(&text.replace('.', "")));
+    }
+    readings
+}
+
 /// Normalizes an amount with an optional currency. `1,250.50 EUR` and `eur 1.250,5` both become `1250p5 eur`.
-pub fn amount_term(text: &str) -> Option<String> {
+fn amount_term(text: &str) -> Option<String> {
     let currency: String = text.chars().filter(char::is_ascii_alphabetic).collect();
     let number = text.trim_matches(|it: char| it.is_ascii_alphabetic() || " $€£¥".contains(it));
     let is_number = number.starts_with(|it: char| it.is_ascii_digit())
@@ -172,6 +183,23 @@ mod tests {
         for text in ["order 12", "12-3", "EUR", ""] {
             assert_eq!(amount_term(text), None, "{text}");
         }
+    }
+
+    #[test]
+    fn a_point_in_a_search_may_separate_thousands() {
+        let indexed = amount_term("4800.00").unwrap();
+        for text in [
+            "4.800",
+            "4.800,00",
+            "4,800",
+            "4.800 €",
+            "4\u{202f}800,00\u{a0}€",
+        ] {
+            assert!(amount_readings(text).contains(&indexed), "{text}");
+        }
+        assert_eq!(amount_readings("4.800 kwd"), ["4p8 kwd", "4800p kwd"]);
+        assert_eq!(amount_readings("48.00"), ["48p "]);
+        assert!(amount_readings("1.234.567").contains(&"1234567p ".to_owned()));
     }
 
     #[test]

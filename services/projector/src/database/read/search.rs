@@ -4,7 +4,7 @@ use contracts::{facts::Actor, ids::WorkspaceId};
 use sqlx::{QueryBuilder, Sqlite};
 
 use super::push_owner;
-use crate::{database::write::normalize_for_search, search_terms::amount_term};
+use crate::{database::write::normalize_for_search, search_terms::amount_readings};
 
 /// A shorter prefix would match unrelated executions whenever somebody searches for a number.
 const ID_CHARS_MIN: usize = contracts::ids::ExecutionId::SHORT_CHARS;
@@ -44,10 +44,16 @@ pub(super) fn push_search(
             .push(" AND ")
             .push_bind(format!("{text}~"));
     }
-    let terms = match amount_term(&text) {
+    let amounts: Vec<_> = amount_readings(&text).iter().map(|it| phrase(it)).collect();
+    let terms = if amounts.is_empty() {
+        format!("inputs: {} *", phrase(&text))
+    } else {
         // As a prefix, 25 would also find 2500.
-        Some(amount) => format!("inputs: {} OR amounts: {}", phrase(&text), phrase(&amount)),
-        None => format!("inputs: {} *", phrase(&text)),
+        format!(
+            "inputs: {} OR amounts: ({})",
+            phrase(&text),
+            amounts.join(" OR ")
+        )
     };
     query
         .push(" UNION ALL SELECT rowid FROM search_terms WHERE search_terms MATCH ")
