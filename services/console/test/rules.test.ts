@@ -21,7 +21,7 @@ const RULES: [Rule, string][] = [
       when: { code: ['7', 'a, b'], size: { min: 0.25, max: 9 } },
       agent: ['bot'],
     },
-    'Deny calls to any tool of files or mail/send* when code is 7 or a, b and size is at least 1 and size is at most 9 and the agent is bot',
+    'Deny calls to any tool of files or mail/send* when code is 7 or a, b and size is at least 0.25 and size is at most 9 and the agent is bot',
   ],
 ];
 
