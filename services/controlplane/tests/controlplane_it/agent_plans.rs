@@ -191,6 +191,28 @@ async fn an_operator_supplies_an_output_only_if_a_step_reads_it() {
     resolve(id(&unknown), "a").stderr_has("/output/text");
     assert_eq!(office.calls().len(), 2);
 
+    for (when, is_read) in [("steps.a.output.text == 'ok'", true), ("1 < 2", false)] {
+        let plan = json!({ "steps": [
+            { "id": "a", "uses": "office__set", "with": { "reply": "crash", "case": when } },
+            { "id": "b", "uses": "office__set", "with": {}, "needs": ["a"], "when": when },
+        ] });
+        let unknown = agent.submit_plan(when, &plan).await;
+        let resolved = resolve(id(&unknown), "a");
+        if is_read {
+            resolved.stderr_has("/output/text");
+        } else {
+            resolved.exits(0);
+        }
+    }
+    let until = "output.text == steps.a.output.text";
+    let poll = json!({ "until": until, "intervalMs": 1000, "maxPolls": 2 });
+    let plan = json!({ "steps": [
+        { "id": "a", "uses": "office__set", "with": { "reply": "crash", "case": "poll" } },
+        { "id": "b", "uses": "office__get", "with": {}, "poll": poll },
+    ] });
+    let unknown = agent.submit_plan("Poll it", &plan).await;
+    resolve(id(&unknown), "a").stderr_has("/output/text");
+
     let (eager, arguments) = (office.agent(0).await, json!({ "reply": "crash" }));
     let typed = pending(&eager.call("office__send_typed", arguments.clone()).await);
     eager.wait_until_blocked(&typed).await;

@@ -314,6 +314,11 @@ impl Rules {
         self.0 >= 4
     }
 
+    /// Rules 4 and later require an operator to supply an output that the `until` of a poll reads.
+    pub const fn require_polled_outputs(self) -> bool {
+        self.0 >= 4
+    }
+
     /// Returns the evaluator version that new plans record for their conditions.
     pub const fn condition_engine(self) -> u32 {
         if self.0 < 3 { 1 } else { CONDITION_ENGINE }

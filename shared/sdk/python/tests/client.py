@@ -3,6 +3,7 @@
 import asyncio
 import os
 import sys
+from unittest import TestCase
 
 import httpx
 from control_plane import AsyncControlPlane, ControlPlane, ExecutionFailed, Refused, StillRunning
@@ -31,6 +32,15 @@ def loses_answers() -> None:
         assert plane.wait(plane.submit("Say it once", draft=HELLO)).outputs == {"say": {"message": "hello"}}
         assert "/v1/intent.submit" in lost
         assert plane.ask("execution.list", {"text": "say it once"})["total"] == 1
+
+
+def warns_of_an_omitted_output() -> None:
+    steps = [{"id": "call", "resolved": {"resolution": "done"}}]
+    told = {"execution": {"status": "completed", "steps": steps}, "values": [{"stepId": "call", "output": {}}]}
+    http = httpx.Client(transport=httpx.MockTransport(lambda _: httpx.Response(200, json=told)))
+    with ControlPlane(http=http) as plane, TestCase().assertLogs("control_plane") as logs:
+        assert plane.wait("resolved").outputs == {"call": {}}
+    assert "took effect, but its response was lost" in logs.output[0]
 
 
 def is_refused(plane: ControlPlane) -> None:
@@ -100,6 +110,7 @@ def main() -> None:
             return
         submits(plane)
         loses_answers()
+        warns_of_an_omitted_output()
         is_refused(plane)
         calls_tools(plane)
     asyncio.run(all_of_it(os.environ["APPROVER_TOKEN"]))

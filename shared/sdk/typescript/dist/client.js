@@ -1,6 +1,7 @@
 import { ControlPlaneError, ExecutionFailed, Refused, StillRunning, Unreachable } from './errors.js';
 import { parseExact, stringifyExact } from './json.js';
 import { argumentsOf, asData, hexadecimal, toolsOf, usesOf } from './tools.js';
+import { warnIfOmitted } from './values.js';
 /** The response timeout. Some operations wait up to 10 s for another service's decision. */
 const ANSWERED_WITHIN_MS = 30_000;
 /** A feed sends data every 15 s, so a longer silence means that the connection is lost. */
@@ -301,5 +302,9 @@ function outcomeOf({ execution, values = [] }) {
     const outputs = Object.fromEntries(done.map((step) => [step.stepId, step.output]));
     if (execution.status !== 'completed')
         throw new ExecutionFailed(execution, outputs);
+    for (const { id, resolved } of execution.steps ?? []) {
+        if (resolved?.resolution === 'done')
+            warnIfOmitted(`step ${id} of execution ${execution.executionId}`, outputs[id]);
+    }
     return { execution, outputs };
 }

@@ -3,7 +3,7 @@ import { ControlPlaneError, Refused } from './errors.js';
 import { parseExact, stringifyExact } from './json.js';
 import { CORRECTED, modelOutput, NOT_RUN, NOT_RUN_AGAIN } from './model-output.js';
 import { hexadecimal } from './tools.js';
-import { isEqual, isStream, isThenable, isUnfinished, snapshot } from './values.js';
+import { isEqual, isStream, isThenable, isUnfinished, snapshot, warnIfOmitted, } from './values.js';
 const WAIT_MS_MAX = 15_000;
 /** The longest wait of one request if the call can be aborted. */
 const ABORTABLE_WAIT_MS = 1000;
@@ -32,6 +32,7 @@ export function govern(plane, skillKey, tools, { waitMs = 120_000, throws = fals
             const request = { skillKey, action, inputs, token, proposal: await proposalOf(tools) };
             const response = await authorize(plane, request, waitMs, options?.abortSignal);
             if (response.decision === 'completed') {
+                warnIfOmitted(`execution ${response.executionId}`, response.output);
                 const note = `${NOT_RUN_AGAIN}${response.reason}.`;
                 return throws ? response.output : { note, result: response.output };
             }

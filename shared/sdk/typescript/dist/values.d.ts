@@ -15,3 +15,5 @@ export declare function isUnfinished(result: unknown, seen?: Set<unknown>): bool
 export declare function isThenable(value: unknown): value is PromiseLike<unknown>;
 /** Returns whether iterating runs the tool's work, as with a generator. */
 export declare function isStream(value: unknown): value is AsyncIterable<unknown> | Iterable<unknown>;
+/** An operator can confirm a call without its output. An error would invite the caller to repeat the call. */
+export declare function warnIfOmitted(subject: string, output: unknown): void;

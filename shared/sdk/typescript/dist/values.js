@@ -92,3 +92,9 @@ function isPlain(value) {
 function unsupported(path, problem) {
     return new TypeError(`cannot govern \`${path}\`: ${problem}, so an approver could not see it. Keep the input as JSON, and convert it in \`execute\``);
 }
+/** An operator can confirm a call without its output. An error would invite the caller to repeat the call. */
+export function warnIfOmitted(subject, output) {
+    if (!output || typeof output !== 'object' || Array.isArray(output) || Object.keys(output).length > 0)
+        return;
+    console.warn(`${subject} took effect, but its response was lost, so its output is empty and may not match its schema`);
+}

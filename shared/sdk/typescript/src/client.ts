@@ -2,6 +2,7 @@ import { ControlPlaneError, ExecutionFailed, Refused, StillRunning, Unreachable 
 import { parseExact, stringifyExact } from './json.js';
 import type { ApprovalSummary, ExecutionRecord, Mode, Operations, Problem, Status } from './operations.js';
 import { argumentsOf, asData, hexadecimal, type Tool, toolsOf, usesOf } from './tools.js';
+import { warnIfOmitted } from './values.js';
 
 /** The response timeout. Some operations wait up to 10 s for another service's decision. */
 const ANSWERED_WITHIN_MS = 30_000;
@@ -385,5 +386,9 @@ function outcomeOf({ execution, values = [] }: Output<'execution.get'>): Outcome
   const done = values.filter((step) => 'output' in step);
   const outputs = Object.fromEntries(done.map((step) => [step.stepId, step.output]));
   if (execution.status !== 'completed') throw new ExecutionFailed(execution, outputs);
+  for (const { id, resolved } of execution.steps ?? []) {
+    if (resolved?.resolution === 'done')
+      warnIfOmitted(`step ${id} of execution ${execution.executionId}`, outputs[id]);
+  }
   return { execution, outputs };
 }

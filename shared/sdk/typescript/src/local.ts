@@ -6,7 +6,15 @@ import { parseExact, stringifyExact } from './json.js';
 import { CORRECTED, modelOutput, NOT_RUN, NOT_RUN_AGAIN, type ToModelOutput } from './model-output.js';
 import type { Operations } from './operations.js';
 import { hexadecimal } from './tools.js';
-import { isEqual, isStream, isThenable, isUnfinished, type Snapshot, snapshot } from './values.js';
+import {
+  isEqual,
+  isStream,
+  isThenable,
+  isUnfinished,
+  type Snapshot,
+  snapshot,
+  warnIfOmitted,
+} from './values.js';
 
 const WAIT_MS_MAX = 15_000;
 /** The longest wait of one request if the call can be aborted. */
@@ -70,6 +78,7 @@ export function govern<Tools extends Record<string, LocalTool>>(
       const request = { skillKey, action, inputs, token, proposal: await proposalOf(tools) };
       const response = await authorize(plane, request, waitMs, options?.abortSignal);
       if (response.decision === 'completed') {
+        warnIfOmitted(`execution ${response.executionId}`, response.output);
         const note = `${NOT_RUN_AGAIN}${response.reason}.`;
         return throws ? response.output : { note, result: response.output };
       }

@@ -40,6 +40,21 @@ async function losesAnswers() {
   assert.equal((await plane.ask('execution.list', { text: 'say this once' })).total, 1);
 }
 
+async function warnsOfAnOmittedOutput() {
+  const steps = [{ id: 'call', resolved: { resolution: 'done' } }];
+  const told = { execution: { status: 'completed', steps }, values: [{ stepId: 'call', output: {} }] };
+  const { fetch } = globalThis;
+  const { warn } = console;
+  const warnings: string[] = [];
+  globalThis.fetch = async () => Response.json(told);
+  console.warn = (text) => warnings.push(text);
+  const { outputs } = await plane.wait('resolved');
+  globalThis.fetch = fetch;
+  console.warn = warn;
+  assert.deepEqual(outputs, { call: {} });
+  assert.match(warnings.join(), /took effect, but its response was lost/);
+}
+
 async function isRefused() {
   const execution = await plane.submit('Do nothing', { draft: faulty });
   await assert.rejects(plane.wait(execution), (error) => {
@@ -100,6 +115,7 @@ if (about) {
 } else {
   await submits();
   await losesAnswers();
+  await warnsOfAnOmittedOutput();
   await isRefused();
   await callsTools();
   await passesValuesUnchanged();

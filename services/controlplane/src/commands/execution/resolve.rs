@@ -22,8 +22,7 @@ pub struct Args {
     #[command(flatten)]
     what: ResolutionArgs,
     /// With `--done`, the step's output: a file, `-` for standard input, or JSON. The output must match the
-    /// action's output schema. Required if another step reads this output, or if any other step has a `when`
-    /// condition
+    /// action's output schema. Required if another step reads this output
     #[arg(long, value_name = "FILE|JSON", requires = "done")]
     output: Option<String>,
     /// Only record the outcome, and leave the failed execution stopped

@@ -5,6 +5,7 @@ a few lines.
 """
 
 import json
+import logging
 import os
 import random
 import time
@@ -19,12 +20,16 @@ from .tools import Tool, arguments_of, as_data, tools, uses_of
 
 T = TypeVar("T")
 
+log = logging.getLogger("control_plane")
+
 # The response timeout. Some operations wait up to 10 s for another service's decision.
 ANSWERED_WITHIN_S = 30.0
 # A feed sends data every 15 s, so a longer silence means that the connection is lost.
 FEED_SILENCE_S = 45.0
 # How long the submission of a call waits for its result, before the client follows the feed instead.
 SUBMIT_WAIT_S = 1.0
+# Raising an error instead would invite the caller to repeat a call that took effect.
+WITHOUT_OUTPUT = "took effect, but its response was lost, so its output is empty and may not match its schema"
 # HTTP statuses of transient errors.
 PASSING = {429, 502, 503, 504}
 ENDED = {"completed", "failed", "rejected", "corrupt"}
@@ -150,6 +155,9 @@ class Flows:
         outputs = {step["stepId"]: step["output"] for step in told.get("values", []) if "output" in step}
         if execution["status"] != "completed":
             raise ExecutionFailed(execution, outputs)
+        for step in execution.get("steps", []):
+            if "resolved" in step and step["resolved"]["resolution"] == "done" and outputs.get(step["id"]) == {}:
+                log.warning("step %s of execution %s %s", step["id"], execution_id, WITHOUT_OUTPUT)
         return Outcome(execution, outputs)
 
     def _follow(self, execution_id: str, feed: Feed, until: float | None) -> Flow[bool]:

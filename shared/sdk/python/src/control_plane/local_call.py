@@ -18,7 +18,7 @@ import httpx
 
 from .client import AsyncControlPlane, ControlPlane
 from .errors import ControlPlaneError, Refused
-from .flows import Flow, Flows
+from .flows import WITHOUT_OUTPUT, Flow, Flows
 from .frameworks import Caller
 from .masking import Masking
 from .results import find_unfinished, is_async_stream, is_stream, output_of
@@ -143,6 +143,8 @@ class LocalCall:
         reason = self._masking.text(response["reason"])
         if response["decision"] == "completed":
             output = response.get("output")
+            if output == {}:
+                log.warning("execution %s %s", response["executionId"], WITHOUT_OUTPUT)
             message = f"The call was not run again: {reason}. Its result: {json.dumps(output)}"
             return output if self._settings.raises else self._caller.note(message)
         message = f"The call was not run: {reason.rstrip('.')}."

@@ -1,7 +1,9 @@
 //! Resolving a step: an operator records its outcome, during a rollback or after the run has failed.
 
+use std::collections::BTreeSet;
+
 use compiler::{
-    binding,
+    binding, condition,
     rules::Rules,
     schema::findings::{self, INVALID_VALUE},
 };
@@ -199,17 +201,21 @@ pub fn check_stays_stopped(known: &ExecutionState) -> Result<(), Rejection> {
 /// Returns whether an output is empty and no other step can read it. In that case the operator does not have to
 /// supply one.
 fn is_omitted(known: &ExecutionState, id: &StepId, output: &Value) -> bool {
+    let item = known.item_ref(id);
+    let has_batch = |steps: &BTreeSet<StepId>| item.iter().any(|it| steps.contains(&it.batch));
     let may_read = |step: EffectiveStep<'_>| {
-        let is_conditional = step.planned.when.is_some()
-            && step.planned.id != *id
-            && !step.state.is_some_and(Step::is_started_batch);
+        let mut conditions = Vec::new();
+        if !step.state.is_some_and(Step::is_started_batch) {
+            conditions.extend(&step.planned.when);
+        }
+        if known.rules.require_polled_outputs() {
+            conditions.extend(step.planned.poll.iter().map(|it| &it.until));
+        }
+        let mut parsed = conditions.iter().flat_map(|it| condition::parse(&it.cel));
         let sources = step.sources();
-        is_conditional
+        parsed.any(|it| it.outputs.contains(id) || has_batch(&it.outputs))
             || sources.contains(id)
-            || (step.planned.undoes.is_none()
-                && known
-                    .item_ref(id)
-                    .is_some_and(|it| sources.contains(&it.batch)))
+            || (step.planned.undoes.is_none() && has_batch(&sources))
     };
     output.as_object().is_some_and(serde_json::Map::is_empty)
         && !known.effective_steps().any(may_read)
