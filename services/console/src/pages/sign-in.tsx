@@ -102,9 +102,8 @@ export function SignIn() {
           <b>Lost your token?</b> Your administrator can issue a new one.
         </p>
         <p>
-          <b>Started this server yourself?</b> <code>controlplane up</code> prints one sign-in link for the
-          approver and one for the administrator. For a new link, run <code>controlplane open --as NAME</code>
-          .
+          <b>Started this server yourself?</b> <code>controlplane up</code> prints a sign-in link for the
+          approver. For the administrator, run <code>controlplane open --as admin</code>.
         </p>
       </details>
     </>

@@ -22,6 +22,13 @@ const OPERATIONS: [(OperationName, Action); 8] = [
     (OperationName::IntentSubmit, Action::Resubmit),
 ];
 
+/// Explanations use the nouns of the API and of the CLI's commands.
+const NOUNS: [(&str, &str); 3] = [
+    (" execution", " request"),
+    (" intent", " request"),
+    (" step", " call"),
+];
+
 pub fn for_call(
     sources: Sources<'_>,
     (step, outcome): (&StepSummary, Outcome),
@@ -96,8 +103,12 @@ pub fn of_explanation(sources: Sources<'_>, explained: &Explained) -> Option<Nex
             .find(|it| it.0.entry().key == operation)
             .map(|it| it.1)
     });
+    let mut text = sources.masked(explained.next.as_ref()?);
+    for (ours, theirs) in NOUNS {
+        text = text.replace(ours, theirs);
+    }
     Some(NextAction {
         action: action.unwrap_or(Action::Investigate),
-        text: plain(&sources.masked(explained.next.as_ref()?)),
+        text: plain(&text),
     })
 }
