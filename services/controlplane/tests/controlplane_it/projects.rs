@@ -462,7 +462,7 @@ async fn everyday_commands_accept_a_prefix_and_never_guess() {
     ]);
     world
         .type_in(&["log", &id[..13]])
-        .stdout_has("shop/drop  rejected by approver");
+        .stdout_has("Drop (shop)  Rejected by approver");
     assert!(shop.calls().is_empty());
 
     let link = world.ask(&["open"])["url"].as_str().unwrap().to_owned();

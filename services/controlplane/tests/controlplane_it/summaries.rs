@@ -148,45 +148,7 @@ async fn each_outcome_names_who_decided_and_why() {
     );
     assert_eq!(done["moved"], json!([{ "minor": 900, "currency": "EUR" }]));
 
-    let waiting = bank.reaches(&large, "waiting").await;
-    assert_eq!(
-        words(&waiting),
-        [
-            "Refund 950.00 EUR to LT60",
-            "Waiting for ann or bob",
-            "The amount is over the 500.00 EUR limit"
-        ]
-    );
-    assert_eq!(waiting["reason"]["parts"][1]["amount"]["minor"], 50_000);
-    assert_eq!(bank.request(&large).await["summary"], waiting);
-    world.ask(
-        &[
-            &["--as", "ann"],
-            &correction(
-                &large,
-                "call",
-                &body("LT61", 60_000).to_string(),
-                "Wrong account",
-            )[..],
-        ]
-        .concat(),
-    );
-    poll("the correction is listed", async || {
-        bank.request(&large).await["summary"]["target"] == "LT61"
-    })
-    .await;
-    assert_eq!(
-        words(&bank.request(&large).await["summary"])[..2],
-        ["Refund 600.00 EUR to LT61", "Waiting for bob"]
-    );
-    world
-        .type_in(&["--as", "bob", "approve", &large, "--yes"])
-        .exits(0)
-        .stdout_has("Refund 600.00 EUR to LT61");
-    assert_eq!(
-        bank.reaches(&large, "done").await["outcomeText"],
-        "Done, approved by bob, corrected by ann"
-    );
+    correct_and_approve(&bank, &large).await;
 
     let denied = bank.reaches(&frozen, "denied").await;
     assert_eq!(
@@ -240,6 +202,49 @@ async fn each_outcome_names_who_decided_and_why() {
 
     assert_other_views(world);
     world.replays_without_differences();
+}
+
+async fn correct_and_approve(bank: &Bank, large: &str) {
+    let world = &bank.world;
+    let waiting = bank.reaches(large, "waiting").await;
+    assert_eq!(
+        words(&waiting),
+        [
+            "Refund 950.00 EUR to LT60",
+            "Waiting for ann or bob",
+            "The amount is over the 500.00 EUR limit"
+        ]
+    );
+    assert_eq!(waiting["reason"]["parts"][1]["amount"]["minor"], 50_000);
+    assert_eq!(bank.request(large).await["summary"], waiting);
+    world.ask(
+        &[
+            &["--as", "ann"],
+            &correction(
+                large,
+                "call",
+                &body("LT61", 60_000).to_string(),
+                "Wrong account",
+            )[..],
+        ]
+        .concat(),
+    );
+    poll("the correction is listed", async || {
+        bank.request(large).await["summary"]["target"] == "LT61"
+    })
+    .await;
+    assert_eq!(
+        words(&bank.request(large).await["summary"])[..2],
+        ["Refund 600.00 EUR to LT61", "Waiting for bob"]
+    );
+    world
+        .type_in(&["--as", "bob", "approve", large, "--yes"])
+        .exits(0)
+        .stdout_has("Refund 600.00 EUR to LT61");
+    assert_eq!(
+        bank.reaches(large, "done").await["outcomeText"],
+        "Done, approved by bob, corrected by ann"
+    );
 }
 
 /// Checks the log, the report, and the list as a reader without payload access sees it.
