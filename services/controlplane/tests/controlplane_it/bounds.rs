@@ -61,7 +61,9 @@ fn probes(schema: &Value) -> Vec<Value> {
 async fn the_enforced_bounds_match_the_published_schemas() {
     let world = World::up().await;
     let mut tried = 0;
-    for operation in OperationName::ALL {
+    // The valid values of a preview's fields depend on its file and on the installed tools.
+    let operations = OperationName::ALL.into_iter();
+    for operation in operations.filter(|it| *it != OperationName::BatchPreview) {
         let schema = operation.entry().input().to_value();
         let validator = jsonschema::validator_for(&schema).unwrap();
         let members = schema["properties"]
