@@ -35,7 +35,7 @@ export function permissions({ approval, mayVote, actorId }: ApprovalSummary, vie
 /** Explains why an approver who is not excluded has no vote on a call. */
 export function noVoteReason({ approval, actorId, actorVia }: ApprovalSummary, viewer: Viewer): string {
   if (!viewer?.grants.includes('execution.approve'))
-    return 'You cannot vote, because you do not have the approver role.';
+    return 'You cannot vote, because you do not have the approver role. Sign in as an approver, or have an administrator give you that role.';
   if ([actorId, actorVia].includes(viewer.id)) return 'You cannot vote on your own request.';
   if (approval.votes.some(({ by, onBehalfOf }) => [by, onBehalfOf].includes(viewer.id)))
     return 'You have already voted.';

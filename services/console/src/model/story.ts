@@ -32,9 +32,9 @@ export function itemizedEntriesOf(execution: Activity): Entry[] {
   });
 }
 
-/** Whether a person must decide or repair something. */
-export const needsAttention = ({ outcome }: CallSummary) =>
-  ['unknown', 'waiting', 'failed'].includes(outcome);
+/** Whether a person must decide or repair something. A failure that someone has resolved needs neither. */
+export const needsAttention = ({ outcome, decidedBy }: CallSummary) =>
+  outcome === 'unknown' || outcome === 'waiting' || (outcome === 'failed' && !decidedBy);
 
 export interface Totals {
   calls: number;

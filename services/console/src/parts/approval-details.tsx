@@ -62,7 +62,7 @@ export function ApprovalDetails({ item, refresh, decision, isOver = false, child
           )}
           <RequestContext item={item} />
           <Budgets item={item} />
-          {!changes && <Consequences item={item} />}
+          {!changes && !isOver && <Consequences item={item} />}
           <Discussion item={item}>{children}</Discussion>
           <TechnicalDetails item={item} />
         </div>

@@ -1,5 +1,6 @@
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import type { Filter } from '../api/activity';
+import { listSkills } from '../api/catalog';
 import { get } from '../api/client';
 import type { Status } from '../api/types';
 import { type CallOutcome, OUTCOME_TONES } from '../model/call';
@@ -93,18 +94,38 @@ export function filterOf(url: URL): Filter {
   };
 }
 
+/** The API filters by the server or skill that provides a tool, so only those are offered. */
+function ToolFilter({ selected }: { selected: string }) {
+  const { value: skills = [] } = useLoad('skills', listSkills);
+  const keys = [...new Set([...skills.map(({ skillKey }) => skillKey), selected])].filter(Boolean);
+  if (keys.length === 0) return null;
+  return (
+    <select
+      class="filter"
+      aria-label="Tools"
+      value={selected}
+      onChange={(event) => setQuery({ skill: event.currentTarget.value || null })}
+    >
+      <option value="">Any tool</option>
+      {keys.map((key) => (
+        <option key={key} value={key}>
+          Tools of {key}
+        </option>
+      ))}
+    </select>
+  );
+}
+
 export function SearchFilters({ url }: { url: URL }) {
   const param = (name: string) => url.searchParams.get(name) ?? '';
   const [text, setText] = useState(param('text'));
   const [requester, setRequester] = useState(param('by'));
-  const [skill, setSkill] = useState(param('skill'));
   // Phones do not have room for all filters at once.
   const [isOpen, open] = useState(['by', 'skill', 'risk', 'since'].some((name) => param(name) !== ''));
   const timer = useRef<ReturnType<typeof setTimeout>>(undefined);
   useLayoutEffect(() => {
     setText(param('text'));
     setRequester(param('by'));
-    setSkill(param('skill'));
   }, [url.search]);
   const soon = (name: string, value: string) => {
     clearTimeout(timer.current);
@@ -136,14 +157,7 @@ export function SearchFilters({ url }: { url: URL }) {
         value={requester}
         onInput={typed('by', setRequester)}
       />
-      <input
-        class="filter"
-        placeholder="Any tool"
-        aria-label="Tool"
-        maxLength={200}
-        value={skill}
-        onInput={typed('skill', setSkill)}
-      />
+      <ToolFilter selected={param('skill')} />
       <select
         class="filter"
         aria-label="Risk"

@@ -153,7 +153,7 @@ async fn each_outcome_names_who_decided_and_why() {
     let denied = bank.reaches(&frozen, "denied").await;
     assert_eq!(
         words(&denied)[1..],
-        ["Denied by rule 1", "Rule 1: This account is frozen"]
+        ["Denied by rule 1", "This account is frozen"]
     );
 
     let failed = bank.reaches(&closed, "failed").await;

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use contracts::{
+    batch::ItemRef,
     events::executor::FailureCode,
     facts::{Eligible, StepVerdict},
     ids::PrincipalId,
@@ -156,7 +157,38 @@ fn policy_reasons(sources: Sources<'_>, step: &StepSummary) -> Reasons {
         Some(_) | None if step.batch.is_some() => reason::split(&joined),
         Some(_) | None => recorded.iter().map(String::as_str).collect(),
     };
-    Reasons::recorded(sources, reasons.into_iter().map(without_item_markers))
+    let reasons = reasons.into_iter().map(without_item_markers);
+    let reasons: Vec<_> = reasons.map(|it| reword(step, it)).collect();
+    Reasons::recorded(sources, reasons.iter().map(String::as_str))
+}
+
+/// Numbers the items of a batch as rows, from 1. Omits the number of a rule that denied the call, which its outcome names.
+fn reword(step: &StepSummary, reason: &str) -> String {
+    if let Some((rule, text)) = reason.split_once(": ")
+        && step.verdict == Some(Verdict::Blocked)
+        && rule
+            .strip_prefix("rule ")
+            .is_some_and(|it| it.parse::<u32>().is_ok())
+    {
+        return text.to_owned();
+    }
+    let row = |name: &str| {
+        let item = ItemRef::parse(&name.parse().ok()?)?;
+        (item.batch == step.id).then(|| format!("row {}", item.index + 1))
+    };
+    // Every second piece is a name.
+    let pieces = reason
+        .split('`')
+        .enumerate()
+        .map(|(index, piece)| match index % 2 {
+            0 => piece.to_owned(),
+            _ => row(piece).unwrap_or_else(|| format!("`{piece}`")),
+        });
+    if step.batch.is_some() {
+        pieces.collect()
+    } else {
+        reason.to_owned()
+    }
 }
 
 /// Shortens a reason that applies to every item of a batch to the reason itself.

@@ -24,13 +24,15 @@ enum Role {
     Destination,
     Recipient,
     Account,
+    Holder,
+    Invoice,
     Location,
     Query,
     Name,
     Id,
 }
 
-const ROLES: [(Role, &str); 8] = [
+const ROLES: [(Role, &str); 10] = [
     (Role::Command, "command cmd sql statement script"),
     (Role::Source, "source src oldpath"),
     (Role::Destination, "destination dest dst newpath"),
@@ -44,7 +46,12 @@ const ROLES: [(Role, &str); 8] = [
         "path paths filepath file files filename url uri directory folder repository repo branch table",
     ),
     (Role::Query, "query q pattern"),
-    (Role::Name, "name key order invoice ticket"),
+    (
+        Role::Holder,
+        "supplier suppliername vendor vendorname payeename recipientname accountholder",
+    ),
+    (Role::Invoice, "invoice invoicenumber invoiceno invoiceid"),
+    (Role::Name, "name key order ticket"),
 ];
 
 /// Names of tools that say no more than "run".
@@ -99,13 +106,18 @@ pub fn template(phrase: &str, action: &ActionDefinition) -> String {
         && let Some(payee) = payee
     {
         text.extend([" to {", &payee.name, "}"]);
+        if is_payment {
+            text.push_str(&payment_details(&inputs));
+        }
     } else if let Some((source, destination)) = find(Role::Source).zip(find(Role::Destination)) {
         text.extend([" {", &source.name, "} to {", &destination.name, "}"]);
     } else {
         let roles = [
             Role::Location,
             Role::Name,
+            Role::Invoice,
             Role::Id,
+            Role::Holder,
             Role::Account,
             Role::Recipient,
         ];
@@ -123,16 +135,29 @@ pub fn template(phrase: &str, action: &ActionDefinition) -> String {
         .unwrap_or_else(|| "Call a tool".to_owned())
 }
 
-/// Returns whether a description is short enough to start a template.
+/// Returns whether a description is a few words that can start a template.
 pub fn is_phrase(text: &str) -> bool {
-    (1..=PHRASE_WORDS_MAX).contains(&words(text).len())
+    let words = words(text);
+    words.len() <= PHRASE_WORDS_MAX && words.first().is_some_and(|it| it.chars().count() > 2)
+}
+
+/// Returns the clauses by which a person recognizes a payment: the holder of the account, and the invoice. They follow the
+/// account, because only the account determines where the money goes.
+fn payment_details(inputs: &[Input]) -> String {
+    let is_holder =
+        |it: &&Input| it.role == Role::Holder || it.name.rsplit('.').next() == Some("name");
+    let holder = inputs.iter().find(is_holder);
+    let invoice = inputs.iter().find(|it| it.role == Role::Invoice);
+    let holder = holder.map(|it| format!(", {{{}}}", it.name));
+    let invoice = invoice.map(|it| format!(" for invoice {{{}}}", it.name));
+    holder.into_iter().chain(invoice).collect()
 }
 
 /// Returns the clause for what a call acts on. An ID needs a noun, unless the phrase ends with it.
 fn introduce(object: &Input, phrase: &[String], is_payment: bool) -> String {
     let field = object.name.rsplit('.').next().unwrap_or_default();
     let mut nouns = words(field);
-    nouns.retain(|it| !is_listed(it, "id ids number name key"));
+    nouns.retain(|it| !is_listed(it, "id ids no number name key"));
     let is_named = |noun: &String| phrase.iter().any(|it| it.trim_end_matches('s') == noun);
     let needs_noun = object.role != Role::Location && !nouns.iter().all(is_named);
     // A single word is a verb, which takes the noun as its object.

@@ -140,6 +140,16 @@ fn the_default_names_the_target_and_never_free_text() {
 }
 
 #[test]
+fn a_payment_names_its_account_before_the_holder_and_the_invoice() {
+    let definition = action("iban invoice_number name", &payment());
+    assert_eq!(
+        proposal::template("pay_supplier", &definition),
+        "Pay supplier {amount} to {iban}, {name} for invoice {invoice_number}"
+    );
+    assert!(proposal::is_phrase("Pay a supplier") && !proposal::is_phrase("P"));
+}
+
+#[test]
 fn the_default_prefers_marked_inputs_and_follows_references() {
     let marked =
         json!({ "sensitiveInputs": { "/guests/*/address": "recipient", "/cc": "recipient" } });

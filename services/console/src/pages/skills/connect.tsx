@@ -122,7 +122,7 @@ export function ConnectTools({ onDone, close }: Props) {
         <TextField
           name="name"
           label="Name"
-          hint="Rules and agents use it. The default comes from the address."
+          hint="Rules and agents use it. Optional if the address has a domain name."
         />
         <div class="settings-pair connect-credential">
           {canHost && (
