@@ -159,7 +159,13 @@ async function writeRules({ page, agent, tokens, call, checkPage }) {
   await checkPage('rollback', page);
   await confirm(page, 'Restore version');
   await history.first().getByText('Restore “Small payments to Ann”').waitFor();
-  assert.equal(await rules.getByRole('listitem').count(), 1);
+  // The rules and the history load separately.
+  const hasRules = async (count) => {
+    const items = rules.getByRole('listitem');
+    await items.nth(count).waitFor({ state: 'detached' });
+    await items.nth(count - 1).waitFor();
+  };
+  await hasRules(1);
   assert.deepEqual((await call(tokens.admin, 'policy.get')).bundle.trust, bundle.trust);
   for (const count of [2, 1]) {
     await button(history.first(), 'Undo…').click();
@@ -168,7 +174,7 @@ async function writeRules({ page, agent, tokens, call, checkPage }) {
       .first()
       .getByText(count === 2 ? 'Restore “Trust acme”' : 'Restore “Small payments to Ann”')
       .waitFor();
-    assert.equal(await rules.getByRole('listitem').count(), count);
+    await hasRules(count);
   }
 
   await page.getByRole('link', { name: 'Agents' }).click();

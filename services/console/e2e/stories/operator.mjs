@@ -76,6 +76,7 @@ await story({
 
     // An unknown payment leads with its sum and with the action that cannot pay twice.
     await page.getByRole('heading', { level: 1, name: '24.50 EUR' }).waitFor();
+    await button(page.locator('.verdict'), 'Resolve…').waitFor();
     assert.deepEqual(await page.locator('.verdict button').allTextContents(), ['Resolve…', 'Retry']);
     assert.equal((await page.locator('main').innerText()).match(/unknown|may already/gi).length, 1);
     await checkPage('execution-unknown', page);
