@@ -13,8 +13,14 @@ const SENTENCE_CHARS_MAX: usize = 300;
 const DETAIL_CHARS_MAX: usize = 600;
 const DETAILS_MAX: usize = 12;
 
-/// How earlier releases recorded the default policy's limit.
-const RECORDED_THRESHOLD: (&str, &str) = ("`large_amount_minor`", "the limit for large payments");
+/// The settings that recorded reasons name, and the words that replace them.
+const SETTINGS: [(&str, &str); 2] = [
+    ("`large_amount_minor`", "the limit for large payments"),
+    (
+        "the execution's mode is `assist`",
+        "this request requires approval for every call",
+    ),
+];
 
 /// What follows these in a reason cites an ID or an error code, which a headline does not need.
 const CITATIONS: [&str; 2] = [", in execution ", ": attempt "];
@@ -106,8 +112,11 @@ pub fn split(text: &str) -> Vec<&str> {
 
 /// Puts the names in a recorded text in quotation marks instead of backticks, and starts it with a capital.
 pub fn plain(text: &str) -> String {
-    let (recorded, words) = RECORDED_THRESHOLD;
-    let text = capitalize(text.trim()).replace(recorded, words);
+    let mut text = text.trim().to_owned();
+    for (recorded, words) in SETTINGS {
+        text = text.replace(recorded, words);
+    }
+    let text = capitalize(&text);
     let pieces = text.split_inclusive('”').map(|piece| {
         let (own, quoted) = piece.split_at(piece.find('“').unwrap_or(piece.len()));
         own.replace('`', "\"") + quoted

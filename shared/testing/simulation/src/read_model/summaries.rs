@@ -98,9 +98,11 @@ fn check_call(call: &CallSummary, events: &[RecordedEvent]) -> Result<(), &'stat
         .filter(|it| it.kind == PartKind::Text)
         .map(|it| &it.text);
     let is_code = |word: &str| word.contains('_') && !word.contains(char::is_lowercase);
-    let is_technical = |text: &String| text.contains('`') || text.split(' ').any(is_code);
+    let is_technical = |text: &String| {
+        text.contains('`') || text.contains("\"assist\"") || text.split(' ').any(is_code)
+    };
     if words.chain([&call.outcome_text]).any(is_technical) {
-        return Err("has a backtick or an error code in a headline");
+        return Err("has a backtick, a mode or an error code in a headline");
     }
     let action = call.next.as_ref().map(|it| it.action);
     if call.outcome == Outcome::Unknown
