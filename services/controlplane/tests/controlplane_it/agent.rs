@@ -161,6 +161,13 @@ impl Office {
         self.bridge = bridge(&self.world);
     }
 
+    /// Restarts the bridge while a call is being retried. A killed bridge could lose an attempt that it has received.
+    pub async fn drain_and_restart_bridge(&mut self) {
+        self.bridge.term();
+        self.bridge.wait(std::time::Duration::from_mins(1)).await;
+        self.bridge = bridge(&self.world);
+    }
+
     /// Installs the tools again as version 2.0.0.
     pub fn upgrade(&self) {
         self.import("2.0.0").exits(0);

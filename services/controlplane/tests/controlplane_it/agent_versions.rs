@@ -52,7 +52,7 @@ async fn a_raised_effect_applies_to_old_versions_and_to_lost_responses() {
     agent
         .wait_until_pending_with(&crash, "does not serve `office@2.0.0`")
         .await;
-    office.restart_bridge().await;
+    office.drain_and_restart_bridge().await;
     let lost = patient.wait_for(&crash).await;
     assert_status(&lost, "unknown");
 
