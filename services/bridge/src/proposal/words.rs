@@ -15,18 +15,9 @@ pub fn is_listed(word: &str, list: &str) -> bool {
         .any(|listed| listed == singular || listed == word)
 }
 
-/// Splits a camel-case name, snake-case name or path into lowercase words.
+/// Splits a camel-case name, snake-case name or path into lowercase words, without digits.
 pub fn words(name: &str) -> Vec<String> {
-    let mut spaced = String::new();
-    let mut follows_lower = false;
-    for c in name.chars() {
-        if c.is_uppercase() && follows_lower {
-            spaced.push(' ');
-        }
-        follows_lower = c.is_lowercase();
-        spaced.push(if c.is_alphabetic() { c } else { ' ' });
-    }
-    spaced.split_whitespace().map(str::to_lowercase).collect()
+    summary::proposal::words(&name.replace(char::is_numeric, " "))
 }
 
 /// Returns the words of a description's first sentence, without HTML tags and articles.
