@@ -402,3 +402,35 @@ async fn a_secret_from_another_call_of_the_task_is_masked_before_it_is_cut() {
         );
     }
 }
+
+#[tokio::test]
+async fn a_rollback_and_a_hold_are_described() {
+    let bank = Bank::open().await;
+    let world = &bank.world;
+    let mut first = refund("first", "AC1", 500);
+    first["compensate"] = json!({ "uses": "bank/refund", "with": body("AC0", 200) });
+    let mut second = refund("second", "closed", 100);
+    second["needs"] = json!(["first"]);
+    let plan = bank.submit(&[first, second]);
+    let failed = bank.reaches(&plan, "failed").await;
+    assert_eq!(failed["moved"][0]["minor"], 300);
+    let calls = bank.get(&plan)["calls"].clone();
+    let outcome = |title: &str| {
+        let mut calls = calls.as_array().unwrap().iter();
+        calls.find(|it| words(it)[0] == title).unwrap()["outcome"].clone()
+    };
+    assert_eq!(outcome("Refund 5.00 EUR to AC1"), "undone");
+    assert_eq!(outcome("Refund 2.00 EUR to AC0 (rollback)"), "done");
+
+    world.ask(&["hold", "place", "--all", "--reason", "Audit"]);
+    let held = bank.submit(&[refund("call", "AC2", 100)]);
+    poll("the call is held", async || {
+        bank.get(&held)["summary"]["outcome"] == "held"
+    })
+    .await;
+    assert_eq!(
+        words(&bank.get(&held)["summary"])[1..],
+        ["Put on hold by admin", "Audit"]
+    );
+    world.replays_without_differences();
+}
