@@ -5,10 +5,12 @@
 //! * [`tools`]: maps the agents' tools to the actions of the skill `coding`
 //! * [`gate`]: opens the task, authorizes calls and reports their results
 //! * [`session`]: the files that connect the events of one session
-//! * [`setup`]: the skill, the policy and the agents' settings
+//! * [`install`]: the skill and the policy
+//! * [`setup`]: the agents' settings
 
 mod event;
 mod gate;
+mod install;
 mod session;
 mod setup;
 mod tools;
@@ -34,7 +36,7 @@ const GRACE: Duration = Duration::from_secs(25);
 #[derive(Debug, clap::Subcommand)]
 pub enum Command {
     /// Install the skill `coding`, and add its policy to the active bundle
-    Install(setup::InstallArgs),
+    Install(install::InstallArgs),
     /// Print the hook settings for a coding agent
     Settings {
         /// The coding agent
@@ -75,7 +77,7 @@ impl Options {
 
 pub async fn run(command: Command, global: &GlobalArgs) -> Result<ExitCode, Failure> {
     match command {
-        Command::Install(args) => setup::install(args, global).await?,
+        Command::Install(args) => install::install(args, global).await?,
         Command::Settings { program, options } => setup::print_settings(program, &options, global)?,
         Command::ClaudeCode(options) => {
             return Ok(handle(Program::ClaudeCode, &options, global).await);

@@ -26,8 +26,8 @@ use tokio::time::Instant;
 use super::{
     Options, Program,
     event::{Event, Kind},
+    install::{POLICY, SKILL},
     session::{Message, RunningCall, SessionFiles, SessionTask},
-    setup::{POLICY, SKILL},
     tools,
 };
 
