@@ -49,6 +49,12 @@ pub enum Command {
     ClaudeCode(Options),
     /// Handle an event from Codex
     Codex(Options),
+    /// Handle an event from Cursor
+    Cursor(Options),
+    /// Handle an event from Gemini CLI
+    Gemini(Options),
+    /// Handle an event from Copilot CLI
+    Copilot(Options),
 }
 
 /// A supported coding agent.
@@ -56,6 +62,9 @@ pub enum Command {
 pub enum Program {
     ClaudeCode,
     Codex,
+    Cursor,
+    Gemini,
+    Copilot,
 }
 
 #[derive(Debug, clap::Args)]
@@ -83,6 +92,9 @@ pub async fn run(command: Command, global: &GlobalArgs) -> Result<ExitCode, Fail
             return Ok(handle(Program::ClaudeCode, &options, global).await);
         }
         Command::Codex(options) => return Ok(handle(Program::Codex, &options, global).await),
+        Command::Cursor(options) => return Ok(handle(Program::Cursor, &options, global).await),
+        Command::Gemini(options) => return Ok(handle(Program::Gemini, &options, global).await),
+        Command::Copilot(options) => return Ok(handle(Program::Copilot, &options, global).await),
     }
     Ok(ExitCode::SUCCESS)
 }
