@@ -1,5 +1,7 @@
-"""Tests of the scheduler, the selection by changed paths, and the caches."""
+"""Tests of the scheduler, the summary, the selection by changed paths, and the caches."""
 
+import contextlib
+import io
 import os
 import sys
 import tempfile
@@ -13,6 +15,7 @@ sys.path.append(str(Path(__file__).resolve().parents[1] / "check"))
 import changes
 import compiled
 import dependencies
+import run
 import steps
 from harness import ROOT, Failed, repository_files
 from references import references
@@ -53,6 +56,39 @@ class Scheduling(InDirectory):
         others: list[int] = []
         scheduler.run([Step(name, "true") for name in "abcd"], lambda _: others.append(len(scheduler.running)))
         self.assertEqual(others, [1, 1, 1, 0])
+
+
+class Summary(InDirectory):
+    def summary(self, *planned: Step) -> list[str]:
+        """Returns the lines that follow the table of steps."""
+        with mock.patch.object(run, "LOGS", self.directory), contextlib.redirect_stdout(io.StringIO()) as output:
+            run.execute(list(planned))
+        return output.getvalue().rpartition("\n\n")[2].splitlines()
+
+    def test_the_output_ends_with_the_last_lines_of_each_failed_step(self) -> None:
+        lines = self.summary(
+            Step("long", "seq 1000; false"),
+            Step("short", r"printf 'one\n\ntwo \377'; false"),
+            Step("silent", "false"),
+            Step("passed", "seq 2000", after=("long", "short", "silent")),
+            Step("blocked", "true", needs=("long",)),
+        )
+        expected = [
+            "=== silent failed. The end of target/ci/silent.log:",
+            "=== short failed. The end of target/ci/short.log:",
+            "one",
+            "two \ufffd",
+            "=== long failed. The end of target/ci/long.log:",
+        ]
+        expected += [str(number) for number in range(1, 1001)][len(expected) - run.EXCERPT_LINES :]
+        self.assertEqual(lines, [*expected, "1 passed, 4 failed, 0 skipped"])
+
+    def test_many_failures_and_long_lines_stay_within_the_limits(self) -> None:
+        command = "seq 1000; printf 'cause %09999d'; false"
+        lines = self.summary(*(Step(f"step-{number}", command) for number in range(45)))
+        self.assertEqual(len(lines), run.EXCERPT_LINES + 1)
+        self.assertEqual(sum(line.startswith("cause") for line in lines), 45)
+        self.assertEqual(max(map(len, lines)), run.EXCERPT_LINE_CHARS + 1)
 
 
 class Selection(unittest.TestCase):

@@ -20,7 +20,7 @@ import sequences
 from allowances import CLOCKED, NOT_COMPARED, without_additions, without_times
 from approver import Approver
 from clients import POLL_S, WITHIN_S, Outcome, dump, send, send_governed
-from differences import Report, differences
+from differences import Report, differences, print_differences
 from mcp import Client, MCPError
 from mcp.client.stdio import StdioServerParameters, stdio_client
 from mcp.client.streamable_http import streamable_http_client
@@ -213,7 +213,8 @@ async def main(seed: int, random_calls: int, servers: list[str]) -> int:
     calls = sum(row.counts["compared"] for row in tools)
     print(f"\n{sum(not row.differences for row in tools)} of {len(tools)} tools match, in {calls} calls. Not compared:")
     print("".join(f"  {it}\n" for it in NOT_COMPARED))
-    return 0 if all(report.passed() for report in reports) else 1
+    print_differences(reports)
+    return 1 if any(report.count() for report in reports) else 0
 
 
 if __name__ == "__main__":

@@ -45,15 +45,18 @@ class Report:
     def __init__(self, server: str) -> None:
         self.server = server
         self.rows: defaultdict[str, Row] = defaultdict(Row)
+        self.first: str | None = None
 
     def add(self, name: str, context: str, found: list[str]) -> Row:
         row = self.rows[name]
         row.counts.update(compared=1, different=int(bool(found)))
         row.differences += [f"{context[:EXCERPT_CHARS]}: {difference}" for difference in found]
+        if found and self.first is None:
+            self.first = f"{name}, {row.differences[0]}"
         return row
 
-    def passed(self) -> bool:
-        return not any(row.differences for row in self.rows.values())
+    def count(self) -> int:
+        return sum(len(row.differences) for row in self.rows.values())
 
     def print(self) -> None:
         print(f"\n{self.server:<52}" + "".join(f"{column:>10}" for column in self.COLUMNS) + "  exceptions")
@@ -62,6 +65,14 @@ class Report:
             print(f"  {name:<50}{counts}  {', '.join(sorted(row.allowances))}".rstrip())
         for allowance in sorted({it for row in self.rows.values() for it in row.allowances}):
             print(f"  {allowance}: {REASONS[allowance]}")
-        for name, row in sorted(self.rows.items()):
+
+
+def print_differences(reports: list[Report]) -> None:
+    """One difference often causes others, so each server's first one is repeated at the very end."""
+    for report in reports:
+        for name, row in sorted(report.rows.items()):
             for difference in row.differences[:DIFFERENCES_SHOWN]:
-                print(f"  DIFFERENT {name}, {difference}")
+                print(f"DIFFERENT {report.server}, {name}, {difference}")
+    for report in reports:
+        if report.first and report.count() > 1:
+            print(f"FIRST OF {report.count()} {report.server}, {report.first}")
