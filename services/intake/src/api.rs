@@ -212,7 +212,7 @@ pub(crate) async fn dispatch_command(
         OperationName::CallAuthorize => {
             Box::pin(execute(call, input, caller_step::authorize)).await
         }
-        OperationName::CallReport => execute(call, input, caller_step::report).await,
+        OperationName::CallReport => execute(call, input, caller_step::report::report).await,
         OperationName::SkillInstall => execute(call, input, skill::install).await,
         OperationName::SkillDisable => execute(call, input, skill::disable).await,
         OperationName::PolicyActivate => execute(call, input, policy::activate).await,

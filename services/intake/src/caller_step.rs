@@ -1,5 +1,6 @@
 //! `controlPlane.call.authorize` and `.report`: calls whose tool runs in the caller's own process.
 
+pub(crate) mod report;
 mod submission;
 
 use std::time::Duration;
@@ -7,12 +8,12 @@ use std::time::Duration;
 use compiler::{input::one_finding, schema::findings::INVALID_VALUE};
 use contracts::{
     canonical::Digest,
-    events::intake::{CallerState, ReportedOutcome},
+    events::intake::CallerState,
+    facts::StepVerdict,
     ids::ExecutionId,
     operations::{
-        call::{AuthorizeInput, AuthorizeOutput, CallDecision, ReportInput, ReportOutput},
+        call::{AuthorizeInput, AuthorizeOutput, CallDecision},
         intent::Join,
-        step,
     },
     plan::Status,
     problem::Problem,
@@ -22,21 +23,19 @@ use contracts::{
 use domain::{
     execution::{
         Execution, ExecutionState,
-        intake::{self, CallProgress, Rejection, Report, ReportedFailure},
+        intake::{self, CallProgress, ReportedFailure},
     },
     record::{self, explanation::explain_execution},
 };
-use serde_json::Value;
 use tokio::time::Instant;
 
-use self::submission::{CallRequest, step_id};
+use self::{
+    report::store_report,
+    submission::{CallRequest, step_id},
+};
 use crate::{
-    call::Call,
-    error_response::IntoProblem,
-    execution::{commit_on_existing, status},
-    history::History,
-    outcome::Reader,
-    repeat,
+    call::Call, error_response::IntoProblem, execution::commit_on_existing, history::History,
+    outcome::Reader, repeat,
 };
 
 pub(crate) async fn authorize(
@@ -99,6 +98,9 @@ impl Authorization<'_> {
         loop {
             let progress = self.progress(&self.history);
             let (waits, until) = match progress {
+                CallProgress::Started(_) if self.needs_another_confirmation()? => {
+                    return self.decline().await;
+                }
                 CallProgress::Started(due) if !self.is_held().await? => {
                     return self.allow(due).map(Some);
                 }
@@ -123,7 +125,7 @@ impl Authorization<'_> {
                     if Instant::now() >= work_until
                         || (has_waited && !call.is_still_authenticated().await) =>
                 {
-                    return self.pending().map(Some);
+                    return self.pending().await.map(Some);
                 }
                 CallProgress::Claimable => {
                     self.claim().await?;
@@ -145,7 +147,7 @@ impl Authorization<'_> {
                     .wait_for_change(&mut reader, progress, (waits, until))
                     .await
             {
-                return self.pending().map(Some);
+                return self.pending().await.map(Some);
             }
         }
     }
@@ -205,12 +207,29 @@ impl Authorization<'_> {
         intake::require_existing(self.history.state(), self.id).map_err(IntoProblem::problem)
     }
 
-    /// Returns whether a hold was placed after the executor last checked.
+    /// Returns whether a hold covers the call, even if it was placed after the executor last checked.
     async fn is_held(&self) -> Result<bool, Problem> {
         let catalogue = self.call.intake.latest_catalogue().await?;
         let state = self.state()?;
         let step = intake::caller_step(state);
         Ok(step.is_some_and(|(it, _)| state.covering_hold(&catalogue, &it.uses).is_some()))
+    }
+
+    /// Returns whether the step relies on a confirmation that an earlier request offered, and this one does not.
+    fn needs_another_confirmation(&self) -> Result<bool, Problem> {
+        let state = self.state()?;
+        Ok(confirmed_verdict(state).is_some()
+            && state.intent.confirmation != self.request.submission.confirmation)
+    }
+
+    /// Ends a step that needs another confirmation, so that this call can have its own execution.
+    async fn decline(&mut self) -> Result<Option<AuthorizeOutput>, Problem> {
+        let reason = "the call was first requested with another confirmation";
+        if !self.has_claimed {
+            return Ok(Some(self.response(CallDecision::Denied, reason)));
+        }
+        self.report_not_run(StepError::NotConfirmed, reason).await?;
+        Ok(None)
     }
 
     fn response(&self, decision: CallDecision, reason: &str) -> AuthorizeOutput {
@@ -221,6 +240,9 @@ impl Authorization<'_> {
             report_by: None,
             output: None,
             is_duplicate: None,
+            is_held: None,
+            confirm: None,
+            hook: self.request.hook.clone(),
             reason: Some(reason.to_owned()).filter(|it| !it.is_empty()),
             position: Some(self.history.position()),
         }
@@ -230,14 +252,17 @@ impl Authorization<'_> {
         let state = self.state()?;
         let inputs =
             intake::caller_step(state).and_then(|(it, _)| state.effective_for(it).inputs().ok());
+        let confirmed = confirmed_verdict(state);
+        let reason = confirmed.and_then(|it| it.reasons.first());
         Ok(AuthorizeOutput {
+            confirm: confirmed.map(|_| true),
             inputs: Some(inputs.ok_or_else(crate::execution::missing_event_error)?),
             report_by: Some(due),
-            ..self.response(CallDecision::Allowed, "")
+            ..self.response(CallDecision::Allowed, reason.map_or("", String::as_str))
         })
     }
 
-    fn pending(&self) -> Result<AuthorizeOutput, Problem> {
+    async fn pending(&self) -> Result<AuthorizeOutput, Problem> {
         let is_duplicate = self.progress(&self.history) == CallProgress::Taken;
         let reason = if is_duplicate {
             "An identical call has started, and has not reported its result yet.".to_owned()
@@ -251,6 +276,7 @@ impl Authorization<'_> {
         };
         Ok(AuthorizeOutput {
             is_duplicate: is_duplicate.then_some(true),
+            is_held: self.is_held().await?.then_some(true),
             ..self.response(CallDecision::Pending, &reason)
         })
     }
@@ -259,16 +285,21 @@ impl Authorization<'_> {
     async fn withdraw(&mut self) -> Result<AuthorizeOutput, Problem> {
         let reason = "the call was cancelled, put on hold or delayed just after it was allowed";
         if self.has_claimed {
-            let failure = ReportedFailure {
-                code: Some(StepError::NotRun.as_str().to_owned()),
-                message: Some(reason.to_owned()),
-                retryable: false,
-                may_have_been_done: false,
-            };
-            self.history =
-                store_report(self.call, self.id, self.request.token_hash, Err(failure)).await?;
+            self.report_not_run(StepError::NotRun, reason).await?;
         }
         Ok(self.response(CallDecision::Denied, reason))
+    }
+
+    async fn report_not_run(&mut self, error: StepError, reason: &str) -> Result<(), Problem> {
+        let failure = ReportedFailure {
+            code: Some(error.as_str().to_owned()),
+            message: Some(reason.to_owned()),
+            retryable: false,
+            may_have_been_done: false,
+        };
+        self.history =
+            store_report(self.call, self.id, self.request.token_hash, Err(failure)).await?;
+        Ok(())
     }
 
     /// Returns the result of a finished execution. Unless its outcome is unknown, the next identical call starts a new one.
@@ -313,6 +344,12 @@ fn progress_of(call: &Call<'_>, history: &History<Execution>, token_hash: Digest
     })
 }
 
+/// Returns the verdict on a call if the end user's confirmation replaces its approval.
+fn confirmed_verdict(state: &ExecutionState) -> Option<&StepVerdict> {
+    let (planned, _) = intake::caller_step(state)?;
+    record::verdict(state, &planned.id).filter(|it| it.confirmation.is_some())
+}
+
 fn denial_reason(state: &ExecutionState) -> String {
     let record = record::record(state);
     let findings = record.findings.into_iter().flatten().map(|it| {
@@ -332,64 +369,4 @@ fn denial_reason(state: &ExecutionState) -> String {
         );
     }
     reason
-}
-
-pub(crate) async fn report(call: &Call<'_>, input: ReportInput) -> Result<ReportOutput, Problem> {
-    let id = input.execution_id;
-    let token_hash = Digest::of(input.token.as_bytes());
-    let is_completed = input.outcome == ReportedOutcome::Completed;
-    let result = crate::step::parse_result(step::ReportInput {
-        execution_id: id,
-        step_id: step_id()?,
-        token: input.token,
-        outcome: input.outcome,
-        output: input.output.or_else(|| is_completed.then_some(Value::Null)),
-        error_code: input.error_code,
-        error: input.error,
-        retryable: None,
-    })?;
-    let result = result.map_err(|failure| ReportedFailure {
-        may_have_been_done: input.may_have_been_done.unwrap_or(true),
-        ..failure
-    });
-    let mut history = store_report(call, id, token_hash, result).await?;
-    // The task's next call can use the result only once the step has completed. The report is stored either way.
-    let finished = |history: &History<Execution>| status(history).is_terminal().then_some(Ok(()));
-    let _ = call
-        .outcome(&mut history, &call.execution(id), finished)
-        .await;
-    Ok(ReportOutput {
-        execution_id: id,
-        status: status(&history),
-        position: Some(history.position()),
-    })
-}
-
-async fn store_report(
-    call: &Call<'_>,
-    id: ExecutionId,
-    token_hash: Digest,
-    result: Result<Value, ReportedFailure>,
-) -> Result<History<Execution>, Problem> {
-    let report = Report {
-        step: step_id()?,
-        token_hash,
-        by: call.actor().clone(),
-        result,
-    };
-    commit_on_existing(call, id, |state, now| {
-        intake::check_requester(state, call.actor())?;
-        let (_, step) = intake::caller_step(state)
-            .ok_or_else(|| Rejection::StepNotFound(report.step.clone()))?;
-        match intake::report(state, &report, now) {
-            // The response to the first report was lost.
-            Err(Rejection::Finished(Status::Completed))
-                if step.was_reported && report.result.is_ok() =>
-            {
-                Ok(Vec::new())
-            }
-            decision => decision,
-        }
-    })
-    .await
 }

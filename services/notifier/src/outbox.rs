@@ -19,7 +19,7 @@ use contracts::{
 use domain::{
     execution::Execution,
     notices::Notices,
-    record::{record, review::approval_ends_at},
+    record::{confirmation::was_declined, record, review::approval_ends_at},
 };
 use host::{
     aggregate::check_rules_version, engine::MessageHandler, failpoint, process::Host,
@@ -259,8 +259,8 @@ async fn end_of_approval(
         .map_or(blocked.expires_at, |it| approval_ends_at(it, blocked)))
 }
 
-/// Returns whether a failure has subscribers and needs their attention. A cancellation does only if it leaves an unknown
-/// outcome, and a rejected plan only if a schedule submitted it.
+/// Returns whether a failure has subscribers and needs their attention. A cancellation or an unconfirmed call does only
+/// if it leaves an unknown outcome, and a rejected plan only if a schedule submitted it.
 async fn should_report_failure(
     host: &Host,
     event: &RecordedEvent,
@@ -279,16 +279,11 @@ async fn should_report_failure(
         return Ok(is_reportable && is_scheduled(&history.await?));
     }
     let is_cancelled = matches!(&event.event, Event::ExecutionFailed(it) if it.error_code == FailureCode::Cancelled);
-    Ok(!is_cancelled || has_unknown_outcome(&history.await?))
-}
-
-fn has_unknown_outcome(history: &[RecordedEvent]) -> bool {
-    let execution = history
-        .iter()
-        .fold(Execution::NeverReceived, Execution::evolve);
-    execution
-        .valid_state()
-        .is_some_and(|it| record(it).may_have_been_done.is_some())
+    let execution = (history.await?.iter()).fold(Execution::NeverReceived, Execution::evolve);
+    let Some(record) = execution.valid_state().map(record) else {
+        return Ok(!is_cancelled);
+    };
+    Ok(record.may_have_been_done.is_some() || !(is_cancelled || was_declined(&record)))
 }
 
 fn is_scheduled(history: &[RecordedEvent]) -> bool {

@@ -13,7 +13,7 @@ use client::{
     input::{self, InputText},
 };
 use contracts::{
-    bundle::{Bundle, SlackMaxRisk, Trust},
+    bundle::{Bundle, HookSettings, SlackMaxRisk, Trust},
     limit::{InputType, Limit},
     task::TaskSettings,
     visible::VisibleInput,
@@ -124,6 +124,7 @@ fn write_to(directory: &Path, bundle: &Bundle) -> std::io::Result<()> {
         time_zone,
         slack_max_risk,
         trial,
+        hook,
         project,
         console,
     } = bundle;
@@ -140,6 +141,7 @@ fn write_to(directory: &Path, bundle: &Bundle) -> std::io::Result<()> {
         time_zone: time_zone.as_deref(),
         slack_max_risk: *slack_max_risk,
         trial,
+        hook: hook.as_ref(),
         project: project.as_ref(),
         console: console.as_ref(),
     };
@@ -173,6 +175,8 @@ struct Settings<'a> {
     slack_max_risk: Option<SlackMaxRisk>,
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     trial: &'a BTreeSet<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    hook: Option<&'a HookSettings>,
     #[serde(skip_serializing_if = "Option::is_none")]
     project: Option<&'a Map<String, Value>>,
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -41,7 +41,7 @@ const CHECKPOINT_PAGES: &str = "4096";
 
 /// The version of the projection logic that derives rows from events. Increment it whenever that logic changes.
 /// When a database is opened, rows from a different version are deleted and rebuilt from the log.
-const PROJECTION_VERSION: i64 = 20;
+const PROJECTION_VERSION: i64 = 21;
 
 /// The statements that delete every row whose content depends on [`PROJECTION_VERSION`].
 const CLEAR_STATEMENTS: [&str; 20] = [

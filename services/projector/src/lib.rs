@@ -8,6 +8,7 @@
 //! * [`history`], [`folds`]: checking histories and folding them into states
 //! * [`effects`]: the effects and rejections that approvers are warned about
 //! * `comparisons`: records their number for Slack messages
+//! * `interruption`: whether a task's call needed a person, for the statistics
 //! * [`database`]: the SQLite read model
 //! * [`excerpt`]: truncated inputs for lists
 //! * [`read_position`]: waiting for a log position
@@ -33,6 +34,7 @@ mod external_planners;
 pub mod feed;
 pub mod folds;
 pub mod history;
+mod interruption;
 pub mod limiter;
 pub mod log;
 mod measures;

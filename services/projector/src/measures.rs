@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, fmt};
 use contracts::{
     event::Event,
     facts::{Amount, StepFacts, StepVerdict},
-    ids::StepId,
+    ids::{SkillKey, StepId},
     plan::{Mode, Verdict},
     time::Timestamp,
 };
@@ -14,6 +14,8 @@ use domain::{
     trace,
 };
 use summary::payments::Movement;
+
+use crate::interruption::HostCall;
 
 const MINUTE_MS: u64 = 60_000;
 
@@ -40,6 +42,9 @@ pub enum Measure {
     Rule(String),
     /// The executions that a budget covers.
     Budget(String),
+    HostCalls(HostCall),
+    /// The calls to a skill that were interrupted.
+    Interrupted(SkillKey),
 }
 
 impl fmt::Display for Measure {
@@ -51,6 +56,8 @@ impl fmt::Display for Measure {
             Self::DecisionMs => write!(f, "decision:ms"),
             Self::Rule(id) => write!(f, "rule:{id}"),
             Self::Budget(name) => write!(f, "budget:{name}"),
+            Self::HostCalls(call) => write!(f, "calls:{call}"),
+            Self::Interrupted(skill) => write!(f, "interrupted:{skill}"),
         }
     }
 }
@@ -68,6 +75,8 @@ impl Measure {
             ("decision", it) => Self::Decisions(it.parse().ok()?),
             ("rule", it) => Self::Rule(it.to_owned()),
             ("budget", it) => Self::Budget(it.to_owned()),
+            ("calls", it) => Self::HostCalls(HostCall::parse(it)?),
+            ("interrupted", it) => Self::Interrupted(it.parse().ok()?),
             _ => return None,
         })
     }
@@ -82,6 +91,7 @@ pub struct Measures {
     denied: BTreeMap<StepId, Option<Amount>>,
     /// When each undecided approval request was opened.
     requests: BTreeMap<StepId, Timestamp>,
+    host_call: Option<HostCall>,
 }
 
 impl Measures {
@@ -95,6 +105,12 @@ impl Measures {
         let step = id.and_then(|id| execution.step(id));
         let block = step.and_then(|it| it.block.as_ref());
         let is_approved = block.is_some_and(Block::has_quorum);
+        let earlier = self.host_call.as_ref();
+        if earlier.is_none_or(|it| it.interruption.is_none())
+            && let Some(call) = HostCall::after(event, execution)
+        {
+            self.host_call = Some(call);
+        }
         match event {
             Event::PlanVerified(it) => {
                 self.predicted = Some(it.verdict);
@@ -182,6 +198,12 @@ impl Measures {
             Some(Verdict::Blocked)
         };
         sums.extend(verdict.map(|it| (Measure::Executions(it), 1)));
+        if let Some(call) = &self.host_call {
+            sums.insert(Measure::HostCalls(call.clone()), 1);
+            if call.interruption.is_some() {
+                sums.insert(Measure::Interrupted(call.skill.clone()), 1);
+            }
+        }
         for Amount { minor, currency } in self.denied.values().flatten() {
             add(
                 &mut sums,

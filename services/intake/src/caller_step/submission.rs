@@ -9,7 +9,9 @@ use compiler::{
     skills::EntryPoint,
 };
 use contracts::{
+    bundle::HookSettings,
     canonical::Digest,
+    confirmation::{Confirmation, ConfirmationMethod, PREFIX_CHARS_MAX},
     facts::facts_digest,
     ids::StepId,
     manifest::ActionDefinition,
@@ -35,6 +37,8 @@ pub(super) struct CallRequest {
     pub join: Join,
     pub token_hash: Digest,
     pub wait: Duration,
+    /// The settings that every response repeats.
+    pub hook: Option<HookSettings>,
 }
 
 impl CallRequest {
@@ -45,6 +49,9 @@ impl CallRequest {
                 "/token",
                 format!("must have {TOKEN_CHARS_MIN} to {TOKEN_CHARS_MAX} random characters"),
             );
+        }
+        if let Some(confirmation) = &input.confirmation {
+            check_confirmation(call, confirmation)?;
         }
         let wait = parse_wait(input.wait_ms)?;
         let catalogue = call.catalogue().await?;
@@ -63,6 +70,10 @@ impl CallRequest {
             );
             return invalid("/policyFile", message);
         }
+        let hook = match (&input.policy_file, policy) {
+            (Some(_), Some(policy)) => policy.bundle.hook.clone(),
+            (None, _) | (_, None) => None,
+        };
         let action = skill.and_then(|it| it.metadata.actions.get(&input.action));
         let purpose = Purpose {
             effect: action.map(|it| it.effect),
@@ -91,6 +102,7 @@ impl CallRequest {
                 mode: Mode::default(),
                 deadline_at: None,
                 repeats: None,
+                confirmation: input.confirmation.clone(),
                 schedule: None,
             },
             join: if is_repeatable(purpose) {
@@ -100,6 +112,7 @@ impl CallRequest {
             },
             token_hash: Digest::of(input.token.as_bytes()),
             wait,
+            hook,
         })
     }
 
@@ -107,6 +120,26 @@ impl CallRequest {
     pub fn is_for(&self, execution: &ExecutionState) -> bool {
         facts_digest(&execution.intent.draft) == facts_digest(&self.submission.draft)
     }
+}
+
+fn check_confirmation(call: &Call<'_>, confirmation: &Confirmation) -> Result<(), Problem> {
+    let invalid = |path, message| Err(one_finding(path, INVALID_VALUE, message));
+    if call.actor().task.is_none() {
+        let message = "only a task's host can report a confirmation: use a token from `task.open`";
+        return invalid("/confirmation", message.to_owned());
+    }
+    let Some(prefix) = &confirmation.prefix else {
+        return Ok(());
+    };
+    if confirmation.method != ConfirmationMethod::Always {
+        let message = "applies only to the method `always`: omit it";
+        return invalid("/confirmation/prefix", message.to_owned());
+    }
+    if prefix.chars().count() > PREFIX_CHARS_MAX {
+        let message = format!("must have at most {PREFIX_CHARS_MAX} characters");
+        return invalid("/confirmation/prefix", message);
+    }
+    Ok(())
 }
 
 /// Returns whether the call can succeed only after the proposal is installed, or needs it to mask a secret.

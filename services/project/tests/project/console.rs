@@ -74,6 +74,17 @@ fn exported_rules_compile_to_the_same_policies_and_keep_their_totals() {
 }
 
 #[test]
+fn rules_and_project_files_keep_the_settings_of_hooks() {
+    let mut bundle = workspace().bundle;
+    bundle.hook = serde_json::from_value(json!({ "offlineInspection": true })).unwrap();
+    let expected = bundle.hook.clone();
+    let edited = having(prepare(&having(bundle), refunds()).unwrap().bundle);
+    let first = applied("rules:\n  - ask: bank/pay\n", &edited);
+    let second = applied("rules:\n  - deny: bank/pay\n", &first);
+    assert_eq!(second.bundle.hook, expected);
+}
+
+#[test]
 fn removing_all_rules_restores_the_bundle() {
     let emptied = prepare(&with_rules(refunds()), json!([])).unwrap();
     assert_eq!(emptied.bundle, workspace().bundle);

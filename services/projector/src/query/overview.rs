@@ -1,5 +1,7 @@
 //! `controlPlane.overview.get`
 
+mod interruptions;
+
 use std::{cmp::Reverse, iter};
 
 use auth::principals::Principal;
@@ -67,18 +69,31 @@ pub async fn get(api: &Api, principal: &Principal, input: GetInput) -> Result<Ge
     } else {
         None
     };
+    let first_start = starts.first().copied().unwrap_or(now);
+    let mut interruptions = None;
+    if let Some(skill) = &input.skill_key {
+        let from = interruptions::start(input.since.unwrap_or(first_start));
+        let since = api.reader.statistics(&principal.workspace, &[from]).await?;
+        interruptions = Some(interruptions::of(
+            skill,
+            from,
+            &since.periods,
+            &bundle.causes,
+        ));
+    }
     Ok(GetOutput {
         periods: starts
             .iter()
             .zip(&found.periods)
             .map(|(from, sums)| period(*from, sums))
             .collect(),
-        total: period(starts.first().copied().unwrap_or(now), &total),
+        total: period(first_start, &total),
         mean_decision_ms: sum_of(&total, &Measure::DecisionMs).checked_div(decisions),
         decision_times,
         rules: top_rules(&total),
         unknown_outcomes: found.unknown_outcomes,
         budgets,
+        interruptions,
         position: Some(found.position),
     })
 }

@@ -61,6 +61,9 @@ pub struct Bundle {
     /// requires approval.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub trial: BTreeSet<String>,
+    /// The settings of `controlplane hook`. Policies cannot read them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub hook: Option<HookSettings>,
     /// What a project file manages in this workspace. Policies cannot read it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub project: Option<Map<String, Value>>,
@@ -68,6 +71,21 @@ pub struct Bundle {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub console: Option<Map<String, Value>>,
 }
+
+/// The settings that an administrator distributes to the hooks of coding agents.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub struct HookSettings {
+    /// Whether a hook allows inspection while the control plane is unreachable, and records those calls later.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub offline_inspection: bool,
+    /// Additional command definitions, as up to 64 KiB of YAML. Only the hook parses them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub commands: Option<String>,
+}
+
+/// The maximum size of [`HookSettings::commands`]. Every response to a hook repeats them.
+pub const HOOK_COMMANDS_BYTES_MAX: usize = 64 * 1024;
 
 /// The entry of [`Bundle::trial`] that covers the whole workspace.
 pub const ALL_TOOLS: &str = "*";

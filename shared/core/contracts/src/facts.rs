@@ -19,6 +19,7 @@ pub use self::{
 };
 use crate::{
     canonical::{self, Digest, Version},
+    confirmation::ConfirmationMethod,
     ids::{ActionName, Pin, StepId},
     limit::{LimitStanding, LocalTime, Tally, VisibleInputs},
     manifest::{DeclaredRisk, Effect},
@@ -309,6 +310,9 @@ pub struct StepVerdict {
     /// The approval that the step would require without trial mode.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub waived: Option<Box<ApprovalRule>>,
+    /// Present if the end user's confirmation replaces the approval that policy requires.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub confirmation: Option<ConfirmationMethod>,
     /// The IDs of the policies that deny the step even with approval. Like `reasons`, they only explain the verdict.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub denied_by: Vec<String>,

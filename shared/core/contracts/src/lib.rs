@@ -17,6 +17,7 @@
 //! * [`step_error`]: the error codes of failed attempts, and their properties
 //! * [`registry`]: a table of all operations, with their grants, errors and capabilities
 //! * [`caller`]: how a principal calls operations over NATS
+//! * [`confirmation`]: an end user's consent to a call, which can replace an approval
 //! * [`size`], [`object`]: size limits for inputs, results and stored payloads
 //! * [`pointer`](mod@pointer): JSON Pointers; [`truncate`]: length limits for untrusted text
 //! * [`wording`]: helpers for user-facing text; [`masked`]: the placeholder for secrets; [`currency`]: ISO codes
@@ -26,6 +27,7 @@ pub mod bundle;
 pub mod caller;
 pub mod canonical;
 pub mod concurrency;
+pub mod confirmation;
 pub mod currency;
 pub mod draft;
 pub mod duration;

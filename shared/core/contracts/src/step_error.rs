@@ -74,6 +74,8 @@ step_errors! {
     PollInvalid = "POLL_INVALID", NotDone, Permanent;
     /// The step started, but its caller did not run it.
     NotRun = "NOT_RUN", NotDone, Permanent;
+    /// The step required the end user's confirmation, and the user declined or has not given it yet.
+    NotConfirmed = "NOT_CONFIRMED", NotDone, Permanent;
 
     // The SDKs.
     HandlerError = "HANDLER_ERROR", Ended, Permanent;

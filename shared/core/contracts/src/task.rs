@@ -9,6 +9,7 @@ use serde_json::{Map, Value};
 pub use crate::facts::actor::TaskScope;
 use crate::{
     canonical::Digest,
+    confirmation::ConfirmationMethod,
     facts::{actor::Actor, amount::Amount},
     ids::{ActionName, BlockId, ExecutionId, Fingerprint, Pin, StepId, TaskId, ValueKind},
     time::Timestamp,
@@ -255,6 +256,10 @@ document! {
         /// The standing approval that the step uses. In a plan's verdict, the one that it may use.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         standing: Option<StandingApproval>,
+        /// The confirmation that the host offers for the step. Omitted if only approvers can allow the step, for example
+        /// because it repeats a rejected call.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        confirmation: Option<ConfirmationMethod>,
         /// The number under which the task recorded the step, because this verdict allows it to start.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         call: Option<u64>,

@@ -5,9 +5,11 @@
 //! * [`explanation`]: a plain-language explanation of the execution's state
 //! * [`review`]: what approvers are shown
 //! * [`values`]: the inputs and outputs of steps
+//! * [`confirmation`]: what a host has reported about the confirmation of a call
 //! * `step`: the summary of one step
 //! * `rollback`: the status of a rollback
 
+pub mod confirmation;
 pub mod explanation;
 pub mod impact;
 pub mod progress;

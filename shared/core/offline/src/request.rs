@@ -125,6 +125,7 @@ impl Request {
             start: Start::Auto,
             mode: Mode::Autonomous,
             deadline_at: None,
+            confirmation: None,
             schedule: None,
             repeats: None,
         })

@@ -39,6 +39,9 @@ pub struct Annotations {
     /// `@editAndApprove("true")`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub edit_and_approve: Option<bool>,
+    /// `@confirm("true")`: whether the end user's confirmation can replace the approval.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub confirm: Option<bool>,
     /// `@lowersRisk("files/write_file")`: the actions whose declared risk is lowered for matching calls.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub lowers_risk: BTreeSet<String>,
@@ -137,6 +140,10 @@ impl Annotations {
                 "editAndApprove" => match value.parse() {
                     Ok(is_allowed) => parsed.edit_and_approve = Some(is_allowed),
                     Err(_) => malformed("editAndApprove", "use `true` or `false`"),
+                },
+                "confirm" => match value.parse() {
+                    Ok(is_accepted) => parsed.confirm = Some(is_accepted),
+                    Err(_) => malformed("confirm", "use `true` or `false`"),
                 },
                 unknown => errors.push(BundleError::AnnotationUnknown {
                     at: at.to_owned(),

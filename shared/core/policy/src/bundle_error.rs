@@ -38,7 +38,7 @@ pub enum BundleError {
     /// Every annotation must be known. An unknown one may be a typo that loosens the policy.
     #[error(
         "{at}policy `{policy}`: unknown annotation `@{name}`; use `@id`, `@reason`, `@risk`, `@quorum`, \
-         `@approvers`, `@deputies`, `@escalate`, `@expires`, `@editAndApprove` or `@description`"
+         `@approvers`, `@deputies`, `@escalate`, `@expires`, `@editAndApprove`, `@confirm` or `@description`"
     )]
     AnnotationUnknown {
         at: String,
@@ -135,6 +135,8 @@ pub enum BundleError {
     TooManyPolicies { count: usize, max: usize },
     #[error("the policies total {bytes} bytes; the limit is {max}")]
     TooLarge { bytes: usize, max: usize },
+    #[error("the hook's command definitions have {bytes} bytes; the limit is {max}")]
+    HookCommandsTooLarge { bytes: usize, max: usize },
     /// A submitted bundle must be within the size limits.
     #[error("there are more than {max} {what}")]
     TooManyItems { what: &'static str, max: usize },
@@ -190,7 +192,7 @@ impl BundleError {
             Self::LimitUnused { .. } => "LIMIT_UNREAD",
             Self::TooManyPolicies { .. } => "TOO_MANY_POLICIES",
             Self::TooLarge { .. } => "POLICIES_TOO_LARGE",
-            Self::TooManyItems { .. } => "BUNDLE_TOO_LARGE",
+            Self::TooManyItems { .. } | Self::HookCommandsTooLarge { .. } => "BUNDLE_TOO_LARGE",
             Self::PublisherDuplicate { .. } => "PUBLISHER_DUPLICATE",
             Self::PublisherMalformed => "PUBLISHER_MALFORMED",
             Self::KeyDuplicate { .. } => "KEY_DUPLICATE",

@@ -77,6 +77,8 @@ pub(crate) struct Ruling {
     pub is_mixed: bool,
     /// For each evaluation, the policies that permit the step to run with approval. Empty if it is not permitted.
     pub assisted_by: Vec<BTreeSet<String>>,
+    /// Whether each evaluation that requires approval has a deciding policy with `@confirm("true")`.
+    pub accepts_confirmation: bool,
     /// The policies that forbid the step even with approval.
     pub denied_by: BTreeSet<String>,
     /// The policies that would let the step run automatically, unless something else prevents that.
@@ -96,6 +98,7 @@ impl Ruling {
             constraining: BTreeSet::new(),
             is_mixed: false,
             assisted_by: Vec::new(),
+            accepts_confirmation: false,
             denied_by: BTreeSet::new(),
             automatic_by: BTreeSet::new(),
             lowered_by: BTreeSet::new(),
@@ -328,6 +331,7 @@ impl Engine {
             result.max(Verdict::Assist)
         };
         Ok(Ruling {
+            accepts_confirmation: self.any_accepts_confirmation(settled.union(&unsettled)),
             definite: settled,
             provisional: unsettled,
             assisted_by: vec![assisted_by],
@@ -336,6 +340,11 @@ impl Engine {
             reasons,
             ..Ruling::empty(verdict)
         })
+    }
+
+    fn any_accepts_confirmation<'a>(&self, ids: impl Iterator<Item = &'a String>) -> bool {
+        ids.filter_map(|id| self.policies.get(id))
+            .any(|it| it.annotations.confirm == Some(true))
     }
 
     /// Returns the permits that match the request to run automatically. If a forbid policy decided that request, Cedar

@@ -5,6 +5,7 @@
 //! * Tier `high` is never autonomous, and tier `blocked` is always blocked.
 //! * In mode `assist`, every step requires approval.
 //! * Trial mode waives only an approval below tier `high` that policy requires.
+//! * The end user's confirmation replaces only an approval below tier `high` that policy requires.
 //! * A skill runs only while the active bundle trusts its publisher.
 //! * Only compensations run for a requester that has lost the grant to submit intents.
 //! * Text with hidden content cannot be approved.
@@ -118,6 +119,7 @@ pub fn evaluate_step(
         verdict.verdict = Verdict::Blocked;
         verdict.approval = None;
         verdict.waived = None;
+        verdict.confirmation = None;
         verdict.reasons.push(
             "the step was already blocked; only a new plan can get a different verdict".to_owned(),
         );
@@ -151,6 +153,7 @@ pub(crate) fn initial_verdict(
             excludes_standing: false,
             excludes_batch: false,
             lowered_by: Vec::new(),
+            confirmation: None,
             waived: None,
             denied_by: Vec::new(),
         };
@@ -246,7 +249,8 @@ fn evaluate_uncached(
                     ..verdict
                 }
             } else {
-                tasks::standing::apply(facts, step, verdict)
+                let verdict = tasks::standing::apply(facts, step, verdict);
+                tasks::confirmation::apply(engine, (facts, step), &ruling, verdict)
             }
         }
         Err(error) => StepVerdict {
@@ -352,6 +356,7 @@ pub(crate) fn verdict_from_ruling(
         excludes_standing: false,
         excludes_batch: false,
         lowered_by: ruling.lowered_by.iter().cloned().collect(),
+        confirmation: None,
         waived: None,
         denied_by: if verdict == Verdict::Blocked {
             ruling.denied_by.iter().cloned().collect()
@@ -447,6 +452,7 @@ fn blocked(step: &StepFacts, reasons: Vec<String>) -> StepVerdict {
         excludes_standing: false,
         excludes_batch: false,
         lowered_by: Vec::new(),
+        confirmation: None,
         waived: None,
         denied_by: Vec::new(),
     }

@@ -18,7 +18,7 @@
 //! * [`survey`]: what a bundle decides for every kind of call
 //! * [`evaluation`]: verdicts on plans and steps
 //! * [`approval`], [`tier`]: a step's required approvers and risk tier
-//! * [`mod@explain`]: the explanation of a verdict
+//! * [`mod@explain`]: the explanation of a verdict; [`causes`]: its deciding policy, for statistics
 //! * [`verifier`]: the verifier's decisions, for the service and for replay
 //! * [`usable`]: the actions that a requester may use at all
 //! * [`defaults`]: the default bundle and schema
@@ -28,6 +28,7 @@ pub mod annotations;
 pub mod approval;
 pub mod bounds;
 pub mod bundle_error;
+pub mod causes;
 mod cedar_values;
 pub mod defaults;
 mod dependencies;

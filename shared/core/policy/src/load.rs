@@ -68,6 +68,7 @@ fn build_engine(bundle: &Bundle) -> Result<Engine, Vec<BundleFinding>> {
     findings.extend(tasks::check::findings(&bundle.tasks));
     findings.extend(trust::findings(&bundle.trust));
     findings.extend(exemptions::findings(bundle));
+    findings.extend(check_hook_commands(bundle));
     let schema = load_schema(bundle)
         .map_err(|finding| findings.push(finding))
         .ok();
@@ -100,6 +101,13 @@ fn check_size(bundle: &Bundle) -> Option<BundleFinding> {
     let bytes = bundle.policies.values().map(String::len).sum();
     let max = POLICY_BYTES_MAX;
     (bytes > max).then(|| BundleError::TooLarge { bytes, max }.finding_at("/policies"))
+}
+
+fn check_hook_commands(bundle: &Bundle) -> Option<BundleFinding> {
+    let bytes = bundle.hook.as_ref()?.commands.as_ref()?.len();
+    let max = contracts::bundle::HOOK_COMMANDS_BYTES_MAX;
+    let error = BundleError::HookCommandsTooLarge { bytes, max };
+    (bytes > max).then(|| error.finding_at("/hook/commands"))
 }
 
 fn check_thresholds(bundle: &Bundle) -> Vec<BundleFinding> {

@@ -3,6 +3,7 @@
 //! * [`backtest`]: the task facts that past steps would have under another bundle
 //! * `call`: describes a step to its task
 //! * `check`: validates a bundle's task settings
+//! * `confirmation`: when the end user's confirmation replaces an approval
 //! * `context`: `context.task`, and the reasons that explain it
 //! * `links`: finds the links in a text
 //! * `sensitive`: finds the values of the inputs that select a target
@@ -11,6 +12,7 @@
 pub mod backtest;
 pub(crate) mod call;
 pub(crate) mod check;
+pub(crate) mod confirmation;
 pub(crate) mod context;
 mod links;
 pub(crate) mod sensitive;

@@ -69,6 +69,7 @@ pub fn summarize(
         decided_by: described.decided_by,
         denied_by: verdict.and_then(|it| unless_empty(it.denied_by.clone())),
         trial: step.trial,
+        confirmation: step.confirmation.clone(),
         next: next::for_call(sources, (step, outcome), is_payment, explanations),
         items: step.batch.as_ref().map(|it| it.items),
         item_of: step.item_of.clone(),

@@ -161,6 +161,7 @@ fn without_plan(sources: Sources<'_>, explanations: &[Explained]) -> CallSummary
         decided_by: None,
         denied_by: None,
         trial: None,
+        confirmation: None,
         next: next.and_then(|it| next::of_explanation(sources, it)),
         items: None,
         item_of: None,

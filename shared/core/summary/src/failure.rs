@@ -90,6 +90,7 @@ fn describe(code: &str) -> (&'static str, Message) {
         E::PollPending | E::PollExhausted => ("The result has not met its condition", Omit),
         E::PollInvalid => ("The condition on the result could not be evaluated", Omit),
         E::NotRun => ("The call was allowed, but the agent did not run it", Omit),
+        E::NotConfirmed => ("The end user did not confirm the call", Omit),
         E::HandlerError | E::ToolFailed | E::ApiFailed => ("The tool reported an error", Quote),
         E::WorkerBusy | E::ToolJustReady | E::ToolBusy | E::ToolOccupied | E::ApiBusy => {
             ("The tool is busy", Omit)

@@ -4,9 +4,11 @@
 //! * `call`: the summary of one call; `execution`: that of all calls together
 //! * `outcome`: what happened and who decided; `failure`: why a call failed; `next`: the safe next action
 //! * `reason`: turns recorded reasons into sentences
+//! * [`confirmation`]: what a host reported about the end user's confirmation
 //! * [`decisions`]: who approved, rejected or cancelled; [`payments`]: the money that has moved
 
 mod call;
+pub mod confirmation;
 pub mod decisions;
 mod execution;
 mod failure;

@@ -19,7 +19,7 @@ use contracts::{
 use domain::execution::{Block, Step};
 
 use crate::{
-    Sources,
+    Sources, confirmation,
     decisions::Decision,
     failure,
     reason::{self, Reasons},
@@ -65,7 +65,14 @@ impl Described {
 
 pub fn of(sources: Sources<'_>, step: &StepSummary) -> Described {
     let is_stopped = matches!(step.status, StepStatus::Failed | StepStatus::Skipped);
-    let mut described = if step.may_have_been_done.is_some() {
+    let is_confirmed = step.confirmation.as_ref().and_then(|it| it.is_confirmed);
+    let mut described = if is_confirmed == Some(false) && step.may_have_been_done.is_none() {
+        Described::new(
+            Outcome::NotRun,
+            "Not confirmed",
+            policy_reasons(sources, step),
+        )
+    } else if step.may_have_been_done.is_some() {
         unknown(sources, step)
     } else if sources.record.mode == Some(Mode::Observe) {
         previewed(sources, step)
@@ -87,6 +94,11 @@ pub fn of(sources: Sources<'_>, step: &StepSummary) -> Described {
     } else {
         held(sources, step).unwrap_or_else(|| running(sources, step))
     };
+    if is_confirmed == Some(true)
+        && let Some(confirmed) = step.confirmation.as_ref().map(confirmation::describe)
+    {
+        described.text = format!("{}, {confirmed}", described.text);
+    }
     if let Some(batch) = &step.batch {
         add_items(sources, batch, &mut described);
     }
@@ -230,6 +242,8 @@ fn done(sources: Sources<'_>, step: &StepSummary) -> Described {
     let names = list(&approvers, "and");
     let mut text = if approvers.is_empty() && step.trial.is_some() {
         "Done without approval in trial mode".to_owned()
+    } else if step.confirmation.is_some() {
+        "Done".to_owned()
     } else if approvers.is_empty() {
         "Done automatically".to_owned()
     } else if approvers == standing_approvers(sources, step) {
@@ -389,8 +403,11 @@ fn held(sources: Sources<'_>, step: &StepSummary) -> Option<Described> {
 
 fn running(sources: Sources<'_>, step: &StepSummary) -> Described {
     let error = step.error_code.as_deref().and_then(StepError::parse);
+    let confirmation = step.confirmation.as_ref();
+    let is_unconfirmed = confirmation.is_some_and(|it| it.is_confirmed.is_none());
     let text = match step.status {
         _ if step.awaits_caller.is_some() => "Allowed, waiting for the agent to run it",
+        StepStatus::Started if is_unconfirmed => "Runs if the end user confirms",
         _ if step.queued.is_some() => "Queued behind other calls",
         _ if step.awaited_signal.is_some() => "Waiting for a signal",
         _ if step.awaits_tool.is_some() || error == Some(StepError::NoWorker) => {

@@ -7,7 +7,7 @@ use std::{
 
 use contracts::{bundle::Bundle, canonical::Digest, ids::WorkspaceId};
 use domain::catalogue::Catalogue;
-use policy::{engine::Engine, limits::thresholds::Thresholds};
+use policy::{causes::Causes, engine::Engine, limits::thresholds::Thresholds};
 use tokio::{sync::Mutex, task::spawn_blocking};
 
 #[derive(Default)]
@@ -17,6 +17,7 @@ pub struct BundleOutline {
     pub engine: Option<Engine>,
     /// A verdict lists these rules even if another rule overrode them. They never cause an approval.
     pub automatic_permits: BTreeSet<String>,
+    pub causes: Causes,
 }
 
 #[derive(Default)]
@@ -50,6 +51,7 @@ fn load(bundle: &Bundle) -> Option<BundleOutline> {
     Some(BundleOutline {
         thresholds: Thresholds::of(bundle, &engine),
         automatic_permits: engine.automatic_permit_ids(),
+        causes: Causes::of(&engine),
         engine: (!bundle.limits.is_empty()).then_some(engine),
     })
 }

@@ -50,6 +50,9 @@ payload! {
         /// Set if a request with `join` repeats a call that was rejected or cancelled, or that moved money.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         repeats: Option<crate::task::RepeatedCall>,
+        /// The confirmation that a host offered in `call.authorize`.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        confirmation: Option<crate::confirmation::Confirmation>,
     }
 
     /// An external planner submitted a draft.

@@ -7,6 +7,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
 use crate::{
+    bundle::HookSettings,
+    confirmation::Confirmation,
     events::intake::ReportedOutcome,
     ids::{ActionName, ExecutionId, SkillKey},
     plan::Status,
@@ -54,6 +56,9 @@ message! {
         /// A file that the active policy bundle must contain, such as `coding.cedar`. If it is missing, the request
         /// is rejected. Use it for tools that the general policies do not restrict enough.
         policy_file: String,
+        /// Offers the end user's confirmation instead of an approval. Requires a task token. It is used only if the
+        /// response has `confirm`.
+        confirmation: Confirmation,
     }
 
     output AuthorizeOutput {
@@ -72,6 +77,13 @@ message! {
         reason: String,
         /// If `pending`: present if an identical call is running. Repeating this one later would run the tool again.
         is_duplicate: bool,
+        /// If `pending`: present if a hold keeps the call from starting.
+        is_held: bool,
+        /// If `allowed`: present if the tool may run only with the end user's confirmation. Without it, report the error
+        /// `NOT_CONFIRMED`.
+        confirm: bool,
+        /// The `hook` section of the active bundle. Present if there is one and the request has `policyFile`.
+        hook: HookSettings,
         position: Positions,
     }
 

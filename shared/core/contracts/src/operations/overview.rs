@@ -2,7 +2,7 @@
 
 use crate::{
     facts::Amount,
-    ids::{ExecutionId, PrincipalId},
+    ids::{ExecutionId, PrincipalId, SkillKey},
     limit::Window,
     plan::Verdict,
     position::Positions,
@@ -24,6 +24,10 @@ message! {
         periods: u32,
         /// The time zone in which periods start, such as `Europe/Berlin`. Defaults to UTC.
         time_zone: String,
+        /// Requests `interruptions` for the calls that tasks made to this skill with `call.authorize`.
+        skill_key: SkillKey,
+        /// The start of `interruptions`, which is rounded down to a quarter of an hour. Defaults to that of the first period.
+        since: Timestamp,
         /// The minimum log position that the response must reflect.
         at_least: Positions,
     }
@@ -43,7 +47,43 @@ message! {
         mean_decision_ms: u64,
         /// The five largest totals of each budget in its current window. Requires the grant `policy.read`.
         budgets: Vec<BudgetTotal>,
+        /// Present if the request has `skillKey`.
+        interruptions: Interruptions,
         position: Positions,
+    }
+
+    /// How often calls to a skill needed a person or were denied.
+    output Interruptions {
+        from: Timestamp,
+        /// Ordered by name.
+        hosts: Vec<HostInterruptions>,
+        /// The `segment` filter of `execution.list` that selects the interrupted calls.
+        segment: String,
+    }
+
+    /// The calls of one host's tasks. Each interrupted call is counted once.
+    output HostInterruptions {
+        host: PrincipalId,
+        calls: u64,
+        /// The calls for which the host prompted its end user.
+        prompts: u64,
+        /// The calls that requested approval.
+        approvals: u64,
+        /// The calls that policy denied.
+        denials: u64,
+        /// The calls that only trial mode kept from being interrupted.
+        trial: u64,
+        /// The most frequent first.
+        causes: Vec<InterruptionCause>,
+    }
+
+    output InterruptionCause {
+        count: u64,
+    }, optional {
+        /// The deciding policy. Omitted if there is none, for example because no policy permits the call.
+        policy_id: String,
+        /// The policy's `@reason` in the active bundle.
+        reason: String,
     }
 
     /// Statistics on the executions that were created in a period.

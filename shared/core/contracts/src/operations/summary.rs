@@ -4,6 +4,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{
+    confirmation::ReportedConfirmation,
     facts::Amount,
     ids::{PrincipalId, StepId},
     manifest::Effect,
@@ -50,6 +51,8 @@ message! {
         denied_by: Vec<String>,
         /// True if the call would have required approval without trial mode.
         trial: bool,
+        /// Present if the end user's confirmation replaces an approval.
+        confirmation: ReportedConfirmation,
         /// The safe next action, if someone can or must act.
         next: NextAction,
         /// The number of items, if the call is a batch.
@@ -121,7 +124,7 @@ pub enum Outcome {
     Done,
     /// Policy evaluated the call in a preview.
     Previewed,
-    /// The call was skipped, or its execution ended before it.
+    /// The call was skipped or not confirmed, or its execution ended before it.
     NotRun,
 }
 

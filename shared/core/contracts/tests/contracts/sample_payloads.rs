@@ -227,6 +227,7 @@ fn requests(event: EventName) -> Value {
             "deadlineAt": LATER,
             "schedule": { "id": "nightly", "at": AT, "after": EXECUTION },
             "repeats": { "executionId": EXECUTION, "outcome": "rejected" },
+            "confirmation": { "method": "always", "prefix": "npm install" },
         })),
         EventName::PlanDrafted => of_execution(json!({
             "draftId": DRAFT,
@@ -466,6 +467,7 @@ fn plans(event: EventName) -> Value {
                 "excludesBatch": true,
                 "loweredBy": ["rule-1"],
                 "waived": approval(),
+                "confirmation": "prompt",
                 "deniedBy": ["rule-2"],
                 "policyVersion": digest(&bundle()),
                 "engineVersion": "cedar-4.14.1",

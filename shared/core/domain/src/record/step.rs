@@ -9,7 +9,7 @@ use contracts::{
     plan::{Mode, PlanStep, Verdict},
 };
 
-use super::{approval, review, verdict};
+use super::{approval, confirmation, review, verdict};
 use crate::execution::{Block, ExecutionState, Stage, Step, StepState, steps};
 
 /// Returns the summary of a step that has no state yet.
@@ -36,6 +36,7 @@ fn summarize_planned_step(
         trial: verdict
             .and_then(|verdict| verdict.waived.as_ref())
             .map(|_| true),
+        confirmation: None,
         inputs_digest: None,
         approval: None,
         next_attempt_at: None,
@@ -80,6 +81,7 @@ pub(super) fn summarize_step(known: &ExecutionState, plan_step: &PlanStep) -> St
     let verdict = verdict(known, &plan_step.id);
     let step = known.steps().and_then(|steps| steps.get(&plan_step.id));
     let mut summary = summarize_planned_step(known, plan_step, verdict);
+    summary.confirmation = confirmation::summarize(known, step, verdict);
     let Some(step) = step else {
         return summary;
     };

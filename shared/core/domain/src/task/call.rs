@@ -5,12 +5,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use compiler::rules::Rules;
 use contracts::{
     canonical::Digest,
+    confirmation::ConfirmationMethod,
     event::Event,
     events::{RULES_VERSION, task::TaskCallRecorded},
     facts::{Amount, facts_digest},
     ids::{
         ActionName, BlockId, ExecutionId, Fingerprint, Pin, PrincipalId, StepId, TaskId, ValueKind,
     },
+    plan::PlanStep,
     task::{
         DataLabel, FieldKinds, IdenticalStep, RepeatedCall, RepeatedOutcome, StandingApproval,
         StandingEnd, TaskCall, TaskFacts, TaskRead, TaskSummary,
@@ -24,7 +26,7 @@ use super::{
     identical::{self, StepRef},
     values,
 };
-use crate::execution::{EffectiveStep, Execution, step::VERDICT_VALID_MS};
+use crate::execution::{EffectiveStep, Execution, ExecutionState, step::VERDICT_VALID_MS};
 
 /// The maximum number of standing approvals in a task. A further one replaces the oldest.
 const APPROVALS_MAX: usize = 16;
@@ -50,6 +52,8 @@ pub struct Call {
     pub runs_in_caller: bool,
     /// See [`identical::known_repetition`].
     pub repeats: Option<RepeatedCall>,
+    /// See [`offered_confirmation`].
+    pub confirmation: Option<ConfirmationMethod>,
     pub amount: Option<Amount>,
     pub moves_money: bool,
     /// Whether the plan is meant to run the step with these inputs: they are literal, the step is not a compensation, and
@@ -153,6 +157,19 @@ pub fn key(step: EffectiveStep<'_>, inputs: Digest) -> Fingerprint {
     Fingerprint::of(facts_digest(&(step.idempotency_key(), repetitions, inputs)))
 }
 
+/// Returns the confirmation that the host offered for a step. It covers only the first attempt of the call as the host
+/// requested it, and never replaces an approval that has already been requested.
+pub fn offered_confirmation(
+    known: &ExecutionState,
+    planned: &PlanStep,
+) -> Option<ConfirmationMethod> {
+    let offered = known.intent.confirmation.as_ref()?;
+    let is_first_request = known
+        .step(&planned.id)
+        .is_none_or(|it| it.attempts == 0 && it.blocks == 0 && it.corrected.is_none());
+    (planned.runs_in_caller && is_first_request).then_some(offered.method)
+}
+
 impl Call {
     pub(super) fn step(&self) -> StepRef {
         (self.execution_id, self.step_id.clone())
@@ -243,7 +260,9 @@ impl Task {
         let mut declared = None;
         let mut standing = None;
         let mut standing_end = None;
+        let mut confirmation = None;
         if may_cover {
+            confirmation = call.confirmation;
             declared = self.declared_step(call);
             standing = self.standing_approval(call, now).cloned();
             if standing.is_none() {
@@ -280,6 +299,7 @@ impl Task {
             origins: origins.map(|values| values.iter().map(|it| self.origin(it)).collect()),
             trusted_outputs: call.trusted_outputs.clone(),
             standing,
+            confirmation,
             call: None,
         }
     }

@@ -41,6 +41,7 @@ fn call(number: u128, rules: Rules) -> Call {
         is_literal: true,
         is_read: false,
         runs_in_caller: true,
+        confirmation: None,
         repeats: None,
         amount: None,
         moves_money: false,

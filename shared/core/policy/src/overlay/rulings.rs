@@ -187,6 +187,11 @@ fn strictest(rulings: Vec<Ruling>) -> Ruling {
         .iter()
         .zip(rulings.iter().skip(1))
         .any(|(a, b)| a.definite != b.definite);
+    // A policy that matches one value must not accept a confirmation for the others.
+    merged.accepts_confirmation = rulings
+        .iter()
+        .filter(|it| it.verdict == merged.verdict)
+        .all(|it| it.accepts_confirmation);
     let is_lowered = rulings.iter().all(|it| !it.lowered_by.is_empty());
     for ruling in rulings {
         if is_lowered {

@@ -366,6 +366,7 @@ impl Sample {
             origins: (!sensitive.is_empty()).then(|| origins.collect()),
             trusted_outputs: FieldKinds::new(),
             standing: None,
+            confirmation: None,
             call: None,
         }
     }

@@ -16,7 +16,7 @@ use domain::{
     catalogue::Catalogue,
     execution::ExecutionState,
     task::{
-        call::{Call, UsesForecast},
+        call::{Call, UsesForecast, offered_confirmation},
         identical::known_repetition,
         values,
     },
@@ -90,6 +90,7 @@ impl Scope<'_> {
             is_read: step.effect == Effect::Read,
             runs_in_caller: planned.runs_in_caller,
             repeats: known_repetition(self.execution, &planned.id),
+            confirmation: offered_confirmation(self.execution, planned),
             amount: step.amount.clone(),
             labels,
             moves_money: step.moves_money(),

@@ -512,6 +512,7 @@ fn blocked(reason: String) -> StepVerdict {
         excludes_standing: false,
         excludes_batch: false,
         lowered_by: Vec::new(),
+        confirmation: None,
         waived: None,
         denied_by: Vec::new(),
     }

@@ -182,7 +182,7 @@ pub(super) fn evaluate_with_standing(
 ) -> StepVerdict {
     let approval = facts.task.as_mut().and_then(|it| it.standing.take());
     let verdict = evaluate(facts);
-    if approval.is_none() || !is_acceptable || verdict.verdict != Verdict::Assist {
+    if approval.is_none() || !is_acceptable || !needs_a_person(&verdict) {
         return verdict;
     }
     let mut covered = facts.clone();
@@ -190,9 +190,13 @@ pub(super) fn evaluate_with_standing(
         task.standing = approval;
     }
     let allowed = evaluate(&covered);
-    if allowed.verdict != Verdict::Autonomous {
+    if allowed.verdict != Verdict::Autonomous || needs_a_person(&allowed) {
         return verdict;
     }
     *facts = covered;
     allowed
+}
+
+fn needs_a_person(verdict: &StepVerdict) -> bool {
+    verdict.verdict == Verdict::Assist || verdict.confirmation.is_some()
 }

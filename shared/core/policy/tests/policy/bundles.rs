@@ -126,7 +126,7 @@ permit (principal, action, resource);"#,
             /policies/test.cedar ANNOTATION_MALFORMED: line 4: policy `b`: `@expires("91d")` is malformed; use a duration of up to 90 days, such as `30m`, `24h` or `7d`
             /policies/test.cedar ANNOTATION_MALFORMED: line 4: policy `b`: `@quorum("21")` is malformed; use a number from 1 to 20
             /policies/test.cedar ANNOTATION_MALFORMED: line 4: policy `b`: `@risk("")` is malformed; use `low`, `medium`, `high` or `blocked`
-            /policies/test.cedar ANNOTATION_UNKNOWN: line 4: policy `b`: unknown annotation `@qourum`; use `@id`, `@reason`, `@risk`, `@quorum`, `@approvers`, `@deputies`, `@escalate`, `@expires`, `@editAndApprove` or `@description`
+            /policies/test.cedar ANNOTATION_UNKNOWN: line 4: policy `b`: unknown annotation `@qourum`; use `@id`, `@reason`, `@risk`, `@quorum`, `@approvers`, `@deputies`, `@escalate`, `@expires`, `@editAndApprove`, `@confirm` or `@description`
             /policies/test.cedar QUORUM_UNREACHABLE: line 6: policy `c`: a quorum of 3 cannot be reached with 2 listed approvers
         "#]],
     );
@@ -153,6 +153,21 @@ when { context has amount && context.amount.minor < context.thresholds.limit };"
         expect![[r#"
             /policies/test.cedar POLICY_INVALID: line 2: for policy `a`, attribute `thresholds.limit` in context for Action::"runAssisted" not found
             /policies/test.cedar POLICY_INVALID: line 2: for policy `a`, attribute `thresholds.limit` in context for Action::"runAutonomous" not found
+        "#]],
+    );
+}
+
+#[test]
+fn the_command_definitions_of_hooks_have_a_size_limit() {
+    let hook = serde_json::json!({ "commands": "#".repeat(64 * 1024 + 1) });
+    let bundle = Bundle {
+        hook: serde_json::from_value(hook).unwrap(),
+        ..Bundle::default()
+    };
+    check(
+        &bundle,
+        expect![[r#"
+            /hook/commands BUNDLE_TOO_LARGE: the hook's command definitions have 65537 bytes; the limit is 65536
         "#]],
     );
 }

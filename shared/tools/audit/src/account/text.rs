@@ -99,6 +99,7 @@ impl Step {
             skipped_because,
             undoes,
             earlier_effects,
+            confirmation,
             ..
         } = &self.summary;
         let label = format!("{}@{}/{action}", uses.key, uses.version);
@@ -129,6 +130,10 @@ impl Step {
                 "  verdict",
                 format!("{verdict}, risk {tier}: {}{rules}", reasons.join("; ")),
             );
+        }
+        if let Some(confirmation) = confirmation {
+            let text = summary::confirmation::describe(confirmation);
+            add_line("  end user", text);
         }
         if let Some(inputs) = &self.inputs {
             add_line("  inputs", format_value(inputs));

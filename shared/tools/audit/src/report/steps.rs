@@ -4,8 +4,12 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use contracts::{
     canonical::Digest,
+    confirmation::ConfirmationMethod,
     event::{Event, EventName},
-    events::executor::{FailureCode, StepBlocked},
+    events::{
+        executor::{FailureCode, StepBlocked},
+        intake::StepReported,
+    },
     facts::{Actor, Amount, StepFacts, StepVerdict},
     ids::{PrincipalId, StepId},
     plan::{Mode, Verdict},
@@ -13,6 +17,7 @@ use contracts::{
     subject::{AggregateId, AggregateKind},
     task::StandingRequest,
 };
+use domain::record::confirmation::answer_in;
 use terminal::screen::truncate_text;
 
 use super::{
@@ -22,7 +27,7 @@ use super::{
 };
 
 /// The events that the rows are built from.
-const EVENTS: [EventName; 13] = [
+const EVENTS: [EventName; 14] = [
     EventName::IntentReceived,
     EventName::PlanVerified,
     EventName::PlanRejected,
@@ -32,6 +37,7 @@ const EVENTS: [EventName; 13] = [
     EventName::ExecutionRejected,
     EventName::VoteLapsed,
     EventName::StepStarted,
+    EventName::StepReported,
     EventName::StepResolved,
     EventName::RetryRequested,
     EventName::ExecutionCompleted,
@@ -210,6 +216,10 @@ impl Execution {
             Event::ExecutionRejected(it) => {
                 self.split_item(&it.step_id);
             }
+            Event::StepReported(it) => {
+                let answer = self.step(&it.step_id).answer(it);
+                decisions.extend(answer.map(|cells| (&it.step_id, cells)));
+            }
             Event::StepResolved(it) => self.step(&it.step_id).has_started = false,
             Event::RetryRequested(_) => {
                 for step in self.steps.values_mut() {
@@ -370,7 +380,22 @@ impl Step {
                 && self.approvers.len() >= block.approval.quorum as usize
         });
         let verdict = &self.evaluation.as_ref()?.verdict;
-        (!is_repeated && !is_approved).then(|| decision_cells("allowed", verdict))
+        let decision = match verdict.confirmation {
+            None => "allowed",
+            Some(_) => "allowed_if_confirmed",
+        };
+        (!is_repeated && !is_approved).then(|| decision_cells(decision, verdict))
+    }
+
+    /// Returns the cells for [`DECISION_COLUMNS`] if a host's report shows whether the end user confirmed the step.
+    fn answer(&self, report: &StepReported) -> Option<Cells> {
+        let verdict = &self.evaluation.as_ref()?.verdict;
+        let decision = match (verdict.confirmation?, answer_in(report)?) {
+            (_, false) => "not_confirmed",
+            (ConfirmationMethod::Prompt | ConfirmationMethod::Command, true) => "confirmed",
+            (ConfirmationMethod::Always, true) => "confirmed_in_advance",
+        };
+        Some(decision_cells(decision, verdict))
     }
 }
 

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     canonical::Digest,
+    confirmation::ReportedConfirmation,
     events::intake::Resolution,
     facts::{Actor, DeputyPeriod, Eligible},
     hold::HeldSteps,
@@ -145,6 +146,8 @@ message! {
         reasons: Vec<String>,
         /// Present if the step would require approval without trial mode.
         trial: bool,
+        /// Present if the end user's confirmation replaces an approval.
+        confirmation: ReportedConfirmation,
         inputs_digest: Digest,
         /// Present while the step is waiting for approval.
         approval: OpenApproval,

@@ -2,6 +2,7 @@
 
 use contracts::{
     canonical::Digest,
+    confirmation::Confirmation,
     events::{RULES_VERSION, intake::IntentReceived},
     facts::Actor,
     ids::{EventId, ExecutionId, IntentId, WorkspaceId, uuid_v5},
@@ -35,6 +36,9 @@ pub struct Submission {
     /// See [`super::repeated_call`].
     #[serde(skip_serializing_if = "Option::is_none")]
     pub repeats: Option<RepeatedCall>,
+    /// Not part of any digest, so that a repeated call finds its approval whichever confirmation it offers.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub confirmation: Option<Confirmation>,
 }
 
 impl Submission {
@@ -50,6 +54,7 @@ impl Submission {
             mode: event.mode,
             deadline_at: event.deadline_at,
             repeats: event.repeats,
+            confirmation: event.confirmation.clone(),
             schedule: event.schedule.clone(),
         }
     }
@@ -175,6 +180,7 @@ pub fn submit(
                 mode: submission.mode,
                 deadline_at: submission.deadline_at,
                 repeats: submission.repeats,
+                confirmation: submission.confirmation.clone(),
                 schedule: submission.schedule.clone(),
                 rules: RULES_VERSION,
             }

@@ -14,6 +14,7 @@ use contracts::{
 use serde_json::Value;
 
 use super::{build_explanation, explain_step, trim_period, with_next_action};
+use crate::record::confirmation::was_declined;
 
 pub(super) fn explain_finished(record: &ExecutionRecord) -> Explained {
     let at = record.updated_at;
@@ -50,6 +51,10 @@ pub(super) fn explain_finished(record: &ExecutionRecord) -> Explained {
             ),
             "Fix the cause, then submit the intent again.",
             [OperationName::IntentSubmit],
+        ),
+        Status::Failed if was_declined(record) => ended(
+            Standing::Failed,
+            "The call was not run, because the end user did not confirm it.".to_owned(),
         ),
         Status::Failed => explain_failed(
             record,

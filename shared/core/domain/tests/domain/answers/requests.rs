@@ -162,6 +162,7 @@ fn original(world: &World) -> Submission {
         mode: intent.mode,
         deadline_at: intent.deadline_at,
         repeats: intent.repeats,
+        confirmation: intent.confirmation,
         schedule: intent.schedule,
     }
 }

@@ -127,6 +127,7 @@ impl FakeVerifier {
             excludes_standing: false,
             excludes_batch: false,
             lowered_by: Vec::new(),
+            confirmation: None,
             waived: None,
             denied_by: Vec::new(),
         }

@@ -1,0 +1,85 @@
+//! `controlPlane.call.report`: stores the result of a call that ran in its caller.
+
+use contracts::{
+    canonical::Digest,
+    events::intake::ReportedOutcome,
+    ids::ExecutionId,
+    operations::{
+        call::{ReportInput, ReportOutput},
+        step,
+    },
+    plan::Status,
+    problem::Problem,
+};
+use domain::execution::{
+    Execution,
+    intake::{self, Rejection, Report, ReportedFailure},
+};
+use serde_json::Value;
+
+use super::submission::step_id;
+use crate::{
+    call::Call,
+    execution::{commit_on_existing, status},
+    history::History,
+};
+
+pub(crate) async fn report(call: &Call<'_>, input: ReportInput) -> Result<ReportOutput, Problem> {
+    let id = input.execution_id;
+    let token_hash = Digest::of(input.token.as_bytes());
+    let is_completed = input.outcome == ReportedOutcome::Completed;
+    let result = crate::step::parse_result(step::ReportInput {
+        execution_id: id,
+        step_id: step_id()?,
+        token: input.token,
+        outcome: input.outcome,
+        output: input.output.or_else(|| is_completed.then_some(Value::Null)),
+        error_code: input.error_code,
+        error: input.error,
+        retryable: None,
+    })?;
+    let result = result.map_err(|failure| ReportedFailure {
+        may_have_been_done: input.may_have_been_done.unwrap_or(true),
+        ..failure
+    });
+    let mut history = store_report(call, id, token_hash, result).await?;
+    // The task's next call can use the result only once the step has completed. The report is stored either way.
+    let finished = |history: &History<Execution>| status(history).is_terminal().then_some(Ok(()));
+    let _ = call
+        .outcome(&mut history, &call.execution(id), finished)
+        .await;
+    Ok(ReportOutput {
+        execution_id: id,
+        status: status(&history),
+        position: Some(history.position()),
+    })
+}
+
+pub(super) async fn store_report(
+    call: &Call<'_>,
+    id: ExecutionId,
+    token_hash: Digest,
+    result: Result<Value, ReportedFailure>,
+) -> Result<History<Execution>, Problem> {
+    let report = Report {
+        step: step_id()?,
+        token_hash,
+        by: call.actor().clone(),
+        result,
+    };
+    commit_on_existing(call, id, |state, now| {
+        intake::check_requester(state, call.actor())?;
+        let (_, step) = intake::caller_step(state)
+            .ok_or_else(|| Rejection::StepNotFound(report.step.clone()))?;
+        match intake::report(state, &report, now) {
+            // The response to the first report was lost.
+            Err(Rejection::Finished(Status::Completed))
+                if step.was_reported && report.result.is_ok() =>
+            {
+                Ok(Vec::new())
+            }
+            decision => decision,
+        }
+    })
+    .await
+}
