@@ -57,6 +57,10 @@ const WORK_WAIT: Duration = Duration::from_secs(45);
 /// The delay before retrying a feed that could not be opened.
 const FEED_RETRY: Duration = Duration::from_millis(250);
 
+/// How long the result of a finished execution is delayed for progress that is still in its feed. This time elapses only
+/// if the feed is unavailable.
+const FEED_CATCH_UP: Duration = Duration::from_secs(3);
+
 /// How long a submission waits for its result, before the call follows the execution's feed instead. A cancellation
 /// takes effect only after this wait.
 const SUBMIT_WAIT_MS: u64 = 200;
@@ -432,11 +436,8 @@ Failure::Rejected(rejection) if rejection.status == 401 => {
             let is_end = matches!(&item, Some((Item::Event(event), _)) if event.is_terminal());
             match item {
                 Some((Item::Progress(progress), _)) => {
-                    // A retried step restarts its progress, but the reported value must only increase.
-                    let done = progress.progress.as_f64().unwrap_or_default();
-                    if policy != WaitPolicy::Plan && done > reported {
-                        reported = done;
-                        self.forward_progress(done, progress).await;
+                    if policy != WaitPolicy::Plan {
+                        self.forward_progress(progress, &mut reported).await;
                     }
                     continue;
                 }
@@ -465,7 +466,15 @@ Failure::Rejected(rejection) if rejection.status == 401 => {
             let now = Instant::now();
             check_at = match activity(&output) {
                 Activity::Finished if is_end => return Ok(output),
-                Activity::Finished => return self.get(id, position).await,
+                Activity::Finished => {
+                    // The query has overtaken the feed, and no progress can follow the response.
+                    let wants_progress = self.context.meta.get_progress_token().is_some();
+                    if wants_progress && policy != WaitPolicy::Plan {
+                        let remaining = self.forward_remaining_progress(items, reported);
+                        let _ = timeout(FEED_CATCH_UP, remaining).await;
+                    }
+                    return self.get(id, position).await;
+                }
                 _ if now < wait_until => wait_until,
                 Activity::ToolRunning if policy == WaitPolicy::Tool => now + WORK_WAIT,
                 Activity::ToolRunning | Activity::Processing
@@ -498,7 +507,27 @@ Failure::Rejected(rejection) if rejection.status == 401 => {
         }
     }
 
-    async fn forward_progress(&self, done: f64, progress: StepProgress) {
+    async fn forward_remaining_progress(
+        &self,
+        mut items: impl Stream<Item = FeedItem> + Unpin,
+        mut reported: f64,
+    ) {
+        while let Some((item, _)) = items.next().await.flatten() {
+            match item {
+                Item::Progress(progress) => self.forward_progress(progress, &mut reported).await,
+                Item::Event(event) if event.is_terminal() => return,
+                Item::Event(_) => {}
+            }
+        }
+    }
+
+    async fn forward_progress(&self, progress: StepProgress, reported: &mut f64) {
+        // A retried step restarts its progress, but the reported value must only increase.
+        let done = progress.progress.as_f64().unwrap_or_default();
+        if done <= *reported {
+            return;
+        }
+        *reported = done;
         let total = progress.total.and_then(|total| total.as_f64());
         self.notify_progress(done, total, progress.message).await;
     }
@@ -525,10 +554,12 @@ fn has_plan_syntax(value: &Value) -> bool {
     }
 }
 
-/// Streams the messages of an execution's feed, each with its log position. Retries if the feed cannot be opened,
-/// for example because the caller has too many open feeds. Yields `None` if the credential was rejected, so that
-/// the call can end at once.
-fn feed_items(api: &Api, id: ExecutionId) -> impl Stream<Item = Option<(Item, Option<Positions>)>> {
+/// A message of a feed with its log position, or `None` if the credential was rejected, so that the call can end at once.
+type FeedItem = Option<(Item, Option<Positions>)>;
+
+/// Streams the messages of an execution's feed. Retries if the feed cannot be opened, for example because the caller
+/// has too many open feeds.
+fn feed_items(api: &Api, id: ExecutionId) -> impl Stream<Item = FeedItem> {
     stream::unfold(Feed::with_progress(api, id), move |mut feed| async move {
         loop {
             let failure = match feed.next_item().await {

@@ -66,7 +66,7 @@ pub struct Agent {
 }
 
 /// `get` and `set` run without approval, and `send` requires one. The argument `reply` sets the result; `"crash"`
-/// returns status 500.
+/// returns status 500. The argument `progress` lists the progress values to report.
 async fn serve(
     State((calls, slow_call)): State<(Calls, Arc<Barrier>)>,
     Json(request): Json<Value>,
@@ -88,6 +88,9 @@ async fn serve(
                 slow_call.wait();
                 slow_call.wait();
             }
+            if let Some(values) = arguments["progress"].as_array() {
+                return with_progress(&request, values);
+            }
             let mut calls = calls.lock().unwrap();
             calls.push(arguments.clone());
             match &arguments["reply"] {
@@ -102,6 +105,19 @@ async fn serve(
         _ => return mcp_fallback(&request, "office"),
     };
     mcp_result(&request, &result)
+}
+
+fn with_progress(request: &Value, values: &[Value]) -> Response {
+    let token = &request["params"]["_meta"]["progressToken"];
+    let notifications = values.iter().map(|value| {
+        let params = json!({ "progressToken": token, "progress": value });
+        json!({ "jsonrpc": "2.0", "method": "notifications/progress", "params": params })
+    });
+    let result = json!({ "content": [text("done")] });
+    let response = json!({ "jsonrpc": "2.0", "id": request["id"], "result": result });
+    let messages = notifications.chain([response]);
+    let events: Vec<_> = messages.map(|it| format!("data: {it}\n\n")).collect();
+    ([("content-type", "text/event-stream")], events.concat()).into_response()
 }
 
 pub fn text(text: &str) -> Value {
@@ -291,6 +307,19 @@ impl Agent {
         let response = self.request("tools/call", params).await;
         assert!(response["error"].is_null(), "{response}");
         response["result"].clone()
+    }
+
+    /// Calls a tool, and returns the progress values that precede its result.
+    pub async fn progress_of(&self, name: &str, arguments: Value) -> Vec<f64> {
+        let id = self.requests.fetch_add(1, Ordering::Relaxed);
+        let meta = json!({ "progressToken": id });
+        let params = json!({ "name": name, "arguments": arguments, "_meta": meta });
+        let call = json!({ "jsonrpc": "2.0", "id": id, "method": "tools/call", "params": params });
+        let body = self.send(Method::POST, &call).await.text().await.unwrap();
+        let data = body.lines().filter_map(|line| line.strip_prefix("data:"));
+        data.filter_map(|it| serde_json::from_str::<Value>(it).ok())
+            .filter_map(|message| message["params"]["progress"].as_f64())
+            .collect()
     }
 
     pub async fn submit_plan(&self, text: &str, plan: &Value) -> Value {

@@ -15,6 +15,18 @@ fn hold_for_maintenance(office: &Office) {
 }
 
 #[tokio::test]
+async fn a_call_that_outlasts_its_wait_forwards_all_progress() {
+    let office = Office::open().await;
+    // After the wait, each event causes a status query, which often overtakes the feed.
+    let agent = office.agent(0).await;
+    let values = [1.0, 2.0, 3.0];
+    for _ in 0..20 {
+        let progress = agent.progress_of("office__get", json!({ "progress": values }));
+        assert_eq!(progress.await, values);
+    }
+}
+
+#[tokio::test]
 async fn a_collected_result_or_error_is_never_returned_again() {
     let mut office = Office::open().await;
     let agent = office.patient_agent().await;
