@@ -1,12 +1,19 @@
 //! Installs the skill and the policy for coding agents.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
-use client::{calls, failure::Failure};
-use contracts::bundle::Bundle;
+use client::{api::Api, calls, failure::Failure, input::read_normalized};
+use contracts::{
+    bundle::{Bundle, HOOK_COMMANDS_BYTES_MAX, HookSettings},
+    operations::principal::TokenOutput,
+    registry::OperationName,
+};
+use local::up::identities::DESKTOP_AGENT;
 use ops::keys::{DEVELOPMENT, sign_manifest};
+use serde::Serialize;
 use serde_json::json;
+use shell::knowledge::Knowledge;
 use skills::signature::Validity;
 use terminal::session::GlobalArgs;
 
@@ -16,13 +23,25 @@ use crate::{
 };
 
 pub const SKILL: &str = "coding";
+pub const POLICY_FILE: &str = "coding.cedar";
 const VERSION: &str = "1.0.0";
 const ACTIONS: &str = include_str!("preset/actions.json");
 const SETTINGS: &str = include_str!("preset/bundle.json");
-pub const POLICY: (&str, &str) = ("coding.cedar", include_str!("preset/coding.cedar"));
 
 #[derive(Debug, clap::Args)]
 pub struct InstallArgs {
+    /// Replace the policy with this one [default: keep it, or `standard` if there is none]
+    #[arg(long)]
+    preset: Option<Preset>,
+    /// Run calls below high risk without asking, and record them
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, default_missing_value = "true", hide_possible_values = true)]
+    trial: Option<bool>,
+    /// Allow inspection while the control plane is unreachable
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, default_missing_value = "true", hide_possible_values = true)]
+    offline_inspection: Option<bool>,
+    /// Definitions of your own commands, for all developers
+    #[arg(long, value_name = "FILE")]
+    commands: Option<PathBuf>,
     /// Write the unsigned manifest and the extended bundle to this directory for review, and change nothing
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
@@ -31,21 +50,37 @@ pub struct InstallArgs {
     publisher: String,
 }
 
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, clap::ValueEnum)]
+#[serde(rename_all = "lowercase")]
+enum Preset {
+    Standard,
+    Strict,
+}
+
+impl Preset {
+    const fn policy(self) -> &'static str {
+        match self {
+            Self::Standard => include_str!("preset/standard.cedar"),
+            Self::Strict => include_str!("preset/strict.cedar"),
+        }
+    }
+
+    /// Returns `None` if the policy was edited.
+    fn of(bundle: &Bundle) -> Option<Self> {
+        let policy = bundle.policies.get(POLICY_FILE)?;
+        let mut presets = [Self::Standard, Self::Strict].into_iter();
+        presets.find(|it| it.policy() == policy)
+    }
+}
+
 pub async fn install(args: InstallArgs, global: &GlobalArgs) -> Result<(), Failure> {
     let session = global.session("admin")?;
     let metadata = serde_json::from_str(ACTIONS).map_err(anyhow::Error::new)?;
     let manifest = caller_manifest(SKILL, VERSION, &args.publisher, &metadata)?;
     let active = calls::policy(&session.api, None, None).await?;
     let based_on = Some(active.summary.hash);
-    let mut bundle = active.bundle;
-    let is_new = !bundle.policies.contains_key(POLICY.0);
-    if is_new {
-        let preset: Bundle = serde_json::from_str(SETTINGS).map_err(anyhow::Error::new)?;
-        bundle
-            .policies
-            .insert(POLICY.0.to_owned(), POLICY.1.to_owned());
-        bundle.visible.extend(preset.visible);
-    }
+    let is_new = !active.bundle.policies.contains_key(POLICY_FILE);
+    let bundle = extend(active.bundle.clone(), &args)?;
     if let Some(directory) = args.out {
         bundle_files::write(global, &directory.join("policy"), &bundle, based_on)?;
         let file = directory.join(format!("{SKILL}.skill.json"));
@@ -61,21 +96,126 @@ pub async fn install(args: InstallArgs, global: &GlobalArgs) -> Result<(), Failu
         &publisher_key(global, &args.publisher)?,
         Validity::default(),
     )?;
+    let mut lines = describe(&bundle);
+    if !is_new && Preset::of(&active.bundle).is_none() && args.preset.is_some() {
+        let earlier = active.summary.hash;
+        lines.push(format!(
+            "Your edited {POLICY_FILE} was replaced. It is still in the bundle {earlier}."
+        ));
+    }
+    let report = json!({
+        "skillKey": SKILL, "version": VERSION, "policyAdded": is_new, "preset": Preset::of(&bundle),
+    });
     // Activate the policy first. Without it, the default policy would allow every read.
-    if is_new {
-        let message = Some("Add the rules for coding agents");
-        calls::activate_policy(&session.api, bundle, based_on, message).await?;
+    if bundle != active.bundle {
+        let verb = if is_new { "Add" } else { "Change" };
+        let message = format!("{verb} the rules for coding agents");
+        calls::activate_policy(&session.api, bundle, based_on, Some(&message)).await?;
     }
     calls::request_install(&session.api, signed, manifest.artifact.digest, None).await?;
-    let report = json!({ "skillKey": SKILL, "version": VERSION, "policyAdded": is_new });
-    session.screen.print_result(&report, || {
-        let policy = if is_new { "was added to" } else { "is already in" };
-        format!(
-            "{SKILL}@{VERSION} is installed, and {} {policy} the active bundle.\nNext, add the output of one of these \
-             commands to your agent's settings:\n  {prefix} hook settings claude-code\n  {prefix} hook settings codex",
-            POLICY.0,
-            prefix = session.command_prefix
-        )
-    });
+    let prefix = &session.command_prefix;
+    if !add_agent(&session.api).await? {
+        lines.push(format!(
+            "If the hook's agent is missing, add it: {prefix} user add {DESKTOP_AGENT} --type agent"
+        ));
+    }
+    lines.push(format!(
+        "Next, add the hook to your coding agents: {prefix} hook enroll"
+    ));
+    session.screen.print_result(&report, || lines.join("\n"));
     Ok(())
+}
+
+/// Applies the options to a bundle. What they do not specify stays as it is.
+fn extend(mut bundle: Bundle, args: &InstallArgs) -> Result<Bundle, Failure> {
+    let is_new = !bundle.policies.contains_key(POLICY_FILE);
+    if let Some(preset) = args.preset.or(is_new.then_some(Preset::Standard)) {
+        let settings: Bundle = serde_json::from_str(SETTINGS).map_err(anyhow::Error::new)?;
+        let policy = preset.policy().to_owned();
+        bundle.policies.insert(POLICY_FILE.to_owned(), policy);
+        bundle.visible.extend(settings.visible);
+    }
+    match args.trial {
+        Some(true) => drop(bundle.trial.insert(SKILL.to_owned())),
+        Some(false) => drop(bundle.trial.remove(SKILL)),
+        None => {}
+    }
+    let mut hook = bundle.hook.take().unwrap_or_default();
+    hook.offline_inspection = args.offline_inspection.unwrap_or(hook.offline_inspection);
+    if let Some(file) = &args.commands {
+        hook.commands = Some(read_commands(file)?).filter(|it| !it.trim().is_empty());
+    }
+    let needs_classification = hook.offline_inspection || args.commands.is_some();
+    if needs_classification && Preset::of(&bundle) == Some(Preset::Strict) {
+        return Err(Failure::Usage(
+            "the preset `strict` supports neither offline inspection nor command definitions: pass `--preset standard`, \
+             or `--offline-inspection false`"
+                .to_owned(),
+        ));
+    }
+    bundle.hook = Some(hook).filter(|it| *it != HookSettings::default());
+    Ok(bundle)
+}
+
+/// Reads definitions of commands, and checks their examples.
+pub fn read_commands(file: &Path) -> Result<String, Failure> {
+    let invalid = |cause: String| {
+        Failure::Usage(format!(
+            "invalid command definitions in `{}`: {cause}",
+            file.display()
+        ))
+    };
+    let text = read_normalized(file)?;
+    if text.len() > HOOK_COMMANDS_BYTES_MAX {
+        return Err(invalid(format!(
+            "the file exceeds the limit of {HOOK_COMMANDS_BYTES_MAX} bytes"
+        )));
+    }
+    Knowledge::load(Some(&text)).map_err(|error| invalid(error.to_string()))?;
+    Ok(text)
+}
+
+fn describe(bundle: &Bundle) -> Vec<String> {
+    let mut lines = vec![match Preset::of(bundle) {
+        Some(Preset::Standard) => {
+            "Coding agents use the standard preset: routine work in the project runs automatically."
+        }
+        Some(Preset::Strict) => {
+            "Coding agents use the strict preset. For fewer interruptions, pass `--preset standard`."
+        }
+        None => "Coding agents use your own policy. To replace it, pass `--preset standard`.",
+    }];
+    let hook = bundle.hook.clone().unwrap_or_default();
+    if bundle.trial.contains(SKILL) {
+        lines.push(
+            "Trial mode is on: only high risk needs a person. To end it, pass `--trial false`.",
+        );
+    }
+    if hook.offline_inspection {
+        lines.push("Inspection is allowed while the control plane is unreachable.");
+    }
+    if hook.commands.is_some() {
+        lines.push("Your command definitions apply.");
+    }
+    lines.into_iter().map(str::to_owned).collect()
+}
+
+/// Adds the principal that the hook's calls are recorded for by default. Returns whether it is known to exist. Its
+/// token is not needed, because a host opens its tasks.
+async fn add_agent(api: &Api) -> Result<bool, Failure> {
+    let Some(principals) = calls::if_permitted(calls::principals(api, true).await)? else {
+        return Ok(false);
+    };
+    // An agent that was revoked stays revoked.
+    if principals.iter().any(|it| it.id.as_str() == DESKTOP_AGENT) {
+        return Ok(true);
+    }
+    let input = json!({ "principalId": DESKTOP_AGENT, "type": "agent" });
+    let added = api
+        .call::<TokenOutput>(OperationName::PrincipalAdd, &input)
+        .await;
+    match added {
+        Err(failure) if failure.status() == Some(409) => Ok(true),
+        added => Ok(calls::if_permitted(added)?.is_some()),
+    }
 }

@@ -1,0 +1,158 @@
+//! Classifies a call on this machine, and adds the result to its inputs, so that policy and replay can read it.
+
+use std::{
+    fs,
+    path::{Path, PathBuf},
+};
+
+use serde_json::{Value, json};
+use shell::{
+    Classifier,
+    effect::{Classification, Effect},
+    knowledge::Knowledge,
+    site::{Access, Files, Site},
+};
+
+use super::paths::real_path;
+
+/// The number of a repository's worktrees that count as the project.
+const WORKTREES_MAX: usize = 256;
+
+pub struct Surroundings<'a> {
+    pub project: &'a Path,
+    pub home: Option<&'a Path>,
+    /// The files and directories that no call may use.
+    pub protected: Vec<PathBuf>,
+    /// The administrator's definitions of commands.
+    pub commands: Option<&'a str>,
+}
+
+struct Disk;
+
+impl Files for Disk {
+    fn real_path(&self, path: &str) -> String {
+        text(&real_path(Path::new(path)))
+    }
+
+    fn exists(&self, path: &str) -> bool {
+        Path::new(path).exists()
+    }
+}
+
+fn text(path: &Path) -> String {
+    path.to_string_lossy().into_owned()
+}
+
+/// Adds the inputs `effect` and `parts`.
+pub fn annotate(
+    action: &str,
+    inputs: &mut Value,
+    surroundings: &Surroundings<'_>,
+) -> Classification {
+    let classification = match Knowledge::load(surroundings.commands) {
+        Ok(knowledge) => classify(&knowledge, action, inputs, surroundings),
+        // Blocking the call would also keep the corrected definitions from arriving with its response.
+        Err(error) => Classification::of(
+            Effect::Opaque,
+            &format!("invalid command definitions: {error}"),
+        ),
+    };
+    if let Some(fields) = inputs.as_object_mut() {
+        fields.insert("effect".to_owned(), json!(classification.effect()));
+        fields.insert("parts".to_owned(), json!(classification.parts()));
+        // The strict preset reads this input.
+        if classification.effect() == Effect::Bypass {
+            fields.insert("usesControlPlaneFiles".to_owned(), true.into());
+        }
+    }
+    classification
+}
+
+fn classify(
+    knowledge: &Knowledge,
+    action: &str,
+    inputs: &Value,
+    surroundings: &Surroundings<'_>,
+) -> Classification {
+    let home = real_path(surroundings.home.unwrap_or(Path::new("/nonexistent")));
+    let site = Site {
+        projects: checkouts(surroundings.project, &home)
+            .iter()
+            .map(|it| text(it))
+            .collect(),
+        home: text(&home),
+        protected: surroundings.protected.iter().map(|it| text(it)).collect(),
+        files: &Disk,
+    };
+    let field = |name: &str| inputs.get(name).and_then(Value::as_str);
+    let project = text(surroundings.project);
+    let directory = match inputs.get("directoryUnknown") {
+        Some(_) => None,
+        None => field("directory").or(Some(&project)),
+    };
+    let classifier = Classifier::new(knowledge, &site, directory);
+    let paths = inputs
+        .get("paths")
+        .and_then(Value::as_array)
+        .into_iter()
+        .flatten();
+    let paths: Vec<_> = paths.filter_map(Value::as_str).collect();
+    let tool = field("tool").unwrap_or_default();
+    match action {
+        "shell" => {
+            let mut classification = classifier.script(field("command").unwrap_or_default());
+            // Another tool than the agent's own shell may run the command on another machine.
+            if !tool.is_empty() {
+                classification.raise(Effect::Unknown, tool);
+            }
+            classification
+        }
+        "read" if tool.eq_ignore_ascii_case("glob") => classifier.files(Access::List, &paths),
+        "read" => classifier.files(Access::Read, &paths),
+        "edit" => classifier.files(Access::Write, &paths),
+        "fetch" => classifier.fetch("fetch", field("url").unwrap_or_default()),
+        _ => {
+            let arguments = inputs
+                .get("arguments")
+                .and_then(Value::as_object)
+                .into_iter()
+                .flatten();
+            let strings =
+                arguments.filter_map(|(name, value)| Some((name.as_str(), value.as_str()?)));
+            classifier.tool(tool, &strings.collect::<Vec<_>>())
+        }
+    }
+}
+
+/// Returns the Git repository that the session started in, followed by its other worktrees. Without a repository,
+/// returns the session's directory.
+fn checkouts(start: &Path, home: &Path) -> Vec<PathBuf> {
+    // Some people keep their home directory in Git.
+    let mut candidates = start.ancestors().take_while(|it| !home.starts_with(it));
+    let Some(root) = candidates.find(|it| it.join(".git").exists()) else {
+        return vec![start.to_owned()];
+    };
+    let follow = |file: PathBuf, prefix: &str| {
+        let target = fs::read_to_string(&file).ok()?;
+        Some(real_path(
+            &file.parent()?.join(target.trim().strip_prefix(prefix)?),
+        ))
+    };
+    // In a worktree, `.git` is a file that leads to the repository.
+    let own = follow(root.join(".git"), "gitdir: ").unwrap_or_else(|| root.join(".git"));
+    let repository = follow(own.join("commondir"), "").unwrap_or(own);
+    let entries = fs::read_dir(repository.join("worktrees"))
+        .into_iter()
+        .flatten()
+        .flatten();
+    let linked = entries
+        .take(WORKTREES_MAX)
+        .filter_map(|it| follow(it.path().join("gitdir"), ""));
+    let markers = linked
+        .chain([repository.clone()])
+        .filter(|it| it.ends_with(".git"));
+    let others = markers.filter_map(|it| Some(it.parent()?.to_owned()));
+    let mut checkouts = vec![root.to_owned()];
+    checkouts.extend(others.filter(|it| it != root && !home.starts_with(it)));
+    checkouts
+}
