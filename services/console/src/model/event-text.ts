@@ -7,6 +7,8 @@ import { type HistoryEvent, isDrop, POLL_PENDING } from './history';
 import { incidentHeadline } from './incident';
 import { describeHoldScope, RESOLUTIONS, STOPS, type Tone } from './labels';
 
+const NOT_CONFIRMED = 'NOT_CONFIRMED';
+
 /** Returns a short description of an event. The actor and the step are displayed next to it. */
 export function describeEvent(entry: HistoryEvent): string {
   const { event, data, actorId } = entry;
@@ -25,7 +27,7 @@ export function describeEvent(entry: HistoryEvent): string {
     case 'plan.verification.requested':
       return 'requested re-evaluation of the plan';
     case 'plan.verified':
-      return `Policy verdict: ${data.verdict === 'autonomous' ? 'runs automatically' : data.verdict === 'assist' ? 'requires approval' : 'denied'}, ${String(data.riskTier)} risk`;
+      return `Policy verdict: ${describeVerdict(data)}, ${String(data.riskTier)} risk`;
     case 'plan.rejected':
       return data.cause === 'policy' ? 'Denied' : 'Plan rejected';
     case 'execution.start.requested':
@@ -49,7 +51,7 @@ export function describeEvent(entry: HistoryEvent): string {
     case 'execution.step.proposed':
       return data.reason === 'policy_changed' ? 'Re-evaluating after a policy change' : 'Inputs resolved';
     case 'execution.step.judged':
-      return `Policy verdict: ${data.verdict === 'autonomous' ? 'runs automatically' : data.verdict === 'assist' ? 'requires approval' : 'denied'}`;
+      return `Policy verdict: ${describeVerdict(data)}`;
     case 'execution.step.blocked':
       return 'Waiting for approval';
     case 'execution.approved':
@@ -73,6 +75,7 @@ export function describeEvent(entry: HistoryEvent): string {
     case 'execution.step.accepted':
       return 'Accepted for asynchronous completion';
     case 'execution.step.reported':
+      if (data.errorCode === NOT_CONFIRMED) return 'Reported as not confirmed';
       return `Reported as ${String(data.outcome)}`;
     case 'execution.step.corrected':
       return 'corrected the inputs';
@@ -87,6 +90,7 @@ export function describeEvent(entry: HistoryEvent): string {
     case 'execution.step.compensated':
       return 'Undone';
     case 'execution.step.failed':
+      if (data.errorCode === NOT_CONFIRMED) return 'Not confirmed';
       if (data.errorCode === POLL_PENDING) return 'Polled, condition not met yet';
       if (data.nextAttemptAt) return 'Attempt failed, retry scheduled';
       return data.outcome === 'unknown' ? 'Outcome unknown' : 'Attempt failed';
@@ -156,7 +160,7 @@ export function describeEvent(entry: HistoryEvent): string {
 /** The tone of an event on the slider. */
 export function eventTone({ event, data }: HistoryEvent): Tone {
   if (event === 'execution.step.blocked') return 'person';
-  if (data.errorCode === POLL_PENDING) return 'idle';
+  if (data.errorCode === POLL_PENDING || data.errorCode === NOT_CONFIRMED) return 'idle';
   if (event === 'execution.batch.started') return 'active';
   if (event === 'execution.batch.finished') return data.failed ? 'failed' : 'done';
   if (
@@ -176,6 +180,15 @@ export function eventTone({ event, data }: HistoryEvent): Tone {
   if (event === 'execution.paused' || event === 'execution.cancel.requested') return 'held';
   if (event === 'execution.step.started' || event === 'execution.started') return 'active';
   return 'idle';
+}
+
+/** Describes the verdict on a step or a plan. */
+function describeVerdict(data: JsonObject): string {
+  if (data.verdict !== 'autonomous') return data.verdict === 'assist' ? 'requires approval' : 'denied';
+  const verdicts = [data, ...Object.values((data.steps ?? {}) as JsonObject)] as JsonObject[];
+  return verdicts.some((one) => one.confirmation)
+    ? 'requires the end user’s confirmation'
+    : 'runs automatically';
 }
 
 function describeLimit(limit: Json | undefined): string {

@@ -102,6 +102,8 @@ export interface StepState {
   /** Where the output deviates from the action's schema. */
   deviations?: Deviation[];
   verdict?: Verdict | undefined;
+  /** Whether the end user's confirmation replaces an approval. */
+  needsConfirmation?: boolean;
   tier?: RiskTier | undefined;
   reasons: string[];
   policyIds: string[];
@@ -624,10 +626,12 @@ function copyPlanFields(step: StepState, summary: StepSummary) {
   step.reasons = summary.reasons ?? [];
   step.tier = summary.tier ?? undefined;
   step.verdict = summary.verdict ?? undefined;
+  step.needsConfirmation = summary.confirmation !== undefined;
 }
 
 function applyVerdict(step: StepState, verdict: JsonObject) {
   step.verdict = verdict.verdict as Verdict;
+  step.needsConfirmation = verdict.confirmation !== undefined;
   step.tier = verdict.tier as RiskTier;
   step.reasons = texts(verdict.reasons);
   step.policyIds = texts(verdict.policyIds);

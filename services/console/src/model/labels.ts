@@ -25,6 +25,7 @@ export interface StatusLabel {
 
 /** The error codes that record a decision, and not a failure. */
 export const STOPS: Record<string, StatusLabel> = {
+  NOT_CONFIRMED: { tone: 'idle', label: 'Not confirmed' },
   CANCELLED: { tone: 'idle', label: 'Cancelled' },
   APPROVAL_REJECTED: { tone: 'refused', label: 'Rejected' },
   APPROVAL_EXPIRED: { tone: 'refused', label: 'Expired' },

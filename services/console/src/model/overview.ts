@@ -88,7 +88,7 @@ export function ruleCounts(policies: Overview['rules']) {
 }
 
 export const EXECUTION_NAMES: Record<Verdict, string> = {
-  autonomous: 'Allowed automatically',
+  autonomous: 'Allowed without approval',
   assist: 'Needed approval',
   blocked: 'Denied by a rule',
 };

@@ -21,7 +21,8 @@ const flatten = (changed: ChangedVerdict[]) =>
     ),
   );
 
-const decisionText = ({ verdict, tier, approval }: StepVerdict) => JSON.stringify([verdict, tier, approval]);
+const decisionText = ({ verdict, tier, approval, confirmation }: StepVerdict) =>
+  JSON.stringify([verdict, tier, approval, confirmation]);
 
 /**
  * Returns the calls that a candidate decides differently from the active policy. Both lists are differences from
@@ -57,7 +58,7 @@ export function impactOf(calls: ChangedCall[]) {
     rejected: groupOf(automatic.filter(({ call }) => call?.outcome === 'rejected')),
     asked: groupOf(becoming('assist')),
     denied: groupOf(becoming('blocked')),
-    /** The calls with the same decision, but another risk or other approvers. */
+    /** The calls with the same decision, but another risk, other approvers or another need for a confirmation. */
     others: groupOf(calls.filter(({ was, now }) => was.verdict === now.verdict)),
   };
 }

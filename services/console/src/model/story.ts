@@ -109,10 +109,14 @@ export function daysOf(executions: Activity[], taskIds: { has: (id: string) => b
   return days;
 }
 
-/** Joins consecutive reads into runs. A read that was stopped or needed approval stays on its own. */
+/** Joins consecutive reads into runs. A read that was stopped or needed a person stays on its own. */
 export function runsOf(entries: Entry[]): Entry[][] {
   const isRoutine = ({ call }: Entry) =>
-    call.effect === 'read' && call.outcome === 'done' && !call.approvedBy?.length && !call.trial;
+    call.effect === 'read' &&
+    call.outcome === 'done' &&
+    !call.approvedBy?.length &&
+    !call.trial &&
+    !call.confirmation;
   const runs: Entry[][] = [];
   for (const entry of entries) {
     const run = runs.at(-1);

@@ -322,7 +322,9 @@ function Rule({
   });
   const policies = value?.policies ?? [];
   const verdict = {
-    autonomous: 'This call can run automatically',
+    autonomous: step.needsConfirmation
+      ? 'This call requires the end user’s confirmation'
+      : 'This call can run automatically',
     assist: 'This call requires approval',
     blocked: 'A rule denies this call',
   };

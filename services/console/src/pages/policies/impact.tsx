@@ -40,7 +40,7 @@ export function Impact({ calls }: { calls: ChangedCall[] }) {
       )}
       {line(asked, 'would need approval')}
       {line(denied, 'would be denied')}
-      {line(others, 'would have another risk or other approvers')}
+      {line(others, 'would have another risk, or need other people')}
     </div>
   );
 }

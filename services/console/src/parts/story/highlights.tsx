@@ -55,7 +55,9 @@ export function Highlights({ executions, isPartial }: { executions: Activity[]; 
   );
 }
 
-function approvalOf({ approvedBy = [], trial }: CallSummary) {
+function approvalOf({ approvedBy = [], trial, confirmation }: CallSummary) {
+  if (confirmation?.isConfirmed)
+    return `Confirmed by the end user, as reported by ${confirmation.reportedBy}`;
   if (approvedBy.length === 0)
     return trial ? 'Not approved: it ran in trial mode' : 'Allowed without approval';
   return (
