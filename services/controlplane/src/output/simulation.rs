@@ -364,6 +364,9 @@ fn render_verdict(screen: Screen, verdict: &StepVerdict) -> String {
         screen.state(verdict.verdict.as_str()),
         screen.state(verdict.tier.as_str()),
     ];
+    if verdict.confirmation.is_some() {
+        parts.push("if the end user confirms".to_owned());
+    }
     parts.extend(verdict.approval.as_ref().map(|rule| {
         let eligible = rule.eligible.iter().map(|eligible| match eligible {
             Eligible::Grant(grant) => format!("anyone with `{}`", sanitize_text(grant)),

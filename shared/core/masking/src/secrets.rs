@@ -36,6 +36,7 @@ const CONTENT_FIELDS: &[&str] = &[
     "next",
     "note",
     "output",
+    "prefix",
     "problem",
     "reason",
     "reasons",

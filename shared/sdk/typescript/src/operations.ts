@@ -481,6 +481,17 @@ export interface StandingOptions {
   vary: string[];
 }
 
+export type ConfirmationMethod = "prompt" | "command" | "always";
+
+/** The confirmation that replaces the approval of a call. */
+export interface ReportedConfirmation {
+  /** Whether the end user confirmed the call. Omitted until the host has reported it. */
+  isConfirmed?: boolean;
+  method: ConfirmationMethod;
+  /** The host. The control plane cannot verify its report. */
+  reportedBy: string;
+}
+
 export type NextActionKind =
   "vote" | "resolve" | "retry" | "resume" | "lift_hold" | "start" | "signal" | "resubmit" | "investigate";
 
@@ -522,6 +533,8 @@ export interface CallSummary {
   approvedBy?: string[];
   /** The time at which the call reached this outcome. */
   at: string;
+  /** Present if the end user's confirmation replaces an approval. */
+  confirmation?: ReportedConfirmation;
   /** The principal that rejected, cancelled, paused, held or resolved the call. */
   decidedBy?: string;
   /** The IDs of the policies that denied the call. */
@@ -815,6 +828,13 @@ export interface BatchPreviewOutput {
   warnings: string[];
 }
 
+/** A host's statement that it runs a call only with the end user's confirmation. */
+export interface Confirmation {
+  method: ConfirmationMethod;
+  /** With `always`: the start of the commands that the user has allowed. */
+  prefix?: string;
+}
+
 /** A tool's signature. */
 export interface ProposedAction {
   description?: string;
@@ -833,6 +853,11 @@ export interface Proposal {
  */
 export interface CallAuthorizeInput {
   action: string;
+  /**
+   * Offers the end user's confirmation instead of an approval. Requires a task token. It is used only if the response
+   * has `confirm`.
+   */
+  confirmation?: Confirmation;
   /** The execution of an earlier `pending` response, to continue waiting for it. */
   executionId?: string;
   inputs: Record<string, unknown>;
@@ -865,18 +890,35 @@ export interface CallAuthorizeInput {
 /** What the caller must do with a call. */
 export type CallDecision = "allowed" | "pending" | "denied" | "unknown" | "completed";
 
+/** The settings that an administrator distributes to the hooks of coding agents. */
+export interface HookSettings {
+  /** Additional command definitions, as up to 64 KiB of YAML. Only the hook parses them. */
+  commands?: string;
+  /** Whether a hook allows inspection while the control plane is unreachable, and records those calls later. */
+  offlineInspection?: boolean;
+}
+
 export interface CallAuthorizeOutput {
+  /**
+   * If `allowed`: present if the tool may run only with the end user's confirmation. Without it, report the error
+   * `NOT_CONFIRMED`.
+   */
+  confirm?: boolean;
   decision: CallDecision;
   executionId: string;
+  /** The `hook` section of the active bundle. Present if there is one and the request has `policyFile`. */
+  hook?: HookSettings;
   /** If `allowed`: the inputs to run the tool with. An approver may have corrected them. */
   inputs?: unknown;
   /** If `pending`: present if an identical call is running. Repeating this one later would run the tool again. */
   isDuplicate?: boolean;
+  /** If `pending`: present if a hold keeps the call from starting. */
+  isHeld?: boolean;
   /** If `completed`: the output that an operator recorded. */
   output?: unknown;
   /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
   position?: string;
-  /** Why the tool must not run now. */
+  /** Why the tool must not run now, or needs the confirmation. */
   reason?: string;
   /** If `allowed`: the time at which a missing report becomes an unknown outcome. */
   reportBy?: string;
@@ -1534,6 +1576,8 @@ export interface StepSummary {
   blockedAt?: string;
   /** Present if the step is a completed read, which has no side effects. */
   completedRead?: boolean;
+  /** Present if the end user's confirmation replaces an approval. */
+  confirmation?: ReportedConfirmation;
   /** Present if the step failed and the run continued, as its `onFailure` specifies. */
   continued?: boolean;
   /** Present if a user replaced the inputs specified in the plan. */
@@ -2457,6 +2501,12 @@ export interface OverviewGetInput {
   per?: Window;
   /** The number of periods, including the current one. Defaults to 7. */
   periods?: number;
+  /**
+   * The start of `interruptions`, which is rounded down to a quarter of an hour. Defaults to that of the first period.
+   */
+  since?: string;
+  /** Requests `interruptions` for the calls that tasks made to this skill with `call.authorize`. */
+  skillKey?: string;
   /** The time zone in which periods start, such as `Europe/Berlin`. Defaults to UTC. */
   timeZone?: string;
 }
@@ -2479,6 +2529,39 @@ export interface DecisionTime {
   segment: string;
   /** The exclusive upper bound. Omitted for the last range. */
   underMs?: number;
+}
+
+export interface InterruptionCause {
+  count: number;
+  /** The deciding policy. Omitted if there is none, for example because no policy permits the call. */
+  policyId?: string;
+  /** The policy's `@reason` in the active bundle. */
+  reason?: string;
+}
+
+/** The calls of one host's tasks. Each interrupted call is counted once. */
+export interface HostInterruptions {
+  /** The calls that requested approval. */
+  approvals: number;
+  calls: number;
+  /** The most frequent first. */
+  causes: InterruptionCause[];
+  /** The calls that policy denied. */
+  denials: number;
+  host: string;
+  /** The calls for which the host prompted its end user. */
+  prompts: number;
+  /** The calls that only trial mode kept from being interrupted. */
+  trial: number;
+}
+
+/** How often calls to a skill needed a person or were denied. */
+export interface Interruptions {
+  from: string;
+  /** Ordered by name. */
+  hosts: HostInterruptions[];
+  /** The `segment` filter of `execution.list` that selects the interrupted calls. */
+  segment: string;
 }
 
 export interface VerdictCount {
@@ -2518,6 +2601,8 @@ export interface OverviewGetOutput {
   budgets?: BudgetTotal[];
   /** The approval requests that were approved or rejected, by the time that the decision took. */
   decisionTimes: DecisionTime[];
+  /** Present if the request has `skillKey`. */
+  interruptions?: Interruptions;
   meanDecisionMs?: number;
   /** Oldest first. Each period ends where the next one starts. */
   periods: PeriodStatistics[];
@@ -2698,6 +2783,8 @@ export interface Bundle {
   concurrency?: Record<string, number>;
   /** The rules that were written in the console, as `policy.prepare` records them. Policies cannot read it. */
   console?: Record<string, unknown>;
+  /** The settings of `controlplane hook`. Policies cannot read them. */
+  hook?: HookSettings;
   /**
    * The inputs that policies can read as `context.inputs.<name>` and that budgets can count by. A skill's manifest maps
    * the inputs of its actions to these names.
@@ -3087,6 +3174,8 @@ export interface Ruling {
 /** The policy verdict for one step. */
 export interface StepVerdict {
   approval?: ApprovalRule;
+  /** Present if the end user's confirmation replaces the approval that policy requires. */
+  confirmation?: ConfirmationMethod;
   /** The IDs of the policies that deny the step even with approval. Like `reasons`, they only explain the verdict. */
   deniedBy?: string[];
   /**

@@ -400,7 +400,8 @@ fn classify_change(ChangedStep { was, now, .. }: &ChangedStep) -> Option<Change>
         Ordering::Equal => None,
         Ordering::Greater => Some(Change::Stricter),
     };
-    of(now.verdict.cmp(&was.verdict))
+    let strictness = |it: &StepVerdict| (it.verdict, it.confirmation.is_some());
+    of(strictness(now).cmp(&strictness(was)))
         .or_else(|| match (&was.approval, &now.approval) {
             (Some(was), Some(now)) if was != now && !now.is_as_strict_as(was) => {
                 Some(Change::Looser)

@@ -73,7 +73,7 @@ message! {
         /// If `completed`: the output that an operator recorded.
         #[schemars(extend("x-pii" = true))]
         output: Value,
-        /// Why the tool must not run now.
+        /// Why the tool must not run now, or needs the confirmation.
         reason: String,
         /// If `pending`: present if an identical call is running. Repeating this one later would run the tool again.
         is_duplicate: bool,

@@ -142,7 +142,8 @@ fn fields_marked_as_personal_data_match_the_registry() {
         }
     }
     let intent = event_schema(EventName::IntentReceived).to_value();
-    assert_eq!(marked(&intent), BTreeSet::from(["text".to_owned()]));
+    let expected = ["text", "confirmation/prefix"].map(str::to_owned);
+    assert_eq!(marked(&intent), BTreeSet::from(expected));
 }
 
 /// Returns the paths of the fields that a schema marks with `x-pii`.

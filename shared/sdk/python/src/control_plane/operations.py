@@ -517,6 +517,18 @@ class StandingOptions(TypedDict):
     # Up to 32 top-level inputs that can be named in `vary`. Empty if the caller cannot read `inputs`.
     vary: list[str]
 
+ConfirmationMethod = Literal["prompt", "command", "always"]
+
+
+class ReportedConfirmation(TypedDict):
+    """The confirmation that replaces the approval of a call."""
+
+    # Whether the end user confirmed the call. Omitted until the host has reported it.
+    isConfirmed: NotRequired[bool]
+    method: ConfirmationMethod
+    # The host. The control plane cannot verify its report.
+    reportedBy: str
+
 NextActionKind = Literal[
     "vote", "resolve", "retry", "resume", "lift_hold", "start", "signal", "resubmit", "investigate"
 ]
@@ -561,6 +573,8 @@ class CallSummary(TypedDict):
     approvedBy: NotRequired[list[str]]
     # The time at which the call reached this outcome.
     at: str
+    # Present if the end user's confirmation replaces an approval.
+    confirmation: NotRequired[ReportedConfirmation]
     # The principal that rejected, cancelled, paused, held or resolved the call.
     decidedBy: NotRequired[str]
     # The IDs of the policies that denied the call.
@@ -839,6 +853,14 @@ class BatchPreviewOutput(TypedDict):
     warnings: list[str]
 
 
+class Confirmation(TypedDict):
+    """A host's statement that it runs a call only with the end user's confirmation."""
+
+    method: ConfirmationMethod
+    # With `always`: the start of the commands that the user has allowed.
+    prefix: NotRequired[str]
+
+
 class ProposedAction(TypedDict):
     """A tool's signature."""
 
@@ -858,6 +880,9 @@ class CallAuthorizeInput(TypedDict):
     one-step plan. Run the tool only if the decision is `allowed`, and then send `call.report`."""
 
     action: str
+    # Offers the end user's confirmation instead of an approval. Requires a task token. It is used only if the response
+    # has `confirm`.
+    confirmation: NotRequired[Confirmation]
     # The execution of an earlier `pending` response, to continue waiting for it.
     executionId: NotRequired[str]
     inputs: dict[str, Any]
@@ -882,18 +907,34 @@ class CallAuthorizeInput(TypedDict):
 CallDecision = Literal["allowed", "pending", "denied", "unknown", "completed"]
 
 
+class HookSettings(TypedDict):
+    """The settings that an administrator distributes to the hooks of coding agents."""
+
+    # Additional command definitions, as up to 64 KiB of YAML. Only the hook parses them.
+    commands: NotRequired[str]
+    # Whether a hook allows inspection while the control plane is unreachable, and records those calls later.
+    offlineInspection: NotRequired[bool]
+
+
 class CallAuthorizeOutput(TypedDict):
+    # If `allowed`: present if the tool may run only with the end user's confirmation. Without it, report the error
+    # `NOT_CONFIRMED`.
+    confirm: NotRequired[bool]
     decision: CallDecision
     executionId: str
+    # The `hook` section of the active bundle. Present if there is one and the request has `policyFile`.
+    hook: NotRequired[HookSettings]
     # If `allowed`: the inputs to run the tool with. An approver may have corrected them.
     inputs: NotRequired[Any]
     # If `pending`: present if an identical call is running. Repeating this one later would run the tool again.
     isDuplicate: NotRequired[bool]
+    # If `pending`: present if a hold keeps the call from starting.
+    isHeld: NotRequired[bool]
     # If `completed`: the output that an operator recorded.
     output: NotRequired[Any]
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
-    # Why the tool must not run now.
+    # Why the tool must not run now, or needs the confirmation.
     reason: NotRequired[str]
     # If `allowed`: the time at which a missing report becomes an unknown outcome.
     reportBy: NotRequired[str]
@@ -1534,6 +1575,8 @@ class StepSummary(TypedDict):
     blockedAt: NotRequired[str]
     # Present if the step is a completed read, which has no side effects.
     completedRead: NotRequired[bool]
+    # Present if the end user's confirmation replaces an approval.
+    confirmation: NotRequired[ReportedConfirmation]
     # Present if the step failed and the run continued, as its `onFailure` specifies.
     continued: NotRequired[bool]
     # Present if a user replaced the inputs specified in the plan.
@@ -2392,6 +2435,10 @@ class OverviewGetInput(TypedDict):
     per: NotRequired[Window]
     # The number of periods, including the current one. Defaults to 7.
     periods: NotRequired[int]
+    # The start of `interruptions`, which is rounded down to a quarter of an hour. Defaults to that of the first period.
+    since: NotRequired[str]
+    # Requests `interruptions` for the calls that tasks made to this skill with `call.authorize`.
+    skillKey: NotRequired[str]
     # The time zone in which periods start, such as `Europe/Berlin`. Defaults to UTC.
     timeZone: NotRequired[str]
 
@@ -2410,6 +2457,37 @@ class DecisionTime(TypedDict):
     segment: str
     # The exclusive upper bound. Omitted for the last range.
     underMs: NotRequired[int]
+
+
+class InterruptionCause(TypedDict):
+    count: int
+    # The deciding policy. Omitted if there is none, for example because no policy permits the call.
+    policyId: NotRequired[str]
+    # The policy's `@reason` in the active bundle.
+    reason: NotRequired[str]
+
+
+class HostInterruptions(TypedDict):
+    """The calls of one host's tasks. Each interrupted call is counted once."""
+
+    # The calls that requested approval.
+    approvals: int
+    calls: int
+    # The most frequent first.
+    causes: list[InterruptionCause]
+    # The calls that policy denied.
+    denials: int
+    host: str
+    # The calls for which the host prompted its end user.
+    prompts: int
+    # The calls that only trial mode kept from being interrupted.
+    trial: int
+
+Interruptions = TypedDict("Interruptions", {
+    "from": "str",
+    "hosts": "list[HostInterruptions]",
+    "segment": "str",
+})
 
 
 class VerdictCount(TypedDict):
@@ -2446,6 +2524,8 @@ class OverviewGetOutput(TypedDict):
     budgets: NotRequired[list[BudgetTotal]]
     # The approval requests that were approved or rejected, by the time that the decision took.
     decisionTimes: list[DecisionTime]
+    # Present if the request has `skillKey`.
+    interruptions: NotRequired[Interruptions]
     meanDecisionMs: NotRequired[int]
     # Oldest first. Each period ends where the next one starts.
     periods: list[PeriodStatistics]
@@ -2597,6 +2677,8 @@ class Bundle(TypedDict):
     concurrency: NotRequired[dict[str, int]]
     # The rules that were written in the console, as `policy.prepare` records them. Policies cannot read it.
     console: NotRequired[dict[str, Any]]
+    # The settings of `controlplane hook`. Policies cannot read them.
+    hook: NotRequired[HookSettings]
     # The inputs that policies can read as `context.inputs.<name>` and that budgets can count by. A skill's manifest
     # maps the inputs of its actions to these names.
     inputs: NotRequired[dict[str, InputType]]
@@ -2971,6 +3053,8 @@ class StepVerdict(TypedDict):
     """The policy verdict for one step."""
 
     approval: NotRequired[ApprovalRule]
+    # Present if the end user's confirmation replaces the approval that policy requires.
+    confirmation: NotRequired[ConfirmationMethod]
     # The IDs of the policies that deny the step even with approval. Like `reasons`, they only explain the verdict.
     deniedBy: NotRequired[list[str]]
     # Whether the verdict is provisional. The step is re-evaluated before it starts, because its inputs depend on

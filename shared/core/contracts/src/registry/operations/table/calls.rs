@@ -44,7 +44,7 @@ operations! {
         command(Grant::IntentSubmit) {
             large_values: Some(&["inputs"]),
             section: Section::Extension,
-            pii: &["inputs"],
+            pii: &["inputs", "confirmation/prefix"],
             output_pii: &["inputs", "output"],
             errors: &[Code::ExecutionNotFound, Code::ExecutionCorrupt, Code::Erased],
             emits: &[
