@@ -1,31 +1,49 @@
 //! `hook`: governs a coding agent. The agent runs this command with a JSON event on standard input, for each prompt
 //! and before and after each tool call.
 //!
-//! * [`event`]: the agents' events
-//! * [`tools`]: maps the agents' tools to the actions of the skill `coding`
-//! * [`gate`]: opens the task, authorizes calls and reports their results
-//! * [`session`]: the files that connect the events of one session
+//! * [`event`] and [`answer`]: the agents' events, and the responses to them
+//! * [`tools`]: maps the agents' tools to the actions of the skill `coding`, using [`paths`], [`patch`] and [`transcript`]
+//! * [`classify`]: adds what a call does to its inputs, which [`explain`] shows
+//! * [`gate`]: handles an event, which [`receipt`] ensures happens once
+//! * [`authorization`]: decides a call
+//! * [`confirmations`] and [`allow`]: what the user has confirmed, and the command for it
+//! * [`plane`]: requests to the control plane, and what is remembered of its responses
+//! * [`outbox`] and [`delivery`]: prompts, results and offline calls on their way to the control plane
+//! * [`session`] and [`files`]: the state that connects the events of one session
 //! * [`install`]: the skill and the policy
+//! * [`report`]: the interruptions per developer
 //! * [`setup`]: the agents' settings
 
+mod allow;
+mod answer;
+mod authorization;
+mod classify;
+mod confirmations;
+mod delivery;
 mod event;
+mod explain;
+mod files;
 mod gate;
 mod install;
+mod outbox;
+mod patch;
+mod paths;
+mod plane;
+mod receipt;
+mod report;
 mod session;
 mod setup;
 mod tools;
+mod transcript;
 
 use std::{io::Read as _, process::ExitCode, time::Duration};
 
 use client::failure::Failure;
-use contracts::{ids::PrincipalId, size::RESULT_BYTES_MAX};
-use serde_json::json;
+use contracts::{canonical::parsing::text::decode_text, ids::PrincipalId, size::RESULT_BYTES_MAX};
+use serde_json::Value;
 use terminal::session::GlobalArgs;
 
-use self::{
-    event::{Event, Kind},
-    gate::Gate,
-};
+use self::{event::Kind, gate::Gate};
 
 /// The exit code with which a hook blocks a call. Agents run the tool after any other failure.
 const BLOCK: u8 = 2;
@@ -38,15 +56,23 @@ pub enum Command {
     /// Install the skill `coding`, and add its policy to the active bundle
     Install(install::InstallArgs),
     /// Print the hook settings for a coding agent
-    Settings {
-        /// The coding agent
-        #[arg(value_name = "PROGRAM")]
-        program: Program,
+    Settings(setup::SettingsArgs),
+    /// Add the hook to your coding agents, and verify it
+    Enroll(setup::enroll::EnrollArgs),
+    /// Confirm a waiting call, or always allow a command
+    Allow(allow::AllowArgs),
+    /// Show how a command is classified
+    Explain(explain::ExplainArgs),
+    /// Show how often each developer was interrupted, and why
+    Report(report::ReportArgs),
+    /// Handle an event from Claude Code
+    ClaudeCode {
         #[command(flatten)]
         options: Options,
+        /// How Claude Code was started
+        #[arg(long, hide = true, env = "CLAUDE_CODE_ENTRYPOINT", hide_env = true)]
+        entrypoint: Option<String>,
     },
-    /// Handle an event from Claude Code
-    ClaudeCode(Options),
     /// Handle an event from Codex
     Codex(Options),
     /// Handle an event from Cursor
@@ -86,52 +112,69 @@ impl Options {
 
 pub async fn run(command: Command, global: &GlobalArgs) -> Result<ExitCode, Failure> {
     match command {
+        Command::Report(args) => report::report(args, global).await?,
         Command::Install(args) => install::install(args, global).await?,
-        Command::Settings { program, options } => setup::print_settings(program, &options, global)?,
-        Command::ClaudeCode(options) => {
-            return Ok(handle(Program::ClaudeCode, &options, global).await);
+        Command::Settings(args) => setup::print_settings(args, global).await?,
+        Command::Enroll(args) => setup::enroll::run(args, global).await?,
+        Command::Explain(args) => explain::explain(&args, global)?,
+        Command::Allow(args) => allow::run(&args, global)?,
+        Command::ClaudeCode {
+            options,
+            entrypoint,
+        } => {
+            // With `-p` and in the SDKs, a program answers the prompts, or nobody does.
+            let has_user = !entrypoint.is_some_and(|it| it.starts_with("sdk"));
+            return Ok(handle(Program::ClaudeCode, has_user, &options, global).await);
         }
-        Command::Codex(options) => return Ok(handle(Program::Codex, &options, global).await),
-        Command::Cursor(options) => return Ok(handle(Program::Cursor, &options, global).await),
-        Command::Gemini(options) => return Ok(handle(Program::Gemini, &options, global).await),
-        Command::Copilot(options) => return Ok(handle(Program::Copilot, &options, global).await),
+        Command::Codex(options) => return Ok(handle(Program::Codex, true, &options, global).await),
+        Command::Cursor(options) => {
+            return Ok(handle(Program::Cursor, true, &options, global).await);
+        }
+        Command::Gemini(options) => {
+            return Ok(handle(Program::Gemini, true, &options, global).await);
+        }
+        Command::Copilot(options) => {
+            return Ok(handle(Program::Copilot, true, &options, global).await);
+        }
     }
     Ok(ExitCode::SUCCESS)
 }
 
-async fn handle(program: Program, options: &Options, global: &GlobalArgs) -> ExitCode {
-    let fail = |failure: &Failure, code: u8| {
-        global.screen().failure(failure);
-        ExitCode::from(code)
+/// Handles the event on standard input. `configured` is the agent whose settings ran the hook.
+async fn handle(
+    configured: Program,
+    has_user: bool,
+    options: &Options,
+    global: &GlobalArgs,
+) -> ExitCode {
+    let screen = global.screen();
+    let payload = match read_payload() {
+        Ok(payload) => payload,
+        Err(failure) => return answer::block(configured, &failure, screen),
     };
-    let event = match read_event() {
+    let program = event::sender(configured, &payload);
+    let mut event = match event::parse(program, &payload) {
         Ok(event) => event,
-        Err(failure) => return fail(&failure, BLOCK),
+        Err(problem) => return answer::block(program, &invalid_event(&problem), screen),
     };
-    let handled = async { Gate::new(program, options, global, &event)?.handle().await };
-    let handled = tokio::time::timeout(options.deadline(), handled).await;
-    match handled.unwrap_or_else(|_| {
-        Err(Failure::Unsuccessful(
-            "the control plane did not respond in time".to_owned(),
-        ))
-    }) {
-        // Without a decision from the hook, the agent's own permission rules still apply.
-        Ok(None) => ExitCode::SUCCESS,
-        Ok(Some(reason)) => {
-            let decision = json!({ "hookSpecificOutput": {
-                "hookEventName": "PreToolUse", "permissionDecision": "deny", "permissionDecisionReason": reason,
-            } });
-            global
-                .screen()
-                .print_result(&decision, || decision.to_string());
+    event.enforces_prompts &= has_user;
+    let answer = async { Gate::new(options, global, &event)?.answer(configured).await };
+    match answer.await {
+        Ok(answer) => {
+            answer.print(program, &event.kind);
             ExitCode::SUCCESS
         }
-        Err(failure) if matches!(event.kind, Kind::PreToolUse { .. }) => fail(&failure, BLOCK),
-        Err(failure) => fail(&failure, 1),
+        Err(failure) if matches!(event.kind, Kind::Call(_)) => {
+            answer::block(program, &failure, screen)
+        }
+        Err(failure) => {
+            screen.failure(&failure);
+            ExitCode::FAILURE
+        }
     }
 }
 
-fn read_event() -> Result<Event, Failure> {
+fn read_payload() -> Result<Value, Failure> {
     let mut bytes = Vec::new();
     let mut input = std::io::stdin().take(RESULT_BYTES_MAX as u64 + 1);
     input.read_to_end(&mut bytes).map_err(anyhow::Error::new)?;
@@ -140,9 +183,12 @@ fn read_event() -> Result<Event, Failure> {
             "the hook event exceeds the limit of {RESULT_BYTES_MAX} bytes"
         )));
     }
-    serde_json::from_slice(&bytes).map_err(|error| {
-        Failure::Usage(format!(
-            "invalid hook event on standard input ({error}): see `controlplane hook settings`"
-        ))
-    })
+    let text = decode_text(&bytes).map_err(|error| invalid_event(&error))?;
+    serde_json::from_str(&text).map_err(|error| invalid_event(&error))
+}
+
+fn invalid_event(problem: &impl std::fmt::Display) -> Failure {
+    Failure::Usage(format!(
+        "invalid hook event on standard input ({problem}): see `controlplane hook settings`"
+    ))
 }

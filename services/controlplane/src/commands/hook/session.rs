@@ -1,49 +1,28 @@
 //! The files that connect the events of one session, each of which is handled by a new process.
 
 use std::{
-    collections::BTreeSet,
-    fs, io,
+    fs,
     path::{Path, PathBuf},
     time::Duration,
 };
 
-use anyhow::Context as _;
-use client::secrets::{random_secret, write_private_json};
 use contracts::{
     canonical::Digest,
     ids::{ExecutionId, TaskId},
-    operations::call::ReportInput,
     task::LIFETIME_MS_MAX,
 };
 use domain::execution::intake::CLAIM_MS;
-use host::clock::{Ambient as _, System};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
-use super::tools::real_path;
+use super::{files, outbox::Outbox, paths::real_path};
 
-/// The directory of a session that contains its undelivered messages.
-const OUTBOX: &str = "outbox";
-
-/// A message for the control plane, which stays on disk until it has been delivered.
-#[derive(Serialize, Deserialize)]
-pub enum Message {
-    /// A prompt of the user.
-    Request(String),
-    Report(Box<ReportInput>),
-}
-
-/// The file of an undelivered message.
-pub struct StoredFile(PathBuf);
-
-impl StoredFile {
-    /// A failure only causes the message to be sent again, which is harmless.
-    pub fn remove(self) {
-        let _ = fs::remove_file(self.0);
-    }
-}
+const PLANE: &str = "plane.json";
+const TASK: &str = "task.json";
+const ENDED: &str = "ended.json";
+const PROMPTS: &str = "prompts";
 
 /// The task of a session.
-#[derive(Serialize, Deserialize)]
+#[derive(Clone, Serialize, Deserialize)]
 pub struct SessionTask {
     pub id: TaskId,
     pub token: String,
@@ -52,26 +31,62 @@ pub struct SessionTask {
 /// A call that was allowed and has not been reported yet.
 #[derive(Serialize, Deserialize)]
 pub struct RunningCall {
-    pub execution_id: ExecutionId,
+    /// `None` if the call runs offline.
+    pub execution_id: Option<ExecutionId>,
     pub token: String,
+}
+
+/// A call for which the agent has prompted its user.
+#[derive(Serialize, Deserialize)]
+pub struct OpenPrompt {
+    pub call_id: String,
+    pub turn: Option<String>,
 }
 
 pub struct SessionFiles(PathBuf);
 
 impl SessionFiles {
-    /// Returns the files of the session with this identity. Names are hashed, because they come from the agent.
-    pub fn new(root: &Path, identity: [&str; 3]) -> Self {
-        Self(root.join(Digest::of(identity.join("\n").as_bytes()).to_string()))
+    /// Returns the files of a session with a control plane. Names are hashed, because they come from the agent.
+    pub fn open(root: &Path, plane: &str, session_id: &str) -> anyhow::Result<Self> {
+        let name = Digest::of(format!("{plane}\n{session_id}").as_bytes());
+        let session = Self(root.join(name.to_string()));
+        files::create(&session.0.join(PLANE), &plane)?;
+        Ok(session)
+    }
+
+    /// Returns the sessions with a control plane that have undelivered messages.
+    pub fn with_messages(&self, plane: &str) -> impl Iterator<Item = Self> {
+        self.all().filter(move |session| {
+            let saved = || files::read::<String>(&session.0.join(PLANE)).ok().flatten();
+            !session.outbox().is_empty() && saved().as_deref() == Some(plane)
+        })
+    }
+
+    pub fn outbox(&self) -> Outbox {
+        Outbox::new(self.0.join("outbox"))
+    }
+
+    pub fn receipts_directory(&self) -> PathBuf {
+        self.0.join("receipts")
     }
 
     pub fn task(&self) -> anyhow::Result<Option<SessionTask>> {
-        read(&self.0.join("task.json"))
+        files::read(&self.0.join(TASK))
     }
 
     /// Saves the task, unless a parallel hook has saved one first. Returns the saved task.
     pub fn save_task(&self, task: SessionTask) -> anyhow::Result<SessionTask> {
         self.remove_old_sessions();
-        self.save_once("task.json", task)
+        self.save_once(TASK, task)
+    }
+
+    /// Remembers that the control plane no longer accepts the task.
+    pub fn mark_ended(&self) -> anyhow::Result<()> {
+        files::create(&self.0.join(ENDED), &true).map(drop)
+    }
+
+    pub fn has_ended(&self) -> bool {
+        self.0.join(ENDED).exists()
     }
 
     /// Returns the directory of the session's first event. The model can choose the directory of later ones.
@@ -85,102 +100,90 @@ impl SessionFiles {
         name: &str,
         value: T,
     ) -> anyhow::Result<T> {
-        let own = self.0.join(random_secret());
-        let shared = self.0.join(name);
-        if let Some(saved) = read(&shared)? {
-            return Ok(saved);
-        }
-        self.write(&own, &value)?;
-        let linked = fs::hard_link(&own, &shared);
-        fs::remove_file(&own)?;
-        match linked {
-            Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {
-                Ok(read(&shared)?.unwrap_or(value))
-            }
-            linked => linked
-                .map(|()| value)
-                .with_context(|| format!("cannot write `{}`", shared.display())),
-        }
+        let file = self.0.join(name);
+        files::create(&file, &value)?;
+        Ok(files::read(&file)?.unwrap_or(value))
     }
 
     pub fn save_call(&self, id: &str, call: &RunningCall) -> anyhow::Result<()> {
-        self.write(&self.call_file(id), call)
+        for file in self.call_files(id) {
+            if files::create(&file, call)? {
+                break;
+            }
+        }
+        Ok(())
     }
 
-    pub fn call(&self, id: &str) -> anyhow::Result<Option<RunningCall>> {
-        read(&self.call_file(id))
+    /// Removes and returns the newest call with this ID. An older one was probably declined.
+    pub fn take_call(&self, id: &str) -> anyhow::Result<Option<RunningCall>> {
+        while let Some(file) = self.call_files(id).take_while(|it| it.exists()).last() {
+            let call = files::read(&file)?;
+            if files::remove(&file)? {
+                return Ok(call);
+            }
+        }
+        Ok(None)
+    }
+
+    /// Returns the file names for calls with this ID. Identical calls share an ID if their agent assigns none.
+    fn call_files(&self, id: &str) -> impl Iterator<Item = PathBuf> {
+        let digest = Digest::of(id.as_bytes());
+        let later = (2..u32::MAX).map(move |number| format!("call-{digest}-{number}.json"));
+        let names = std::iter::once(format!("call-{digest}.json")).chain(later);
+        names.map(|it| self.0.join(it))
     }
 
     /// Saves an allowed call that the agent is about to announce again, with the same inputs and a new ID.
     pub fn save_handover(&self, inputs: Digest, call: &RunningCall) -> anyhow::Result<()> {
-        self.write(&self.handover_file(inputs), call)
+        files::write(&self.handover_file(inputs), call)
     }
 
     /// Moves a recent call from [`Self::save_handover`] to its new ID. Returns whether there was one.
     pub fn take_handover(&self, inputs: Digest, id: &str) -> bool {
         let file = self.handover_file(inputs);
-        let is_recent = age(&file).is_some_and(|it| it < Duration::from_millis(CLAIM_MS));
-        is_recent && fs::rename(file, self.call_file(id)).is_ok()
+        let target = self.call_files(id).find(|it| !it.exists());
+        files::is_recent(&file, Duration::from_millis(CLAIM_MS))
+            && target.is_some_and(|it| fs::rename(file, it).is_ok())
     }
 
     fn handover_file(&self, inputs: Digest) -> PathBuf {
         self.0.join(format!("handover-{inputs}.json"))
     }
 
-    pub fn forget_call(&self, id: &str) -> io::Result<()> {
-        fs::remove_file(self.call_file(id))
+    pub fn save_prompt(&self, prompt: &OpenPrompt) -> anyhow::Result<()> {
+        files::write(&self.prompt_file(&prompt.call_id), prompt)
     }
 
-    pub fn store(&self, message: &Message) -> anyhow::Result<()> {
-        let name = format!("{}.json", System.ordered_uuid());
-        self.write(&self.0.join(OUTBOX).join(name), message)
+    pub fn forget_prompt(&self, call_id: &str) -> anyhow::Result<()> {
+        files::remove(&self.prompt_file(call_id)).map(drop)
     }
 
-    /// Returns the undelivered messages, oldest first. Skips those that a parallel hook is writing or has removed.
-    pub fn stored(&self) -> impl Iterator<Item = (StoredFile, Message)> + use<> {
-        let entries = fs::read_dir(self.0.join(OUTBOX))
+    pub fn open_prompts(&self) -> impl Iterator<Item = OpenPrompt> + use<> {
+        files::read_all(&self.0.join(PROMPTS)).map(|(_, prompt)| prompt)
+    }
+
+    fn prompt_file(&self, call_id: &str) -> PathBuf {
+        let name = format!("{}.json", Digest::of(call_id.as_bytes()));
+        self.0.join(PROMPTS).join(name)
+    }
+
+    fn all(&self) -> impl Iterator<Item = Self> + use<> {
+        let sessions = self.0.parent().and_then(|root| fs::read_dir(root).ok());
+        sessions
             .into_iter()
             .flatten()
-            .flatten();
-        let files: BTreeSet<_> = entries.map(|it| it.path()).collect();
-        files.into_iter().filter_map(|file| {
-            let message = read(&file).ok()??;
-            Some((StoredFile(file), message))
-        })
+            .flatten()
+            .map(|it| Self(it.path()))
     }
 
-    fn call_file(&self, id: &str) -> PathBuf {
-        self.0
-            .join(format!("call-{}.json", Digest::of(id.as_bytes())))
-    }
-
-    fn write(&self, file: &Path, value: &impl Serialize) -> anyhow::Result<()> {
-        let written = fs::create_dir_all(file.parent().unwrap_or(&self.0))
-            .and_then(|()| write_private_json(file, value));
-        written.with_context(|| format!("cannot write `{}`", file.display()))
-    }
-
-    /// Removes the sessions whose tasks have expired. A failure only leaves their files behind.
+    /// Removes the sessions whose tasks have expired, unless they have unrecorded calls. A failure only leaves their
+    /// files behind.
     fn remove_old_sessions(&self) {
-        let sessions = self.0.parent().and_then(|root| fs::read_dir(root).ok());
-        for session in sessions.into_iter().flatten().flatten() {
-            if age(&session.path()) > Some(Duration::from_millis(LIFETIME_MS_MAX)) {
-                let _ = fs::remove_dir_all(session.path());
+        for session in self.all() {
+            let has_expired = files::age(&session.0) > Some(Duration::from_millis(LIFETIME_MS_MAX));
+            if has_expired && session.0 != self.0 && session.outbox().offline_calls() == 0 {
+                let _ = fs::remove_dir_all(&session.0);
             }
         }
     }
-}
-
-fn age(path: &Path) -> Option<Duration> {
-    path.metadata().ok()?.modified().ok()?.elapsed().ok()
-}
-
-fn read<T: DeserializeOwned>(file: &Path) -> anyhow::Result<Option<T>> {
-    let value = match fs::read(file) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
-        bytes => bytes.and_then(|bytes| Ok(serde_json::from_slice(&bytes)?)),
-    };
-    value
-        .map(Some)
-        .with_context(|| format!("cannot read `{}`", file.display()))
 }

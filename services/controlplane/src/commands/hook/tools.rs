@@ -1,205 +1,335 @@
 //! Maps the tools of coding agents to the actions of the skill `coding`, so that one policy covers all agents.
 
-use std::path::{Component, Path, PathBuf};
+use std::{collections::BTreeSet, path::Path};
 
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
+use terminal::screen::shell_quote;
 
-use super::Program;
+use super::{
+    Program,
+    event::{Event, ToolCall},
+    patch,
+    paths::{self, real_path},
+    transcript,
+};
 
-/// The number of symbolic links that one path may go through.
-const LINKS_MAX: usize = 40;
+pub const ACTIONS: [&str; 5] = ["shell", "read", "edit", "fetch", "other"];
 
-/// The lines of a Codex patch that contain a path.
-const PATCH_HEADERS: [&str; 4] = [
-    "*** Add File:",
-    "*** Delete File:",
-    "*** Update File:",
-    "*** Move to:",
+/// The arguments of file tools that contain a path, or a list of paths.
+const PATH_FIELDS: [&str; 9] = [
+    "file_path",
+    "notebook_path",
+    "path",
+    "paths",
+    "dir_path",
+    "absolute_path",
+    "target_file",
+    "target_directory",
+    "target_notebook",
 ];
 
-pub struct Directories<'a> {
+/// The arguments of shell tools that contain the working directory.
+const DIRECTORY_FIELDS: [&str; 4] = ["working_directory", "cwd", "dir_path", "workdir"];
+
+/// The arguments of shell tools that are not recorded as options. A model changes them when it repeats a call, which
+/// must still find the same approval.
+const INCIDENTAL_FIELDS: [&str; 10] = [
+    "description",
+    "explanation",
+    "justification",
+    "timeout",
+    "timeout_ms",
+    "initial_wait",
+    "block_until_ms",
+    "yield_time_ms",
+    "max_output_tokens",
+    "shellId",
+];
+
+/// A call of the skill `coding`.
+pub struct Action {
+    pub name: &'static str,
+    pub inputs: Value,
+    /// Whether Codex will announce this call again, as a call of `apply_patch`.
+    pub is_shell_patch: bool,
+}
+
+pub struct Mapping<'a> {
+    pub event: &'a Event,
+    pub call: &'a ToolCall,
     pub project: &'a Path,
-    pub current: &'a Path,
+    pub home: Option<&'a Path>,
 }
 
-/// Returns the action and the inputs for a tool call. An unknown tool, or a known one with unexpected arguments, maps
-/// to the action `other`.
-pub fn to_action(
-    program: Program,
-    tool: &str,
-    input: &Value,
-    directories: &Directories<'_>,
-) -> (&'static str, Value) {
-    known_action(program, tool, input, directories)
-        .unwrap_or_else(|| ("other", json!({ "tool": tool, "arguments": input })))
+/// What a tool does.
+enum Tool {
+    /// Runs a command in the agent's own shell.
+    Shell,
+    /// Passes the command in this argument to a process whose directory, and even host, is unknown.
+    Remote(&'static str),
+    /// Reads files. The listed arguments contain file name patterns.
+    Read(&'static [&'static str]),
+    Edit,
+    Fetch,
+    Other,
 }
 
-/// Adds the input `usesControlPlaneFiles` if a command or path refers to the hook's context file, or to the directory
-/// that contains it. Under `up`, that is the data directory.
-pub fn mark_credentials(inputs: &mut Value, context: &Path, project: &Path) {
-    let directory = context.parent().filter(|it| !project.starts_with(it));
-    let protected = directory.unwrap_or(context).to_string_lossy();
-    let is_mention = |text: &str| {
-        let mut rests = text.split(&*protected).skip(1);
-        rests.any(|rest| !rest.starts_with(|c: char| c.is_alphanumeric() || "-_.".contains(c)))
-    };
-    let paths = inputs
-        .get("paths")
-        .and_then(Value::as_array)
-        .into_iter()
-        .flatten();
-    let mut texts = paths
-        .chain(inputs.get("command"))
-        .chain(inputs.get("directory"))
-        .filter_map(Value::as_str);
-    if texts.any(is_mention)
-        && let Some(fields) = inputs.as_object_mut()
-    {
-        fields.insert("usesControlPlaneFiles".to_owned(), true.into());
-    }
-}
-
-fn known_action(
-    program: Program,
-    tool: &str,
-    input: &Value,
-    directories: &Directories<'_>,
-) -> Option<(&'static str, Value)> {
-    if let Some(patch) = shell_patch(program, tool, input) {
-        return known_action(
-            program,
-            "apply_patch",
-            &json!({ "command": patch }),
-            directories,
-        );
-    }
-    let field = |name: &str| input.get(name)?.as_str();
-    let project = directories.project.to_str()?;
-    let files = |action, paths: Vec<&str>| {
-        let paths: Option<Vec<_>> = paths
-            .iter()
-            .map(|it| resolve(directories.current, it))
-            .collect();
-        let paths = paths.filter(|it| !it.is_empty())?;
-        Some((
-            action,
-            json!({ "paths": paths, "project": project, "tool": tool, "arguments": input }),
-        ))
-    };
-    match (program, tool) {
-        (_, "Bash") => {
-            // A model rewords the description when it repeats a call, which must still find the same approval.
-            let mut options = input.as_object()?.clone();
-            options
-                .retain(|name, _| !["command", "description", "timeout"].contains(&name.as_str()));
-            let command = field("command")?;
-            let directory = resolve(directories.current, ".")?;
-            let inputs = json!({ "command": command, "directory": directory, "project": project, "options": options });
-            Some(("shell", inputs))
-        }
-        (Program::Codex, "apply_patch") => files("edit", patch_paths(field("command")?)?),
-        (Program::Codex, "view_image") => files("read", vec![field("path")?]),
-        (Program::ClaudeCode, "Edit" | "MultiEdit" | "Write") => {
-            files("edit", vec![field("file_path")?])
-        }
-        (Program::ClaudeCode, "NotebookEdit") => files("edit", vec![field("notebook_path")?]),
-        (Program::ClaudeCode, "Read") => files("read", vec![field("file_path")?]),
-        (Program::ClaudeCode, "Grep" | "Glob") => {
-            let directory = field("path").unwrap_or(".");
-            let pattern = field(if tool == "Glob" { "pattern" } else { "glob" });
-            let matched = pattern.map(|it| Path::new(directory).join(it));
-            files(
-                "read",
-                [directory]
-                    .into_iter()
-                    .chain(matched.as_deref().and_then(Path::to_str))
-                    .collect(),
+impl Mapping<'_> {
+    /// An unknown tool, or a known one with unexpected arguments, maps to the action `other`.
+    pub fn to_action(&self) -> Action {
+        let known = match self.tool() {
+            Tool::Shell => self.shell(),
+            Tool::Remote(field) => self.remote(field),
+            Tool::Read(patterns) => self.read(patterns),
+            Tool::Edit => self.edit(),
+            Tool::Fetch => self.fetch(),
+            Tool::Other => None,
+        };
+        known.unwrap_or_else(|| {
+            action(
+                "other",
+                json!({ "tool": self.call.tool, "arguments": self.call.input }),
             )
+        })
+    }
+
+    fn tool(&self) -> Tool {
+        use Program::{ClaudeCode, Codex, Copilot, Cursor, Gemini};
+        let name = self.call.tool.as_str();
+        match (self.event.program, name) {
+            (ClaudeCode, "Monitor") if self.call.input.get("ws").is_none() => Tool::Shell,
+            (Copilot, "str_replace_editor") if self.text("command") == Some("view") => {
+                Tool::Read(&[])
+            }
+            (_, "Bash")
+            | (Codex, "exec_command" | "shell" | "shell_command" | "local_shell")
+            | (Cursor, "Shell")
+            | (Gemini, "run_shell_command")
+            | (Copilot, "bash") => Tool::Shell,
+            (Codex, "write_stdin") | (Cursor, "WriteShellStdin") => Tool::Remote("chars"),
+            (Copilot, "write_bash") => Tool::Remote("input"),
+            (ClaudeCode | Cursor | Copilot, "Read")
+            | (Codex, "view_image")
+            | (Cursor, "List" | "LS")
+            | (Gemini, "read_file" | "list_directory")
+            | (Copilot, "view") => Tool::Read(&[]),
+            (ClaudeCode | Cursor | Copilot, "Glob") | (Gemini | Copilot, "glob") => {
+                Tool::Read(&["pattern", "glob_pattern"])
+            }
+            (ClaudeCode | Cursor | Copilot, "Grep")
+            | (Gemini, "grep_search" | "search_file_content" | "read_many_files")
+            | (Copilot, "grep" | "rg") => Tool::Read(&["glob", "include", "include_pattern"]),
+            (ClaudeCode | Cursor | Copilot, "Edit" | "MultiEdit" | "Write" | "NotebookEdit")
+            | (Codex | Copilot, "apply_patch")
+            | (Cursor, "StrReplace" | "Delete" | "EditNotebook" | "ApplyPatch")
+            | (Gemini, "write_file" | "replace")
+            | (Copilot, "create" | "edit" | "str_replace_editor") => Tool::Edit,
+            (ClaudeCode | Cursor | Copilot, "WebFetch") | (Gemini | Copilot, "web_fetch") => {
+                Tool::Fetch
+            }
+            _ if has_other_commands(name) => Tool::Other,
+            _ => Tool::Remote("command"),
         }
-        (Program::ClaudeCode, "WebFetch") => Some(("fetch", json!({ "url": field("url")? }))),
-        _ => None,
     }
-}
 
-/// Returns the patch in a shell command of the form `apply_patch <<'EOF'`. Codex passes such a patch to its own tool,
-/// and runs the hook again.
-pub fn shell_patch<'a>(program: Program, tool: &str, input: &'a Value) -> Option<&'a str> {
-    if program != Program::Codex || tool != "Bash" {
-        return None;
-    }
-    let command = input.get("command")?.as_str()?;
-    let (marker, rest) = command
-        .trim_end()
-        .strip_prefix("apply_patch <<'")?
-        .split_once("'\n")?;
-    let patch = rest.strip_suffix(marker)?.strip_suffix('\n')?;
-    let is_plain = !marker.is_empty()
-        && marker
-            .chars()
-            .all(|it| it.is_ascii_alphanumeric() || it == '_');
-    // An earlier marker would end the document, and the shell would run the remaining lines.
-    (is_plain && patch.lines().all(|line| line != marker)).then_some(patch)
-}
-
-/// Returns the files that a patch changes, or `None` if it contains an unknown instruction.
-fn patch_paths(text: &str) -> Option<Vec<&str>> {
-    let mut paths = Vec::new();
-    // Codex accepts indented instructions, so a context line that looks like one counts too.
-    for line in text.lines().filter(|line| line.trim().starts_with("*** ")) {
-        let path = PATCH_HEADERS
-            .iter()
-            .find_map(|header| line.trim().strip_prefix(header));
-        let is_marker =
-            ["*** Begin Patch", "*** End Patch", "*** End of File"].contains(&line.trim());
-        match path.and_then(|it| it.strip_prefix(' ')) {
-            Some(path) => paths.push(path),
-            None if is_marker || line.starts_with(' ') => {}
-            None => return None,
-        }
-    }
-    Some(paths)
-}
-
-/// Returns the file that a path refers to. Returns `None` if tools disagree about that: they may expand `~`, trim
-/// spaces, or resolve `..` before or after symbolic links.
-fn resolve(directory: &Path, path: &str) -> Option<String> {
-    let joined = directory.join(path);
-    let real = real_path(&joined);
-    let mut normalized = PathBuf::new();
-    for component in joined.components() {
-        if component == Component::ParentDir {
-            normalized.pop();
+    fn shell(&self) -> Option<Action> {
+        let command = self.command("command").or_else(|| self.command("cmd"))?;
+        let is_codex = self.event.program == Program::Codex;
+        let arguments = if is_codex && self.call.tool == "Bash" {
+            self.codex_arguments(&command)
         } else {
-            normalized.push(component);
+            Some(self.call.input.clone())
+        };
+        let shell = arguments.as_ref().and_then(|it| it.get("shell")?.as_str());
+        if shell.is_some_and(is_powershell) {
+            return None;
         }
-    }
-    let is_plain = !path.starts_with('~') && path.trim() == path && real == real_path(&normalized);
-    if !is_plain {
-        return None;
-    }
-    real.into_os_string().into_string().ok()
-}
-
-/// Resolves symbolic links. Unlike `fs::canonicalize`, it accepts a file that does not exist yet, even behind a link.
-pub fn real_path(path: &Path) -> PathBuf {
-    let mut links_left = LINKS_MAX;
-    follow(PathBuf::new(), path, &mut links_left)
-}
-
-fn follow(mut real: PathBuf, path: &Path, links_left: &mut usize) -> PathBuf {
-    for component in path.components().filter(|it| *it != Component::CurDir) {
-        if component == Component::ParentDir {
-            real.pop();
-            continue;
-        }
-        real.push(component);
-        if *links_left > 0
-            && let Ok(target) = real.read_link()
+        let directory = arguments.and_then(|it| self.working_directory(&it));
+        if is_codex
+            && let Some(directory) = &directory
+            && let Some(text) = patch::in_command(&command)
+            && let Some(paths) =
+                patch::paths(text).and_then(|it| self.resolve(Path::new(directory), it))
         {
-            *links_left -= 1;
-            real.pop();
-            real = follow(real, &target, links_left);
+            let arguments = json!({ "command": text });
+            let inputs = json!({ "paths": paths, "project": self.project.to_str()?, "tool": "apply_patch", "arguments": arguments });
+            return Some(Action {
+                is_shell_patch: true,
+                ..action("edit", inputs)
+            });
         }
+        let omitted = [
+            &["command", "cmd"][..],
+            &DIRECTORY_FIELDS,
+            &INCIDENTAL_FIELDS,
+        ]
+        .concat();
+        let inputs = self.shell_inputs(command, directory, &omitted)?;
+        Some(action("shell", inputs.into()))
     }
-    real
+
+    /// Returns the arguments that Codex omits from the event, with a `workdir` that is relative to the event's `cwd`.
+    fn codex_arguments(&self, command: &str) -> Option<Value> {
+        let file = self.event.transcript.as_deref()?;
+        let arguments = transcript::codex_arguments(file, &self.call.id, command);
+        let workdir = arguments
+            .as_ref()
+            .and_then(|it| it.get("workdir")?.as_str());
+        let is_reported = transcript::codex_reports_directory(file)
+            || workdir
+                .is_some_and(|it| real_path(&self.project.join(it)) == real_path(&self.event.cwd));
+        if is_reported {
+            return Some(json!({ "shell": arguments.as_ref().and_then(|it| it.get("shell")) }));
+        }
+        arguments
+    }
+
+    fn remote(&self, field: &str) -> Option<Action> {
+        let command = self.command(field).filter(|it| !it.is_empty())?;
+        let mut inputs = self.shell_inputs(command, None, &[field])?;
+        inputs.insert("tool".to_owned(), self.call.tool.as_str().into());
+        Some(action("shell", inputs.into()))
+    }
+
+    fn shell_inputs(
+        &self,
+        command: String,
+        directory: Option<String>,
+        omitted: &[&str],
+    ) -> Option<Map<String, Value>> {
+        let mut options = self.call.input.as_object()?.clone();
+        options.retain(|name, _| !omitted.contains(&name.as_str()));
+        let mut inputs = Map::new();
+        inputs.insert("command".to_owned(), command.into());
+        if directory.is_none() {
+            inputs.insert("directoryUnknown".to_owned(), true.into());
+        }
+        // The skill's schema requires a directory even if it is unknown.
+        let directory = directory.or_else(|| self.working_directory(&Value::Null))?;
+        inputs.insert("directory".to_owned(), directory.into());
+        inputs.insert("project".to_owned(), self.project.to_str()?.into());
+        inputs.insert("options".to_owned(), options.into());
+        Some(inputs)
+    }
+
+    /// Returns a command that is given as a script, or as a list of words.
+    fn command(&self, field: &str) -> Option<String> {
+        let Some(words) = self.call.input.get(field)?.as_array() else {
+            return self.text(field).map(str::to_owned);
+        };
+        let words: Option<Vec<_>> = words
+            .iter()
+            .map(|it| it.as_str().map(shell_quote))
+            .collect();
+        Some(words?.join(" "))
+    }
+
+    /// Returns `None` unless the arguments specify at most one directory.
+    fn working_directory(&self, arguments: &Value) -> Option<String> {
+        let mut specified = strings(arguments, &DIRECTORY_FIELDS)?;
+        if specified.is_empty() {
+            specified.push(".");
+        }
+        let mut directories = self.resolve(&self.event.cwd, specified)?;
+        let directory = directories.pop_first()?;
+        directories.is_empty().then_some(directory)
+    }
+
+    fn read(&self, pattern_fields: &[&str]) -> Option<Action> {
+        let mut roots = strings(&self.call.input, &PATH_FIELDS)?;
+        if roots.is_empty() && !pattern_fields.is_empty() {
+            roots.push(".");
+        }
+        let mut paths = self.resolve(&self.event.cwd, roots)?;
+        let patterns = strings(&self.call.input, pattern_fields)?;
+        if !patterns.is_empty() {
+            for root in paths.clone() {
+                paths.extend(self.resolve(Path::new(&root), patterns.clone())?);
+            }
+        }
+        self.files("read", &paths)
+    }
+
+    fn edit(&self) -> Option<Action> {
+        let mut named = strings(&self.call.input, &PATH_FIELDS)?;
+        let texts = ["command", "input", "patch"].map(|it| self.text(it));
+        for text in texts
+            .into_iter()
+            .chain([self.call.input.as_str()])
+            .flatten()
+        {
+            named.extend(patch::paths(text)?);
+        }
+        self.files("edit", &self.resolve(&self.event.cwd, named)?)
+    }
+
+    fn files(&self, name: &'static str, paths: &BTreeSet<String>) -> Option<Action> {
+        let project = self.project.to_str()?;
+        let inputs = json!({ "paths": paths, "project": project, "tool": self.call.tool, "arguments": self.call.input });
+        Some(action(name, inputs))
+    }
+
+    fn fetch(&self) -> Option<Action> {
+        let mut urls: BTreeSet<_> = self.text("url").into_iter().collect();
+        if self.event.program == Program::Gemini {
+            // Gemini CLI fetches every URL in the tool's prompt.
+            let words = self.text("prompt").unwrap_or_default().split_whitespace();
+            urls.extend(words.filter(|it| it.contains("://")));
+        }
+        let url = urls.pop_first()?;
+        urls.is_empty()
+            .then(|| action("fetch", json!({ "url": url })))
+    }
+
+    /// Returns `None` if there is no path, or if one of them cannot be resolved.
+    fn resolve(&self, directory: &Path, named: Vec<&str>) -> Option<BTreeSet<String>> {
+        let mut files = BTreeSet::new();
+        for path in named {
+            // Gemini CLI decodes such paths in some of its tools.
+            let is_encoded =
+                path.contains('%') || path.starts_with('@') || path.starts_with("file:");
+            if self.event.program == Program::Gemini && is_encoded {
+                return None;
+            }
+            files.extend(paths::resolve(directory, self.home, path)?);
+        }
+        Some(files).filter(|it| !it.is_empty())
+    }
+
+    fn text(&self, field: &str) -> Option<&str> {
+        self.call.input.get(field)?.as_str()
+    }
+}
+
+fn action(name: &'static str, inputs: Value) -> Action {
+    Action {
+        name,
+        inputs,
+        is_shell_patch: false,
+    }
+}
+
+/// Returns whether a tool's argument `command` is not a Bash command, or is evaluated when the tool is called.
+fn has_other_commands(tool: &str) -> bool {
+    is_powershell(tool)
+        || ["SlashCommand", "Skill"].contains(&tool)
+        || tool.starts_with("mcp__control-plane__")
+}
+
+fn is_powershell(name: &str) -> bool {
+    let name = name.to_ascii_lowercase();
+    name.contains("powershell") || name.contains("pwsh")
+}
+
+/// Returns the nonempty strings in these fields, each of which is a string or a list. Returns `None` for other values.
+fn strings<'a>(arguments: &'a Value, fields: &[&str]) -> Option<Vec<&'a str>> {
+    let values = fields.iter().filter_map(|it| arguments.get(it));
+    let items = values.flat_map(|it| {
+        it.as_array()
+            .map_or(std::slice::from_ref(it), Vec::as_slice)
+    });
+    items
+        .filter(|it| !it.is_null() && it.as_str() != Some(""))
+        .map(Value::as_str)
+        .collect()
 }

@@ -1,0 +1,185 @@
+//! The user's confirmations on this machine: the calls that wait for one, those that have one, and the command prefixes
+//! that are always allowed. They are only offered to the control plane, whose policy decides whether they are enough.
+
+use std::{
+    cmp::Reverse,
+    fs,
+    path::{Path, PathBuf},
+    time::Duration,
+};
+
+use client::failure::Failure;
+use contracts::facts::value_digest;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+use shell::effect::Classification;
+use terminal::{screen::shell_quote, session::GlobalArgs};
+
+use super::{
+    files,
+    paths::{self, real_path},
+};
+
+/// How long a call waits for a confirmation, and how long an unused confirmation is valid. After that, the user has
+/// probably moved on, and would not expect the call to run.
+const VALIDITY: Duration = Duration::from_hours(1);
+
+const WAITING: &str = "waiting";
+const CONFIRMED: &str = "confirmed";
+const ALWAYS: &str = "always";
+
+/// A call that policy allows once the user has confirmed it.
+#[derive(Serialize, Deserialize)]
+pub struct WaitingCall {
+    pub plane: String,
+    pub project: PathBuf,
+    pub action: String,
+    pub inputs: Value,
+    pub explanation: String,
+    /// The prefixes that would cover the call. Empty if none can.
+    pub prefixes: Vec<Vec<String>>,
+}
+
+/// An "always allow" rule.
+#[derive(PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Rule {
+    pub project: PathBuf,
+    pub prefix: Vec<String>,
+}
+
+pub struct Confirmations {
+    directory: PathBuf,
+    home: Option<PathBuf>,
+}
+
+impl WaitingCall {
+    /// Identifies the call in any session, because a non-interactive agent repeats it in a new one.
+    pub fn id(&self) -> String {
+        let project = self.project.to_string_lossy();
+        value_digest(&json!([self.plane, project, self.action, self.inputs])).to_string()
+    }
+}
+
+impl Confirmations {
+    pub fn new(global: &GlobalArgs) -> Result<Self, Failure> {
+        Ok(Self {
+            directory: paths::configuration_directory(global)?.join("hook-confirmations"),
+            home: global.home().map(real_path),
+        })
+    }
+
+    pub fn add_waiting(&self, call: &WaitingCall) -> anyhow::Result<()> {
+        for state in [WAITING, CONFIRMED] {
+            for file in files::list(&self.directory.join(state)) {
+                if files::age(&file) > Some(VALIDITY) {
+                    files::remove(&file)?;
+                }
+            }
+        }
+        files::write(&self.call_file(WAITING, call), call)
+    }
+
+    /// Returns the calls that wait for a confirmation, newest first.
+    pub fn waiting(&self) -> Vec<WaitingCall> {
+        let all = files::read_all(&self.directory.join(WAITING));
+        let mut calls: Vec<_> = all
+            .filter(|(file, _)| files::is_recent(file, VALIDITY))
+            .collect();
+        calls.sort_by_cached_key(|(file, _)| {
+            Reverse(file.metadata().and_then(|it| it.modified()).ok())
+        });
+        calls.into_iter().map(|(_, call)| call).collect()
+    }
+
+    pub fn confirm(&self, call: &WaitingCall) -> anyhow::Result<()> {
+        files::write(&self.call_file(CONFIRMED, call), &true)?;
+        self.forget(call)
+    }
+
+    pub fn is_confirmed(&self, call: &WaitingCall) -> bool {
+        files::is_recent(&self.call_file(CONFIRMED, call), VALIDITY)
+    }
+
+    /// Returns `false` if a parallel call has used the confirmation first.
+    pub fn use_confirmation(&self, call: &WaitingCall) -> anyhow::Result<bool> {
+        files::remove(&self.call_file(CONFIRMED, call))
+    }
+
+    /// Removes a call from those that wait.
+    pub fn forget(&self, call: &WaitingCall) -> anyhow::Result<()> {
+        files::remove(&self.call_file(WAITING, call)).map(drop)
+    }
+
+    pub fn rules(&self) -> Vec<Rule> {
+        let all = files::read_all(&self.directory.join(ALWAYS));
+        let mut rules: Vec<Rule> = all.map(|(_, rule)| rule).collect();
+        rules.sort();
+        rules
+    }
+
+    pub fn add_rule(&self, rule: &Rule) -> anyhow::Result<()> {
+        files::write(&self.rule_file(rule), rule)
+    }
+
+    pub fn remove_rule(&self, rule: &Rule) -> anyhow::Result<()> {
+        files::remove(&self.rule_file(rule)).map(drop)
+    }
+
+    /// Returns the allowed prefixes that are needed to cover a call. Returns none if they do not cover it.
+    pub fn covering(&self, directory: &Path, classification: &Classification) -> Vec<Vec<String>> {
+        let project = self.project_of(directory);
+        let rules = self.rules().into_iter().filter(|it| it.project == project);
+        let mut needed: Vec<_> = rules.map(|it| it.prefix).collect();
+        if !classification.is_covered_by(&needed) {
+            return Vec::new();
+        }
+        for index in (0..needed.len()).rev() {
+            let prefix = needed.remove(index);
+            if !classification.is_covered_by(&needed) {
+                needed.insert(index, prefix);
+            }
+        }
+        needed
+    }
+
+    /// Returns the project whose rules apply in a directory: its Git repository, including all worktrees, or else the
+    /// directory itself. A repository in the home directory does not count, because it would contain every project.
+    pub fn project_of(&self, directory: &Path) -> PathBuf {
+        let directory = real_path(directory);
+        let mut candidates = directory
+            .ancestors()
+            .take_while(|it| Some(*it) != self.home.as_deref());
+        match candidates.find(|it| it.join(".git").exists()) {
+            Some(root) => main_worktree(root).unwrap_or_else(|| root.to_owned()),
+            None => directory,
+        }
+    }
+
+    fn call_file(&self, state: &str, call: &WaitingCall) -> PathBuf {
+        self.directory
+            .join(state)
+            .join(format!("{}.json", call.id()))
+    }
+
+    fn rule_file(&self, rule: &Rule) -> PathBuf {
+        let digest = value_digest(&json!([rule.project.to_string_lossy(), rule.prefix]));
+        self.directory.join(ALWAYS).join(format!("{digest}.json"))
+    }
+}
+
+/// Formats a prefix as the user would type it.
+pub fn spell(prefix: &[String]) -> String {
+    let words: Vec<_> = prefix.iter().map(|it| shell_quote(it)).collect();
+    words.join(" ")
+}
+
+/// Returns the repository of a linked worktree. The repository must link back, or any directory could claim its rules.
+fn main_worktree(root: &Path) -> Option<PathBuf> {
+    let read = |file: &Path| file.is_file().then(|| fs::read_to_string(file).ok())?;
+    let link = root.join(".git");
+    let entry = real_path(&root.join(read(&link)?.strip_prefix("gitdir:")?.trim()));
+    let back = real_path(&entry.join(read(&entry.join("gitdir"))?.trim()));
+    let worktrees = entry.parent().filter(|it| it.ends_with(".git/worktrees"))?;
+    let repository = worktrees.parent()?.parent()?;
+    (back == link).then(|| repository.to_owned())
+}
