@@ -67,6 +67,8 @@ mod evidence_export;
 mod files;
 #[path = "controlplane_it/gateway.rs"]
 mod gateway;
+#[path = "controlplane_it/hook_enrollment.rs"]
+mod hook_enrollment;
 #[path = "controlplane_it/input_rules.rs"]
 mod input_rules;
 #[path = "controlplane_it/installing.rs"]

@@ -53,7 +53,7 @@ use std::{
 
 use anyhow::Context as _;
 use client::{
-    context::{BrokerUser, Context, Identity, absolute},
+    context::{BrokerUser, Context, HOOK_FILE, Identity, absolute},
     failure::Failure,
     secrets::{random_secret, write_private},
 };
@@ -201,6 +201,7 @@ pub async fn start_on(
             .start(&ops::log::reader_options(&plane.context)?, children)
             .await?;
     }
+    plane.context.write_for_hook(&directory.context())?;
     plane
         .context
         .write(&directory.context())
@@ -398,9 +399,10 @@ fn worker_user(passwords: &Passwords) -> Option<BrokerUser> {
 
 /// Stops all child processes. The services stop before the broker, so that they can shut down cleanly.
 pub async fn shut_down(directory: &Directory, screen: Screen, children: Children) {
-    // Remove the context file, so that the CLI does not connect to an unrelated process that later reuses these
+    // Remove the context files, so that the CLI does not connect to an unrelated process that later reuses these
     // addresses.
     let _ = std::fs::remove_file(directory.context());
+    let _ = std::fs::remove_file(directory.root().join(HOOK_FILE));
     if !children.is_empty() {
         let text =
             "services first, then the broker; press Ctrl-C again to kill the remaining processes";

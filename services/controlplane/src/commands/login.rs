@@ -10,7 +10,7 @@ use std::{
 
 use anyhow::Context as _;
 use client::{
-    api::Api,
+    api::{Api, CurrentPrincipal},
     context::{
         Context, Identity, absolute,
         store::{ContextStore, is_valid_name},
@@ -31,14 +31,21 @@ pub struct Login {
     /// URL of the control plane
     #[arg(long, value_name = "URL")]
     url: String,
+    #[command(flatten)]
+    access: Access,
+}
+
+/// The token and the certificates for the control plane at `--url`.
+#[derive(Debug, clap::Args)]
+pub struct Access {
     /// File that contains the token; if omitted, the token is read from standard input
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", requires = "url")]
     token_file: Option<PathBuf>,
     /// CA certificates (PEM) used to verify the server; defaults to the system's trusted CAs
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", requires = "url")]
     ca_file: Option<PathBuf>,
     /// Client certificate (PEM), for an ingress that requires one
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", requires = "url")]
     cert_file: Option<PathBuf>,
     /// Private key of the client certificate, if it is in a separate file
     #[arg(long, value_name = "FILE", requires = "cert_file")]
@@ -66,40 +73,7 @@ pub async fn login(args: Login, global: &GlobalArgs) -> Result<(), Failure> {
         let problem = "a context name must be 1 to 64 letters, digits, `-` or `_`";
         return Err(Failure::Usage(format!("`{}`: {problem}", args.name)));
     }
-    if !args.url.starts_with("http://") && !args.url.starts_with("https://") {
-        let problem = "the URL must start with `https://`, or `http://` for a local control plane";
-        return Err(Failure::Usage(format!("`{}`: {problem}", args.url)));
-    }
-    let token = read_token(args.token_file.as_deref())?;
-    let mut context = Context {
-        url: args.url.trim_end_matches('/').to_owned(),
-        queries_url: None,
-        nats_url: String::new(),
-        ca_file: absolute(args.ca_file.as_deref())?,
-        cert_file: absolute(args.cert_file.as_deref())?,
-        key_file: absolute(args.key_file.as_deref())?,
-        nats_tls: client::context::NatsTls::default(),
-        // A placeholder until the response below provides the workspace.
-        workspace: WorkspaceId::global(),
-        streams: 1,
-        identities: [].into(),
-        reader: None,
-        worker: None,
-        checkpoint_key: None,
-        keys: None,
-    };
-    let me = Api::token_client(&context, &token)?
-        .current_principal()
-        .await?;
-    context.workspace = me.workspace.clone();
-    let identity = Identity {
-        id: me.id.clone(),
-        token,
-        broker: None,
-    };
-    context
-        .identities
-        .insert(IDENTITY_NAME.to_owned(), identity);
+    let (context, me) = args.access.log_in(&args.url).await?;
     let store = global.context_store()?;
     let file = store.file(&args.name);
     if let Some(directory) = file.parent() {
@@ -126,16 +100,62 @@ pub async fn login(args: Login, global: &GlobalArgs) -> Result<(), Failure> {
     Ok(())
 }
 
+impl Access {
+    /// Returns a context with the token as its only identity, and the token's principal.
+    pub async fn log_in(&self, url: &str) -> Result<(Context, CurrentPrincipal), Failure> {
+        if !url.starts_with("http://") && !url.starts_with("https://") {
+            let problem =
+                "the URL must start with `https://`, or `http://` for a local control plane";
+            return Err(Failure::Usage(format!("`{url}`: {problem}")));
+        }
+        let token = read_token(self.token_file.as_deref())?;
+        let mut context = Context {
+            url: url.trim_end_matches('/').to_owned(),
+            queries_url: None,
+            nats_url: String::new(),
+            ca_file: absolute(self.ca_file.as_deref())?,
+            cert_file: absolute(self.cert_file.as_deref())?,
+            key_file: absolute(self.key_file.as_deref())?,
+            nats_tls: client::context::NatsTls::default(),
+            // A placeholder until the response below provides the workspace.
+            workspace: WorkspaceId::global(),
+            streams: 1,
+            identities: [].into(),
+            reader: None,
+            worker: None,
+            checkpoint_key: None,
+            keys: None,
+        };
+        let me = Api::token_client(&context, &token)?
+            .current_principal()
+            .await?;
+        context.workspace = me.workspace.clone();
+        let identity = Identity {
+            id: me.id.clone(),
+            token,
+            broker: None,
+        };
+        context
+            .identities
+            .insert(IDENTITY_NAME.to_owned(), identity);
+        Ok((context, me))
+    }
+}
+
 /// Reads the token from a file or standard input. The token is not accepted as an argument, because every user on
 /// the machine can see command lines.
 fn read_token(file: Option<&Path>) -> Result<String, Failure> {
     let text = if let Some(file) = file {
         fs::read_to_string(file)
             .map_err(|error| Failure::Usage(format!("cannot read `{}`: {error}", file.display())))?
+    } else if stdin().is_terminal() {
+        eprint!("paste the token, then press Enter: ");
+        let mut line = String::new();
+        stdin()
+            .read_line(&mut line)
+            .context("cannot read the token from the terminal")?;
+        line
     } else {
-        if stdin().is_terminal() {
-            eprintln!("enter the token, then press Ctrl-D:");
-        }
         let mut text = String::new();
         stdin()
             .take(64 * 1024)

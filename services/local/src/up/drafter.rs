@@ -47,14 +47,7 @@ pub async fn start(
         screen.note("warning", &warning);
         return Ok(());
     }
-    let identities = [(identity.id.to_string(), identity)].into();
-    let own = Context {
-        identities,
-        reader: None,
-        worker: None,
-        keys: None,
-        ..context.clone()
-    };
+    let own = context.limited_to(&identity);
     let context_file = directory.run().join("drafter-context.json");
     own.write(&context_file)
         .context("cannot write the drafter's context")?;

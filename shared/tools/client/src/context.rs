@@ -7,14 +7,21 @@ use std::{
     path::{self, Path, PathBuf},
 };
 
+use anyhow::Context as _;
 use connection::BrokerTls;
-use contracts::ids::{PrincipalId, WorkspaceId};
+use contracts::{
+    ids::{PrincipalId, WorkspaceId},
+    registry::Role,
+};
 use serde::{Deserialize, Serialize};
 
 use crate::{failure::Failure, secrets::write_private_json};
 
 /// The context file used when none is specified.
 pub const DEFAULT_FILE: &str = ".control-plane/context.json";
+
+/// The file next to the context of `up` that contains only the credential for the hooks of coding agents.
+pub const HOOK_FILE: &str = "hook-context.json";
 
 /// Returns whether the current directory has a local control plane. A stopped one has no context file, but still
 /// counts, so that commands meant for it never reach another control plane.
@@ -197,7 +204,13 @@ impl Context {
 
     pub fn read(path: &Path) -> Result<Self, Failure> {
         let data = path.with_file_name("");
-        if !path.exists() && path.ends_with("context.json") && data.join("settings.json").exists() {
+        if !path.exists() && path.ends_with(store::ENROLLMENT) {
+            return Err(Failure::Usage(
+                "this user is not enrolled: run `controlplane hook enroll --url URL`".to_owned(),
+            ));
+        }
+        let is_from_up = path.ends_with("context.json") || path.ends_with(HOOK_FILE);
+        if !path.exists() && is_from_up && data.join("settings.json").exists() {
             let what = format!(
                 "the control plane in `{}` is not running",
                 data.components().as_path().display()
@@ -225,6 +238,31 @@ impl Context {
 
     pub fn write(&self, path: &Path) -> anyhow::Result<()> {
         Ok(write_private_json(path, self)?)
+    }
+
+    /// Writes the [`HOOK_FILE`] next to the context file `beside`, and returns its path. Returns `None` if there is no
+    /// identity `agent-host`.
+    pub fn write_for_hook(&self, beside: &Path) -> anyhow::Result<Option<PathBuf>> {
+        let Some(host) = self.identities.get(Role::AgentHost.as_str()) else {
+            return Ok(None);
+        };
+        let file = beside.with_file_name(HOOK_FILE);
+        self.limited_to(host)
+            .write(&file)
+            .with_context(|| format!("cannot write `{}`", file.display()))?;
+        Ok(Some(file))
+    }
+
+    /// Returns a context with the same addresses that gives access only as `identity`.
+    #[must_use]
+    pub fn limited_to(&self, identity: &Identity) -> Self {
+        Self {
+            identities: [(identity.id.to_string(), identity.clone())].into(),
+            reader: None,
+            worker: None,
+            keys: None,
+            ..self.clone()
+        }
     }
 
     /// Selects the identity to use: the one specified, the only one in the context, or the command's default.

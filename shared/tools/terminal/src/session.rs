@@ -10,8 +10,8 @@ use clap::{Args, builder::FalseyValueParser};
 use client::{
     api::{Api, ApiTransport},
     context::{
-        Context, DEFAULT_FILE, Identity, WorkspaceCredentials, has_local_control_plane,
-        store::{ContextStore, is_valid_name},
+        Context, DEFAULT_FILE, HOOK_FILE, Identity, WorkspaceCredentials, has_local_control_plane,
+        store::{ContextStore, ENROLLED, is_valid_name},
     },
     failure::Failure,
 };
@@ -170,6 +170,12 @@ impl GlobalArgs {
     pub fn context_file(&self) -> PathBuf {
         let default_file = PathBuf::from(DEFAULT_FILE);
         match &self.context {
+            // A file of this name in an agent's project must not redirect its hook.
+            Some(named) if named == Path::new(ENROLLED) => {
+                let file = self.context_store().map(|it| it.enrollment());
+                let file = file.unwrap_or_default();
+                file.read_link().unwrap_or(file)
+            }
             Some(named) if named.exists() && !named.is_dir() => named.clone(),
             Some(named) => {
                 let name = named.to_str().filter(|name| is_valid_name(name));
@@ -184,11 +190,18 @@ impl GlobalArgs {
 
     fn selected_file(&self) -> Option<PathBuf> {
         let store = self.context_store().ok()?;
-        Some(store.file(&store.selected()?))
+        if let Some(name) = store.selected() {
+            return Some(store.file(&name));
+        }
+        // A developer who has enrolled with a token needs no login.
+        Some(store.enrollment()).filter(|it| it.is_file() && !it.is_symlink())
     }
 
     pub fn write_context(&self, context: &Context) -> anyhow::Result<()> {
         let file = self.context_file();
+        if file.with_file_name(HOOK_FILE).exists() {
+            context.write_for_hook(&file)?;
+        }
         context
             .write(&file)
             .with_context(|| format!("cannot write `{}`", file.display()))
@@ -203,6 +216,20 @@ impl GlobalArgs {
     /// Returns the path of a file next to the context file.
     pub fn context_sibling(&self, name: &str) -> PathBuf {
         self.context_file().with_file_name(name)
+    }
+
+    /// Returns true if `--context` was specified.
+    pub const fn has_explicit_context(&self) -> bool {
+        self.context.is_some()
+    }
+
+    /// Returns these options with the user's enrollment as the context.
+    #[must_use]
+    pub fn enrolled(&self) -> Self {
+        Self {
+            context: Some(ENROLLED.into()),
+            ..self.clone()
+        }
     }
 
     /// Returns true if `--as` was specified.

@@ -9,6 +9,11 @@ use anyhow::Context as _;
 
 use crate::{context::Context, failure::Failure, secrets::write_private};
 
+/// The value of `--context` that selects the user's enrollment. It is not a valid name for a saved context.
+pub const ENROLLED: &str = "@enrolled";
+
+pub(super) const ENROLLMENT: &str = "enrollment.json";
+
 /// The directory of saved contexts.
 #[derive(Debug, Clone)]
 pub struct ContextStore(PathBuf);
@@ -27,8 +32,18 @@ impl ContextStore {
         self.0.join("hook-sessions")
     }
 
+    /// Returns the file in which `hook enroll` saves the hook's context, or a link to it.
+    pub fn enrollment(&self) -> PathBuf {
+        self.0.join(ENROLLMENT)
+    }
+
+    /// Returns the file for a hook's credential that was copied from a context with other credentials.
+    pub fn hook_context(&self, name: &str) -> PathBuf {
+        self.0.join("hook-contexts").join(format!("{name}.json"))
+    }
+
     pub fn contains(&self, file: &Path) -> bool {
-        file.starts_with(self.0.join("contexts"))
+        file.starts_with(self.0.join("contexts")) || file == self.enrollment()
     }
 
     /// Returns the name of the most recently selected context.
