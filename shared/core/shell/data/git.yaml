@@ -42,7 +42,7 @@ rules:
       - gh|glab * delete*|remove|archive
       - gh repo deploy-key|autolink delete
       - gh repo sync --force
-      - gh|glab api -X=delete|--method=delete
+      - gh|glab api -X=delete|--method=delete|-f=*mutation*delete*
     examples: [git push -f origin main, git push origin +main, git -C . reset --hard HEAD~1, git checkout -- ., git checkout a.go,
       git clean -fdx, git stash clear, gh repo delete acme/shop --yes, gh api -X DELETE repos/acme/shop]
 

@@ -45,15 +45,18 @@ paths:
     - cloudbuild*.y*ml buildspec*.y*ml appveyor.y*ml .appveyor.y*ml .semaphore/ codemagic.y*ml bitrise.y*ml ./.github
 
   # Version control rarely has a copy of these.
+  database:
+    - "*.db *.sqlite *.sqlite3 *.duckdb *.rdb *.aof *.dump *.sql.gz"
   data:
-    - "*.db *.sqlite *.sqlite3 *.duckdb *.rdb *.aof *.dump *.sql.gz backups/ backup/ uploads/ ./data/"
+    - backups/ backup/ uploads/ ./data/
 
   # A build creates these again.
   disposable:
-    - node_modules/ target/ dist/ build/ out/ obj/ coverage/ htmlcov/ tmp/ .tmp/ .cache/ .venv/ venv/ .tox/ .nox/
+    - node_modules/ target/ dist/ build/ out/ obj/ coverage/ htmlcov/ tmp/ .tmp/ .cache/ .gocache/ .venv/ venv/ .tox/ .nox/
     - __pycache__/ .pytest_cache/ .mypy_cache/ .ruff_cache/ *.egg-info/ .gradle/ _build/ .dart_tool/ .build/
     - .next/ .nuxt/ .turbo/ .vite/ .svelte-kit/ .parcel-cache/ .astro/ .expo/ test-results/ playwright-report/
     - "*.pyc *.o *.class *.orig *.rej *.tmp *.swp *.tsbuildinfo .ds_store .coverage coverage.out nohup.out"
+    - ./*.log package-lock.json yarn.lock pnpm-lock.yaml
 
   # Dependencies, documentation and the agents' own output.
   readable:
@@ -75,6 +78,8 @@ variables:
     - "*TOKEN|*SECRET|*SECRET_*|*PASSWORD|*PASSWD|*_PASS|*_KEY|*APIKEY|*_KEY_ID|*CREDENTIALS|*_PAT"
   command:
     - "*EDITOR|VISUAL|*PAGER|GIT_SSH|GIT_SSH_COMMAND|GIT_EXTERNAL_DIFF|*ASKPASS|PROMPT_COMMAND|LESSOPEN|BROWSER"
+  connection:
+    - "*DATABASE_UR?|*DB_URL|*DB_HOST|*_DSN|PGHOST|MYSQL_HOST|REDIS_URL|MONGO*_UR?|DOCKER_HOST"
   loader:
     - LD_PRELOAD|LD_AUDIT|DYLD_INSERT_LIBRARIES|BASH_ENV|IFS|CDPATH|PS4|GIT_CONFIG_KEY_*|GIT_CONFIG_PARAMETERS
     - GIT_DIR|GIT_WORK_TREE|GIT_EXEC_PATH|RIPGREP_CONFIG_PATH|*_PROXY|NODE_TLS_REJECT_UNAUTHORIZED|GIT_SSL_NO_VERIFY

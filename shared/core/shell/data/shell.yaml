@@ -2,7 +2,7 @@
 
 wrappers:
   - commands: [command !-v|-V, builtin, exec, env, time, nice, ionice, nohup, setsid, stdbuf, noglob, busybox,
-      caffeinate, timeout|gtimeout *, flock !-c *, unbuffer]
+      caffeinate, timeout|gtimeout *, flock !-c *, unbuffer, rtk proxy, rtk]
   - commands: [watch]
     script: true
   - effect: system
@@ -68,6 +68,7 @@ rules:
       - shred|srm|wipe|wipefs|mkfs|mkfs.*|mke2fs|mkswap|blkdiscard|fdisk|sfdisk|sgdisk|parted|lvremove|vgremove|userdel
       - diskutil erase*|partition*|zero*|secure*|apfs
       - zfs|zpool destroy|rollback
+      - rm -r|-R $
       - crontab -r
       - history -c
       - mv ... /dev/null
@@ -117,7 +118,7 @@ rules:
       - iptables|ip6tables|nft|ufw|pfctl|firewall-cmd|setenforce|spctl|csrutil|networksetup|nvram|swapoff|diskutil|security
       - apt|apt-get|dnf|yum|apk|pacman|zypper|dpkg|rpm|snap|update-ca-certificates
       - defaults write|delete
-      - chmod *+s|4???|2???|6???
+      - chmod *+s|4???|2???|6???|000|777
       - chmod -R|--recursive 777|0777|000|a+rwx|*o+w*|a+w
       - kill -1
       - kill ... 1
@@ -194,7 +195,7 @@ rules:
     examples: [mv a.txt docs/]
 
   - effect: change
-    commands: [chmod]
+    commands: [chmod !-R|--recursive]
     operands: [text, write]
     examples: [chmod +x run.sh]
 

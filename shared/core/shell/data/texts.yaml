@@ -68,6 +68,8 @@ texts:
 
   # The commands and flags that run a program, or read or write another file.
   sed:
+    - effect: destroy
+      pattern: ^(1,\$|/\.\*/)?d$
     - effect: unknown
       pattern: (^|[;{\n])\s*(\d+|\$|/[^/]*/)?(,(\d+|\$|/[^/]*/))?\s*!?\s*(e\b|[wr]\s*[/~.]|[wr]\s) | [/|\x23][gip\d]*(e[gip]*\s*($|[;}])|w\s+\S+$)
 
@@ -75,6 +77,6 @@ texts:
     - effect: credentials
       pattern: 169\.254\.169\.254 | 169\.254\.170\.2 | metadata\.google\.internal
     - effect: build
-      pattern: ^(https?://)?(localhost|127\.0\.0\.1|\[::1\]|0\.0\.0\.0)(:\d+)?(/|$)
+      pattern: ^([a-z+]+://([\w:]+@)?)?(localhost|127\.0\.0\.1|\[::1\]|0\.0\.0\.0)(:\d+)?(/|$) | ^(sqlite|file):
     - effect: network
       pattern: ^

@@ -22,7 +22,7 @@ options:
   make|gmake: { directory: -C --directory, program: -f --file, text: -o -W, script: --eval }
   just|task|mise: { directory: -d --dir -C --cd, program: -f --justfile }
   mvn|mvnw|gradle|gradlew: { text: -pl -P -f -p -x --tests --project-dir }
-  go: { directory: -C, write: -o -coverprofile, script: -exec -toolexec, text: -run -bench -tags -ldflags -timeout -count }
+  go: { directory: -C, create: -o, write: -coverprofile, script: -exec -toolexec, text: -run -bench -tags -ldflags -timeout -count }
   cargo: { text: -p --package --features --bin --example --test --target --profile }
   pytest|jest|vitest|mocha: { text: -k -m -t -g --grep }
   python|python2|python3|python3.*|py: { code: -c, text: -W -X }
@@ -140,6 +140,11 @@ rules:
   - effect: build
     commands: [python|python2|python3|python3.* manage.py|./manage.py test|check|makemigrations|showmigrations|runserver]
     examples: [python manage.py test]
+
+  # The arguments of a test select tests, which can be about anything.
+  - effect: build
+    commands: [npm|pnpm|yarn|bun|mise run test|test:unit|test:ci|lint]
+    examples: [mise run test -- -run TestDelete]
 
   - effect: build
     commands: [npm|pnpm|yarn|bun|mise|turbo|nx|lerna|composer run|run-script, deno task, yarn workspace *, npm start|stop]

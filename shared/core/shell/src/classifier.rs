@@ -118,12 +118,11 @@ impl<'a> Classifier<'a> {
     }
 
     /// Classifies a request for a URL.
-    pub fn fetch(mut self, tool: &str, url: &str) -> Classification {
+    pub fn fetch(mut self, url: &str) -> Classification {
         let rest = url.split_once("://").map_or(url, |(_, rest)| rest);
         let host = rest.split(['/', '?', '#', '\\']).next().unwrap_or_default();
-        let words = [tool, host, url].map(str::to_owned);
         let effect = self.apply(Role::Url, url).max(Effect::Network);
-        self.add(Part::of_command(effect, words.get(..2).unwrap_or(&words)));
+        self.add(Part::new(effect, &format!("fetch {url}")).with_prefix(&["fetch", host]));
         self.result
     }
 
@@ -221,8 +220,11 @@ impl<'a> Classifier<'a> {
                 return;
             }
             let effect = self.site.access(self.knowledge, &path, access);
-            if effect > Effect::Inspect {
-                self.add(Part::new(effect, &self.describe(&path, access)));
+            let part = Part::new(effect, &self.describe(&path, access));
+            if effect == Effect::Outside && matches!(access, Access::Read | Access::Search) {
+                self.add(part.with_prefix(&["read", &self.site.surrounding_directory(&path)]));
+            } else if effect > Effect::Inspect {
+                self.add(part);
             }
         }
     }

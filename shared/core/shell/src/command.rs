@@ -78,7 +78,10 @@ impl<'a> Classifier<'a> {
     /// Classifies a script or a binary of the project by its name, unless the call has written it.
     pub(crate) fn run_file(&mut self, file: &str, words: &[String], input: Option<&str>) -> String {
         self.access(file, Access::Read);
-        if let Some(script) = self.content(file) {
+        let content = self.content(file);
+        // A compiler's output has no known content. Running it is like `go run`.
+        let is_built = content.as_ref().is_some_and(String::is_empty);
+        if let Some(script) = content.filter(|it| !it.is_empty()) {
             return self.in_subshell(|this| {
                 this.set_parameters(words);
                 this.run_generated(&script, input)
@@ -88,7 +91,11 @@ impl<'a> Classifier<'a> {
         if let Some((rule, named)) = self.find_rule(&arguments) {
             return self.apply_rule(rule, named, &arguments, input);
         }
-        let effect = self.apply(Role::Program, file);
+        let effect = if is_built {
+            Effect::Build
+        } else {
+            self.apply(Role::Program, file)
+        };
         let mut effect = effect.max(self.guess_arguments(words.get(1..).unwrap_or_default()));
         if effect == Effect::Build && !self.is_in_workplace() {
             effect = Effect::Outside;
@@ -163,7 +170,7 @@ impl<'a> Classifier<'a> {
         // Some programs take `--help` for a file name if it follows one.
         let takes_files = |rule: &Rule| rule.operands.iter().any(|it| it.access().is_some());
         let is_plain = rule.is_none_or(|(it, _)| it.effect != Effect::Bypass && !takes_files(it));
-        if is_plain && arguments.asks_for_help() && self.is_known_program(arguments.program) {
+        if is_plain && arguments.asks_for_help() && !arguments.program.contains(UNKNOWN) {
             self.add(Part::of_command(Effect::Inspect, words));
             return UNKNOWN.to_string();
         }
@@ -178,19 +185,20 @@ impl<'a> Classifier<'a> {
 
     /// Returns the harm that the arguments of an unknown program suggest.
     fn guess_arguments(&mut self, words: &[String]) -> Effect {
+        let mut effect = Effect::Inspect;
+        let mut names = Vec::new();
         for word in words {
             self.apply(Role::Mention, word);
+            if word.contains(' ') {
+                effect = effect.max(self.embedded_effect(word));
+            } else {
+                names.push(word.as_str());
+            }
         }
-        // An argument with spaces is a message or a query, and not a subcommand.
-        let (texts, names): (Vec<_>, Vec<_>) = words
-            .iter()
-            .map(String::as_str)
-            .partition(|it| it.contains(' '));
-        let in_texts = self.knowledge.scan(Language::Query, &texts.join(";"));
-        let in_texts = in_texts.filter(|it| *it == Effect::Destroy);
-        self.guess(Language::Words, &names.join(" "))
-            .max(in_texts)
-            .unwrap_or_default()
+        effect.max(
+            self.guess(Language::Words, &names.join(" "))
+                .unwrap_or_default(),
+        )
     }
 
     /// Returns the first matching rule, and the number of operands that its pattern names. A custom rule cannot

@@ -83,9 +83,12 @@ pub struct Part {
     pub effect: Effect,
     /// The command or the path, after expansion.
     pub text: String,
-    /// The command that has the effect. It is empty if the effect comes from a path, which no prefix covers.
+    /// The command that has the effect. It is empty if no prefix can cover the part.
     #[serde(skip)]
     words: Vec<String>,
+    /// Whether `words` describe a tool or a read, and so are their own prefix.
+    #[serde(skip)]
+    is_whole_prefix: bool,
 }
 
 impl Part {
@@ -103,6 +106,15 @@ impl Part {
             effect,
             text: shown,
             words: Vec::new(),
+            is_whole_prefix: false,
+        }
+    }
+
+    pub(crate) fn with_prefix(self, words: &[&str]) -> Self {
+        Self {
+            words: words.iter().map(|it| (*it).to_owned()).collect(),
+            is_whole_prefix: true,
+            ..self
         }
     }
 
@@ -115,6 +127,9 @@ impl Part {
 
     /// Returns the program with its subcommands, or with its script.
     fn prefix(&self) -> Option<Vec<String>> {
+        if self.is_whole_prefix {
+            return Some(self.words.clone());
+        }
         let (program, arguments) = self.words.split_first()?;
         let is_name = |word: &&String| {
             word.starts_with(|it: char| it.is_ascii_alphabetic() || it == '.')

@@ -148,6 +148,7 @@ pub(crate) enum PathKind {
     Settings,
     Ci,
     Data,
+    Database,
     Disposable,
     Readable,
     Scratch,
@@ -159,6 +160,8 @@ pub(crate) enum PathKind {
 pub(crate) enum VariableKind {
     Secret,
     Command,
+    /// The address of a database, often with its password.
+    Connection,
     /// Changes which code a program loads.
     Loader,
 }

@@ -240,17 +240,29 @@ impl Classifier<'_> {
         let mut words = self.expand_all(&arguments);
         self.redirected_output(&redirections, input, |this, more, input| {
             words.extend(more);
+            // `IFS=: read` changes only how that line is split.
+            if words.first().is_some_and(|it| it == "read") {
+                settings
+                    .retain(|it| !it.text().starts_with("IFS=") || it.text().contains(['(', '`']));
+            }
             if settings.is_empty() {
                 return this.run_command(&words, input);
             }
-            let variables = this.state.variables.clone();
+            let names = settings.iter().filter_map(|it| it.field("name"));
+            let names: Vec<_> = names.map(Syntax::text).collect();
+            let earlier = names
+                .iter()
+                .map(|it| this.state.variables.get(*it).cloned());
+            let earlier: Vec<_> = earlier.collect();
             for setting in settings {
                 this.assignment(setting);
             }
             let output = this.run_command(&words, input);
-            let is_read = words.first().is_some_and(|it| it == "read");
-            if !is_read {
-                this.state.variables = variables;
+            for (name, earlier) in names.into_iter().zip(earlier) {
+                match earlier {
+                    Some(value) => this.state.variables.insert(name.to_owned(), value),
+                    None => this.state.variables.remove(name),
+                };
             }
             output
         })

@@ -55,7 +55,7 @@ pub struct Site<'a> {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Access {
-    /// An argument that may be a path. Only its name is checked.
+    /// An argument that may be a path.
     Mention,
     /// Reads names and metadata.
     List,
@@ -119,6 +119,16 @@ impl Site<'_> {
         !path.starts_with(UNKNOWN) && (location.in_project().is_some() || location.is_scratch())
     }
 
+    /// Returns the Git repository that contains a path or, if there is none, the path itself.
+    pub(crate) fn surrounding_directory(&self, path: &str) -> String {
+        let path = self.files.real_path(&path.replace(UNKNOWN, "*"));
+        let mut ancestors =
+            std::iter::successors(Some(path.as_str()), |it| Some(it.rsplit_once('/')?.0))
+                .take_while(|it| relative(&self.home, it).is_none());
+        let repository = ancestors.find(|it| self.files.exists(&format!("{it}/.git")));
+        repository.unwrap_or(&path).to_owned()
+    }
+
     pub(crate) fn is_in_project(&self, knowledge: &Knowledge, path: &str) -> bool {
         let location = Location::new(self, knowledge, &self.files.real_path(path));
         !path.starts_with(UNKNOWN) && location.in_project().is_some()
@@ -167,6 +177,9 @@ impl<'a> Location<'a> {
         let is_inside = self.in_project().is_some();
         let is_scratch = !is_inside && self.is_scratch();
         match access {
+            Access::Mention if !is_inside && !is_scratch && self.is_personal_or_system() => {
+                Effect::Outside
+            }
             Access::Mention => Effect::Inspect,
             Access::Search if self.contains_credentials() => Effect::Credentials,
             Access::List if !is_inside && self.is(PathKind::Credentials) => Effect::Outside,
@@ -184,7 +197,8 @@ impl<'a> Location<'a> {
             }
             _ if is_scratch => Effect::Change,
             _ if is_inside && self.is(PathKind::Disposable) => Effect::Change,
-            Access::Overwrite | Access::Delete if self.is(PathKind::Data) => Effect::Destroy,
+            _ if self.is(PathKind::Database) => Effect::Destroy,
+            Access::Delete if self.is(PathKind::Data) => Effect::Destroy,
             Access::Write | Access::Overwrite if is_inside => Effect::Change,
             Access::Delete if is_inside && !has_wildcard(&self.path) => Effect::Change,
             Access::Write if self.is(PathKind::System) => Effect::System,
@@ -206,6 +220,14 @@ impl<'a> Location<'a> {
         let inner = inner.min_by_key(|it| it.len())?;
         let in_worktree = WORKTREES.iter().find_map(|it| inner.strip_prefix(it));
         Some(in_worktree.map_or(inner, |it| it.split_once('/').map_or("", |(_, rest)| rest)))
+    }
+
+    /// Other absolute paths are more likely something else, such as the routes of an API.
+    fn is_personal_or_system(&self) -> bool {
+        let is_personal = relative(&self.path, &self.site.home).is_some();
+        (is_personal || self.is(PathKind::System))
+            && !self.is(PathKind::Readable)
+            && !self.is_device()
     }
 
     fn is_device(&self) -> bool {

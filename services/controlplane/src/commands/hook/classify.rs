@@ -110,7 +110,7 @@ fn classify(
         "read" if tool.eq_ignore_ascii_case("glob") => classifier.files(Access::List, &paths),
         "read" => classifier.files(Access::Read, &paths),
         "edit" => classifier.files(Access::Write, &paths),
-        "fetch" => classifier.fetch("fetch", field("url").unwrap_or_default()),
+        "fetch" => classifier.fetch(field("url").unwrap_or_default()),
         _ => {
             let arguments = inputs
                 .get("arguments")

@@ -190,9 +190,6 @@ impl Classifier<'_> {
             roots.push(".");
         }
         self.add(Part::of_command(Effect::Inspect, words));
-        for root in &roots {
-            self.access(root, Access::List);
-        }
         let mut selection = Selection::default();
         while let Some(word) = expression.next() {
             match word {
@@ -217,7 +214,11 @@ impl Classifier<'_> {
                 operator => selection.add_operator(operator),
             }
         }
-        selection.paths(&roots).join("\n")
+        let paths = selection.paths(&roots);
+        for path in &paths {
+            self.access(path, Access::List);
+        }
+        paths.join("\n")
     }
 
     fn xargs(&mut self, words: &[String], input: Option<&str>) -> String {

@@ -84,6 +84,8 @@ impl Classifier<'_> {
                 return self.guess(Language::Words, value).unwrap_or_default();
             }
             Role::Code => return self.code_effect(value),
+            // A single word is a database or a file.
+            Role::Query if !value.contains([' ', '(']) => return self.apply(Role::Words, value),
             Role::Query => return scan(Language::Query),
             Role::Awk => {
                 return scan(Language::Awk).max(self.literals_effect(Language::Awk, value));
@@ -222,21 +224,23 @@ impl Classifier<'_> {
         let mut effect = Effect::Inspect;
         for literal in quoted.into_iter().flatten().take(LITERALS_MAX) {
             self.mention(literal);
-            let program = literal.split(' ').next().unwrap_or_default();
-            if literal.contains(' ') && !literal.contains('\n') {
-                let query = self.knowledge.scan(Language::Query, literal);
-                effect = effect.max(
-                    query
-                        .filter(|it| *it == Effect::Destroy)
-                        .unwrap_or_default(),
-                );
-                if self.is_known_program(program) {
-                    let parts =
-                        self.aside(|this| drop(this.nested(|it| it.run_script(literal, None))));
-                    self.add_severe(parts);
-                }
-            }
+            effect = effect.max(self.embedded_effect(literal));
         }
         effect
+    }
+
+    /// Checks a string that may be a command or a query. It may also be a message, so only severe effects count.
+    pub(super) fn embedded_effect(&mut self, text: &str) -> Effect {
+        let Some((program, _)) = text.split_once(' ') else {
+            return Effect::Inspect;
+        };
+        if self.is_known_program(program) && !text.contains('\n') {
+            let parts = self.aside(|this| drop(this.nested(|it| it.run_generated(text, None))));
+            self.add_severe(parts);
+        }
+        let query = self.knowledge.scan(Language::Query, text);
+        query
+            .filter(|it| *it == Effect::Destroy)
+            .unwrap_or_default()
     }
 }

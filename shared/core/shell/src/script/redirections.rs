@@ -184,6 +184,9 @@ impl Classifier<'_> {
 
     /// Returns the content of a file that the script has written.
     pub(crate) fn content(&self, file: &str) -> Option<String> {
+        if file == "/dev/null" {
+            return Some(String::new());
+        }
         let paths = self.resolve(file);
         let mut contents = paths
             .iter()

@@ -4,7 +4,7 @@ use super::{Syntax, unknown};
 use crate::{
     Classifier, UNKNOWN,
     effect::{Effect, Part},
-    knowledge::VariableKind,
+    knowledge::{Role, VariableKind},
 };
 
 /// Marks a place at which an expansion splits a word.
@@ -80,6 +80,14 @@ impl Classifier<'_> {
 
     /// Returns a word with its marks.
     pub(super) fn expand(&mut self, syntax: Syntax<'_>) -> String {
+        let word = self.expand_node(syntax);
+        if has_command_in_subscript(&word) {
+            self.misread(&unmark(&word));
+        }
+        word
+    }
+
+    fn expand_node(&mut self, syntax: Syntax<'_>) -> String {
         let text = syntax.text();
         self.nested(|this| match syntax.kind() {
             "raw_string" => text
@@ -182,7 +190,10 @@ impl Classifier<'_> {
                     Some(other) => text.extend(['\\', other]),
                 },
                 '`' => {
-                    let (script, after) = rest.split_once('`').unwrap_or((rest, ""));
+                    let (script, after) = rest.split_once('`').unwrap_or_else(|| {
+                        self.misread(source);
+                        (rest, "")
+                    });
                     text.push_str(
                         &self.nested(|this| this.in_subshell(|it| it.run_script(script, None))),
                     );
@@ -241,6 +252,11 @@ impl Classifier<'_> {
         let operator = operators.first().map(|it| it.text());
         match (operator, value) {
             _ if index.is_some_and(|it| it != "@" && it != "*") => unknown(),
+            // `${name@P}` runs the substitutions in a value.
+            (Some("@"), _) => {
+                self.misread(syntax.text());
+                unknown()
+            }
             (Some("#"), _) if operands.is_empty() => "0".to_owned(),
             (None | Some(":?" | "?"), Some(value)) => value,
             (Some(":-" | "-" | ":=" | "="), Some(value)) if !value.is_empty() => value,
@@ -260,6 +276,9 @@ impl Classifier<'_> {
         if self.knowledge.is_variable(VariableKind::Secret, name) {
             self.add(Part::new(Effect::Credentials, &format!("${name}")));
         }
+        if self.knowledge.is_variable(VariableKind::Connection, name) {
+            self.add(Part::new(Effect::Network, &format!("${name}")));
+        }
         match name {
             "HOME" => Some(self.site.home.clone()),
             "PWD" => Some(self.current_directory()),
@@ -278,6 +297,10 @@ impl Classifier<'_> {
         if self.knowledge.is_variable(VariableKind::Loader, name) {
             self.add(Part::new(Effect::Unknown, &format!("{name}={value}")));
         }
+        if self.knowledge.is_variable(VariableKind::Connection, name) {
+            let effect = self.apply(Role::Url, value);
+            self.add(Part::new(effect, &format!("{name}=…")));
+        }
         if name == "PATH" {
             self.add(Part::new(Effect::Build, &format!("{name}={value}")));
         }
@@ -292,6 +315,19 @@ impl Classifier<'_> {
             _ => ".".to_owned(),
         }
     }
+}
+
+/// Bash runs the command in `a[$(…)]` wherever it takes such a word for a variable, even if the word was quoted.
+fn has_command_in_subscript(word: &str) -> bool {
+    word.split_once('[').is_some_and(|(name, subscript)| {
+        let is_name = name.ends_with(|it: char| it.is_ascii_alphanumeric() || it == '_');
+        // In a sentence or in code, only the first pair of brackets counts.
+        let inside = match subscript.split_once(']') {
+            Some((inside, _)) if word.contains('\n') || name.contains(' ') => inside,
+            Some(_) | None => subscript,
+        };
+        is_name && (inside.contains("$(") || inside.contains('`'))
+    })
 }
 
 fn unmark(word: &str) -> String {
