@@ -77,6 +77,6 @@ texts:
     - effect: credentials
       pattern: 169\.254\.169\.254 | 169\.254\.170\.2 | metadata\.google\.internal
     - effect: build
-      pattern: ^([a-z+]+://([\w:]+@)?)?(localhost|127\.0\.0\.1|\[::1\]|0\.0\.0\.0)(:\d+)?(/|$) | ^(sqlite|file):
+      pattern: ^([a-z+]+://([\w:]+@)?)?(localhost|127\.0\.0\.1|\[::1\]|0\.0\.0\.0)(:\d+)?(/|$) | ^(sqlite|file)[:]
     - effect: network
       pattern: ^
