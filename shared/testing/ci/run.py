@@ -12,8 +12,6 @@ import os
 import signal
 import sys
 import time
-from collections import Counter
-from collections.abc import Callable
 from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parents[1] / "check"))
@@ -23,14 +21,11 @@ import steps
 from harness import ROOT, Failed
 from references import references
 from scheduler import Outcome, Result, Scheduler, Step
+from summary import duration, summarize
 
 LOGS = ROOT / "target" / "ci"
 # More would be faster on a large machine, but the checks' deadlines must also hold on two cores.
 SERVERS_MAX = 2
-# A CI service may keep only the end of the output, so the failed steps' last lines are repeated there. They share
-# this number of lines, which leaves room for the table of steps in the last 190.
-EXCERPT_LINES = 130
-EXCERPT_LINE_CHARS = 400
 
 
 def arguments() -> argparse.Namespace:
@@ -66,36 +61,6 @@ def read_change(since: str | None) -> changes.Change | None:
     if change.tested:
         print(f"crates to test: {', '.join(sorted(change.tested))}")
     return change
-
-
-def duration(seconds: float) -> str:
-    minutes, rest = divmod(round(seconds), 60)
-    return f"{minutes}:{rest:02}"
-
-
-def print_failures(logs: dict[str, Path]) -> None:
-    """Prints the end of each log. What a short log does not use of its share goes to the longer ones."""
-    texts = {name: log.read_text(errors="replace") for name, log in logs.items()}
-    lines = {name: [line for line in text.splitlines() if line.strip()] for name, text in texts.items()}
-    left = EXCERPT_LINES - len(logs)
-    for position, name in enumerate(sorted(logs, key=lambda name: len(lines[name]))):
-        count = min(len(lines[name]), left // (len(logs) - position))
-        left -= count
-        print(f"=== {name} failed. The end of target/ci/{logs[name].name}:")
-        for line in lines[name][len(lines[name]) - count :]:
-            print(line if len(line) <= EXCERPT_LINE_CHARS else f"{line[:EXCERPT_LINE_CHARS]}…")
-
-
-def summarize(results: list[Result], elapsed_s: float, log: Callable[[Step], Path]) -> None:
-    print(f"\n{'step':<16}{'start':>7}{'time':>7}{'CPU':>7}")
-    for result in sorted(results, key=lambda result: result.began_s):
-        times = "".join(f"{duration(it):>7}" for it in (result.began_s, result.elapsed_s, result.cpu_s))
-        print(f"{result.step.name:<16}{times}  {result.outcome.value}")
-    print(f"{'total':<23}{duration(elapsed_s):>7}{duration(sum(result.cpu_s for result in results)):>7}\n")
-    print_failures({it.step.name: log(it.step) for it in results if it.outcome is Outcome.FAILED})
-    count = Counter(result.outcome for result in results)
-    failed = count[Outcome.FAILED] + count[Outcome.BLOCKED]
-    print(f"{count[Outcome.PASSED]} passed, {failed} failed, {count[Outcome.SKIPPED]} skipped")
 
 
 def execute(planned: list[Step]) -> bool:

@@ -15,11 +15,11 @@ sys.path.append(str(Path(__file__).resolve().parents[1] / "check"))
 import changes
 import compiled
 import dependencies
-import run
 import steps
 from harness import ROOT, Failed, repository_files
 from references import references
 from scheduler import Load, Outcome, Scheduler, Step
+from summary import EXCERPT_LINE_CHARS, EXCERPT_LINES, summarize
 
 
 class InDirectory(unittest.TestCase):
@@ -61,8 +61,9 @@ class Scheduling(InDirectory):
 class Summary(InDirectory):
     def summary(self, *planned: Step) -> list[str]:
         """Returns the lines that follow the table of steps."""
-        with mock.patch.object(run, "LOGS", self.directory), contextlib.redirect_stdout(io.StringIO()) as output:
-            run.execute(list(planned))
+        scheduler = Scheduler(self.directory, self.directory, os.environ, 2)
+        with contextlib.redirect_stdout(io.StringIO()) as output:
+            summarize(scheduler.run(planned, lambda _: None), 0, scheduler.log)
         return output.getvalue().rpartition("\n\n")[2].splitlines()
 
     def test_the_output_ends_with_the_last_lines_of_each_failed_step(self) -> None:
@@ -80,15 +81,15 @@ class Summary(InDirectory):
             "two \ufffd",
             "=== long failed. The end of target/ci/long.log:",
         ]
-        expected += [str(number) for number in range(1, 1001)][len(expected) - run.EXCERPT_LINES :]
+        expected += [str(number) for number in range(1, 1001)][len(expected) - EXCERPT_LINES :]
         self.assertEqual(lines, [*expected, "1 passed, 4 failed, 0 skipped"])
 
     def test_many_failures_and_long_lines_stay_within_the_limits(self) -> None:
         command = "seq 1000; printf 'cause %09999d'; false"
         lines = self.summary(*(Step(f"step-{number}", command) for number in range(45)))
-        self.assertEqual(len(lines), run.EXCERPT_LINES + 1)
+        self.assertEqual(len(lines), EXCERPT_LINES + 1)
         self.assertEqual(sum(line.startswith("cause") for line in lines), 45)
-        self.assertEqual(max(map(len, lines)), run.EXCERPT_LINE_CHARS + 1)
+        self.assertEqual(max(map(len, lines)), EXCERPT_LINE_CHARS + 1)
 
 
 class Selection(unittest.TestCase):
