@@ -150,7 +150,9 @@ def end_to_end() -> list[Check]:
               "shared/docs/guides/processes.md", "shared/core/compiler/src/*"),
         check("slack", f"{CHECK}/slack_approvals.py", "*/check/slack/*", "*/check/tools.py", "services/notifier/src/*",
               "services/intake/src/slack*"),
-        check("hook", f"{CHECK}/hook.py", "*/check/codex/*", "*/check/tools.py", "*/src/commands/hook*"),
+        check("hook", f"{CHECK}/hook.py", "*/check/coding_agents/*", "*/check/tools.py", "*/src/commands/hook*"),
+        check("recordings", "python3 -m unittest discover --start-directory services/bench/recordings",
+              "services/bench/recordings*", "*/check/tools.py", "*/src/commands/hook*", "shared/core/shell/*"),
         check("http-api", f"{CHECK}/tools.py", *agents),
         check("demo", "target/debug/controlplane demo --once --all", "deploy/demo/*", local),
     ]  # fmt: skip
