@@ -47,7 +47,7 @@ pub async fn print_settings(args: SettingsArgs, global: &GlobalArgs) -> Result<(
         binary: &binary()?,
         context: &credential.save(&global.context_store()?)?,
         options: &args.options,
-        advice: None,
+        enroll_command: None,
     };
     let settings = formats::settings(args.program, &invocation);
     let screen = global.screen().with_notes_to_stderr();
@@ -73,7 +73,7 @@ fn print_managed_settings(
         binary: &binary,
         context: Path::new(ENROLLED),
         options,
-        advice: Some(format!("If you have not enrolled yet, run `{enroll}`.")),
+        enroll_command: Some(&enroll),
     };
     let text = formats::managed_settings(program, &invocation);
     let [linux, macos] = locations::managed_files(program);

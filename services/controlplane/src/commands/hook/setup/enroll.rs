@@ -73,7 +73,7 @@ pub async fn run(args: EnrollArgs, global: &GlobalArgs) -> Result<(), Failure> {
         binary: &binary()?,
         context: &enrollment.context_file(&store)?,
         options: &args.options,
-        advice: None,
+        enroll_command: None,
     };
     let changes = agents
         .into_iter()

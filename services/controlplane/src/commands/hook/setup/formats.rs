@@ -21,8 +21,8 @@ pub struct Invocation<'a> {
     pub binary: &'a Path,
     pub context: &'a Path,
     pub options: &'a Options,
-    /// A sentence for the message about a failed hook.
-    pub advice: Option<String>,
+    /// In managed settings, the command with which a user enrolls.
+    pub enroll_command: Option<&'a str>,
 }
 
 /// An agent's names for the events that the hook handles.
@@ -125,6 +125,9 @@ fn handlers(
         let mut command = command(program, invocation);
         if is_gate {
             command = format!("{command} || {}", block(program, invocation));
+        } else if program == Program::Copilot && invocation.enroll_command.is_some() {
+            // If a managed hook fails, Copilot CLI ends the turn without the cause. The next call reports it instead.
+            command.push_str(" || true");
         }
         let handler = match program {
             Program::ClaudeCode | Program::Codex => {
@@ -162,8 +165,8 @@ fn command(program: Program, invocation: &Invocation) -> String {
 
 /// Returns the shell command that blocks a call if this program is missing or crashes.
 fn block(program: Program, invocation: &Invocation) -> String {
-    let message = match &invocation.advice {
-        Some(advice) => format!("{FAILURE} {advice}"),
+    let message = match invocation.enroll_command {
+        Some(command) => format!("{FAILURE} If you have not enrolled yet, run `{command}`."),
         None => FAILURE.to_owned(),
     };
     if program == Program::Copilot {
