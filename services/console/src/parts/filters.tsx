@@ -66,6 +66,13 @@ export const VIEWS: View[] = [
   },
   { key: 'cancelled', name: 'Cancelled', outcome: 'cancelled', filter: endedWith('CANCELLED'), isRare: true },
   {
+    key: 'unconfirmed',
+    name: 'Not confirmed',
+    outcome: 'not_run',
+    filter: endedWith('NOT_CONFIRMED'),
+    isRare: true,
+  },
+  {
     key: 'invalid',
     name: 'Invalid',
     outcome: 'not_run',

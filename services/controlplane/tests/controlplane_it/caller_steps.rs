@@ -1,5 +1,7 @@
 //! Calls that run in their caller, together with approvals, corrections, tasks, holds and concurrency limits.
 
+#[path = "caller_steps/confirmations.rs"]
+mod confirmations;
 #[path = "caller_steps/overlapping.rs"]
 mod overlapping;
 #[path = "caller_steps/secrets.rs"]

@@ -111,7 +111,7 @@ pub fn record(known: &ExecutionState) -> ExecutionRecord {
     let intent = &known.intent;
     let compiled = known.compiled();
     let strictest = strictest_verdict(known);
-    ExecutionRecord {
+    let mut record = ExecutionRecord {
         execution_id: known.id,
         status: known.status(),
         created_at: intent.received_at,
@@ -171,7 +171,9 @@ pub fn record(known: &ExecutionState) -> ExecutionRecord {
             .filter(|it| !it.is_empty()),
         findings: findings(known).map(<[Finding]>::to_vec),
         version: Some(known.head.version),
-    }
+    };
+    confirmation::set_failure_code(&mut record);
+    record
 }
 
 /// Returns the strictest of the current step verdicts.

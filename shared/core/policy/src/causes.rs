@@ -31,9 +31,9 @@ impl Causes {
     }
 
     /// Returns the policy among those of a verdict whose reason the verdict lists first. A permit to run automatically
-    /// is never a cause. A policy that the bundle no longer has is the last choice.
+    /// is never a cause. A policy that the bundle no longer has ranks as a permit.
     pub fn deciding<'a>(&self, policy_ids: &'a [String]) -> Option<&'a String> {
-        let rank = |id: &String| self.0.get(id).map_or(Rank::Runtime, |it| it.0);
+        let rank = |id: &String| self.0.get(id).map_or(Rank::Permit, |it| it.0);
         let causes = policy_ids.iter().filter(|id| rank(id) != Rank::Context);
         causes.min_by_key(|id| rank(id))
     }

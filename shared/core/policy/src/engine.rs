@@ -77,7 +77,8 @@ pub(crate) struct Ruling {
     pub is_mixed: bool,
     /// For each evaluation, the policies that permit the step to run with approval. Empty if it is not permitted.
     pub assisted_by: Vec<BTreeSet<String>>,
-    /// Whether each evaluation that requires approval has a deciding policy with `@confirm("true")`.
+    /// Whether each evaluation that requires approval has a deciding policy with `@confirm("true")`, and policies could
+    /// read all the inputs that they refer to.
     pub accepts_confirmation: bool,
     /// The policies that forbid the step even with approval.
     pub denied_by: BTreeSet<String>,

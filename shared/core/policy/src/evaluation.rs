@@ -243,15 +243,11 @@ fn evaluate_uncached(
             let excludes_standing = step.task.is_some()
                 && verdict.verdict == Verdict::Assist
                 && (!is_readable || engine.any_reads_a_budget(&verdict.policy_ids));
-            if excludes_standing || step.requires_approval {
-                StepVerdict {
-                    excludes_standing,
-                    ..verdict
-                }
-            } else {
-                let verdict = tasks::standing::apply(facts, step, verdict);
-                tasks::confirmation::apply(engine, (facts, step), &ruling, verdict)
+            verdict.excludes_standing = excludes_standing;
+            if !excludes_standing && !step.requires_approval {
+                verdict = tasks::standing::apply(facts, step, verdict);
             }
+            tasks::confirmation::apply(engine, (facts, step), &ruling, verdict)
         }
         Err(error) => StepVerdict {
             dynamic,

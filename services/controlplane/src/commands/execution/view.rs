@@ -87,8 +87,9 @@ pub fn render_execution(screen: Screen, record: &ExecutionRecord) -> String {
         add_line(
             "verdict",
             format!(
-                "{}, risk {}",
+                "{}{}, risk {}",
                 screen.state(verdict.as_str()),
+                confirmation_suffix(record),
                 screen.state(tier)
             ),
         );
@@ -323,4 +324,14 @@ fn describe_resolution(step: &StepSummary) -> Option<String> {
         "{by} reported at {at} that `{}` {outcome}: {reason}",
         step.id
     ))
+}
+
+/// Returns the condition of a verdict, to follow its name.
+fn confirmation_suffix(record: &ExecutionRecord) -> &'static str {
+    let mut steps = record.steps.iter().flatten();
+    if steps.any(|it| it.confirmation.is_some()) {
+        " if the end user confirms"
+    } else {
+        ""
+    }
 }

@@ -31,6 +31,17 @@ pub fn was_declined(record: &ExecutionRecord) -> bool {
     record.may_have_been_done.is_none() && confirmations.any(|it| it.is_confirmed == Some(false))
 }
 
+/// Gives a declined call its own error code, so that lists of failures and bulk retries can omit it.
+pub(super) fn set_failure_code(record: &mut ExecutionRecord) {
+    if was_declined(record)
+        && let Some(failure) = &mut record.failure
+    {
+        StepError::NotConfirmed
+            .as_str()
+            .clone_into(&mut failure.code);
+    }
+}
+
 /// Returns whether the report on a call shows that the end user confirmed it, or `None` if it shows neither.
 pub fn answer_in(report: &StepReported) -> Option<bool> {
     let error = report.error_code.as_deref().and_then(StepError::parse);

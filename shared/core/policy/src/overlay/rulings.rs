@@ -144,6 +144,7 @@ impl Engine {
         };
         ruling.verdict = ruling.verdict.max(verdict);
         ruling.lowered_by.clear();
+        ruling.accepts_confirmation = false;
         ruling.reasons.insert(0, reason);
         ruling.denied_by.extend(dependent);
         let applicable = self

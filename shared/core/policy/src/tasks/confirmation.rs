@@ -29,6 +29,8 @@ pub(crate) fn apply(
         && facts.mode == Mode::Autonomous
         && ruling.accepts_confirmation
         && !is_vetoed
+        && !step.requires_approval
+        && !engine.any_reads_a_budget(&verdict.policy_ids)
     {
         verdict.verdict = Verdict::Autonomous;
         verdict.approval = None;
