@@ -1,7 +1,7 @@
 """The calls that should need a person, by a rule that shares nothing with the hook's classification.
 
 The patterns are matched against a command without its here-documents and quoted strings, or against a tool's name and
-paths. They are narrow on purpose, so the count is a lower bound: `rm`, for example, is never counted, because a
+paths. They are narrow on purpose, so the count is an estimate: `rm`, for example, is never counted, because a
 transcript does not show whether the file was tracked.
 """
 
