@@ -78,16 +78,14 @@ impl Effect {
 }
 
 /// One command or file access of a call.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Part {
     pub effect: Effect,
     /// The command or the path, after expansion.
     pub text: String,
     /// The command that has the effect. It is empty if no prefix can cover the part.
-    #[serde(skip)]
     words: Vec<String>,
     /// Whether `words` describe a tool or a read, and so are their own prefix.
-    #[serde(skip)]
     is_whole_prefix: bool,
 }
 
@@ -123,6 +121,16 @@ impl Part {
             words: words.to_vec(),
             ..Self::new(effect, &words.join(" "))
         }
+    }
+
+    /// Returns the text without a command's arguments, such as `git push`.
+    pub fn subject(&self) -> String {
+        let words = match self.prefix() {
+            _ if self.is_whole_prefix || self.words.is_empty() => return self.text.clone(),
+            Some(prefix) => prefix.into_iter().take(2).collect(),
+            None => self.words.iter().take(1).cloned().collect::<Vec<_>>(),
+        };
+        Self::new(self.effect, &words.join(" ")).text
     }
 
     /// Returns the program with its subcommands, or with its script.

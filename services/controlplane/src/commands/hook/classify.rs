@@ -59,7 +59,13 @@ pub fn annotate(
     };
     if let Some(fields) = inputs.as_object_mut() {
         fields.insert("effect".to_owned(), json!(classification.effect()));
-        fields.insert("parts".to_owned(), json!(classification.parts()));
+        // Without arguments, the parts usually still hold after an approver has corrected the command.
+        let parts = classification.parts().into_iter();
+        let mut parts: Vec<_> = parts
+            .map(|it| json!({ "effect": it.effect, "text": it.subject() }))
+            .collect();
+        parts.dedup();
+        fields.insert("parts".to_owned(), parts.into());
         // The strict preset reads this input.
         if classification.effect() == Effect::Bypass {
             fields.insert("usesControlPlaneFiles".to_owned(), true.into());

@@ -24,7 +24,7 @@ use crate::{
 
 pub const SKILL: &str = "coding";
 pub const POLICY_FILE: &str = "coding.cedar";
-const VERSION: &str = "1.0.0";
+const VERSION: &str = "1.1.0";
 const ACTIONS: &str = include_str!("preset/actions.json");
 const SETTINGS: &str = include_str!("preset/bundle.json");
 
@@ -133,7 +133,14 @@ fn extend(mut bundle: Bundle, args: &InstallArgs) -> Result<Bundle, Failure> {
         let settings: Bundle = serde_json::from_str(SETTINGS).map_err(anyhow::Error::new)?;
         let policy = preset.policy().to_owned();
         bundle.policies.insert(POLICY_FILE.to_owned(), policy);
-        bundle.visible.extend(settings.visible);
+        // An input that no policy reads causes a warning. The administrator's own policies may read one.
+        for (name, input) in settings.visible {
+            if bundle.policies.values().any(|it| it.contains(&name)) {
+                bundle.visible.insert(name, input);
+            } else if bundle.limits.is_empty() {
+                bundle.visible.remove(&name);
+            }
+        }
     }
     match args.trial {
         Some(true) => drop(bundle.trial.insert(SKILL.to_owned())),
