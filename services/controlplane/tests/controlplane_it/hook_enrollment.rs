@@ -218,6 +218,17 @@ async fn enrollment_changes_only_its_own_entries() {
     disabled.exits(1).stderr_has("`disableAllHooks` in");
     disabled.stderr_has("`features.hooks` in");
 
+    world.ask(&[
+        "hold",
+        "place",
+        "--skill",
+        "coding",
+        "--reason",
+        "an incident",
+    ]);
+    let held = ann.enroll(&["cursor", "--wait", "0", "--yes"]);
+    held.exits(0).stderr_has("stopped the test call");
+
     world.stop().await;
     ann.enroll(&["--remove", "--yes"]).exits(0);
     assert_eq!(ann.read(CLAUDE), original);

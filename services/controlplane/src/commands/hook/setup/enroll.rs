@@ -90,19 +90,24 @@ pub async fn run(args: EnrollArgs, global: &GlobalArgs) -> Result<(), Failure> {
     enrollment.write(&store)?;
     let mut reports = Vec::new();
     for change in &changes {
-        let program = change.locations.program;
+        let name = formats::name(change.locations.program);
         let (file, settings) = change.active_settings();
-        match verify(program, settings, &api).await {
-            Ok(task_id) => reports.push(json!({
-                "program": formats::name(program), "file": file, "changed": change.edit.is_change(), "taskId": task_id,
-            })),
+        let verified = match verify(change.locations.program, settings, &api).await {
+            Ok(verified) => verified,
             Err(failure) => {
                 previous.write(&store)?;
-                let name = formats::name(program);
                 screen.note(&name, "the verification failed, so nothing was changed");
                 return Err(failure);
             }
+        };
+        let task_id = verified.task_id;
+        if !verified.was_allowed {
+            let text = format!(
+                "a hold or a policy stopped the test call `pwd`: see `task show {task_id}`"
+            );
+            screen.note(&name, &text);
         }
+        reports.push(json!({ "program": name, "file": file, "changed": change.edit.is_change(), "taskId": task_id }));
     }
     for change in &changes {
         change.edit.save()?;

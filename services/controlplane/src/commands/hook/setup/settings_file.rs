@@ -35,7 +35,7 @@ impl Edit {
     pub fn new(program: Program, path: PathBuf, wanted: Option<&Value>) -> Result<Self, Failure> {
         let invalid = |problem: String| {
             Failure::Usage(format!(
-                "cannot edit `{}`: {problem}\nnothing was changed: fix the file, and run this command again",
+                "cannot edit `{}`: {problem}\nnothing was changed: fix the file, or specify only the other agents",
                 path.display()
             ))
         };

@@ -6,8 +6,9 @@ use std::{path::Path, process::Stdio, time::Duration};
 use anyhow::Context as _;
 use client::{api::Api, failure::Failure, secrets::random_secret};
 use contracts::{
-    ids::TaskId,
+    ids::{ExecutionId, TaskId},
     operations::task::{ChangeOutput, CloseInput, GetOutput, ListOutput},
+    problem::Code,
     registry::OperationName,
 };
 use serde_json::{Value, json};
@@ -24,8 +25,14 @@ use crate::commands::hook::Program;
 const LAG_MAX: Duration = Duration::from_secs(10);
 const CHECK_INTERVAL: Duration = Duration::from_millis(50);
 
-/// Returns the task in which the call was recorded.
-pub async fn verify(program: Program, settings: &Value, api: &Api) -> Result<TaskId, Failure> {
+/// A call that the control plane has recorded.
+pub struct Verified {
+    pub task_id: TaskId,
+    /// False if a hold or a policy stopped the call, which also shows that the hook works.
+    pub was_allowed: bool,
+}
+
+pub async fn verify(program: Program, settings: &Value, api: &Api) -> Result<Verified, Failure> {
     let session = random_secret();
     let prompt = format!(
         "Verify the enrollment of {} ({})",
@@ -33,21 +40,36 @@ pub async fn verify(program: Program, settings: &Value, api: &Api) -> Result<Tas
         session.get(..8).unwrap_or_default()
     );
     let directory = std::env::temp_dir();
-    let mut responses = Vec::new();
-    for (event, payload) in payloads(program, &session, &prompt, &directory) {
-        let command = formats::find_command(settings, event).ok_or_else(|| {
-            Failure::Unsuccessful(format!("the settings do not run the hook for `{event}`"))
-        })?;
-        responses.push(run(command, &payload, &directory).await?);
+    let [on_prompt, before_tool, after_tool] = payloads(program, &session, &prompt, &directory);
+    run(settings, on_prompt, &directory).await?;
+    let response = run(settings, before_tool, &directory).await?;
+    let was_allowed = !response.contains(r#""deny""#) && !response.contains(r#""ask""#);
+    if was_allowed {
+        run(settings, after_tool, &directory).await?;
     }
-    let responses = responses.concat();
-    let problem = "the control plane did not record the hook's call";
-    let task_id = timeout(LAG_MAX, recorded_task(api, &prompt))
-        .await
-        .map_err(|_| Failure::Unsuccessful(format!("{problem}\n{}", responses.trim())))??;
+    let recorded = timeout(LAG_MAX, recorded_call(api, &prompt)).await;
+    let (task_id, call) = recorded.map_err(|_| {
+        Failure::Unsuccessful(format!(
+            "the control plane did not record the hook's call\n{response}"
+        ))
+    })??;
+    if !was_allowed {
+        let input = json!({ "executionId": call, "cancelledBy": api.principal });
+        // No approver should have to answer the call. A denied one has already ended.
+        match api
+            .call::<Value>(OperationName::ExecutionCancel, &input)
+            .await
+        {
+            Err(failure) if !failure.has_code(Code::ExecutionEnded) => return Err(failure),
+            Ok(_) | Err(_) => {}
+        }
+    }
     api.call::<ChangeOutput>(OperationName::TaskClose, &CloseInput { task_id })
         .await?;
-    Ok(task_id)
+    Ok(Verified {
+        task_id,
+        was_allowed,
+    })
 }
 
 /// Returns the events of a session in which the agent runs `pwd`.
@@ -105,8 +127,15 @@ fn payloads(
     ]
 }
 
-/// Returns what the command printed.
-async fn run(command: &str, payload: &Value, directory: &Path) -> Result<String, Failure> {
+/// Runs the hook for an event, and returns what it printed.
+async fn run(
+    settings: &Value,
+    (event, payload): (&str, Value),
+    directory: &Path,
+) -> Result<String, Failure> {
+    let command = formats::find_command(settings, event).ok_or_else(|| {
+        Failure::Unsuccessful(format!("the settings do not run the hook for `{event}`"))
+    })?;
     let mut hook = Command::new("/bin/sh")
         .args(["-c", command])
         .current_dir(directory)
@@ -128,7 +157,7 @@ async fn run(command: &str, payload: &Value, directory: &Path) -> Result<String,
     Ok(printed)
 }
 
-async fn recorded_task(api: &Api, prompt: &str) -> Result<TaskId, Failure> {
+async fn recorded_call(api: &Api, prompt: &str) -> Result<(TaskId, ExecutionId), Failure> {
     loop {
         let open = json!({ "status": "open" });
         let tasks: ListOutput = api.call(OperationName::TaskList, &open).await?;
@@ -136,8 +165,8 @@ async fn recorded_task(api: &Api, prompt: &str) -> Result<TaskId, Failure> {
         if let Some(task) = tasks.find(|it| it.request.as_deref() == Some(prompt)) {
             let input = json!({ "taskId": task.task_id });
             let found: GetOutput = api.call(OperationName::TaskGet, &input).await?;
-            if !found.timeline.is_empty() {
-                return Ok(task.task_id);
+            if let Some(call) = found.timeline.first() {
+                return Ok((task.task_id, call.execution_id));
             }
         }
         sleep(CHECK_INTERVAL).await;
