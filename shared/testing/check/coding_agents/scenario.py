@@ -3,6 +3,7 @@
 import json
 import re
 import subprocess
+import time
 import uuid
 from collections.abc import Callable
 from typing import Any
@@ -69,6 +70,10 @@ class Scenario:
         written = self.agent.write("greeting.txt")
         read = self.agent.shell("cat greeting.txt | tr a-z A-Z")
         expect("HELLO" in read, "ordinary work was blocked", written + read)
+        # The timeline lags behind the log.
+        deadline = time.monotonic() + WITHIN_S
+        while len(self.calls()) < 2 and time.monotonic() < deadline:
+            time.sleep(0.1)
         expect(len(self.calls()) == 2, "each call must be recorded once", json.dumps(self.calls()))
 
     def confirm(self) -> None:
