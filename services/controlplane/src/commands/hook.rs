@@ -5,7 +5,7 @@
 //! * [`tools`]: maps the agents' tools to the actions of the skill `coding`, using [`paths`], [`patch`] and [`transcript`]
 //! * [`classify`]: adds what a call does to its inputs, which [`explain`] shows
 //! * [`gate`]: handles an event, which [`receipt`] ensures happens once
-//! * [`authorization`]: decides a call
+//! * [`authorization`]: decides a call, with [`offline`] during an outage
 //! * [`confirmations`] and [`allow`]: what the user has confirmed, and the command for it
 //! * [`plane`]: requests to the control plane, and what is remembered of its responses
 //! * [`outbox`] and [`delivery`]: prompts, results and offline calls on their way to the control plane
@@ -25,6 +25,7 @@ mod explain;
 mod files;
 mod gate;
 mod install;
+mod offline;
 mod outbox;
 mod patch;
 mod paths;

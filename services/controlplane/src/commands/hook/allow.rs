@@ -50,19 +50,25 @@ pub fn run(args: &AllowArgs, global: &GlobalArgs) -> Result<(), Failure> {
         list(&confirmations, screen);
         return Ok(());
     }
-    let prefix = match args.prefix.as_slice() {
+    let prefix: Vec<_> = match args.prefix.as_slice() {
         [] => return confirm(args, &confirmations, screen),
         [quoted] => quoted.split_whitespace().map(str::to_owned).collect(),
         words => words.to_vec(),
     };
     let directory = std::env::current_dir().context("cannot determine the current directory")?;
-    let rule = Rule {
-        project: confirmations.project_of(&directory),
-        prefix,
-    };
     if args.revoke {
-        return revoke(&rule, &confirmations, screen);
+        let project = confirmations.project_of(&directory);
+        return revoke(&Rule { project, prefix }, &confirmations, screen);
     }
+    let project = confirmations
+        .intended_project(&directory, &prefix)?
+        .ok_or_else(|| {
+            Failure::Usage(format!(
+                "`{}` is not a project: run this command in the project's directory",
+                directory.display()
+            ))
+        })?;
+    let rule = Rule { project, prefix };
     check(&rule, global.home())?;
     confirmations.add_rule(&rule)?;
     screen.print_result(&json!({ "allowed": [&rule] }), || {

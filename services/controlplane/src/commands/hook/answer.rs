@@ -9,6 +9,11 @@ use terminal::screen::{Screen, print_line};
 
 use super::{BLOCK, Program, event::Kind};
 
+pub const TASK_ENDED: &str = "The call was not run: this session's task was closed or has expired, or its credential was \
+                              revoked. Ask the user to start a new session.";
+
+pub const NO_WORKAROUND: &str = "Do not try another way to get the same effect.";
+
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub enum Answer {
     /// No objection. The agent's own permission rules still apply.

@@ -9,34 +9,22 @@ use contracts::{
     step_error::StepError,
     wording::sanitize_text,
 };
-use host::clock::{Ambient as _, System};
-use serde_json::json;
 use shell::effect::Classification;
 use tokio::time::Instant;
 
 use super::{
-    answer::Answer,
+    answer::{Answer, NO_WORKAROUND, TASK_ENDED},
     classify::{self, Surroundings},
     confirmations::{self, Confirmations, WaitingCall},
     delivery::{self, Remainder},
     event::{Outcome, ToolCall},
     gate::Gate,
+    offline,
     outbox::Message,
     paths, plane,
     session::{OpenPrompt, RunningCall, SessionTask},
     tools::{Action, Mapping},
 };
-
-/// The number of unrecorded calls at which offline inspection stops. Their results take at most 128 MiB.
-const OFFLINE_CALLS_MAX: usize = 500;
-
-/// The size of the inputs of an offline call. The control plane could reject larger ones after the call has run.
-const OFFLINE_INPUT_BYTES_MAX: usize = 64 * 1024;
-
-const TASK_ENDED: &str = "The call was not run: this session's task was closed or has expired, or its credential was \
-                          revoked. Ask the user to start a new session.";
-
-const NO_WORKAROUND: &str = "Do not try another way to get the same effect.";
 
 pub struct Authorization<'a> {
     gate: &'a Gate<'a>,
@@ -139,7 +127,7 @@ impl<'a> Authorization<'a> {
     /// Delivers the session's earlier messages, which the decision can depend on, and makes the first request.
     async fn begin(&self) -> Result<Result<Exchange, Answer>, Failure> {
         let delivery = self.gate.delivery();
-        if delivery.send_own().await? == Remainder::Backlog {
+        if delivery.send_own(self.gate.wait_until).await? == Remainder::Backlog {
             let reason = "The call was not run: earlier calls of this session are still being recorded. Repeat it.";
             return Ok(Err(Answer::Deny(reason.to_owned())));
         }
@@ -228,10 +216,16 @@ impl<'a> Authorization<'a> {
             .trim_end_matches('.');
         let denial = match exchange.output.decision {
             CallDecision::Allowed => return self.start(&exchange).await,
-            CallDecision::Pending => format!(
-                "The call was not run yet. {reason}. Give the user this link: {link} When the wait is over, repeat the \
-                 call exactly. {NO_WORKAROUND}"
-            ),
+            CallDecision::Pending => match plane::approval_reasons(&exchange.output) {
+                Some(reasons) => format!(
+                    "The call was not run yet. It needs approval: {reasons}. Give the user this link: {link} Once it is \
+                     approved, repeat the call exactly. {NO_WORKAROUND}"
+                ),
+                None => format!(
+                    "The call was not run yet. {reason}. Give the user this link: {link} When the wait is over, repeat \
+                     the call exactly. {NO_WORKAROUND}"
+                ),
+            },
             CallDecision::Denied | CallDecision::Unknown | CallDecision::Completed => {
                 format!(
                     "The control plane denied the call: {reason}. {NO_WORKAROUND} Details: {link}"
@@ -297,6 +291,7 @@ impl<'a> Authorization<'a> {
                 turn: self.gate.event.turn.clone(),
             })?;
         }
+        self.confirmations.remember_suggestion(&waiting)?;
         Ok(Answer::Ask(prompt_text(&waiting)))
     }
 
@@ -311,7 +306,11 @@ impl<'a> Authorization<'a> {
             .files
             .outbox()
             .store(&Message::result(running_call(exchange), &outcome))?;
-        self.gate.delivery().send_own().await.map(drop)
+        self.gate
+            .delivery()
+            .send_own(Instant::now())
+            .await
+            .map(drop)
     }
 
     fn waiting_call(&self) -> WaitingCall {
@@ -327,52 +326,12 @@ impl<'a> Authorization<'a> {
 
     fn is_offline_inspection(&self) -> bool {
         let settings = self.gate.plane.settings();
-        settings.offline_inspection
-            && settings.commands == self.commands
-            && self.classification.is_inspection()
-            && !["fetch", "edit"].contains(&self.action.name)
-            && self.action.inputs.to_string().len() <= OFFLINE_INPUT_BYTES_MAX
+        settings.commands == self.commands
+            && offline::is_eligible(&settings, &self.action, &self.classification)
     }
 
-    /// Stores the call before it runs, unless the last response or the backlog forbids it.
     fn run_offline(&self) -> Result<Answer, Failure> {
-        let Gate { files, plane, .. } = self.gate;
-        let deny = |cause: &str| {
-            Ok(Answer::Deny(format!(
-                "The call was not run: the control plane is unreachable, and {cause}. Tell the user. {NO_WORKAROUND}"
-            )))
-        };
-        if files.has_ended() {
-            return Ok(Answer::Deny(TASK_ENDED.to_owned()));
-        }
-        if plane.is_suspended(self.action.name) {
-            return deny("it last reported a hold or rejected this agent");
-        }
-        let backlog: usize = files
-            .with_messages(&plane.id)
-            .map(|it| it.outbox().offline_calls())
-            .sum();
-        if backlog >= OFFLINE_CALLS_MAX {
-            return deny(&format!(
-                "the limit of {OFFLINE_CALLS_MAX} unrecorded calls has been reached"
-            ));
-        }
-        let mut inputs = self.action.inputs.clone();
-        if let Some(fields) = inputs.as_object_mut() {
-            fields.insert("ranOffline".to_owned(), json!(System.now()));
-        }
-        let token = random_secret();
-        files.outbox().store(&Message::OfflineCall {
-            action: self.action.name.to_owned(),
-            inputs,
-            token: token.clone(),
-        })?;
-        let running = RunningCall {
-            execution_id: None,
-            token,
-        };
-        files.save_call(&self.call.id, &running)?;
-        Ok(Answer::Continue)
+        Ok(offline::run(self.gate, &self.call.id, &self.action)?)
     }
 }
 
@@ -395,7 +354,7 @@ fn prompt_text(call: &WaitingCall) -> String {
     let commands: Vec<_> = commands.collect();
     if !commands.is_empty() {
         sentences.push(format!(
-            "To always allow it, run {} in this project.",
+            "To always allow it in this project, run {}.",
             commands.join(" and ")
         ));
     }

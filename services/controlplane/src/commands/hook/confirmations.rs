@@ -26,6 +26,7 @@ const VALIDITY: Duration = Duration::from_hours(1);
 
 const WAITING: &str = "waiting";
 const CONFIRMED: &str = "confirmed";
+const SUGGESTED: &str = "suggested";
 const ALWAYS: &str = "always";
 
 /// A call that policy allows once the user has confirmed it.
@@ -69,14 +70,39 @@ impl Confirmations {
     }
 
     pub fn add_waiting(&self, call: &WaitingCall) -> anyhow::Result<()> {
-        for state in [WAITING, CONFIRMED] {
-            for file in files::list(&self.directory.join(state)) {
-                if files::age(&file) > Some(VALIDITY) {
-                    files::remove(&file)?;
-                }
-            }
-        }
+        self.remove_expired()?;
         files::write(&self.call_file(WAITING, call), call)
+    }
+
+    /// Remembers the project for which an agent's prompt has suggested the prefixes of a call.
+    pub fn remember_suggestion(&self, call: &WaitingCall) -> anyhow::Result<()> {
+        self.remove_expired()?;
+        for prefix in &call.prefixes {
+            files::write(&self.suggestion_file(prefix), &call.project)?;
+        }
+        Ok(())
+    }
+
+    /// Returns the project that a user in `directory` means. Outside a repository, that is the one for which the prefix
+    /// has just been suggested. Returns `None` in the home directory or above it, where a new terminal starts.
+    pub fn intended_project(
+        &self,
+        directory: &Path,
+        prefix: &[String],
+    ) -> anyhow::Result<Option<PathBuf>> {
+        let current = self.project_of(directory);
+        let is_home = self
+            .home
+            .as_ref()
+            .is_some_and(|it| it.starts_with(&current));
+        let file = self.suggestion_file(prefix);
+        if (is_home || !current.join(".git").exists())
+            && files::is_recent(&file, VALIDITY)
+            && let Some(suggested) = files::read::<PathBuf>(&file)?
+        {
+            return Ok(Some(self.project_of(&suggested)));
+        }
+        Ok((!is_home).then_some(current))
     }
 
     /// Returns the calls that wait for a confirmation, newest first.
@@ -153,6 +179,22 @@ impl Confirmations {
             Some(root) => main_worktree(root).unwrap_or_else(|| root.to_owned()),
             None => directory,
         }
+    }
+
+    fn remove_expired(&self) -> anyhow::Result<()> {
+        for state in [WAITING, CONFIRMED, SUGGESTED] {
+            for file in files::list(&self.directory.join(state)) {
+                if files::age(&file) > Some(VALIDITY) {
+                    files::remove(&file)?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn suggestion_file(&self, prefix: &[String]) -> PathBuf {
+        let name = format!("{}.json", value_digest(&json!(prefix)));
+        self.directory.join(SUGGESTED).join(name)
     }
 
     fn call_file(&self, state: &str, call: &WaitingCall) -> PathBuf {

@@ -16,7 +16,8 @@ use super::{
     session::{SessionFiles, SessionTask},
 };
 
-/// How long a hook delivers the messages of its own session. The next event continues with the rest.
+/// How long a hook delivers the messages of its own session, after the time for which it may wait anyway. The next
+/// event continues with the rest.
 const OWN_TIME_MAX: Duration = Duration::from_secs(10);
 
 /// How long a hook delays its agent for the messages of other sessions.
@@ -33,7 +34,7 @@ pub struct Delivery<'a> {
 /// What remains in an outbox after a delivery.
 #[derive(PartialEq, Eq)]
 pub enum Remainder {
-    /// Nothing, or only the calls that a hold delays.
+    /// Nothing, or only offline calls that have to wait.
     Nothing,
     /// The messages for which there was no time.
     Backlog,
@@ -43,7 +44,8 @@ pub enum Remainder {
 #[derive(Default)]
 struct Pass {
     late_task: Option<SessionTask>,
-    is_held: bool,
+    /// Whether an offline call has to wait, for example for a hold. The later ones then wait too.
+    is_delayed: bool,
 }
 
 impl Delivery<'_> {
@@ -57,12 +59,12 @@ impl Delivery<'_> {
     }
 
     /// Delivers this session's messages.
-    pub async fn send_own(&self) -> Result<Remainder, Failure> {
+    pub async fn send_own(&self, wait_until: Instant) -> Result<Remainder, Failure> {
         let outbox = self.files.outbox();
         if outbox.is_empty() {
             return Ok(Remainder::Nothing);
         }
-        let until = Instant::now() + OWN_TIME_MAX;
+        let until = wait_until.max(Instant::now()) + OWN_TIME_MAX;
         let _lock = if let Some(lock) = files::try_lock(&outbox.lock_file())? {
             lock
         } else {
@@ -96,7 +98,7 @@ impl Delivery<'_> {
         let mut pass = Pass::default();
         for (file, message) in self.files.outbox().messages() {
             let is_offline = message.is_offline();
-            if is_offline && pass.is_held {
+            if is_offline && pass.is_delayed {
                 continue;
             }
             if Instant::now() >= until {
@@ -119,7 +121,7 @@ impl Delivery<'_> {
                     }
                     self.plane.note("not recorded", &failure.to_string());
                 }
-                Ok(()) if is_offline && pass.is_held => continue,
+                Ok(()) if is_offline && pass.is_delayed => continue,
                 Ok(()) => {}
             }
             files::remove(&file)?;
@@ -182,11 +184,11 @@ impl Delivery<'_> {
             let execution_id = output.execution_id;
             return Ok(files::write(&file, &RecordedCall { execution_id, task })?);
         }
-        if output.is_held == Some(true) {
-            pass.is_held = true;
-            return Ok(());
-        }
         if output.decision == CallDecision::Pending {
+            if plane::approval_reasons(&output).is_none() {
+                pass.is_delayed = true;
+                return Ok(());
+            }
             let reason = "the call has already run offline, so an approval would change nothing";
             self.plane.withdraw(&task, &output, reason).await?;
         }

@@ -112,7 +112,7 @@ impl<'a> Gate<'a> {
         if works_offline && self.plane.was_just_unreachable() {
             return Ok(());
         }
-        match self.delivery().send_own().await {
+        match self.delivery().send_own(Instant::now()).await {
             Err(failure) if works_offline && plane::is_unreachable(&failure) => Ok(()),
             result => result.map(drop),
         }

@@ -1,6 +1,6 @@
 //! A session's messages for the control plane, which stay on disk until they have been delivered.
 
-use std::path::PathBuf;
+use std::{fs::File, path::PathBuf};
 
 use contracts::{
     canonical::Digest,
@@ -133,10 +133,13 @@ impl Outbox {
     pub fn store(&self, message: &Message) -> anyhow::Result<()> {
         let is_call = matches!(message, Message::OfflineCall { .. });
         let suffix = if is_call { OFFLINE_SUFFIX } else { ".json" };
-        files::write(
-            &self.0.join(format!("{}{suffix}", System.ordered_uuid())),
-            message,
-        )
+        let name = format!("{}{suffix}", System.ordered_uuid());
+        files::write(&self.0.join(name), message)?;
+        if is_call {
+            // The file is the only record of the call, so its name must survive a power loss too.
+            File::open(&self.0)?.sync_all()?;
+        }
+        Ok(())
     }
 
     /// Returns the messages with their files, oldest first.

@@ -103,7 +103,11 @@ impl<'a> Plane<'a> {
         let request = self
             .host()?
             .call::<ChangeOutput>(OperationName::TaskContinue, &input);
-        self.observe(0, request).await.map(drop)
+        let result = self.observe(0, request).await;
+        if result.as_ref().is_err_and(is_locked_out) {
+            self.suspend_offline_calls()?;
+        }
+        result.map(drop)
     }
 
     /// Authorizes a call, and remembers the hook settings and any hold in the response.
@@ -253,6 +257,16 @@ pub fn authorize_input(
         policy_file: Some(POLICY_FILE.to_owned()),
         confirmation: None,
     })
+}
+
+/// Returns the reasons of the policies for which a pending call needs approval, or `None` if it waits for something else.
+/// A response has them only as part of its explanation.
+pub fn approval_reasons(output: &AuthorizeOutput) -> Option<&str> {
+    let (awaited, reasons) = output.reason.as_deref()?.split_once("): ")?;
+    let is_approval = output.decision == CallDecision::Pending
+        && output.is_held.is_none()
+        && awaited.contains(" approval");
+    is_approval.then(|| reasons.trim_end_matches('.'))
 }
 
 pub fn no_response() -> Failure {

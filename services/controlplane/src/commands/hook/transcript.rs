@@ -54,6 +54,9 @@ pub fn was_permitted(transcript: &Path, call_id: &str) -> Option<bool> {
         let result = blocks
             .iter()
             .find(|it| text(it, "/tool_use_id") == Some(call_id))?;
+        if entry.get("toolDenialBeforeRun") == Some(&Value::Bool(true)) {
+            return Some(false);
+        }
         match text(&entry, "/permissionDecision/decision") {
             Some(decision) => Some(decision != "reject"),
             None => (result.get("is_error") != Some(&Value::Bool(true))).then_some(true),
