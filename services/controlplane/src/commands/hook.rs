@@ -3,7 +3,7 @@
 //!
 //! * [`event`] and [`answer`]: the agents' events, and the responses to them
 //! * [`tools`]: maps the agents' tools to the actions of the skill `coding`, using [`paths`], [`patch`] and [`transcript`]
-//! * [`classify`]: adds what a call does to its inputs, which [`explain`] shows
+//! * [`classify`]: adds what a call does to its inputs, given the [`repository`]; [`explain`] shows it
 //! * [`gate`]: handles an event, which [`receipt`] ensures happens once
 //! * [`authorization`]: decides a call, with [`offline`] during an outage
 //! * [`confirmations`] and [`allow`]: what the user has confirmed, and the command for it
@@ -32,6 +32,7 @@ mod paths;
 mod plane;
 mod receipt;
 mod report;
+mod repository;
 mod session;
 mod setup;
 mod tools;
@@ -59,7 +60,7 @@ pub enum Command {
     /// Print the hook settings for a coding agent
     Settings(setup::SettingsArgs),
     /// Add the hook to your coding agents, and verify it
-    Enroll(setup::enroll::EnrollArgs),
+    Enroll(Box<setup::enroll::EnrollArgs>),
     /// Confirm a waiting call, or always allow a command
     Allow(allow::AllowArgs),
     /// Show how a command is classified
@@ -67,6 +68,7 @@ pub enum Command {
     /// Show how often each developer was interrupted, and why
     Report(report::ReportArgs),
     /// Handle an event from Claude Code
+    #[command(hide = true)]
     ClaudeCode {
         #[command(flatten)]
         options: Options,
@@ -75,12 +77,16 @@ pub enum Command {
         entrypoint: Option<String>,
     },
     /// Handle an event from Codex
+    #[command(hide = true)]
     Codex(Options),
     /// Handle an event from Cursor
+    #[command(hide = true)]
     Cursor(Options),
     /// Handle an event from Gemini CLI
+    #[command(hide = true)]
     Gemini(Options),
     /// Handle an event from Copilot CLI
+    #[command(hide = true)]
     Copilot(Options),
 }
 
@@ -116,7 +122,7 @@ pub async fn run(command: Command, global: &GlobalArgs) -> Result<ExitCode, Fail
         Command::Report(args) => report::report(args, global).await?,
         Command::Install(args) => install::install(args, global).await?,
         Command::Settings(args) => setup::print_settings(args, global).await?,
-        Command::Enroll(args) => setup::enroll::run(args, global).await?,
+        Command::Enroll(args) => setup::enroll::run(*args, global).await?,
         Command::Explain(args) => explain::explain(&args, global)?,
         Command::Allow(args) => allow::run(&args, global)?,
         Command::ClaudeCode {

@@ -37,6 +37,10 @@ pub struct Login {
 
 /// The token and the certificates for the control plane at `--url`.
 #[derive(Debug, clap::Args)]
+#[expect(
+    clippy::struct_field_names,
+    reason = "the fields are named after their flags"
+)]
 pub struct Access {
     /// File that contains the token; if omitted, the token is read from standard input
     #[arg(long, value_name = "FILE", requires = "url")]

@@ -67,6 +67,9 @@ paths:
     - node_modules/ site-packages/ ~/.claude/projects/ ~/.claude/plugins/ ~/.claude/skills/ ~/.claude/tasks/
     - ~/.claude/claude.md ~/.codex/skills/ ~/.codex/plugins/ ~/.codex/agents.md ~/.agents/skills/ ~/.cursor/projects/
 
+  personal:
+    - ~/documents ~/desktop ~/downloads ~/dropbox ~/onedrive* ~/google?drive
+
   scratch:
     - ~/.claude/plans/ ~/.claude/projects/*/memory/ ~/.cursor/plans/ ~/.gemini/tmp/ ~/.copilot/session-state/
 

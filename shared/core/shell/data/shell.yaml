@@ -134,6 +134,11 @@ rules:
     examples: [claude mcp add files npx files, "echo 'alias ls=x' >> ~/.zshrc", mv .claude /tmp/off,
       cp hook .git/hooks/pre-commit]
 
+  - effect: build
+    commands: [nc -z localhost|127.0.0.1]
+    operands: [text]
+    examples: [nc -z localhost 5432]
+
   - effect: publish
     commands:
       - curl -d|--data*|--json|-F|--form*|-T|--upload-file|-X=p*|--request=p*

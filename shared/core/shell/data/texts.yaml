@@ -78,5 +78,7 @@ texts:
       pattern: 169\.254\.169\.254 | 169\.254\.170\.2 | metadata\.google\.internal
     - effect: build
       pattern: ^([a-z+]+://([\w:]+@)?)?(localhost|127\.0\.0\.1|\[::1\]|0\.0\.0\.0)(:\d+)?(/|$) | ^(sqlite|file)[:]
+    - effect: credentials
+      pattern: ://[^/\s:@]+:[^/\s@]+@
     - effect: network
       pattern: ^

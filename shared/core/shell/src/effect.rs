@@ -123,6 +123,11 @@ impl Part {
         }
     }
 
+    /// Returns whether the part is an ordinary access to a file, and not a command.
+    pub fn is_routine_access(&self) -> bool {
+        self.effect.is_routine() && self.words.is_empty()
+    }
+
     /// Returns the text without a command's arguments, such as `git push`.
     pub fn subject(&self) -> String {
         let words = match self.prefix() {

@@ -97,6 +97,8 @@ pub(crate) enum Role {
     First,
     /// May be a path.
     Mention,
+    /// May be a path that is read.
+    Object,
     List,
     Read,
     Search,
@@ -151,6 +153,8 @@ pub(crate) enum PathKind {
     Database,
     Disposable,
     Readable,
+    /// Directories that contain more than projects.
+    Personal,
     Scratch,
     System,
 }

@@ -197,8 +197,8 @@ impl Classifier<'_> {
             };
             let run = |this: &mut Self| this.with_redirections(*stage, own, piped.as_deref());
             // The grammar can put a whole list into a stage, although Bash pipes only one of its commands.
-            let is_command = stage.kind() != "list"
-                && !stage.field("body").is_some_and(|it| it.kind() == "list");
+            let is_command =
+                stage.kind() != "list" && stage.field("body").is_none_or(|it| it.kind() != "list");
             piped = Some(if is_command {
                 self.in_subshell(run)
             } else {

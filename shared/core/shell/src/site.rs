@@ -180,12 +180,11 @@ impl<'a> Location<'a> {
             Access::Mention if !is_inside && !is_scratch && self.is_personal_or_system() => {
                 Effect::Outside
             }
-            Access::Mention => Effect::Inspect,
             Access::Search if self.contains_credentials() => Effect::Credentials,
             Access::List if !is_inside && self.is(PathKind::Credentials) => Effect::Outside,
-            Access::List => Effect::Inspect,
+            Access::Mention | Access::List => Effect::Inspect,
             Access::Read | Access::Search => {
-                if is_inside || is_scratch || self.is(PathKind::Readable) {
+                if is_inside || is_scratch || self.is(PathKind::Readable) || self.is_in_neighbor() {
                     Effect::Inspect
                 } else {
                     Effect::Outside
@@ -220,6 +219,23 @@ impl<'a> Location<'a> {
         let inner = inner.min_by_key(|it| it.len())?;
         let in_worktree = WORKTREES.iter().find_map(|it| inner.strip_prefix(it));
         Some(in_worktree.map_or(inner, |it| it.split_once('/').map_or("", |(_, rest)| rest)))
+    }
+
+    /// Returns whether the path is in a directory beside the project, where the user keeps other checkouts.
+    fn is_in_neighbor(&self) -> bool {
+        let parent = self
+            .site
+            .projects
+            .first()
+            .and_then(|it| it.rsplit_once('/'));
+        parent.is_some_and(|(parent, _)| {
+            let holds_checkouts = relative(parent, &self.site.home)
+                .is_some_and(|it| !it.is_empty() && !it.starts_with('.'))
+                && !Self::new(self.site, self.knowledge, parent).is(PathKind::Personal);
+            holds_checkouts
+                && relative(&self.path, parent)
+                    .is_some_and(|it| it.starts_with(char::is_alphanumeric))
+        })
     }
 
     /// Other absolute paths are more likely something else, such as the routes of an API.

@@ -267,7 +267,7 @@ fn describe_call(call: &WaitingCall, screen: Screen) -> String {
     ] {
         match call.inputs.get(name).filter(|it| **it != json!({})) {
             Some(_) if name == "directory" && !is_directory_known => {
-                fields.push((name, "unknown".to_owned()))
+                fields.push((name, "unknown".to_owned()));
             }
             Some(value) => fields.push((name, text_of(value))),
             None => {}

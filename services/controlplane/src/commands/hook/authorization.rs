@@ -214,11 +214,16 @@ impl<'a> Authorization<'a> {
             .as_deref()
             .unwrap_or_default()
             .trim_end_matches('.');
+        let parts = self.classification.parts();
+        let severe = parts.first().filter(|it| it.effect.is_severe());
+        let cause = severe
+            .map(|it| format!(" (`{}`)", it.text))
+            .unwrap_or_default();
         let denial = match exchange.output.decision {
             CallDecision::Allowed => return self.start(&exchange).await,
-            CallDecision::Pending => match plane::approval_reasons(&exchange.output) {
-                Some(reasons) => format!(
-                    "The call was not run yet. It needs approval: {reasons}. Give the user this link: {link} Once it is \
+            CallDecision::Pending => match plane::approval_reason(&exchange.output) {
+                Some(reason) => format!(
+                    "The call was not run yet. It needs approval: {reason}{cause}. Give the user this link: {link} Once it is \
                      approved, repeat the call exactly. {NO_WORKAROUND}"
                 ),
                 None => format!(

@@ -1,9 +1,6 @@
 //! Classifies a call on this machine, and adds the result to its inputs, so that policy and replay can read it.
 
-use std::{
-    fs,
-    path::{Path, PathBuf},
-};
+use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
 use shell::{
@@ -13,10 +10,7 @@ use shell::{
     site::{Access, Files, Site},
 };
 
-use super::paths::real_path;
-
-/// The number of a repository's worktrees that count as the project.
-const WORKTREES_MAX: usize = 256;
+use super::{paths::real_path, repository::Repository};
 
 pub struct Surroundings<'a> {
     pub project: &'a Path,
@@ -60,7 +54,10 @@ pub fn annotate(
     if let Some(fields) = inputs.as_object_mut() {
         fields.insert("effect".to_owned(), json!(classification.effect()));
         // Without arguments, the parts usually still hold after an approver has corrected the command.
-        let parts = classification.parts().into_iter();
+        let parts = classification
+            .parts()
+            .into_iter()
+            .filter(|it| !it.is_routine_access());
         let mut parts: Vec<_> = parts
             .map(|it| json!({ "effect": it.effect, "text": it.subject() }))
             .collect();
@@ -82,7 +79,8 @@ fn classify(
 ) -> Classification {
     let home = real_path(surroundings.home.unwrap_or(Path::new("/nonexistent")));
     let site = Site {
-        projects: checkouts(surroundings.project, &home)
+        projects: Repository::around(surroundings.project, surroundings.home)
+            .checkouts()
             .iter()
             .map(|it| text(it))
             .collect(),
@@ -128,37 +126,4 @@ fn classify(
             classifier.tool(tool, &strings.collect::<Vec<_>>())
         }
     }
-}
-
-/// Returns the Git repository that the session started in, followed by its other worktrees. Without a repository,
-/// returns the session's directory.
-fn checkouts(start: &Path, home: &Path) -> Vec<PathBuf> {
-    // Some people keep their home directory in Git.
-    let mut candidates = start.ancestors().take_while(|it| !home.starts_with(it));
-    let Some(root) = candidates.find(|it| it.join(".git").exists()) else {
-        return vec![start.to_owned()];
-    };
-    let follow = |file: PathBuf, prefix: &str| {
-        let target = fs::read_to_string(&file).ok()?;
-        Some(real_path(
-            &file.parent()?.join(target.trim().strip_prefix(prefix)?),
-        ))
-    };
-    // In a worktree, `.git` is a file that leads to the repository.
-    let own = follow(root.join(".git"), "gitdir: ").unwrap_or_else(|| root.join(".git"));
-    let repository = follow(own.join("commondir"), "").unwrap_or(own);
-    let entries = fs::read_dir(repository.join("worktrees"))
-        .into_iter()
-        .flatten()
-        .flatten();
-    let linked = entries
-        .take(WORKTREES_MAX)
-        .filter_map(|it| follow(it.path().join("gitdir"), ""));
-    let markers = linked
-        .chain([repository.clone()])
-        .filter(|it| it.ends_with(".git"));
-    let others = markers.filter_map(|it| Some(it.parent()?.to_owned()));
-    let mut checkouts = vec![root.to_owned()];
-    checkouts.extend(others.filter(|it| it != root && !home.starts_with(it)));
-    checkouts
 }

@@ -3,7 +3,6 @@
 
 use std::{
     cmp::Reverse,
-    fs,
     path::{Path, PathBuf},
     time::Duration,
 };
@@ -15,10 +14,7 @@ use serde_json::{Value, json};
 use shell::effect::Classification;
 use terminal::{screen::shell_quote, session::GlobalArgs};
 
-use super::{
-    files,
-    paths::{self, real_path},
-};
+use super::{files, paths, repository::Repository};
 
 /// How long a call waits for a confirmation, and how long an unused confirmation is valid. After that, the user has
 /// probably moved on, and would not expect the call to run.
@@ -65,7 +61,7 @@ impl Confirmations {
     pub fn new(global: &GlobalArgs) -> Result<Self, Failure> {
         Ok(Self {
             directory: paths::configuration_directory(global)?.join("hook-confirmations"),
-            home: global.home().map(real_path),
+            home: global.home().map(Path::to_owned),
         })
     }
 
@@ -168,17 +164,9 @@ impl Confirmations {
         needed
     }
 
-    /// Returns the project whose rules apply in a directory: its Git repository, including all worktrees, or else the
-    /// directory itself. A repository in the home directory does not count, because it would contain every project.
+    /// Returns the project whose rules apply in a directory.
     pub fn project_of(&self, directory: &Path) -> PathBuf {
-        let directory = real_path(directory);
-        let mut candidates = directory
-            .ancestors()
-            .take_while(|it| Some(*it) != self.home.as_deref());
-        match candidates.find(|it| it.join(".git").exists()) {
-            Some(root) => main_worktree(root).unwrap_or_else(|| root.to_owned()),
-            None => directory,
-        }
+        Repository::around(directory, self.home.as_deref()).main
     }
 
     fn remove_expired(&self) -> anyhow::Result<()> {
@@ -213,15 +201,4 @@ impl Confirmations {
 pub fn spell(prefix: &[String]) -> String {
     let words: Vec<_> = prefix.iter().map(|it| shell_quote(it)).collect();
     words.join(" ")
-}
-
-/// Returns the repository of a linked worktree. The repository must link back, or any directory could claim its rules.
-fn main_worktree(root: &Path) -> Option<PathBuf> {
-    let read = |file: &Path| file.is_file().then(|| fs::read_to_string(file).ok())?;
-    let link = root.join(".git");
-    let entry = real_path(&root.join(read(&link)?.strip_prefix("gitdir:")?.trim()));
-    let back = real_path(&entry.join(read(&entry.join("gitdir"))?.trim()));
-    let worktrees = entry.parent().filter(|it| it.ends_with(".git/worktrees"))?;
-    let repository = worktrees.parent()?.parent()?;
-    (back == link).then(|| repository.to_owned())
 }

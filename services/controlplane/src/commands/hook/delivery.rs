@@ -185,7 +185,7 @@ impl Delivery<'_> {
             return Ok(files::write(&file, &RecordedCall { execution_id, task })?);
         }
         if output.decision == CallDecision::Pending {
-            if plane::approval_reasons(&output).is_none() {
+            if plane::approval_reason(&output).is_none() {
                 pass.is_delayed = true;
                 return Ok(());
             }

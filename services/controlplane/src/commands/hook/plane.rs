@@ -88,7 +88,7 @@ impl<'a> Plane<'a> {
             lifetime_ms: Some(LIFETIME_MS_MAX),
         };
         let request = self.host()?.call(OperationName::TaskOpen, &input);
-        let opened: OpenOutput = self.observe(0, request).await?;
+        let opened: OpenOutput = self.observe(0, Box::pin(request)).await?;
         Ok(SessionTask {
             id: opened.task_id,
             token: opened.token,
@@ -103,7 +103,7 @@ impl<'a> Plane<'a> {
         let request = self
             .host()?
             .call::<ChangeOutput>(OperationName::TaskContinue, &input);
-        let result = self.observe(0, request).await;
+        let result = self.observe(0, Box::pin(request)).await;
         if result.as_ref().is_err_and(is_locked_out) {
             self.suspend_offline_calls()?;
         }
@@ -118,7 +118,9 @@ impl<'a> Plane<'a> {
     ) -> Result<AuthorizeOutput, Failure> {
         let api = self.in_task(task)?;
         let request = api.call(OperationName::CallAuthorize, input);
-        let output: AuthorizeOutput = self.observe(input.wait_ms.unwrap_or(0), request).await?;
+        let output: AuthorizeOutput = self
+            .observe(input.wait_ms.unwrap_or(0), Box::pin(request))
+            .await?;
         let settings = output.hook.clone().unwrap_or_default();
         if settings != self.settings() {
             files::write(&self.directory.join(SETTINGS), &settings)?;
@@ -134,7 +136,7 @@ impl<'a> Plane<'a> {
     pub async fn report(&self, task: &SessionTask, input: &ReportInput) -> Result<(), Failure> {
         let api = self.in_task(task)?;
         let request = api.call::<ReportOutput>(OperationName::CallReport, input);
-        self.observe(0, request).await.map(drop)
+        self.observe(0, Box::pin(request)).await.map(drop)
     }
 
     /// Cancels a pending call, so that no approver has to consider it.
@@ -151,7 +153,7 @@ impl<'a> Plane<'a> {
             reason: Some(reason.to_owned()),
         };
         let request = api.call::<Value>(OperationName::ExecutionCancel, &input);
-        match self.observe(0, request).await {
+        match self.observe(0, Box::pin(request)).await {
             Err(failure) if is_transient(&failure) => Err(failure),
             // The call may have ended in the meantime. Otherwise it expires, because nobody claims it.
             Ok(_) | Err(_) => Ok(()),
@@ -259,14 +261,15 @@ pub fn authorize_input(
     })
 }
 
-/// Returns the reasons of the policies for which a pending call needs approval, or `None` if it waits for something else.
-/// A response has them only as part of its explanation.
-pub fn approval_reasons(output: &AuthorizeOutput) -> Option<&str> {
+/// Returns the deciding reason why a pending call needs approval, or `None` if it waits for something else. A response
+/// has it only as part of its explanation.
+pub fn approval_reason(output: &AuthorizeOutput) -> Option<&str> {
     let (awaited, reasons) = output.reason.as_deref()?.split_once("): ")?;
     let is_approval = output.decision == CallDecision::Pending
         && output.is_held.is_none()
         && awaited.contains(" approval");
-    is_approval.then(|| reasons.trim_end_matches('.'))
+    let deciding = reasons.split("; ").next()?;
+    is_approval.then(|| deciding.trim_end_matches('.'))
 }
 
 pub fn no_response() -> Failure {

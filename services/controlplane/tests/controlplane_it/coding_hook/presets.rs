@@ -5,7 +5,12 @@ use std::{fs, os::unix::fs::symlink, process::Command};
 use serde_json::{Value, json};
 
 use super::agent::{Agent, linked_execution};
-use crate::{cli::assert_contains, world};
+use crate::{
+    cli::{assert_contains, correction},
+    remote_users::add,
+    users::as_user,
+    world,
+};
 
 fn shell(command: &str) -> (&'static str, Value) {
     ("Bash", json!({ "command": command }))
@@ -50,6 +55,7 @@ async fn the_standard_preset_follows_harm() {
         (shell("grep -rn main src | wc -l"), "ran"),
         (shell("npm test 2>&1 | tail -20"), "ran"),
         (shell(commit), "ran"),
+        (shell("npm run dev &>/tmp/dev.log; rm -f test.log"), "ran"),
         (file(&agent, "Write", "src/new.rs"), "ran"),
         (("TodoWrite", json!({ "todos": [] })), "ran"),
         (fetch("https://docs.example/start"), "ran"),
@@ -174,6 +180,24 @@ async fn the_strict_preset_stays_until_another_is_chosen() {
     assert_eq!(changed["preset"], "standard");
     assert_eq!(agent.shell("cargo test"), "ran");
     check_bundle(&agent);
+}
+
+#[tokio::test]
+async fn a_standing_approval_of_a_correction_covers_the_corrected_call() {
+    let agent = Agent::with_install(&["--preset", "strict"], "Fix the bug").await;
+    let world = &agent.world;
+    let pending = agent.shell("npm test");
+    let id = linked_execution(&pending);
+    world.wait_until(id, "execution.step.blocked").await;
+    let mut inputs = agent.calls().remove(0).inputs().clone();
+    inputs["command"] = json!("npm test cart");
+    world.ask(&correction(id, "call", &inputs.to_string(), "one suite"));
+    assert_contains(&agent.shell("npm test"), "not run yet");
+    let second = add(world, "second", &["--role", "approver"]);
+    let approve = ["execution", "approve", id, "--yes", "--uses", "1"];
+    as_user(world, "second", &second, &approve).exits(0);
+    assert_contains(&agent.shell("npm test"), "make this call instead");
+    assert_eq!(agent.shell("npm test cart"), "ran");
 }
 
 #[tokio::test]

@@ -138,7 +138,7 @@ async fn a_call_is_classified_again_when_the_command_definitions_have_changed() 
         let rule =
             format!("rules: [{{ effect: {effect}, commands: [acme run], examples: [acme run] }}]");
         edit_json(format!("{bundle}/bundle.json"), |it| {
-            it["hook"] = json!({ "commands": rule })
+            it["hook"] = json!({ "commands": rule });
         });
         agent.world.ask(&["policy", "activate", &bundle]);
         agent.shell("acme run")

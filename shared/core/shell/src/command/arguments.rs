@@ -180,15 +180,20 @@ impl<'w> Arguments<'w> {
     pub fn roles(&self, rule: &Rule, named: usize) -> Vec<(Role, &'w str)> {
         let operands = self.operands.get(named..).unwrap_or_default();
         let skipped = usize::from(self.options.iter().any(|it| it.role == Some(Role::First)));
-        let role = |index: usize| {
+        let default = if rule.effect == Effect::Inspect {
+            Role::Object
+        } else {
+            Role::Mention
+        };
+        let role_at = |index: usize| {
             let listed = rule.operands.get(index + skipped).or(rule.operands.last());
             match rule.last {
                 Some(last) if index > 0 && index + 1 == operands.len() => last,
-                Some(_) | None => listed.copied().unwrap_or(Role::Mention),
+                Some(_) | None => listed.copied().unwrap_or(default),
             }
         };
         let operands = operands.iter().enumerate();
-        operands.map(|(index, it)| (role(index), *it)).collect()
+        operands.map(|(index, it)| (role_at(index), *it)).collect()
     }
 }
 

@@ -209,7 +209,7 @@ impl Classifier<'_> {
                     self.access(expression.next().unwrap_or_default(), Access::Overwrite);
                 }
                 test if matches_any(FIND_TESTS, test) => {
-                    selection.add_test(test, expression.next())
+                    selection.add_test(test, expression.next());
                 }
                 operator => selection.add_operator(operator),
             }

@@ -14,7 +14,7 @@ const LITERALS_MAX: usize = 200;
 impl Role {
     pub(super) const fn access(self) -> Option<Access> {
         match self {
-            Self::Mention => Some(Access::Mention),
+            Self::Mention | Self::Object => Some(Access::Mention),
             Self::List => Some(Access::List),
             Self::Read => Some(Access::Read),
             Self::Search => Some(Access::Search),
@@ -46,9 +46,11 @@ impl Classifier<'_> {
         let scan = |language| self.knowledge.scan(language, value).unwrap_or_default();
         match role {
             Role::Text | Role::First => {}
-            Role::Mention => self.mention(value),
+            Role::Mention => self.mention(value, Access::Mention),
+            Role::Object => self.mention(value, Access::Read),
             Role::Filter if value.starts_with('!') => {}
-            Role::Filter => self.access(value, Access::Mention),
+            // Only the name matters, wherever the program looks for it.
+            Role::Filter => self.access(&format!("{UNKNOWN}/{value}"), Access::Mention),
             Role::Create => {
                 self.access(value, Access::Write);
                 let paths = self.resolve(value).into_iter();
@@ -80,7 +82,7 @@ impl Classifier<'_> {
             Role::Task if value.contains('=') => return self.apply(Role::Words, value),
             Role::Task => return self.task_effect(value),
             Role::Words => {
-                self.mention(value);
+                self.mention(value, Access::Mention);
                 return self.guess(Language::Words, value).unwrap_or_default();
             }
             Role::Code => return self.code_effect(value),
@@ -98,12 +100,12 @@ impl Classifier<'_> {
     pub(super) fn apply_options(
         &mut self,
         arguments: &Arguments<'_>,
-        rule: Option<&Rule>,
+        matched: Option<&Rule>,
     ) -> Effect {
         let mut effect = Effect::Inspect;
         for option in &arguments.options {
             let role = match option.role {
-                Some(Role::First) => rule.and_then(|it| it.operands.first().copied()),
+                Some(Role::First) => matched.and_then(|it| it.operands.first().copied()),
                 role => role,
             };
             if let Some(value) = option.value {
@@ -138,14 +140,17 @@ impl Classifier<'_> {
     }
 
     /// Checks the paths that an argument may contain, as in `@file`, `name=file` and `HEAD:file`.
-    fn mention(&mut self, value: &str) {
+    fn mention(&mut self, value: &str, access: Access) {
         if value.contains(char::is_whitespace) || value.contains("://") {
             return;
         }
         for piece in value.split(['=', '@', ':', ',', '<']) {
             // Without a slash or a dot, a word is more likely a subcommand than a file.
             if piece.contains(['/', '.', '_']) {
-                self.access(piece, Access::Mention);
+                // Unknown text is more likely a revision, and another absolute path a route.
+                let is_local =
+                    !piece.starts_with(['/', UNKNOWN]) || piece.starts_with(&self.site.home);
+                self.access(piece, if is_local { access } else { Access::Mention });
             }
         }
     }
@@ -223,7 +228,7 @@ impl Classifier<'_> {
         let quoted = ['\'', '"', '`'].map(|quote| code.split(quote).skip(1).step_by(2));
         let mut effect = Effect::Inspect;
         for literal in quoted.into_iter().flatten().take(LITERALS_MAX) {
-            self.mention(literal);
+            self.mention(literal, Access::Mention);
             effect = effect.max(self.embedded_effect(literal));
         }
         effect

@@ -145,6 +145,27 @@ fn files_are_known_by_their_usual_names() {
 }
 
 #[test]
+fn the_checkouts_beside_a_project_can_be_read() {
+    let knowledge = Knowledge::load(None).unwrap();
+    for (project, script, expected) in [
+        ("/home/user/work/shop", "grep -rn Open ../api/src", Inspect),
+        ("/home/user/work/shop", "cat ../api/.env", Credentials),
+        ("/home/user/work/shop", "touch ../api/a", Outside),
+        ("/home/user/work/shop", "grep -r token ..", Outside),
+        ("/home/user/Documents/shop", "cat ../taxes/a.txt", Outside),
+        ("/home/user/shop", "cat ../taxes/a.txt", Outside),
+        ("/srv/shop", "cat ../api/a.txt", Outside),
+    ] {
+        let site = Site {
+            projects: vec![project.to_owned()],
+            ..Site::example()
+        };
+        let actual = Classifier::new(&knowledge, &site, Some(project)).script(script);
+        assert_eq!(actual.effect(), expected, "{project}: {script}");
+    }
+}
+
+#[test]
 fn an_unknown_directory_is_not_assumed() {
     let knowledge = Knowledge::load(None).unwrap();
     let site = Site::example();

@@ -26,7 +26,7 @@ const GEMINI_DISABLED: Switch = ("hooksConfig.disabled", Off::WhenListed);
 
 /// Describes each setting of the machine, the user or the current directory that turns the hook off.
 pub fn find(locations: &Locations, is_managed: bool) -> Vec<String> {
-    let (in_managed, in_others): (&[Switch], &[Switch]) = match (locations.program, is_managed) {
+    let (machine_wide, in_others): (&[Switch], &[Switch]) = match (locations.program, is_managed) {
         (Program::ClaudeCode, false) => (&[DISABLE_ALL, CLAUDE_MANAGED_ONLY], &[DISABLE_ALL]),
         (Program::ClaudeCode, true) => (&[DISABLE_ALL], &[]),
         (Program::Codex, false) => (
@@ -42,7 +42,7 @@ pub fn find(locations: &Locations, is_managed: bool) -> Vec<String> {
         (Program::Copilot, false) => (&[], &[DISABLE_ALL]),
         (Program::Copilot, true) | (Program::Cursor, _) => (&[], &[]),
     };
-    let mut found = find_in(locations.managed_files(), in_managed);
+    let mut found = find_in(locations.managed_files(), machine_wide);
     found.extend(find_in(other_files(locations), in_others));
     found
 }
