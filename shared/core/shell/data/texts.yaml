@@ -79,6 +79,6 @@ texts:
     - effect: build
       pattern: ^([a-z+]+://([\w:]+@)?)?(localhost|127\.0\.0\.1|\[::1\]|0\.0\.0\.0)(:\d+)?(/|$) | ^(sqlite|file)[:]
     - effect: credentials
-      pattern: ://[^/\s:@]+:[^/\s@]+@
+      pattern: ://[^/\s:@]+:[^/\s@]+@ | [?&][\w-]*(secret|password|token|api_?key)=[^&]{8}
     - effect: network
       pattern: ^

@@ -145,6 +145,7 @@ impl<'a> Classifier<'a> {
             let role = match key.to_ascii_lowercase().as_str() {
                 "sql" | "query" | "statement" => Role::Query,
                 "action" | "method" | "operation" => Role::Words,
+                key if matches_any("*command*|cmd|script", key) => Role::Embedded,
                 _ => Role::Mention,
             };
             effect = effect.max(self.apply(role, value));

@@ -178,9 +178,23 @@ impl<'a> Classifier<'a> {
             return self.apply_rule(rule, named, &arguments, input);
         }
         let effect = self.in_subshell(|this| this.apply_options(&arguments, None));
-        let effect = effect.max(self.guess_arguments(words));
+        let effect = effect
+            .max(self.guess_arguments(words))
+            .max(self.guess_input(input));
         self.add(Part::of_command(effect.max(Effect::Unknown), words));
         UNKNOWN.to_string()
+    }
+
+    /// An unknown program may run its input as code or as a query.
+    fn guess_input(&self, input: Option<&str>) -> Effect {
+        let scan = |language| self.knowledge.scan(language, input?);
+        let effects = [Language::Code, Language::Query]
+            .into_iter()
+            .filter_map(scan);
+        effects
+            .filter(|it| *it == Effect::Destroy)
+            .max()
+            .unwrap_or_default()
     }
 
     /// Returns the harm that the arguments of an unknown program suggest.

@@ -13,9 +13,9 @@ const BUILT_IN: [&str; 8] = [
     include_str!("../data/tools.yaml"),
     include_str!("../data/shell.yaml"),
     include_str!("../data/git.yaml"),
+    include_str!("../data/databases.yaml"),
     include_str!("../data/toolchains.yaml"),
     include_str!("../data/infrastructure.yaml"),
-    include_str!("../data/databases.yaml"),
 ];
 
 #[derive(Debug, thiserror::Error, PartialEq, Eq)]
@@ -115,6 +115,8 @@ pub(crate) enum Role {
     Url,
     /// A shell script.
     Script,
+    /// May be a command or a query.
+    Embedded,
     /// A file that is run.
     Program,
     Task,

@@ -29,6 +29,7 @@ impl Role {
             | Self::Branch
             | Self::Url
             | Self::Script
+            | Self::Embedded
             | Self::Program
             | Self::Task
             | Self::Words
@@ -77,6 +78,7 @@ impl Classifier<'_> {
                 None => return scan(Language::Url),
             },
             Role::Script => drop(self.in_subshell(|this| this.run_generated(value, None))),
+            Role::Embedded => return self.embedded_effect(value),
             Role::Program => return self.program_effect(value),
             // `make test VERBOSE=1` sets a variable.
             Role::Task if value.contains('=') => return self.apply(Role::Words, value),
@@ -103,8 +105,10 @@ impl Classifier<'_> {
         matched: Option<&Rule>,
     ) -> Effect {
         let mut effect = Effect::Inspect;
+        let guesses = matched.is_some_and(|it| it.operands.last() == Some(&Role::Words));
         for option in &arguments.options {
             let role = match option.role {
+                None if guesses => Some(Role::Words),
                 Some(Role::First) => matched.and_then(|it| it.operands.first().copied()),
                 role => role,
             };
@@ -230,6 +234,14 @@ impl Classifier<'_> {
         for literal in quoted.into_iter().flatten().take(LITERALS_MAX) {
             self.mention(literal, Access::Mention);
             effect = effect.max(self.embedded_effect(literal));
+        }
+        // A command can also be a list of its words.
+        for list in code.split('[').skip(1).take(LITERALS_MAX) {
+            let items = list.split(']').next().unwrap_or_default().split(',');
+            let words: Vec<_> = items
+                .map(|it| it.trim().trim_matches(['\'', '"']))
+                .collect();
+            effect = effect.max(self.embedded_effect(&words.join(" ")));
         }
         effect
     }

@@ -106,6 +106,20 @@ fn text_is_a_command_only_where_a_shell_reads_it() {
         ("eval \"$(echo Zm9v | base64 -d)\"", Opaque),
         ("GIT_PAGER='git push' git log", Publish),
         ("grep -rn 'DROP TABLE' src", Inspect),
+        (
+            "python3 -c \"import subprocess; subprocess.run(['git', 'clean', '-fd'])\"",
+            Destroy,
+        ),
+        ("acme console <<< 'db.drop_all()'", Destroy),
+        ("python manage.py migrate shop zero", Destroy),
+        (
+            "python manage.py migrate --settings=config.production",
+            Effect::Deploy,
+        ),
+        (
+            "curl 'https://example.com/?api_key=0123456789'",
+            Credentials,
+        ),
         ("sed -n '1,2p ;w b' a.rs", Unknown),
         ("awk 'BEGIN { system(\"id\") }'", Unknown),
         ("go build -o /tmp/shop . && /tmp/shop list", Change),
@@ -162,6 +176,25 @@ fn the_checkouts_beside_a_project_can_be_read() {
         };
         let actual = Classifier::new(&knowledge, &site, Some(project)).script(script);
         assert_eq!(actual.effect(), expected, "{project}: {script}");
+    }
+}
+
+#[test]
+fn an_unknown_tool_is_judged_by_its_name_and_arguments() {
+    let knowledge = Knowledge::load(None).unwrap();
+    let site = Site::example();
+    for (tool, argument, expected) in [
+        ("mcp__notes__create", ("title", "rm -rf src"), Unknown),
+        ("mcp__notes__deleteAll", ("folder", "a"), Destroy),
+        ("mcp__files__read", ("path", "~/.ssh/config"), Credentials),
+        (
+            "mcp__cloud__call",
+            ("cli_command", "aws s3 rb s3://a"),
+            Destroy,
+        ),
+    ] {
+        let actual = Classifier::new(&knowledge, &site, Some(PROJECT)).tool(tool, &[argument]);
+        assert_eq!(actual.effect(), expected, "{tool}");
     }
 }
 
