@@ -6,6 +6,7 @@ use compiler::{
     schema::findings::{INVALID_VALUE, finding},
 };
 use contracts::{
+    bundle::HookSettings,
     event::Event,
     events::{
         RULES_VERSION,
@@ -51,6 +52,7 @@ pub(crate) async fn open(call: &Call<'_>, input: OpenInput) -> Result<OpenOutput
     check_range("/lifetimeMs", input.lifetime_ms, LIFETIME_MS_MAX)?;
     check_steps(call, input.steps.as_deref().unwrap_or_default()).await?;
     let agent = find_agent(call, &input.agent_id).await?;
+    let hook = hook_settings(call).await?;
     let task_id = TaskId::of(call.intake.host.ambient.ordered_uuid());
     let token = new_token(call, task_id);
     let open = |history: &History<Task>, now: Timestamp| {
@@ -76,7 +78,8 @@ pub(crate) async fn open(call: &Call<'_>, input: OpenInput) -> Result<OpenOutput
     let committed = call
         .commit_from_guess(empty, &aggregate(call, task_id), by, open)
         .await?;
-    token_output(&committed.history, token)
+    let output = token_output(&committed.history, token)?;
+    Ok(OpenOutput { hook, ..output })
 }
 
 pub(crate) async fn add_request(
@@ -85,10 +88,18 @@ pub(crate) async fn add_request(
 ) -> Result<ChangeOutput, Problem> {
     check_request(&input.request)?;
     let id = input.task_id;
-    change(call, id, |task, now| {
+    let hook = hook_settings(call).await?;
+    let output = change(call, id, |task, now| {
         requests::add_request(task, id, &input.request, call.actor(), now)
     })
-    .await
+    .await?;
+    Ok(ChangeOutput { hook, ..output })
+}
+
+async fn hook_settings(call: &Call<'_>) -> Result<Option<HookSettings>, Problem> {
+    let catalogue = call.catalogue().await?;
+    let policy = catalogue.active_policy(&call.principal.workspace);
+    Ok(policy.and_then(|it| it.bundle.hook.clone()))
 }
 
 pub(crate) async fn open_subtask(
@@ -245,6 +256,7 @@ async fn commit<A: Aggregate + AsRef<Task> + Clone + 'static>(
     let committed = call.commit(&aggregate(call, task_id), decide).await?;
     Ok(ChangeOutput {
         cancelled: None,
+        hook: None,
         task_id,
         changed: committed.appended,
         position: Some(committed.history.position()),
@@ -274,6 +286,7 @@ fn token_output(history: &History<Task>, token: String) -> Result<OpenOutput, Pr
         token,
         expires_at: opened.expires_at,
         subtask: scope.subtask,
+        hook: None,
         position: Some(history.position()),
     })
 }

@@ -123,7 +123,7 @@ pub async fn run(command: Command, global: &GlobalArgs) -> Result<ExitCode, Fail
         Command::Install(args) => install::install(args, global).await?,
         Command::Settings(args) => setup::print_settings(args, global).await?,
         Command::Enroll(args) => setup::enroll::run(*args, global).await?,
-        Command::Explain(args) => explain::explain(&args, global)?,
+        Command::Explain(args) => explain::explain(&args, global).await?,
         Command::Allow(args) => allow::run(&args, global)?,
         Command::ClaudeCode {
             options,

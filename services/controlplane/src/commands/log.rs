@@ -44,6 +44,9 @@ struct Call {
     requested_at: Timestamp,
     execution_id: ExecutionId,
     caller: Option<PrincipalId>,
+    /// The host that the caller works for, such as a developer.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    via: Option<PrincipalId>,
     /// Absent if the caller may not read them.
     arguments: Option<Value>,
     #[serde(flatten)]
@@ -124,6 +127,7 @@ async fn fetch_calls(api: &Api, id: ExecutionId) -> Result<Vec<Call>, Failure> {
             requested_at: record.created_at,
             execution_id: id,
             caller: record.actor.as_ref().map(|it| it.id.clone()),
+            via: record.actor.as_ref().and_then(|it| it.via.clone()),
             arguments: values.and_then(|it| it.inputs.clone()),
             summary,
         }
@@ -138,10 +142,12 @@ impl Call {
         let time = self.requested_at.to_string();
         let time = time.split('.').next().unwrap_or_default().replace('T', " ");
         let caller = self.caller.as_ref().map(|it| format!("  {it}"));
+        let via = self.via.as_ref().map(|it| format!(" via {it}"));
         let prefix = screen.faint(&format!(
-            "{time} UTC  {}{}",
+            "{time} UTC  {}{}{}",
             self.execution_id.short(),
-            caller.unwrap_or_default()
+            caller.unwrap_or_default(),
+            via.unwrap_or_default()
         ));
         let title = screen.bold(&call::title(summary));
         let mut lines = vec![format!(

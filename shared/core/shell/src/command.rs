@@ -14,7 +14,7 @@ use crate::{
     effect::{Effect, Part},
     knowledge::{Language, Output, Role, Rule},
     pattern::matches_any,
-    site::Access,
+    site::{Access, normalize},
 };
 
 impl<'a> Classifier<'a> {
@@ -87,6 +87,7 @@ impl<'a> Classifier<'a> {
                 this.run_generated(&script, input)
             });
         }
+        let words = &[&[self.spell_file(file)], words.get(1..).unwrap_or_default()].concat();
         let arguments = Arguments::parse(self.knowledge, words);
         if let Some((rule, named)) = self.find_rule(&arguments) {
             return self.apply_rule(rule, named, &arguments, input);
@@ -102,6 +103,21 @@ impl<'a> Classifier<'a> {
         }
         self.add(Part::of_command(effect, words));
         UNKNOWN.to_string()
+    }
+
+    /// Returns a file of the project as `./path`, so that rules and prefixes match it however it was written.
+    fn spell_file(&self, file: &str) -> String {
+        let paths = Vec::from_iter(self.resolve(file));
+        let inner = match paths.as_slice() {
+            [path] => self.site.path_in_project(self.knowledge, path),
+            _ => None,
+        };
+        match inner {
+            Some(inner) => format!("./{inner}"),
+            None => paths
+                .first()
+                .map_or_else(|| file.to_owned(), |it| normalize(it)),
+        }
     }
 
     fn run_wrapper(&mut self, words: &[String], input: Option<&str>) -> Option<String> {

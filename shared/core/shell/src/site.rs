@@ -130,8 +130,15 @@ impl Site<'_> {
     }
 
     pub(crate) fn is_in_project(&self, knowledge: &Knowledge, path: &str) -> bool {
+        self.path_in_project(knowledge, path).is_some()
+    }
+
+    pub(crate) fn path_in_project(&self, knowledge: &Knowledge, path: &str) -> Option<String> {
+        if path.starts_with(UNKNOWN) {
+            return None;
+        }
         let location = Location::new(self, knowledge, &self.files.real_path(path));
-        !path.starts_with(UNKNOWN) && location.in_project().is_some()
+        location.in_project().map(str::to_owned)
     }
 }
 

@@ -3557,6 +3557,8 @@ export interface TaskApprovalRevokeOutput {
     cancelled?: string[];
     /** False if the request had already been applied. */
     changed: boolean;
+    /** The active settings for the hooks of coding agents. Only `task.continue` returns them. */
+    hook?: HookSettings;
     /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
     position?: string;
     taskId: string;
@@ -3573,6 +3575,8 @@ export interface TaskCloseOutput {
     cancelled?: string[];
     /** False if the request had already been applied. */
     changed: boolean;
+    /** The active settings for the hooks of coding agents. Only `task.continue` returns them. */
+    hook?: HookSettings;
     /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
     position?: string;
     taskId: string;
@@ -3591,6 +3595,8 @@ export interface TaskContinueOutput {
     cancelled?: string[];
     /** False if the request had already been applied. */
     changed: boolean;
+    /** The active settings for the hooks of coding agents. Only `task.continue` returns them. */
+    hook?: HookSettings;
     /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
     position?: string;
     taskId: string;
@@ -3618,6 +3624,8 @@ export interface TaskDeclareOutput {
     cancelled?: string[];
     /** False if the request had already been applied. */
     changed: boolean;
+    /** The active settings for the hooks of coding agents. Only `task.continue` returns them. */
+    hook?: HookSettings;
     /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
     position?: string;
     taskId: string;
@@ -3757,6 +3765,8 @@ export interface TaskOpenInput {
 }
 export interface TaskOpenOutput {
     expiresAt: string;
+    /** The active settings for the hooks of coding agents. Only `task.open` returns them. */
+    hook?: HookSettings;
     /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
     position?: string;
     /** The number of the subtask. */
@@ -3777,6 +3787,8 @@ export interface TaskSubtaskOpenInput {
 }
 export interface TaskSubtaskOpenOutput {
     expiresAt: string;
+    /** The active settings for the hooks of coding agents. Only `task.open` returns them. */
+    hook?: HookSettings;
     /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
     position?: string;
     /** The number of the subtask. */

@@ -3932,6 +3932,8 @@ export interface TaskApprovalRevokeOutput {
   cancelled?: string[];
   /** False if the request had already been applied. */
   changed: boolean;
+  /** The active settings for the hooks of coding agents. Only `task.continue` returns them. */
+  hook?: HookSettings;
   /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
   position?: string;
   taskId: string;
@@ -3950,6 +3952,8 @@ export interface TaskCloseOutput {
   cancelled?: string[];
   /** False if the request had already been applied. */
   changed: boolean;
+  /** The active settings for the hooks of coding agents. Only `task.continue` returns them. */
+  hook?: HookSettings;
   /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
   position?: string;
   taskId: string;
@@ -3970,6 +3974,8 @@ export interface TaskContinueOutput {
   cancelled?: string[];
   /** False if the request had already been applied. */
   changed: boolean;
+  /** The active settings for the hooks of coding agents. Only `task.continue` returns them. */
+  hook?: HookSettings;
   /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
   position?: string;
   taskId: string;
@@ -4000,6 +4006,8 @@ export interface TaskDeclareOutput {
   cancelled?: string[];
   /** False if the request had already been applied. */
   changed: boolean;
+  /** The active settings for the hooks of coding agents. Only `task.continue` returns them. */
+  hook?: HookSettings;
   /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
   position?: string;
   taskId: string;
@@ -4151,6 +4159,8 @@ export interface TaskOpenInput {
 
 export interface TaskOpenOutput {
   expiresAt: string;
+  /** The active settings for the hooks of coding agents. Only `task.open` returns them. */
+  hook?: HookSettings;
   /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
   position?: string;
   /** The number of the subtask. */
@@ -4173,6 +4183,8 @@ export interface TaskSubtaskOpenInput {
 
 export interface TaskSubtaskOpenOutput {
   expiresAt: string;
+  /** The active settings for the hooks of coding agents. Only `task.open` returns them. */
+  hook?: HookSettings;
   /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
   position?: string;
   /** The number of the subtask. */

@@ -215,10 +215,13 @@ impl Context {
                 "the control plane in `{}` is not running",
                 data.components().as_path().display()
             );
-            return Err(Failure::unreachable(
-                what,
-                "start it with `controlplane up`",
-            ));
+            let advice = if path == Path::new(DEFAULT_FILE) {
+                "start it with `controlplane up`".to_owned()
+            } else {
+                let data = data.components().as_path().to_string_lossy();
+                format!("start it with `controlplane up --data {data}`")
+            };
+            return Err(Failure::unreachable(what, advice));
         }
         let document = contracts::canonical::parsing::file::read(path).map_err(|source| {
             Failure::unreachable(

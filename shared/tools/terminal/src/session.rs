@@ -193,8 +193,14 @@ impl GlobalArgs {
         if let Some(name) = store.selected() {
             return Some(store.file(&name));
         }
-        // A developer who has enrolled with a token needs no login.
-        Some(store.enrollment()).filter(|it| it.is_file() && !it.is_symlink())
+        // A developer who has enrolled needs no login. Under `up`, the enrollment is a link into the data directory.
+        let enrollment = store.enrollment();
+        match enrollment.read_link() {
+            Ok(file) => file
+                .ends_with(HOOK_FILE)
+                .then(|| file.with_file_name("context.json")),
+            Err(_) => enrollment.is_file().then_some(enrollment),
+        }
     }
 
     pub fn write_context(&self, context: &Context) -> anyhow::Result<()> {

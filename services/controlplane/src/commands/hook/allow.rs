@@ -50,11 +50,18 @@ pub fn run(args: &AllowArgs, global: &GlobalArgs) -> Result<(), Failure> {
         list(&confirmations, screen);
         return Ok(());
     }
-    let prefix: Vec<_> = match args.prefix.as_slice() {
+    let mut prefix: Vec<_> = match args.prefix.as_slice() {
         [] => return confirm(args, &confirmations, screen),
         [quoted] => quoted.split_whitespace().map(str::to_owned).collect(),
         words => words.to_vec(),
     };
+    // The classifier spells a script of the project with `./`.
+    if let Some(script) = prefix
+        .first_mut()
+        .filter(|it| it.contains('/') && !it.starts_with(['.', '/']))
+    {
+        script.insert_str(0, "./");
+    }
     let directory = std::env::current_dir().context("cannot determine the current directory")?;
     if args.revoke {
         let project = confirmations.project_of(&directory);

@@ -92,6 +92,9 @@ impl<'a> Authorization<'a> {
             Err(failure) if plane::is_unreachable(&failure) && self.is_offline_inspection() => {
                 return self.run_offline();
             }
+            Err(failure) if plane::is_unreachable(&failure) => {
+                return Err(offline::blocked(&gate.plane.settings(), &failure));
+            }
             Err(failure) => return Err(failure),
         };
         loop {
@@ -223,8 +226,8 @@ impl<'a> Authorization<'a> {
             CallDecision::Allowed => return self.start(&exchange).await,
             CallDecision::Pending => match plane::approval_reason(&exchange.output) {
                 Some(reason) => format!(
-                    "The call was not run yet. It needs approval: {reason}{cause}. Give the user this link: {link} Once it is \
-                     approved, repeat the call exactly. {NO_WORKAROUND}"
+                    "The call was not run yet. It needs approval: {reason}{cause}. Give the user this link: {link} An approver can also \
+                     run `controlplane approve`. Once it is approved, repeat the call exactly. {NO_WORKAROUND}"
                 ),
                 None => format!(
                     "The call was not run yet. {reason}. Give the user this link: {link} When the wait is over, repeat \

@@ -103,6 +103,9 @@ pub async fn install(args: InstallArgs, global: &GlobalArgs) -> Result<(), Failu
             "Your edited {POLICY_FILE} was replaced. It is still in the bundle {earlier}."
         ));
     }
+    if active.bundle.trial.contains(SKILL) && !bundle.trial.contains(SKILL) {
+        lines.push("Trial mode has ended: the policy is now enforced.".to_owned());
+    }
     let report = json!({
         "skillKey": SKILL, "version": VERSION, "policyAdded": is_new, "preset": Preset::of(&bundle),
     });
@@ -199,7 +202,7 @@ fn describe(bundle: &Bundle) -> Vec<String> {
         );
     }
     if hook.offline_inspection {
-        lines.push("Inspection is allowed while the control plane is unreachable.");
+        lines.push("Inspection is allowed during an outage, once a developer's next prompt has fetched this setting.");
     }
     if hook.commands.is_some() {
         lines.push("Your command definitions apply.");

@@ -1,7 +1,7 @@
 //! Inspection while the control plane is unreachable, if an administrator has allowed it. Each call is stored before it
 //! runs, and recorded at the next contact.
 
-use client::secrets::random_secret;
+use client::{failure::Failure, secrets::random_secret};
 use contracts::bundle::HookSettings;
 use host::clock::{Ambient as _, System};
 use serde_json::json;
@@ -65,6 +65,20 @@ pub fn run(gate: &Gate<'_>, call_id: &str, action: &Action) -> anyhow::Result<An
     };
     files.save_call(call_id, &running)?;
     Ok(Answer::Continue)
+}
+
+/// Explains why an outage blocks a call. The cause alone addresses the control plane's operator.
+pub fn blocked(settings: &HookSettings, cause: &Failure) -> Failure {
+    let what = if settings.offline_inspection {
+        "the control plane is unreachable, so only inspection can run"
+    } else {
+        "the control plane is unreachable, so no call can run"
+    };
+    let advice = format!(
+        "Tell the user, who may need to contact its operator: {}",
+        cause.chain()
+    );
+    Failure::unreachable(what, advice)
 }
 
 fn denial(cause: &str) -> Answer {

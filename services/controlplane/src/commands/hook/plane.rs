@@ -72,9 +72,7 @@ impl<'a> Plane<'a> {
             global,
             agent,
             host: OnceLock::new(),
-            directory: paths::configuration_directory(global)?
-                .join("hook-cache")
-                .join(name),
+            directory: cache_directory(global)?.join(name),
             has_responded: AtomicBool::new(false),
         })
     }
@@ -89,6 +87,7 @@ impl<'a> Plane<'a> {
         };
         let request = self.host()?.call(OperationName::TaskOpen, &input);
         let opened: OpenOutput = self.observe(0, Box::pin(request)).await?;
+        self.save_settings(opened.hook)?;
         Ok(SessionTask {
             id: opened.task_id,
             token: opened.token,
@@ -107,7 +106,7 @@ impl<'a> Plane<'a> {
         if result.as_ref().is_err_and(is_locked_out) {
             self.suspend_offline_calls()?;
         }
-        result.map(drop)
+        Ok(self.save_settings(result?.hook)?)
     }
 
     /// Authorizes a call, and remembers the hook settings and any hold in the response.
@@ -121,10 +120,7 @@ impl<'a> Plane<'a> {
         let output: AuthorizeOutput = self
             .observe(input.wait_ms.unwrap_or(0), Box::pin(request))
             .await?;
-        let settings = output.hook.clone().unwrap_or_default();
-        if settings != self.settings() {
-            files::write(&self.directory.join(SETTINGS), &settings)?;
-        }
+        self.save_settings(output.hook.clone())?;
         if output.is_held == Some(true) {
             self.suspend_offline_calls()?;
         } else if output.decision == CallDecision::Allowed {
@@ -170,6 +166,14 @@ impl<'a> Plane<'a> {
     pub fn settings(&self) -> HookSettings {
         let saved = files::read(&self.directory.join(SETTINGS));
         saved.ok().flatten().unwrap_or_default()
+    }
+
+    fn save_settings(&self, settings: Option<HookSettings>) -> anyhow::Result<()> {
+        let settings = settings.unwrap_or_default();
+        if settings == self.settings() {
+            return Ok(());
+        }
+        files::write(&self.directory.join(SETTINGS), &settings)
     }
 
     /// Blocks each action offline until the control plane has allowed it again. A response does not report which
@@ -237,6 +241,25 @@ impl<'a> Plane<'a> {
         let host = self.global.session(local::up::identities::AGENT_HOST)?.api;
         Ok(self.host.get_or_init(|| host))
     }
+}
+
+fn cache_directory(global: &GlobalArgs) -> Result<PathBuf, Failure> {
+    Ok(paths::configuration_directory(global)?.join("hook-cache"))
+}
+
+/// Returns the settings that a hook of this user has received most recently, from any control plane.
+pub fn last_settings(global: &GlobalArgs) -> Result<HookSettings, Failure> {
+    let planes = std::fs::read_dir(cache_directory(global)?)
+        .into_iter()
+        .flatten()
+        .flatten();
+    let saved = planes
+        .map(|it| it.path().join(SETTINGS))
+        .filter(|it| it.exists());
+    let newest = saved.min_by_key(|it| files::age(it));
+    Ok(newest
+        .and_then(|it| files::read(&it).ok()?)
+        .unwrap_or_default())
 }
 
 /// Returns a request for a call that offers no confirmation and does not wait.

@@ -4,7 +4,7 @@ use std::{fs, os::unix::fs::symlink, process::Command};
 
 use serde_json::{Value, json};
 
-use super::agent::{Agent, linked_execution};
+use super::agent::{Agent, Call, bash, linked_execution};
 use crate::{
     cli::{assert_contains, correction},
     remote_users::add,
@@ -207,6 +207,53 @@ async fn trial_mode_interrupts_only_at_high_risk() {
     assert_contains(&agent.shell("git push --force"), "not run yet");
     agent.world.ask(&["hook", "install", "--trial", "false"]);
     assert_contains(&agent.shell("git push"), "asks: ");
+}
+
+#[tokio::test]
+async fn new_settings_arrive_with_the_next_prompt() {
+    let agent = Agent::start("Fix the bug").await;
+    let file = agent.world.scratch("acme.yaml");
+    fs::write(
+        &file,
+        "rules: [{ effect: build, commands: [acme], examples: [acme test] }]",
+    )
+    .unwrap();
+    agent.world.ask(&[
+        "hook",
+        "install",
+        "--commands",
+        &file,
+        "--offline-inspection",
+    ]);
+    assert_eq!(
+        agent.world.ask(&["hook", "explain", "acme test"])["effect"],
+        "build"
+    );
+    agent
+        .send("UserPromptSubmit", json!({ "prompt": "Continue" }))
+        .exits(0);
+    agent.offline(|| {
+        assert_eq!(agent.shell("ls"), "ran");
+        let blocked = agent.send("PreToolUse", bash("1", "touch a"));
+        blocked
+            .exits(2)
+            .stderr_has("only inspection can run")
+            .stderr_has("up --data /");
+    });
+    assert_eq!(agent.shell("acme test"), "ran");
+    let calls = agent.calls();
+    assert_eq!(
+        calls.iter().map(Call::outcome).collect::<Vec<_>>(),
+        ["completed"; 2]
+    );
+    let mut explain = world::command(&["hook", "explain", "acme test"]);
+    agent
+        .run(explain.env_clear().current_dir(&agent.project), "")
+        .stdout_has("runs automatically");
+    agent
+        .world
+        .type_in(&["log"])
+        .stdout_has("desktop-agent via agent-host");
 }
 
 #[test]

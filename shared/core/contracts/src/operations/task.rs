@@ -8,6 +8,7 @@ use super::{
     execution::StepStatus,
 };
 use crate::{
+    bundle::HookSettings,
     ids::{BlockId, ExecutionId, PrincipalId, StepId, TaskId},
     plan::{Mode, Status, Verdict},
     position::Positions,
@@ -83,6 +84,8 @@ message! {
     }, optional {
         /// The number of the subtask.
         subtask: u32,
+        /// The active settings for the hooks of coding agents. Only `task.open` returns them.
+        hook: HookSettings,
         position: Positions,
     }
 
@@ -135,6 +138,8 @@ message! {
     }, optional {
         /// The in-process calls that `task.close` cancelled, because they were allowed but had not started.
         cancelled: Vec<ExecutionId>,
+        /// The active settings for the hooks of coding agents. Only `task.continue` returns them.
+        hook: HookSettings,
         position: Positions,
     }
 

@@ -244,6 +244,25 @@ fn a_prefix_covers_only_its_own_commands_and_never_a_severe_one() {
 }
 
 #[test]
+fn a_script_has_one_spelling() {
+    let knowledge = Knowledge::load(None).unwrap();
+    let prefixes = [vec!["./scripts/notes.sh".to_owned()]];
+    for (script, is_covered) in [
+        ("./scripts/notes.sh", true),
+        ("bash scripts/notes.sh 1.2", true),
+        ("cd scripts && ./notes.sh", true),
+        ("/home/user/project/scripts/notes.sh", true),
+        ("cd /tmp/a && ./scripts/notes.sh", false),
+    ] {
+        assert_eq!(
+            classify(&knowledge, script).is_covered_by(&prefixes),
+            is_covered,
+            "{script}"
+        );
+    }
+}
+
+#[test]
 fn a_script_that_exceeds_a_limit_needs_an_approver() {
     let doubling = format!("a=xxxxxxxx; {}", "a=$a$a; ".repeat(64));
     let loops = format!(

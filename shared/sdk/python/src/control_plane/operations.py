@@ -3787,6 +3787,8 @@ class TaskApprovalRevokeOutput(TypedDict):
     cancelled: NotRequired[list[str]]
     # False if the request had already been applied.
     changed: bool
+    # The active settings for the hooks of coding agents. Only `task.continue` returns them.
+    hook: NotRequired[HookSettings]
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
     taskId: str
@@ -3804,6 +3806,8 @@ class TaskCloseOutput(TypedDict):
     cancelled: NotRequired[list[str]]
     # False if the request had already been applied.
     changed: bool
+    # The active settings for the hooks of coding agents. Only `task.continue` returns them.
+    hook: NotRequired[HookSettings]
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
     taskId: str
@@ -3823,6 +3827,8 @@ class TaskContinueOutput(TypedDict):
     cancelled: NotRequired[list[str]]
     # False if the request had already been applied.
     changed: bool
+    # The active settings for the hooks of coding agents. Only `task.continue` returns them.
+    hook: NotRequired[HookSettings]
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
     taskId: str
@@ -3848,6 +3854,8 @@ class TaskDeclareOutput(TypedDict):
     cancelled: NotRequired[list[str]]
     # False if the request had already been applied.
     changed: bool
+    # The active settings for the hooks of coding agents. Only `task.continue` returns them.
+    hook: NotRequired[HookSettings]
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
     taskId: str
@@ -3997,6 +4005,8 @@ class TaskOpenInput(TypedDict):
 
 class TaskOpenOutput(TypedDict):
     expiresAt: str
+    # The active settings for the hooks of coding agents. Only `task.open` returns them.
+    hook: NotRequired[HookSettings]
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
     # The number of the subtask.
@@ -4018,6 +4028,8 @@ class TaskSubtaskOpenInput(TypedDict):
 
 class TaskSubtaskOpenOutput(TypedDict):
     expiresAt: str
+    # The active settings for the hooks of coding agents. Only `task.open` returns them.
+    hook: NotRequired[HookSettings]
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
     # The number of the subtask.

@@ -171,7 +171,7 @@ fn remove(args: &EnrollArgs, global: &GlobalArgs) -> Result<(), Failure> {
     let report = json!({ "files": files, "credentialRemoved": removes_credential });
     screen.print_result(&report, || {
         let text = if is_change {
-            "Removed the enrollment."
+            "Removed the enrollment. Restart any running agent, which still uses the hook."
         } else {
             "There is no enrollment to remove."
         };
