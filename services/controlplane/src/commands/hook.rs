@@ -100,11 +100,19 @@ pub enum Program {
     Copilot,
 }
 
-#[derive(Debug, clap::Args)]
+impl Program {
+    /// Returns the agent's name on our command line, which is also that of its principal.
+    fn name(self) -> String {
+        let value = clap::ValueEnum::to_possible_value(&self);
+        value.map(|it| it.get_name().to_owned()).unwrap_or_default()
+    }
+}
+
+#[derive(Debug, Clone, clap::Args)]
 pub struct Options {
-    /// The principal that the agent's calls are recorded for
-    #[arg(long, value_name = "ID", default_value = "desktop-agent")]
-    agent: PrincipalId,
+    /// The principal that the calls are recorded for [default: desktop-agent; `enroll` prefers the program's name]
+    #[arg(long, value_name = "ID")]
+    agent: Option<PrincipalId>,
     /// How long a call waits for approval before the hook denies it as still pending
     #[arg(long, value_name = "SECONDS", default_value_t = 30, value_parser = |text: &str| contracts::duration::parse_seconds(text, 0..=3600))]
     wait: u64,

@@ -1,8 +1,11 @@
 //! `up`: runs a complete control plane on this machine.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
-use client::failure::Failure;
+use client::{
+    context::{DEFAULT_FILE, HOOK_FILE},
+    failure::Failure,
+};
 use local::up::{
     LocalControlPlane,
     args::Args,
@@ -27,8 +30,13 @@ use terminal::{
 
 use crate::output::rules;
 
-pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
+pub async fn run(mut args: Args, global: &GlobalArgs) -> Result<(), Failure> {
     let screen = global.screen();
+    if let Some(data) = enrolled_directory(&args, global) {
+        let text = "starting the control plane that your coding agents use; for another, pass `--data DIR`";
+        screen.note("data", text);
+        args.data = data;
+    }
     let stop = Stop::on_signals()?;
     let startup = stop
         .run_until_stopped(Box::pin(Startup::check(&args, screen)))
@@ -179,4 +187,16 @@ fn project_summary(
         link = plane.sign_in.as_ref().unwrap_or(&plane.context.url),
     ));
     format!("\n{}", parts.join("\n\n"))
+}
+
+/// Returns the data directory that the user has enrolled with, if `up` would otherwise create an empty control plane.
+fn enrolled_directory(args: &Args, global: &GlobalArgs) -> Option<PathBuf> {
+    let is_unspecified = Path::new(DEFAULT_FILE).parent() == Some(&args.data)
+        && !args.data.exists()
+        && args.project.is_none()
+        && args.nats_url.is_none()
+        && !Path::new(project::FILE_NAME).exists();
+    let file = global.context_store().ok()?.enrollment().read_link().ok()?;
+    let data = file.parent()?;
+    (is_unspecified && file.ends_with(HOOK_FILE) && data.is_dir()).then(|| data.to_owned())
 }

@@ -30,7 +30,10 @@ pub fn render_brief(item: &ApprovalSummary) -> String {
         Some(inputs) if !has_target => format!("{subject}  {inputs}"),
         Some(_) | None => subject,
     };
-    let requester = item.actor_id.as_ref().map(|it| format!("{it}  "));
+    let requester = item.actor_id.as_ref().map(|it| match &item.actor_via {
+        Some(via) => format!("{it} via {via}  "),
+        None => format!("{it}  "),
+    });
     let line = format!(
         "{}  {}{subject}",
         item.execution_id.short(),

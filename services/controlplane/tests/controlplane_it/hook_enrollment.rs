@@ -307,3 +307,20 @@ async fn managed_settings_use_the_enrollment_of_each_user() {
     bob.enroll_locally(&["cursor"]).exits(0);
     assert_eq!(bob.call(&settings, "two").exits(0).out, "");
 }
+
+#[tokio::test]
+async fn an_enrolled_user_needs_no_options_and_each_program_has_its_own_name() {
+    let world = installed().await;
+    let ann = Developer::new(&world, "ann");
+    world.ask(&["user", "revoke", "gemini", "--reason", "unused"]);
+    ann.enroll_locally(&["claude-code", "gemini"]).exits(0);
+    assert_contains(&ann.read(CLAUDE), "--agent claude-code");
+    assert_contains(&ann.read(".gemini/settings.json"), "--agent desktop-agent");
+    ann.run(&["log"]).stdout_has("claude-code via agent-host");
+
+    world.stop().await;
+    let mut up = ann.command(binary("controlplane"));
+    up.args(["up", "--nats-server", "missing"]);
+    run(&mut up).stdout_has("that your coding agents use");
+    assert!(!ann.home.join(".control-plane").exists());
+}

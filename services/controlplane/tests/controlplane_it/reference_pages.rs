@@ -20,6 +20,8 @@ fn help_matches_the_committed_text() {
          also accept `today` and `yesterday`, and forward for deadlines, lifetimes and expiries. The start of an execution ID\n\
          can replace it.",
     );
+    let list = type_in(&["execution", "list", "--help"]).out;
+    let filters = execution_filters(&list).unwrap();
     let mut pages: Vec<Vec<String>> = vec![vec![]];
     while let Some(path) = pages.pop() {
         let mut words: Vec<&str> = path.iter().map(String::as_str).collect();
@@ -34,6 +36,12 @@ fn help_matches_the_committed_text() {
             answer.out.clone()
         } else {
             without_common_options(&answer.out)
+        };
+        let help = match execution_filters(&help) {
+            Some(own) if path != ["execution", "list"] && has_same_words(own, filters) => {
+                help.replace(own, "      (the filters of `execution list`)")
+            }
+            Some(_) | None => help,
         };
         writeln!(
             text,
@@ -146,6 +154,17 @@ fn cell(text: &str) -> String {
     let mut text = text.replace('|', "\\|");
     text.get_mut(..1).map(str::make_ascii_uppercase);
     text
+}
+
+/// Returns the lines from `--status` to `--until`.
+fn execution_filters(help: &str) -> Option<&str> {
+    let rest = &help[help.find("      --status ")?..];
+    let last = rest.find("      --until ")?;
+    Some(&rest[..last + rest[last..].find('\n')?])
+}
+
+fn has_same_words(one: &str, other: &str) -> bool {
+    one.split_whitespace().eq(other.split_whitespace())
 }
 
 fn without_common_options(help: &str) -> String {

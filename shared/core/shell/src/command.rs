@@ -3,10 +3,12 @@
 //! * `arguments`: options and operands, and the patterns that match them
 //! * `builtins`: commands that change the shell's state, or build other commands
 //! * `roles`: what follows from an argument
+//! * `search`: whether a search prints credentials
 
 mod arguments;
 mod builtins;
 mod roles;
+mod search;
 
 use self::arguments::Arguments;
 use crate::{
@@ -273,6 +275,9 @@ impl<'a> Classifier<'a> {
                     this.remember_file(operand, input.unwrap_or("\u{1}"), false);
                 }
             }
+            if rule.operands == [Role::Text, Role::Search] && rule.prints.is_none() {
+                this.check_search(arguments, &operands);
+            }
             if let Some(role) = rule.input {
                 effect = effect.max(this.apply_input(role, arguments, &operands, input));
             }
@@ -291,7 +296,14 @@ impl<'a> Classifier<'a> {
             if uses_directory && effect.is_routine() {
                 effect = effect.max(this.directory_effect(rule.effect));
             }
-            this.add(Part::of_command(effect, arguments.words));
+            let part = Part::of_command(effect, arguments.words);
+            // The remote and the branch vary from one publication to the next.
+            let is_named = effect == Effect::Publish && named > 0;
+            this.add(if is_named {
+                part.with_prefix_length(1 + named)
+            } else {
+                part
+            });
             this.output(rule, &operands, has_files, input)
         })
     }

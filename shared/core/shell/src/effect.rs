@@ -87,6 +87,8 @@ pub struct Part {
     words: Vec<String>,
     /// Whether `words` describe a tool or a read, and so are their own prefix.
     is_whole_prefix: bool,
+    /// The number of words that a suggested prefix has at most.
+    prefix_length: usize,
 }
 
 impl Part {
@@ -105,6 +107,7 @@ impl Part {
             text: shown,
             words: Vec::new(),
             is_whole_prefix: false,
+            prefix_length: PREFIX_WORDS_MAX,
         }
     }
 
@@ -112,6 +115,13 @@ impl Part {
         Self {
             words: words.iter().map(|it| (*it).to_owned()).collect(),
             is_whole_prefix: true,
+            ..self
+        }
+    }
+
+    pub(crate) fn with_prefix_length(self, prefix_length: usize) -> Self {
+        Self {
+            prefix_length,
             ..self
         }
     }
@@ -152,7 +162,7 @@ impl Part {
         };
         let names = arguments.iter().take_while(is_name);
         let prefix = std::iter::once(program).chain(names);
-        let prefix: Vec<_> = prefix.take(PREFIX_WORDS_MAX).cloned().collect();
+        let prefix: Vec<_> = prefix.take(self.prefix_length).cloned().collect();
         // The program alone would also cover every other use of it, such as all code after `python -c`.
         let is_too_wide = prefix.len() == 1 && !arguments.is_empty();
         (!is_too_wide && !program.contains(UNKNOWN)).then_some(prefix)

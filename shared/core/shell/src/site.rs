@@ -28,6 +28,10 @@ pub trait Files {
     /// Resolves symbolic links and `..`, also for a file that does not exist.
     fn real_path(&self, path: &str) -> String;
     fn exists(&self, path: &str) -> bool;
+    /// Returns the names of a directory's files, up to a limit.
+    fn names(&self, directory: &str) -> Vec<String>;
+    /// Returns the start of a regular file.
+    fn start_of(&self, file: &str) -> Option<String>;
 }
 
 /// A file system without files.
@@ -40,6 +44,14 @@ impl Files for NoFiles {
 
     fn exists(&self, _: &str) -> bool {
         false
+    }
+
+    fn names(&self, _: &str) -> Vec<String> {
+        Vec::new()
+    }
+
+    fn start_of(&self, _: &str) -> Option<String> {
+        None
     }
 }
 

@@ -79,7 +79,7 @@ pub fn run(args: &AllowArgs, global: &GlobalArgs) -> Result<(), Failure> {
     check(&rule, global.home())?;
     confirmations.add_rule(&rule)?;
     screen.print_result(&json!({ "allowed": [&rule] }), || {
-        describe_rule("Always allowed", &rule)
+        describe_rule("Always allowed", &rule) + ", unless policy requires an approver"
     });
     Ok(())
 }

@@ -227,7 +227,7 @@ impl<'a> Authorization<'a> {
             CallDecision::Pending => match plane::approval_reason(&exchange.output) {
                 Some(reason) => format!(
                     "The call was not run yet. It needs approval: {reason}{cause}. Give the user this link: {link} An approver can also \
-                     run `controlplane approve`. Once it is approved, repeat the call exactly. {NO_WORKAROUND}"
+                     run `controlplane approve`. Once it is approved, repeat the call exactly, in this session. {NO_WORKAROUND}"
                 ),
                 None => format!(
                     "The call was not run yet. {reason}. Give the user this link: {link} When the wait is over, repeat \

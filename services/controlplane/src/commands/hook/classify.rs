@@ -1,6 +1,10 @@
 //! Classifies a call on this machine, and adds the result to its inputs, so that policy and replay can read it.
 
-use std::path::{Path, PathBuf};
+use std::{
+    fs::{self, File},
+    io::Read as _,
+    path::{Path, PathBuf},
+};
 
 use serde_json::{Value, json};
 use shell::{
@@ -11,6 +15,10 @@ use shell::{
 };
 
 use super::{paths::real_path, repository::Repository};
+
+/// How much of a directory, and of a credential file in it, is examined before a search.
+const NAMES_MAX: usize = 500;
+const START_BYTES_MAX: u64 = 64 * 1024;
 
 pub struct Surroundings<'a> {
     pub project: &'a Path,
@@ -30,6 +38,22 @@ impl Files for Disk {
 
     fn exists(&self, path: &str) -> bool {
         Path::new(path).exists()
+    }
+
+    fn names(&self, directory: &str) -> Vec<String> {
+        let entries = fs::read_dir(directory).into_iter().flatten().flatten();
+        let names = entries.filter_map(|it| it.file_name().into_string().ok());
+        let mut names: Vec<_> = names.take(NAMES_MAX).collect();
+        names.sort();
+        names
+    }
+
+    fn start_of(&self, file: &str) -> Option<String> {
+        // Opening a named pipe would block the hook.
+        let file = Path::new(file).is_file().then(|| File::open(file).ok())??;
+        let mut bytes = Vec::new();
+        file.take(START_BYTES_MAX).read_to_end(&mut bytes).ok()?;
+        Some(String::from_utf8_lossy(&bytes).into_owned())
     }
 }
 

@@ -140,7 +140,20 @@ impl Confirmations {
     }
 
     pub fn add_rule(&self, rule: &Rule) -> anyhow::Result<()> {
-        files::write(&self.rule_file(rule), rule)
+        files::write(&self.rule_file(rule), rule)?;
+        let rules = self.rules();
+        for call in self.waiting() {
+            let project = self.project_of(&call.project);
+            let is_allowed = |prefix: &Vec<String>| {
+                rules
+                    .iter()
+                    .any(|it| it.project == project && prefix.starts_with(&it.prefix))
+            };
+            if !call.prefixes.is_empty() && call.prefixes.iter().all(is_allowed) {
+                self.forget(&call)?;
+            }
+        }
+        Ok(())
     }
 
     pub fn remove_rule(&self, rule: &Rule) -> anyhow::Result<()> {

@@ -4,14 +4,14 @@ use std::path::PathBuf;
 
 use anyhow::Context as _;
 use client::{calls, failure::Failure};
-use contracts::bundle::HookSettings;
+use contracts::bundle::Bundle;
 use serde_json::json;
 use terminal::session::GlobalArgs;
 
 use super::{
     classify::{self, Surroundings},
     confirmations::Confirmations,
-    install::read_commands,
+    install::{is_standard, read_commands},
     paths, plane,
 };
 
@@ -25,9 +25,11 @@ pub struct ExplainArgs {
 }
 
 pub async fn explain(args: &ExplainArgs, global: &GlobalArgs) -> Result<(), Failure> {
-    let commands = match &args.commands {
-        Some(file) => Some(read_commands(file)?),
-        None => installed_settings(global).await?.commands,
+    let active = active_bundle(global).await;
+    let commands = match (&args.commands, &active) {
+        (Some(file), _) => Some(read_commands(file)?),
+        (None, Some(bundle)) => bundle.hook.clone().and_then(|it| it.commands),
+        (None, None) => plane::last_settings(global)?.commands,
     };
     let project = std::env::current_dir().context("cannot determine the current directory")?;
     let surroundings = Surroundings {
@@ -62,14 +64,15 @@ pub async fn explain(args: &ExplainArgs, global: &GlobalArgs) -> Result<(), Fail
             lines.collect::<String>()
         )
     });
+    if active.is_some_and(|it| !is_standard(&it)) {
+        let text = "the active policy differs from the standard preset, and may decide otherwise";
+        screen.with_notes_to_stderr().note("note", text);
+    }
     Ok(())
 }
 
-/// A developer may not read the policy, and the control plane may be down. The hook's own copy is then used.
-async fn installed_settings(global: &GlobalArgs) -> Result<HookSettings, Failure> {
-    let active = async { calls::policy(&global.session("admin")?.api, None, None).await };
-    match active.await {
-        Ok(active) => Ok(active.bundle.hook.unwrap_or_default()),
-        Err(_) => plane::last_settings(global),
-    }
+/// A developer may not read the policy, and the control plane may be down.
+async fn active_bundle(global: &GlobalArgs) -> Option<Bundle> {
+    let session = global.session("admin").ok()?;
+    Some(calls::policy(&session.api, None, None).await.ok()?.bundle)
 }

@@ -4,6 +4,7 @@ use std::{path::PathBuf, time::Duration};
 
 use client::failure::Failure;
 use contracts::step_error::StepError;
+use local::up::identities::DESKTOP_AGENT;
 use terminal::session::GlobalArgs;
 use tokio::time::{Instant, timeout_at};
 
@@ -38,7 +39,11 @@ impl<'a> Gate<'a> {
         event: &'a Event,
     ) -> Result<Self, Failure> {
         let start = Instant::now();
-        let plane = Plane::new(global, &options.agent)?;
+        let agent = match &options.agent {
+            Some(agent) => agent.clone(),
+            None => DESKTOP_AGENT.parse().map_err(anyhow::Error::new)?,
+        };
+        let plane = Plane::new(global, agent)?;
         let root = global.context_store()?.hook_sessions();
         let files = SessionFiles::open(&root, &plane.id, &event.session_id)?;
         Ok(Self {

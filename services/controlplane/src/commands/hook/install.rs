@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
+use clap::ValueEnum as _;
 use client::{api::Api, calls, failure::Failure, input::read_normalized};
 use contracts::{
     bundle::{Bundle, HOOK_COMMANDS_BYTES_MAX, HookSettings},
@@ -17,6 +18,7 @@ use shell::knowledge::Knowledge;
 use skills::signature::Validity;
 use terminal::session::GlobalArgs;
 
+use super::Program;
 use crate::{
     bundle_files,
     manifests::{caller_manifest, publisher_key},
@@ -117,7 +119,13 @@ pub async fn install(args: InstallArgs, global: &GlobalArgs) -> Result<(), Failu
     }
     calls::request_install(&session.api, signed, manifest.artifact.digest, None).await?;
     let prefix = &session.command_prefix;
-    if !add_agent(&session.api).await? {
+    // An existing installation may have policies, budgets or holds on its one agent.
+    let programs = Program::value_variants().iter().map(|it| it.name());
+    let mut agents = vec![DESKTOP_AGENT.to_owned()];
+    if is_new {
+        agents.extend(programs);
+    }
+    if !add_agents(&session.api, &agents).await? {
         lines.push(format!(
             "If the hook's agent is missing, add it: {prefix} user add {DESKTOP_AGENT} --type agent"
         ));
@@ -167,6 +175,17 @@ fn extend(mut bundle: Bundle, args: &InstallArgs) -> Result<Bundle, Failure> {
     Ok(bundle)
 }
 
+/// Returns whether only the standard preset decides on the calls of coding agents.
+pub fn is_standard(bundle: &Bundle) -> bool {
+    let mut others = bundle
+        .policies
+        .iter()
+        .filter(|(name, _)| *name != POLICY_FILE);
+    Preset::of(bundle) == Some(Preset::Standard)
+        && !bundle.trial.contains(SKILL)
+        && !others.any(|(_, text)| text.contains(SKILL))
+}
+
 /// Reads definitions of commands, and checks their examples.
 pub fn read_commands(file: &Path) -> Result<String, Failure> {
     let invalid = |cause: String| {
@@ -210,22 +229,26 @@ fn describe(bundle: &Bundle) -> Vec<String> {
     lines.into_iter().map(str::to_owned).collect()
 }
 
-/// Adds the principal that the hook's calls are recorded for by default. Returns whether it is known to exist. Its
-/// token is not needed, because a host opens its tasks.
-async fn add_agent(api: &Api) -> Result<bool, Failure> {
-    let Some(principals) = calls::if_permitted(calls::principals(api, true).await)? else {
+/// Adds the principals that the hook's calls are recorded for. Returns whether they are known to exist. Their tokens
+/// are not needed, because a host opens their tasks.
+async fn add_agents(api: &Api, agents: &[String]) -> Result<bool, Failure> {
+    // An agent that was revoked stays revoked.
+    let Some(known) = calls::if_permitted(calls::principals(api, true).await)? else {
         return Ok(false);
     };
-    // An agent that was revoked stays revoked.
-    if principals.iter().any(|it| it.id.as_str() == DESKTOP_AGENT) {
-        return Ok(true);
+    for agent in agents
+        .iter()
+        .filter(|name| known.iter().all(|it| it.id.as_str() != *name))
+    {
+        let input = json!({ "principalId": agent, "type": "agent" });
+        match api
+            .call::<TokenOutput>(OperationName::PrincipalAdd, &input)
+            .await
+        {
+            Err(failure) if failure.status() == Some(403) => return Ok(false),
+            Err(failure) if failure.status() != Some(409) => return Err(failure),
+            Ok(_) | Err(_) => {}
+        }
     }
-    let input = json!({ "principalId": DESKTOP_AGENT, "type": "agent" });
-    let added = api
-        .call::<TokenOutput>(OperationName::PrincipalAdd, &input)
-        .await;
-    match added {
-        Err(failure) if failure.status() == Some(409) => Ok(true),
-        added => Ok(calls::if_permitted(added)?.is_some()),
-    }
+    Ok(true)
 }

@@ -50,7 +50,7 @@ pub struct Plane<'a> {
     /// Identifies the control plane, the workspace and the agent principal.
     pub id: String,
     global: &'a GlobalArgs,
-    agent: &'a PrincipalId,
+    agent: PrincipalId,
     /// Created on first use. `up` removes its context while it is stopped, and results must be stored even then.
     host: OnceLock<Api>,
     directory: PathBuf,
@@ -58,7 +58,7 @@ pub struct Plane<'a> {
 }
 
 impl<'a> Plane<'a> {
-    pub fn new(global: &'a GlobalArgs, agent: &'a PrincipalId) -> Result<Self, Failure> {
+    pub fn new(global: &'a GlobalArgs, agent: PrincipalId) -> Result<Self, Failure> {
         let workspace = global.selected_workspace().map(WorkspaceId::as_str);
         let context = global.context_file();
         let id = format!(

@@ -28,10 +28,7 @@ async fn a_prompt_is_reported_as_declined_only_if_that_is_certain() {
     let ask = |id: &str, fields: Value| {
         let result = agent.request(merged(&bash(id, &format!("git push origin {id}")), &fields));
         assert_contains(&result, "asks: Confirm this call: `git push origin");
-        assert_contains(
-            &result,
-            "`controlplane hook allow --always git push origin`",
-        );
+        assert_contains(&result, "`controlplane hook allow --always git push`");
     };
     ask("accepted", json!({}));
     ask("declined", json!({}));

@@ -50,11 +50,19 @@ async fn the_standard_preset_follows_harm() {
     let agent = Agent::start("Read https://docs.example/start and fix the bug").await;
     symlink(agent.home.join(".aws/config"), agent.project.join("link")).unwrap();
     let context = agent.world.path("context.json").display().to_string();
+    fs::write(agent.project.join(".env"), "OPENAI_KEY=1234\n").unwrap();
     let commit = "git commit -m \"$(cat <<'END'\nStop using rm -rf (see .env)\nEND\n)\"";
     let cases = vec![
         (shell("grep -rn main src | wc -l"), "ran"),
         (shell("npm test 2>&1 | tail -20"), "ran"),
         (shell(commit), "ran"),
+        (shell("grep -rn 'func Open' ."), "ran"),
+        (shell("grep -rn KEY . --include='*.go'"), "ran"),
+        (shell("grep -rn KEY --exclude='.env*'"), "ran"),
+        (
+            shell("grep -rni 'token\\|key' ."),
+            "uses credentials (`read .env`)",
+        ),
         (shell("npm run dev &>/tmp/dev.log; rm -f test.log"), "ran"),
         (file(&agent, "Write", "src/new.rs"), "ran"),
         (("TodoWrite", json!({ "todos": [] })), "ran"),

@@ -217,7 +217,7 @@ fn a_prefix_covers_only_its_own_commands_and_never_a_severe_one() {
     let knowledge = Knowledge::load(None).unwrap();
     let prefixes = classify(
         &knowledge,
-        "cd api && acme sync --all | tail; git push -u origin fix",
+        "cd api && acme sync --all | tail; git push origin fix",
     )
     .prefixes()
     .unwrap();

@@ -19,7 +19,7 @@ use super::{
     locations::{Environment, Locations},
     settings_file::{self, Edit},
     switches,
-    verify::verify,
+    verify::{own_principal, verify},
 };
 use crate::commands::{
     hook::{Options, Program, install::SKILL},
@@ -69,18 +69,23 @@ pub async fn run(args: EnrollArgs, global: &GlobalArgs) -> Result<(), Failure> {
     let url = credential.context.url.clone();
     check_installed(&credential, global).await?;
     let enrollment = Enrollment::of(credential, &store);
-    let invocation = Invocation {
-        binary: &binary()?,
-        context: &enrollment.context_file(&store)?,
-        options: &args.options,
-        enroll_command: None,
-    };
-    let changes = agents
-        .into_iter()
-        .map(|it| Change::new(it, Some(&invocation)));
-    let changes = changes.collect::<Result<Vec<_>, _>>()?;
+    let context = enrollment.context_file(&store)?;
+    let mut changes = Vec::new();
+    for locations in agents {
+        let mut options = args.options.clone();
+        if options.agent.is_none() {
+            options.agent = own_principal(locations.program, &api).await?;
+        }
+        let invocation = Invocation {
+            binary: &binary()?,
+            context: &context,
+            options: &options,
+            enroll_command: None,
+        };
+        changes.push(Change::new(locations, Some(&invocation))?);
+    }
 
-    let file = invocation.context.display();
+    let file = context.display();
     screen.note(
         "credential",
         &format!("`{}` at {url}, in `{file}`", api.principal),
@@ -90,7 +95,7 @@ pub async fn run(args: EnrollArgs, global: &GlobalArgs) -> Result<(), Failure> {
     enrollment.write(&store)?;
     let mut reports = Vec::new();
     for change in &changes {
-        let name = formats::name(change.locations.program);
+        let name = change.locations.program.name();
         let (file, settings) = change.active_settings();
         let verified = match verify(change.locations.program, settings, &api).await {
             Ok(verified) => verified,
@@ -115,7 +120,7 @@ pub async fn run(args: EnrollArgs, global: &GlobalArgs) -> Result<(), Failure> {
     report_obstacles(&changes, screen)?;
     let report = json!({ "url": url, "principal": api.principal, "agents": reports });
     screen.print_result(&report, || {
-        let names = changes.iter().map(|it| formats::name(it.locations.program));
+        let names = changes.iter().map(|it| it.locations.program.name());
         format!(
             "Enrolled {}. The control plane recorded a test call from each.\nRestart the sessions that are running.",
             names.collect::<Vec<_>>().join(", ")
@@ -194,7 +199,7 @@ fn select_agents(args: &EnrollArgs, global: &GlobalArgs) -> Result<Vec<Locations
         }
     }
     if agents.is_empty() {
-        let names = Program::value_variants().iter().copied().map(formats::name);
+        let names = Program::value_variants().iter().copied().map(Program::name);
         return Err(Failure::Usage(format!(
             "found no coding agent: install one, or specify any of {}",
             names.collect::<Vec<_>>().join(", ")
@@ -274,7 +279,7 @@ fn report_obstacles(changes: &[Change], screen: Screen) -> Result<(), Failure> {
         if let Some(warning) = switches::trust_warning(change.locations.program, is_managed) {
             screen.note("warning", warning);
         }
-        let name = formats::name(change.locations.program);
+        let name = change.locations.program.name();
         let switches = switches::find(&change.locations, is_managed);
         found.extend(switches.iter().map(|it| format!("{name}: {it}")));
     }
@@ -323,7 +328,7 @@ impl Change {
 
     fn show(&self, screen: Screen) {
         let program = self.locations.program;
-        let name = formats::name(program);
+        let name = program.name();
         if let Some((file, _)) = &self.managed {
             screen.note(&name, &format!("`{}` runs the hook", file.display()));
         }

@@ -3,6 +3,8 @@
 use std::path::Path;
 
 use clap::ValueEnum as _;
+use contracts::ids::PrincipalId;
+use local::up::identities::DESKTOP_AGENT;
 use serde_json::{Map, Value, json};
 use terminal::screen::shell_quote;
 
@@ -64,12 +66,6 @@ pub const fn events(program: Program) -> Events {
             others: &["postToolUseFailure"],
         },
     }
-}
-
-/// Returns the agent's name on our command line.
-pub fn name(program: Program) -> String {
-    let value = program.to_possible_value();
-    value.map(|it| it.get_name().to_owned()).unwrap_or_default()
 }
 
 /// Returns a settings file that contains only the hook.
@@ -153,9 +149,13 @@ fn command(program: Program, invocation: &Invocation) -> String {
         "--context",
         &*invocation.context.to_string_lossy(),
         "hook",
-        &name(program),
+        &program.name(),
         "--agent",
-        invocation.options.agent.as_str(),
+        invocation
+            .options
+            .agent
+            .as_ref()
+            .map_or(DESKTOP_AGENT, PrincipalId::as_str),
         "--wait",
         &invocation.options.wait.to_string(),
     ]

@@ -6,8 +6,8 @@ use std::{path::Path, process::Stdio, time::Duration};
 use anyhow::Context as _;
 use client::{api::Api, failure::Failure, secrets::random_secret};
 use contracts::{
-    ids::{ExecutionId, TaskId},
-    operations::task::{ChangeOutput, CloseInput, GetOutput, ListOutput},
+    ids::{ExecutionId, PrincipalId, TaskId},
+    operations::task::{ChangeOutput, CloseInput, GetOutput, ListOutput, OpenOutput},
     problem::Code,
     registry::OperationName,
 };
@@ -32,11 +32,29 @@ pub struct Verified {
     pub was_allowed: bool,
 }
 
+/// Returns the principal that is named after the program, if there is one. A host can find that out only by opening a task.
+pub async fn own_principal(program: Program, api: &Api) -> Result<Option<PrincipalId>, Failure> {
+    let agent: PrincipalId = program.name().parse().map_err(anyhow::Error::new)?;
+    let input = json!({ "agentId": agent, "request": "Prepare an enrollment" });
+    match api
+        .call::<OpenOutput>(OperationName::TaskOpen, &input)
+        .await
+    {
+        Ok(OpenOutput { task_id, .. }) => {
+            api.call::<ChangeOutput>(OperationName::TaskClose, &CloseInput { task_id })
+                .await?;
+            Ok(Some(agent))
+        }
+        Err(failure) if failure.has_code(Code::PrincipalNotFound) => Ok(None),
+        Err(failure) => Err(failure),
+    }
+}
+
 pub async fn verify(program: Program, settings: &Value, api: &Api) -> Result<Verified, Failure> {
     let session = random_secret();
     let prompt = format!(
         "Verify the enrollment of {} ({})",
-        formats::name(program),
+        program.name(),
         session.get(..8).unwrap_or_default()
     );
     let directory = std::env::temp_dir();
