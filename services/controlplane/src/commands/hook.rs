@@ -101,6 +101,11 @@ pub enum Program {
 }
 
 impl Program {
+    /// Returns whether the agent also runs the hook in the settings of Claude Code.
+    const fn runs_two_hooks(self) -> bool {
+        matches!(self, Self::Cursor | Self::Copilot)
+    }
+
     /// Returns the agent's name on our command line, which is also that of its principal.
     fn name(self) -> String {
         let value = clap::ValueEnum::to_possible_value(&self);
@@ -119,6 +124,19 @@ pub struct Options {
 }
 
 impl Options {
+    /// If the principal is named after the program whose settings ran the hook, another sender's calls get its own name.
+    fn for_sender(&self, configured: Program, sender: Program) -> Self {
+        let mut options = self.clone();
+        if self
+            .agent
+            .as_ref()
+            .is_some_and(|it| it.as_str() == configured.name())
+        {
+            options.agent = sender.name().parse().ok();
+        }
+        options
+    }
+
     /// Returns the time within which the hook responds. The agent's timeout must be longer.
     fn deadline(&self) -> Duration {
         Duration::from_secs(self.wait) + GRACE
@@ -173,7 +191,12 @@ async fn handle(
         Err(problem) => return answer::block(program, &invalid_event(&problem), screen),
     };
     event.enforces_prompts &= has_user;
-    let answer = async { Gate::new(options, global, &event)?.answer(configured).await };
+    let options = options.for_sender(configured, program);
+    let answer = async {
+        Gate::new(&options, global, &event)?
+            .answer(configured)
+            .await
+    };
     match answer.await {
         Ok(answer) => {
             answer.print(program, &event.kind);

@@ -61,7 +61,7 @@ impl Confirmations {
     pub fn new(global: &GlobalArgs) -> Result<Self, Failure> {
         Ok(Self {
             directory: paths::configuration_directory(global)?.join("hook-confirmations"),
-            home: global.home().map(Path::to_owned),
+            home: global.home().map(paths::real_path),
         })
     }
 

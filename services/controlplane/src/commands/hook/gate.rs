@@ -43,7 +43,7 @@ impl<'a> Gate<'a> {
             Some(agent) => agent.clone(),
             None => DESKTOP_AGENT.parse().map_err(anyhow::Error::new)?,
         };
-        let plane = Plane::new(global, agent)?;
+        let plane = Plane::new(global, agent, event.program)?;
         let root = global.context_store()?.hook_sessions();
         let files = SessionFiles::open(&root, &plane.id, &event.session_id)?;
         Ok(Self {
@@ -78,7 +78,7 @@ impl<'a> Gate<'a> {
     }
 
     async fn handle_once(&self, configured: Program) -> Result<Answer, Failure> {
-        if !matches!(self.event.program, Program::Cursor | Program::Copilot) {
+        if !self.event.program.runs_two_hooks() {
             return self.handle().await;
         }
         let kind = &self.event.kind;

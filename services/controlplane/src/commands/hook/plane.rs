@@ -27,7 +27,7 @@ use terminal::session::GlobalArgs;
 use tokio::time::Instant;
 
 use super::{
-    files,
+    Program, files,
     install::{POLICY_FILE, SKILL},
     paths,
     session::SessionTask,
@@ -58,11 +58,21 @@ pub struct Plane<'a> {
 }
 
 impl<'a> Plane<'a> {
-    pub fn new(global: &'a GlobalArgs, agent: PrincipalId) -> Result<Self, Failure> {
+    pub fn new(
+        global: &'a GlobalArgs,
+        agent: PrincipalId,
+        program: Program,
+    ) -> Result<Self, Failure> {
         let workspace = global.selected_workspace().map(WorkspaceId::as_str);
         let context = global.context_file();
+        // Both hooks must find the same session, even if their settings specify different principals.
+        let owner = if program.runs_two_hooks() {
+            program.name()
+        } else {
+            agent.to_string()
+        };
         let id = format!(
-            "{}\n{}\n{agent}",
+            "{}\n{}\n{owner}",
             context.display(),
             workspace.unwrap_or_default()
         );

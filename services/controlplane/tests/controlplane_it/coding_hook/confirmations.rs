@@ -87,7 +87,7 @@ async fn a_prompt_is_reported_as_declined_only_if_that_is_certain() {
         .exits(2)
         .stderr_has("is not a project");
     agent
-        .allow(&agent.home, &["--always", "git", "push", "origin"])
+        .allow(&agent.home, &["--always", "git", "push"])
         .exits(0)
         .stdout_has("my project");
     assert_eq!(agent.shell("git push origin last"), "ran");
