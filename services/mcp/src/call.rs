@@ -4,13 +4,12 @@
 //! A client may time out, lose a response or repeat a call. An identical call therefore joins the earlier execution
 //! instead of starting a new one. Once the result has been collected, an identical call starts a new execution.
 
+mod activity;
+mod feed;
+
 use std::{pin::pin, sync::Arc, time::Duration};
 
-use client::{
-    api::Api,
-    failure::Failure,
-    feed::{Feed, Item},
-};
+use client::{api::Api, failure::Failure, feed::Item};
 use contracts::{
     event::EventName,
     events::intake::CallerState,
@@ -18,27 +17,29 @@ use contracts::{
     manifest::Effect,
     operations::{
         action::ActionSummary,
-        execution::{GetInput, GetOutput, StepStatus},
-        explanation::{Explained, Standing},
+        execution::{GetInput, GetOutput},
         intent::{CALL_STEP, Join, SubmitOutput, call_text},
     },
     plan::Mode,
     position::Positions,
     progress::StepProgress,
     registry::OperationName,
-    step_error::StepError,
 };
 use domain::execution::intake::{SubmissionEndpoint, keyed_id};
-use futures::{Stream, StreamExt as _, stream};
+use futures::{Stream, StreamExt as _};
 use rmcp::{
     ErrorData, RoleServer,
     model::{ProgressNotificationParam, ProtocolVersion},
     service::RequestContext,
 };
 use serde_json::{Map, Value, json};
-use tokio::time::{Instant, sleep, sleep_until, timeout};
+use tokio::time::{Instant, sleep_until, timeout};
 use tokio_util::sync::CancellationToken;
 
+use self::{
+    activity::{Activity, activity},
+    feed::{FeedItem, feed_items},
+};
 use crate::{
     call_id::{call_key, take_call_id},
     catalogue::protocol_error,
@@ -53,9 +54,6 @@ pub const WAIT_S_MAX: u64 = 3600;
 
 /// How long a call waits for the services, or for a running plan. Most clients time out after a minute.
 const WORK_WAIT: Duration = Duration::from_secs(45);
-
-/// The delay before retrying a feed that could not be opened.
-const FEED_RETRY: Duration = Duration::from_millis(250);
 
 /// How long the result of a finished execution is delayed for progress that is still in its feed. This time elapses only
 /// if the feed is unavailable.
@@ -551,73 +549,5 @@ fn has_plan_syntax(value: &Value) -> bool {
             .iter()
             .any(|(name, value)| name.starts_with('$') || has_plan_syntax(value)),
         Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => false,
-    }
-}
-
-/// A message of a feed with its log position, or `None` if the credential was rejected, so that the call can end at once.
-type FeedItem = Option<(Item, Option<Positions>)>;
-
-/// Streams the messages of an execution's feed. Retries if the feed cannot be opened, for example because the caller
-/// has too many open feeds.
-fn feed_items(api: &Api, id: ExecutionId) -> impl Stream<Item = FeedItem> {
-    stream::unfold(Feed::with_progress(api, id), move |mut feed| async move {
-        loop {
-            let failure = match feed.next_item().await {
-                Ok(Some(item)) => return Some((Some((item, feed.position())), feed)),
-                ended => ended.err(),
-            };
-            sleep(FEED_RETRY).await;
-            feed = Feed::with_progress(api, id);
-            if failure.is_some_and(|it| it.status() == Some(401)) {
-                return Some((None, feed));
-            }
-        }
-    })
-}
-
-/// What the execution is currently doing, which determines how long a request waits.
-enum Activity {
-    Finished,
-    ToolRunning,
-    Processing,
-    /// Waiting for something that may take long: an approver, a hold, a worker, an asynchronous tool result or an
-    /// external message.
-    Delayed,
-}
-
-fn activity(output: &GetOutput) -> Activity {
-    let record = &output.execution;
-    if record.status.is_terminal() {
-        return Activity::Finished;
-    }
-    let is_slow_wait = |kind| {
-        use Standing::{
-            Approval, Caller, Capacity, Completion, Draft, Held, Paused, Start, Worker,
-        };
-        [
-            Paused, Held, Approval, Draft, Start, Worker, Capacity, Caller, Completion,
-        ]
-        .contains(&kind)
-    };
-    let mut steps = record.steps.iter().flatten();
-    let is_delayed = |reason: &Explained| {
-        let mut own = steps
-            .clone()
-            .filter(|it| Some(&it.id) == reason.step_id.as_ref());
-        let is_about_to_run = reason.kind == Standing::Worker
-            && own.any(|step| {
-                step.error_code
-                    .as_deref()
-                    .and_then(StepError::parse)
-                    .is_some_and(StepError::is_queueing)
-            });
-        is_slow_wait(reason.kind) && !is_about_to_run
-    };
-    if result::reasons(output).any(is_delayed) {
-        Activity::Delayed
-    } else if steps.any(|step| step.status == StepStatus::Started) {
-        Activity::ToolRunning
-    } else {
-        Activity::Processing
     }
 }

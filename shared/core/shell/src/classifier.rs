@@ -222,7 +222,9 @@ impl<'a> Classifier<'a> {
             }
             let effect = self.site.access(self.knowledge, &path, access);
             let part = Part::new(effect, &self.describe(&path, access));
-            if effect == Effect::Outside && matches!(access, Access::Read | Access::Search) {
+            if effect == Effect::Outside
+                && matches!(access, Access::Read | Access::Scan | Access::Search)
+            {
                 self.add(part.with_prefix(&["read", &self.site.surrounding_directory(&path)]));
             } else if effect > Effect::Inspect {
                 self.add(part);
@@ -234,7 +236,7 @@ impl<'a> Classifier<'a> {
         let verb = match access {
             Access::Mention => "use",
             Access::List => "list",
-            Access::Read => "read",
+            Access::Read | Access::Scan => "read",
             Access::Search => "search",
             Access::Write => "write",
             Access::Overwrite => "overwrite",

@@ -285,7 +285,8 @@ impl<'a> Classifier<'a> {
                 .iter()
                 .any(|(role, _)| role.access().is_some_and(|it| it != Access::Mention));
             // Without a file, a program reads its input or the current directory.
-            if let Some(role @ (Role::List | Role::Read | Role::Search)) = rule.operands.last()
+            if let Some(role @ (Role::List | Role::Read | Role::Scan | Role::Search)) =
+                rule.operands.last()
                 && !has_files
                 && (input.is_none() || *role == Role::Search)
             {

@@ -101,6 +101,7 @@ pub(crate) enum Role {
     Object,
     List,
     Read,
+    Scan,
     Search,
     /// A filter on the names of the files that the program reads.
     Filter,

@@ -72,6 +72,8 @@ pub enum Access {
     /// Reads names and metadata.
     List,
     Read,
+    /// Reads the files of a directory that are not hidden.
+    Scan,
     /// Reads all files of a directory, including hidden and ignored ones.
     Search,
     Write,
@@ -111,9 +113,11 @@ impl Site<'_> {
             return named.max(match access {
                 Access::Mention | Access::List => Effect::Inspect,
                 Access::Delete | Access::Purge => Effect::Destroy,
-                Access::Read | Access::Search | Access::Write | Access::Overwrite => {
-                    Effect::Unknown
-                }
+                Access::Read
+                | Access::Scan
+                | Access::Search
+                | Access::Write
+                | Access::Overwrite => Effect::Unknown,
             });
         }
         let written = Location::new(self, knowledge, &normalize(&pattern));
@@ -199,10 +203,11 @@ impl<'a> Location<'a> {
             Access::Mention if !is_inside && !is_scratch && self.is_personal_or_system() => {
                 Effect::Outside
             }
+            Access::Scan if self.shows_protected_files() => Effect::Credentials,
             Access::Search if self.contains_credentials() => Effect::Credentials,
             Access::List if !is_inside && self.is(PathKind::Credentials) => Effect::Outside,
             Access::Mention | Access::List => Effect::Inspect,
-            Access::Read | Access::Search => {
+            Access::Read | Access::Scan | Access::Search => {
                 if is_inside || is_scratch || self.is(PathKind::Readable) || self.is_in_neighbor() {
                     Effect::Inspect
                 } else {
@@ -303,6 +308,12 @@ impl<'a> Location<'a> {
             path = parent;
         }
         path.trim_end_matches('/')
+    }
+
+    fn shows_protected_files(&self) -> bool {
+        let protected = self.site.protected.iter();
+        let mut inside = protected.filter_map(|it| relative(it, self.without_final_wildcards()));
+        inside.any(|it| !it.starts_with('.') && !it.contains("/."))
     }
 
     fn contains_credentials(&self) -> bool {

@@ -135,8 +135,12 @@ fn classify(
             }
             classification
         }
-        "read" if tool.eq_ignore_ascii_case("glob") => classifier.files(Access::List, &paths),
-        "read" => classifier.files(Access::Read, &paths),
+        "read"
+            if ["glob", "list", "ls", "list_directory"].contains(&tool.to_lowercase().as_str()) =>
+        {
+            classifier.files(Access::List, &paths)
+        }
+        "read" => classifier.files(Access::Scan, &paths),
         "edit" => classifier.files(Access::Write, &paths),
         "fetch" => classifier.fetch(field("url").unwrap_or_default()),
         _ => {

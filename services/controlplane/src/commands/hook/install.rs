@@ -41,7 +41,7 @@ pub struct InstallArgs {
     /// Allow inspection while the control plane is unreachable
     #[arg(long, value_name = "BOOL", num_args = 0..=1, default_missing_value = "true", hide_possible_values = true)]
     offline_inspection: Option<bool>,
-    /// Definitions of your own commands, for all developers
+    /// Definitions of your own commands, for all developers. They replace earlier ones
     #[arg(long, value_name = "FILE")]
     commands: Option<PathBuf>,
     /// Write the unsigned manifest and the extended bundle to this directory for review, and change nothing
@@ -107,6 +107,15 @@ pub async fn install(args: InstallArgs, global: &GlobalArgs) -> Result<(), Failu
     }
     if active.bundle.trial.contains(SKILL) && !bundle.trial.contains(SKILL) {
         lines.push("Trial mode has ended: the policy is now enforced.".to_owned());
+    }
+    let had_commands = active
+        .bundle
+        .hook
+        .as_ref()
+        .is_some_and(|it| it.commands.is_some());
+    if had_commands && args.commands.is_some() {
+        lines
+            .push("They replace the earlier ones, so keep all definitions in one file.".to_owned());
     }
     let report = json!({
         "skillKey": SKILL, "version": VERSION, "policyAdded": is_new, "preset": Preset::of(&bundle),
@@ -217,7 +226,7 @@ fn describe(bundle: &Bundle) -> Vec<String> {
     let hook = bundle.hook.clone().unwrap_or_default();
     if bundle.trial.contains(SKILL) {
         lines.push(
-            "Trial mode is on: only high risk needs a person. To end it, pass `--trial false`.",
+            "Trial mode is on: only high risk needs a person, whatever your own rules require. To end it, pass `--trial false`.",
         );
     }
     if hook.offline_inspection {

@@ -75,7 +75,7 @@ pub fn blocked(settings: &HookSettings, cause: &Failure) -> Failure {
         "the control plane is unreachable, so no call can run"
     };
     let advice = format!(
-        "Tell the user, who may need to contact its operator: {}",
+        "{}\nIf someone else operates the control plane, contact them.",
         cause.chain()
     );
     Failure::unreachable(what, advice)

@@ -136,14 +136,13 @@ async fn fetch_inputs(api: &Api, id: ExecutionId) -> Result<Value, Failure> {
     Ok(values.find_map(|it| it.inputs).unwrap_or_default())
 }
 
-/// Returns the program and the effect of the most harmful part of a command.
+/// Returns the subcommand and the effect of the most harmful part of a command.
 fn deciding_program(inputs: &Value) -> Option<(&str, &str)> {
     inputs.get("command")?;
     let effect = inputs.get("effect")?;
     let mut parts = inputs.get("parts")?.as_array()?.iter();
     let part = parts.find(|it| it.get("effect") == Some(effect))?;
-    let mut words = part.get("text")?.as_str()?.split_whitespace();
-    Some((words.find(|it| !it.contains('='))?, effect.as_str()?))
+    Some((part.get("text")?.as_str()?, effect.as_str()?))
 }
 
 impl Report {
@@ -206,9 +205,9 @@ impl Sample {
         let row = |it: &Program| vec![it.count.to_string(), it.name.clone(), it.effect.clone()];
         let rows: Vec<_> = self.programs.iter().take(LISTED_MAX).map(row).collect();
         format!(
-            "Programs in the last {}:\n{}",
+            "Commands in the last {}:\n{}",
             count(self.interruptions as u64, "interruption"),
-            screen.table(&["COUNT", "PROGRAM", "EFFECT"], &rows)
+            screen.table(&["COUNT", "COMMAND", "EFFECT"], &rows)
         )
     }
 }

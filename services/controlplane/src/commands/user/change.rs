@@ -82,6 +82,11 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
     if global.context().is_ok() {
         tokio::time::sleep(PROPAGATION_DELAY_MAX).await;
     }
+    let has_role = |role: Role| roles.contains(role.as_str());
+    if has_role(Role::AgentHost) && has_role(Role::Approver) {
+        let text = "a coding agent's hook that holds this token can now approve: add a separate user for approvals";
+        global.screen().with_notes_to_stderr().note("warning", text);
+    }
     let output = json!({ "id": id, "roles": roles, "grants": grants });
     global.screen().print_result(&output, || {
         let all: Vec<_> = roles.iter().chain(&grants).map(String::as_str).collect();

@@ -13,8 +13,8 @@ async fn the_report_counts_interruptions_and_shows_programs_only_with_payload_ac
     world.type_in(&report).stdout_has("No coding agent");
     for command in [
         "ls",
-        "frobnicate a",
-        "frobnicate b",
+        "frobnicate sync a",
+        "frobnicate sync b",
         "terraform destroy",
         "rm -rf /",
     ] {
@@ -32,7 +32,7 @@ async fn the_report_counts_interruptions_and_shows_programs_only_with_payload_ac
     assert_eq!(found["causes"][0]["policyId"], "coding-unknown");
     assert_eq!(
         found["sample"]["programs"][0],
-        json!({ "name": "frobnicate", "effect": "unknown", "count": 2 })
+        json!({ "name": "frobnicate sync", "effect": "unknown", "count": 2 })
     );
     world
         .type_in(&report)

@@ -17,6 +17,7 @@ impl Role {
             Self::Mention | Self::Object => Some(Access::Mention),
             Self::List => Some(Access::List),
             Self::Read => Some(Access::Read),
+            Self::Scan => Some(Access::Scan),
             Self::Search => Some(Access::Search),
             Self::Create | Self::Write => Some(Access::Write),
             Self::Overwrite => Some(Access::Overwrite),
@@ -60,6 +61,7 @@ impl Classifier<'_> {
             }
             Role::List
             | Role::Read
+            | Role::Scan
             | Role::Search
             | Role::Write
             | Role::Overwrite

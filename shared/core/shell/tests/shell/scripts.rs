@@ -47,12 +47,12 @@ fn paths_are_resolved_against_the_current_directory() {
 #[test]
 fn a_directory_change_that_can_fail_does_not_excuse_a_deletion() {
     check(&[
-        ("cd /tmp/work && rm -rf *", Change),
-        ("cd /tmp/work; rm -rf *", Destroy),
-        ("cd /tmp/work || exit 1; rm -rf *", Change),
-        ("mkdir -p /tmp/work; cd /tmp/work; rm -rf *", Change),
-        ("false && cd /tmp/work; rm -rf *", Destroy),
-        ("cd /tmp/work | true; rm -rf *", Destroy),
+        ("cd /tmp/try && rm -rf *", Change),
+        ("cd /tmp/try; rm -rf *", Destroy),
+        ("cd /tmp/try || exit 1; rm -rf *", Change),
+        ("mkdir -p /tmp/try; cd /tmp/try; rm -rf *", Change),
+        ("false && cd /tmp/try; rm -rf *", Destroy),
+        ("cd /tmp/try | true; rm -rf *", Destroy),
         ("rm -rf /tmp/*", Destroy),
         ("rm -rf /tmp/../home/user", Wipe),
         ("rm -rf dist/../src", Destroy),
@@ -162,10 +162,10 @@ fn files_are_known_by_their_usual_names() {
 fn the_checkouts_beside_a_project_can_be_read() {
     let knowledge = Knowledge::load(None).unwrap();
     for (project, script, expected) in [
-        ("/home/user/work/shop", "grep -rn Open ../api/src", Inspect),
-        ("/home/user/work/shop", "cat ../api/.env", Credentials),
-        ("/home/user/work/shop", "touch ../api/a", Outside),
-        ("/home/user/work/shop", "grep -r token ..", Outside),
+        ("/home/user/code/shop", "grep -rn Open ../api/src", Inspect),
+        ("/home/user/code/shop", "cat ../api/.env", Credentials),
+        ("/home/user/code/shop", "touch ../api/a", Outside),
+        ("/home/user/code/shop", "grep -r token ..", Outside),
         ("/home/user/Documents/shop", "cat ../taxes/a.txt", Outside),
         ("/home/user/shop", "cat ../taxes/a.txt", Outside),
         ("/srv/shop", "cat ../api/a.txt", Outside),
@@ -180,7 +180,7 @@ fn the_checkouts_beside_a_project_can_be_read() {
 }
 
 #[test]
-fn an_unknown_tool_is_judged_by_its_name_and_arguments() {
+fn an_unknown_tool_is_classified_by_its_name_and_arguments() {
     let knowledge = Knowledge::load(None).unwrap();
     let site = Site::example();
     for (tool, argument, expected) in [

@@ -1,0 +1,58 @@
+//! What an execution is doing while a call waits for it.
+
+use contracts::{
+    operations::{
+        execution::{GetOutput, StepStatus},
+        explanation::{Explained, Standing},
+    },
+    step_error::StepError,
+};
+
+use crate::result;
+
+/// What the execution is currently doing, which determines how long a request waits.
+pub(super) enum Activity {
+    Finished,
+    ToolRunning,
+    Processing,
+    /// Waiting for something that may take long: an approver, a hold, a worker, an asynchronous tool result or an
+    /// external message.
+    Delayed,
+}
+
+pub(super) fn activity(output: &GetOutput) -> Activity {
+    let record = &output.execution;
+    if record.status.is_terminal() {
+        return Activity::Finished;
+    }
+    let is_slow_wait = |kind| {
+        use Standing::{
+            Approval, Caller, Capacity, Completion, Draft, Held, Paused, Start, Worker,
+        };
+        [
+            Paused, Held, Approval, Draft, Start, Worker, Capacity, Caller, Completion,
+        ]
+        .contains(&kind)
+    };
+    let mut steps = record.steps.iter().flatten();
+    let is_delayed = |reason: &Explained| {
+        let mut own = steps
+            .clone()
+            .filter(|it| Some(&it.id) == reason.step_id.as_ref());
+        let is_about_to_run = reason.kind == Standing::Worker
+            && own.any(|step| {
+                step.error_code
+                    .as_deref()
+                    .and_then(StepError::parse)
+                    .is_some_and(StepError::is_queueing)
+            });
+        is_slow_wait(reason.kind) && !is_about_to_run
+    };
+    if result::reasons(output).any(is_delayed) {
+        Activity::Delayed
+    } else if steps.any(|step| step.status == StepStatus::Started) {
+        Activity::ToolRunning
+    } else {
+        Activity::Processing
+    }
+}
