@@ -2,12 +2,13 @@
 //! `mcp` and `bench`.
 //!
 //! * [`commands`]: one module per command. No command imports another.
-//! * [`arguments`]: argument parsers that several commands share
+//! * [`arguments`], [`access`]: arguments that several commands share
 //! * [`bundle_files`], [`manifests`], [`offline_files`]: the files that several commands read or write
 //! * [`base_version`]: the version that exported files are based on
 //! * `help`: the list of commands; `prefixes`: shortened execution IDs
 //! * [`output`]: output that several commands share
 
+pub mod access;
 pub mod arguments;
 pub mod base_version;
 pub mod bundle_files;

@@ -21,9 +21,9 @@ use super::{
     switches,
     verify::{own_principal, verify},
 };
-use crate::commands::{
-    hook::{Options, Program, install::SKILL},
-    login::Access,
+use crate::{
+    access::Access,
+    commands::hook::{Options, Program, install::SKILL},
 };
 
 #[derive(Debug, clap::Args)]
