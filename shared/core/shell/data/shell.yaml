@@ -194,6 +194,12 @@ rules:
     last: write
     examples: [cp a.txt b.txt]
 
+  # Anything in a temporary directory can be deleted without a person.
+  - effect: outside
+    commands: ["mv ... /tmp|/tmp/*|/var/tmp|/var/tmp/*|/private/tmp* $"]
+    operands: [write]
+    examples: [mv src /tmp/ && rm -rf /tmp/src, 'mv src "$(mktemp -d)"']
+
   - effect: change
     commands: [mv|touch|rmdir|gzip|gunzip|bzip2|xz|zstd|dos2unix|patch]
     operands: [write]
