@@ -15,6 +15,10 @@ const USER_AGENT: &str = concat!("control-plane/", env!("CARGO_PKG_VERSION"));
 /// The combined timeout for name resolution, the proxy connection and the TLS handshake.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
+/// How long an unused connection is kept. Common servers close theirs after 2 to 5 s. A request that is sent at that
+/// moment is lost, and its outcome is unknown.
+const IDLE_MAX: Duration = Duration::from_secs(1);
+
 /// Client settings. By default, proxies are read from the environment and private addresses are rejected.
 #[derive(Clone)]
 pub struct Options {
@@ -92,6 +96,7 @@ impl Options {
         let mut builder = Client::builder()
             .user_agent(USER_AGENT)
             .connect_timeout(CONNECT_TIMEOUT)
+            .pool_idle_timeout(IDLE_MAX)
             .redirect(redirect::Policy::none())
             .proxy(Proxy::custom(route));
         if !self.allow_private {

@@ -7,6 +7,8 @@
 
 #[path = "outbound_it/address.rs"]
 mod address;
+#[path = "outbound_it/idle.rs"]
+mod idle;
 #[path = "outbound_it/oauth.rs"]
 mod oauth;
 #[path = "outbound_it/proxy.rs"]

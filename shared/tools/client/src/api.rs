@@ -137,10 +137,6 @@ pub const SIGN_IN_LINKS: &str = "/sign-in-links";
 /// The request timeout. The server may wait 10 s for a command's outcome before it reports the command as pending.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// How long an unused connection is kept. Servers close it after 20 s, and the provided ingress after 4 s. A client that
-/// is blocked in a prompt does not notice that, and would lose its next request.
-const IDLE_MAX: Duration = Duration::from_secs(3);
-
 /// The transport used to call operations.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, clap::ValueEnum)]
 pub enum ApiTransport {
@@ -294,11 +290,7 @@ pub fn client_at(url: &str, tls: Tls) -> Result<reqwest::Client, Failure> {
     } else {
         Tls::default()
     };
-    let build = |builder: reqwest::ClientBuilder| {
-        let builder = builder.pool_idle_timeout(IDLE_MAX);
-        builder.build().map_err(SetupError::Client)
-    };
-    match Options::unguarded(tls).builder(&parsed).and_then(build) {
+    match Options::unguarded(tls).client(&parsed) {
         Ok(client) => Ok(client),
         Err(error @ SetupError::Client(_)) => Err(Failure::Other(error.into())),
         Err(error) => Err(Failure::Usage(error.to_string())),
@@ -355,45 +347,4 @@ fn unreachable_error(url: &str, error: reqwest::Error) -> Failure {
         format!("the connection to `{url}` was interrupted")
     };
     Failure::unreachable(message, cause)
-}
-
-#[cfg(test)]
-mod tests {
-    use std::{
-        io::{BufRead as _, BufReader, Write as _},
-        net::TcpListener,
-        thread,
-    };
-
-    use super::{IDLE_MAX, client};
-
-    /// Starts a server that responds with the number of the request's connection.
-    fn serve() -> String {
-        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-        let url = format!("http://{}", listener.local_addr().unwrap());
-        thread::spawn(move || {
-            for (number, stream) in listener.incoming().flatten().enumerate() {
-                thread::spawn(move || {
-                    let lines = BufReader::new(&stream).lines().map_while(Result::ok);
-                    let response = format!("HTTP/1.1 200 OK\r\nContent-Length: 1\r\n\r\n{number}");
-                    for _ in lines.filter(String::is_empty) {
-                        (&stream).write_all(response.as_bytes()).unwrap();
-                    }
-                });
-            }
-        });
-        url
-    }
-
-    #[tokio::test]
-    async fn a_connection_that_the_server_may_have_closed_is_not_reused() {
-        let url = serve();
-        let client = client().unwrap();
-        let connection = async || client.get(&url).send().await.unwrap().text().await.unwrap();
-        assert_eq!(connection().await, "0");
-        tokio::time::pause();
-        tokio::time::advance(IDLE_MAX * 2).await;
-        tokio::time::resume();
-        assert_eq!(connection().await, "1");
-    }
 }
