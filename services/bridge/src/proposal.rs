@@ -2,7 +2,9 @@
 //! effects and risks, and signs the manifests.
 //!
 //! * `classification`: detects likely payments and deletions, and reads that can exfiltrate data
-//! * `amounts`: finds the money fields of a payment; `shape`, `words`: the schemas and names that both inspect
+//! * `amounts`: finds the money fields of a payment; `words`: splits the names that the heuristics inspect
+//! * `targets`: finds the inputs that select what a call acts on; `purpose`: interprets a tool's verbs
+//! * `assumptions`: recognizes reads on servers without hints; `functions`: applies the heuristics to functions
 //! * `access`: maps credentials to a server's security schemes
 //! * `revision`, `merging`: preserve the reviewer's edits from the previous import
 //! * `renaming`, `earlier_versions`: keep action names and earlier skill versions across imports
@@ -10,14 +12,17 @@
 
 mod access;
 mod amounts;
+mod assumptions;
 mod classification;
 mod earlier_versions;
+mod functions;
 mod merging;
 pub(crate) mod named_currency;
+mod purpose;
 mod renaming;
 mod revision;
-mod shape;
 mod splitting;
+mod targets;
 mod words;
 
 use std::collections::BTreeMap;
@@ -36,11 +41,13 @@ use serde_json::Value;
 
 pub use self::{
     access::{Access, ConfiguredServer, OAuthClient, Scheme},
-    classification::{classify, may_handle_secrets},
+    classification::{classify, may_handle_secrets, protect},
+    functions::{complete_function, complete_functions},
     merging::Change,
     renaming::keep_names,
     revision::{PreviousImport, Revision, RevisionError, Snapshot, revise},
     splitting::Size,
+    targets::{propose_targets, update_targets},
 };
 use crate::file::{BridgeFile, BridgedSkill, Tools};
 

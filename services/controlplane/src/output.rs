@@ -7,6 +7,7 @@ pub mod bundle_findings;
 pub mod call;
 pub mod execution;
 pub mod policy_references;
+pub mod protection;
 pub mod rules;
 pub mod simulation;
 pub mod watch;

@@ -98,6 +98,9 @@ pub struct Tool {
     /// A bridge file that `skill import` wrote. Its manifests must be next to it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub imported: Option<PathBuf>,
+    /// Separates this source's data from that of the others, so that their writes do not end the trust in its results.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub store: Option<String>,
     /// Corrections to what the source declares, by tool.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub overrides: BTreeMap<ActionName, Override>,
@@ -125,6 +128,10 @@ pub struct Override {
     pub labels: Option<Vec<String>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub amount: Option<AmountPointer>,
+    /// Corrects the proposed targets. Maps an input, such as `bcc` or `message.to`, to `recipient`, `account`, `url`,
+    /// `path`, `id`, `links` or `none`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub targets: Option<BTreeMap<String, String>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub sensitive_inputs: Option<FieldKinds>,
     #[serde(skip_serializing_if = "Option::is_none")]

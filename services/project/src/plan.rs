@@ -29,7 +29,10 @@ use crate::{
     people::People,
     record::{Record, RecordedTool},
     source::{Problem, alternatives},
-    tools::skills::Skills,
+    tools::{
+        review::{self, Protection},
+        skills::Skills,
+    },
     workspace::{Location, Workspace},
 };
 
@@ -98,7 +101,10 @@ impl Plan {
             .chain(report.bypasses)
             .map(|it| project.source.describe(&it));
         let mut plan = Self {
-            warnings: warnings.chain(report.warnings).collect(),
+            warnings: warnings
+                .chain(report.warnings)
+                .chain(tool_warnings(project, &tools, &skills))
+                .collect(),
             rows: report.rows,
             ineffective: Vec::new(),
             changes: Vec::new(),
@@ -133,6 +139,13 @@ impl Plan {
         Ok(plan)
     }
 
+    pub fn protection(&self) -> Vec<Protection> {
+        let manifests = self.tools.values().flat_map(|it| &it.manifests);
+        manifests
+            .map(|it| Protection::of(it, &self.bundle.tasks))
+            .collect()
+    }
+
     pub fn needs_confirmation(&self) -> bool {
         self.changes.iter().any(|it| it.needs_confirmation)
     }
@@ -142,6 +155,21 @@ impl Plan {
 pub(crate) fn is_reloaded(project: &Project, workspace: &Workspace, name: &SkillKey) -> bool {
     let tool = project.file.tools.get(name);
     workspace.location == Location::Local && tool.is_some_and(|it| it.functions.is_some())
+}
+
+fn tool_warnings(
+    project: &Project,
+    tools: &BTreeMap<SkillKey, Skills>,
+    known: &[Skill],
+) -> Vec<String> {
+    let actions = known.iter().flat_map(|it| &it.actions);
+    let listed: Vec<_> = actions.map(|it| it.listed.clone()).collect();
+    let manifests = tools.values().flat_map(|it| &it.manifests);
+    let in_bundle = offline::references::unmatched_marks(&project.cedar, &listed);
+    manifests
+        .flat_map(review::warning_lines)
+        .chain(in_bundle)
+        .collect()
 }
 
 fn collect<T>(results: impl Iterator<Item = Result<T, Problem>>) -> Result<Vec<T>, Vec<Problem>> {
@@ -161,7 +189,7 @@ fn collect<T>(results: impl Iterator<Item = Result<T, Problem>>) -> Result<Vec<T
 }
 
 /// Returns the project's skills, and those in the workspace that the file does not manage.
-fn known_skills(
+pub(crate) fn known_skills(
     project: &Project,
     tools: &BTreeMap<SkillKey, Skills>,
     workspace: &Workspace,

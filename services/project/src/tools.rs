@@ -2,10 +2,14 @@
 //!
 //! * `command`: the process of an MCP server, and the directories that it uses
 //! * [`discovery`]: lists a server's actions
+//! * `overrides`: applies the file's corrections to an action
+//! * [`review`]: targets, assumptions and suspicious descriptions
 //! * [`skills`]: the manifests and the bridge file of pinned actions
 
 mod command;
 pub mod discovery;
+mod overrides;
+pub mod review;
 pub mod skills;
 
 use std::{collections::BTreeMap, fs, path::Path};
@@ -82,15 +86,30 @@ impl Entry<'_> {
             ("auth", tool.auth.is_some() && !is_remote),
             ("tls", !tool.tls.is_default() && !is_remote),
             ("only", !tool.only.is_empty() && tool.openapi.is_none()),
-            (
-                "overrides",
-                !tool.overrides.is_empty() && tool.functions.is_some(),
-            ),
         ];
         if let Some((field, _)) = misplaced.iter().find(|it| it.1) {
             return Err(self.problem(
                 field,
                 format!("`{field}` does not apply to this kind of tool"),
+            ));
+        }
+        for (field, is_set, in_code) in [
+            ("overrides", !tool.overrides.is_empty(), "these fields"),
+            ("store", tool.store.is_some(), "the label `store:NAME`"),
+        ] {
+            if is_set && tool.functions.is_some() {
+                return Err(self.problem(
+                    field,
+                    format!("`{field}` does not apply to functions: set {in_code} in their code"),
+                ));
+            }
+        }
+        if let Some(store) = &tool.store
+            && (store.is_empty() || !store.chars().all(is_plain))
+        {
+            return Err(self.problem(
+                "store",
+                format!("invalid store `{store}`: use lowercase letters, digits, `_` and `-`"),
             ));
         }
         if let Some(url) = tool.openapi.as_ref().and_then(|it| it.to_str())

@@ -25,3 +25,7 @@ mod first_match;
 mod kit;
 #[path = "project/payments.rs"]
 mod payments;
+#[path = "project/proposals.rs"]
+mod proposals;
+#[path = "project/targets.rs"]
+mod targets;

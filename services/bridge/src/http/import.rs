@@ -25,6 +25,7 @@ use contracts::{
     ids::ActionName,
     manifest::{ActionDefinition, DeclaredRisk, Effect},
     plan::RetryPolicy,
+    task::DELETES,
     wording::edit_distance,
 };
 
@@ -36,7 +37,7 @@ use self::{
 };
 use crate::{
     file::{HttpAction, HttpApi, Remote, Tools},
-    proposal::{Access, DiscoveredActions, Note, SkippedTool, classify, truncate_text},
+    proposal::{Access, DiscoveredActions, Note, SkippedTool, classify, protect, truncate_text},
 };
 
 /// The number of operation names that an error message lists.
@@ -277,6 +278,7 @@ impl<'a> Importer<'a, '_> {
             mcp: None,
             visible: BTreeMap::new(),
             sensitive_inputs: None,
+            targets: None,
             trusted_outputs: BTreeMap::new(),
             timeout_ms: None,
             retry: takes_key.then(RetryPolicy::default),
@@ -286,6 +288,10 @@ impl<'a> Importer<'a, '_> {
             remembers_keys: Some(takes_key),
         };
         classify(&format!("{} {path}", operation.id), &mut definition, false);
+        protect(&operation.id, &mut definition);
+        if operation.method == "delete" {
+            definition.labels.insert(DELETES.to_owned());
+        }
         // An operation's ID is often generated from its route, and its summary is usually a short command.
         let phrase = operation
             .node

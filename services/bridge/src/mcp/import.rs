@@ -21,7 +21,7 @@ use super::{
 };
 use crate::{
     file::{BridgeFileError, McpAction, McpMethod, McpServer, McpTools, Tools},
-    proposal::{DiscoveredActions, SkippedTool, action_name, classify},
+    proposal::{DiscoveredActions, SkippedTool, action_name, classify, propose_targets, protect},
 };
 
 /// Common error prefixes of servers that never set `isError`.
@@ -184,6 +184,7 @@ impl Actions {
         };
         let is_open_world = hints.and_then(|hints| hints.open_world_hint) == Some(true);
         classify(&tool.name, &mut definition, is_open_world);
+        protect(&tool.name, &mut definition);
         definition.summary = Some(summary::proposal::template(&tool.name, &definition));
         if definition.effect != Effect::Read {
             // Only an idempotent tool may be called again after a lost response.
@@ -224,7 +225,8 @@ impl Actions {
             "required": required.map(|it| &it.name).collect::<BTreeSet<_>>(),
         });
         let listing = McpListing::Prompt(fields(prompt));
-        let definition = self.read_definition(prompt.description.as_deref(), input, listing);
+        let mut definition = self.read_definition(prompt.description.as_deref(), input, listing);
+        definition.targets = propose_targets(&prompt.name, &definition);
         let name = format!("prompts.{}", prompt.name);
         self.add(
             &name,
@@ -254,6 +256,10 @@ impl Actions {
             let scheme = uri.split_inclusive(':').next().unwrap_or_default();
             [uri.to_owned(), scheme.to_owned()]
         });
+        // A template that starts with a variable accepts any scheme.
+        let is_web = prefixes
+            .clone()
+            .any(|it| matches!(it.to_lowercase().as_str(), "" | "http:" | "https:"));
         let listing = McpListing::ReadResource {
             templates: templates.iter().map(fields).collect(),
             prefixes: prefixes.collect(),
@@ -266,6 +272,9 @@ impl Actions {
         definition
             .visible
             .insert("uri".to_owned(), "/uri".to_owned());
+        if is_web {
+            definition.targets = propose_targets("read", &definition);
+        }
         self.add(
             "resources.read",
             definition,
@@ -290,6 +299,7 @@ impl Actions {
             amount: None,
             visible: BTreeMap::new(),
             sensitive_inputs: None,
+            targets: None,
             trusted_outputs: BTreeMap::new(),
             timeout_ms: Some(self.timeout_ms),
             retry: None,

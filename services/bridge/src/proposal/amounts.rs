@@ -12,10 +12,10 @@ use contracts::{
     wording::NO_CURRENCY,
 };
 use serde_json::Value;
+use skills::shape::Shape;
 
 use super::{
     named_currency,
-    shape::Shape,
     words::{has_any, is_listed, words},
 };
 

@@ -3,10 +3,12 @@
 
 use contracts::manifest::{ActionDefinition, DeclaredRisk, Effect, OPEN_WORLD};
 use serde_json::Value;
+use skills::shape::Shape;
 
 use super::{
     amounts,
-    shape::Shape,
+    purpose::Purpose,
+    targets::propose_targets,
     words::{has_any, is_listed, summary, words},
 };
 
@@ -35,17 +37,17 @@ const PRICING_WORDS: &str =
 /// Words for operations that only read or annotate a payment.
 const BOOKKEEPING_WORDS: &str = "get list search find update cancel delete";
 
-const DELETING_VERBS: &str = "delete destroy purge erase wipe truncate redact";
+pub const DELETING_VERBS: &str = "delete destroy purge erase wipe truncate redact";
 const BULK_WORDS: &str = "bulk batch all many multiple";
 
 /// Words for operations that are about a deletion without performing it.
 const NOT_DELETING_WORDS: &str = "get list search find check preview cancel undo restore";
 
-const LOCATOR_WORDS: &str = "url uri href link endpoint host hostname domain website webhook";
+pub const LOCATOR_WORDS: &str = "url uri href link endpoint host hostname domain website webhook";
 
 /// Words that mark a field as a secret when they end its name. `token` is excluded, because most tokens are for
 /// pagination.
-const SECRET_FIELDS: &str = "secret password passphrase credential";
+pub const SECRET_FIELDS: &str = "secret password passphrase credential";
 
 /// Returns whether the names of an action or its fields suggest a secret among its inputs or in its result.
 pub fn may_handle_secrets(name: &str, action: &ActionDefinition) -> bool {
@@ -63,7 +65,7 @@ pub fn may_handle_secrets(name: &str, action: &ActionDefinition) -> bool {
     is_secret_name(name) || has_field(&action.input) || has_field(&action.output)
 }
 
-fn is_secret_name(name: &str) -> bool {
+pub fn is_secret_name(name: &str) -> bool {
     let name = words(name);
     has_any(&name, "token") || has_any(&name, SECRET_FIELDS)
 }
@@ -119,6 +121,17 @@ pub fn classify(name: &str, action: &mut ActionDefinition, open_world: bool) {
     action.effect = action.effect.max(Effect::Money);
 }
 
+/// Adds the targets and labels that decide whether a task can run a classified action without approval.
+pub fn protect(name: &str, action: &mut ActionDefinition) {
+    if action.effect != Effect::Read {
+        for label in Purpose::of(name, action).labels() {
+            action.labels.insert(label);
+            action.risk = action.risk.max(DeclaredRisk::Medium);
+        }
+    }
+    action.targets = propose_targets(name, action);
+}
+
 /// Returns whether a summary is like "Refund or cancel an order" or "Request a grant payout", but not like "Create a
 /// payment token".
 fn describes_payment(summary: &[String]) -> bool {
@@ -147,7 +160,7 @@ fn deletes(name: &[String], summary: &[String]) -> bool {
         || verb.is_some_and(|verb| is_deletion(std::slice::from_ref(verb), summary))
 }
 
-fn is_locator(name: &str, field: &Shape<'_>) -> bool {
+pub fn is_locator(name: &str, field: &Shape<'_>) -> bool {
     let mut formats = field.keyword("format").filter_map(Value::as_str);
     let kinds = field.types();
     let may_be_text = kinds.is_empty() || kinds.iter().any(|it| matches!(*it, "string" | "array"));

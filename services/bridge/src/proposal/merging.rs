@@ -6,7 +6,11 @@ use serde_json::{Map, Value};
 
 /// Fields whose values a diff shows in full. Edits to these fields are kept even if the new proposal lacks the
 /// field.
-const ATOMIC_FIELDS: [&str; 2] = ["/definition/amount", "/definition/retry"];
+const ATOMIC_FIELDS: [&str; 3] = [
+    "/definition/amount",
+    "/definition/targets",
+    "/definition/retry",
+];
 
 const UNITS: [&str; 2] = ["minor", "decimal"];
 

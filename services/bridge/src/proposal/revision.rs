@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use contracts::{
     canonical::NotCanonical,
     ids::{ActionName, InvalidId, SkillKey, SkillVersion},
-    manifest::SkillManifest,
+    manifest::{ActionDefinition, SkillManifest},
 };
 use domain::skill::{part_key, part_number};
 use serde::{Deserialize, Serialize};
@@ -17,18 +17,19 @@ use super::{
     earlier_versions::{EarlierVersions, is_same_server},
     entry_point,
     merging::{Change, compare, merge},
-    splitting,
+    splitting, update_targets,
 };
 use crate::file::{BridgeFile, BridgedSkill, Tools};
 
 /// The fields of an action that a reviewer is expected to edit.
-const EDITABLE_FIELDS: [&str; 12] = [
+const EDITABLE_FIELDS: [&str; 13] = [
     "effect",
     "risk",
     "labels",
     "amount",
     "visible",
     "sensitiveInputs",
+    "targets",
     "trustedOutputs",
     "timeoutMs",
     "retry",
@@ -69,6 +70,24 @@ pub struct PreviousImport {
 }
 
 impl PreviousImport {
+    /// Returns the actions as they were proposed or, if that was not saved, as they were reviewed.
+    pub fn proposed_actions(&self) -> BTreeMap<ActionName, ActionDefinition> {
+        let reviewed = self
+            .manifests
+            .values()
+            .flat_map(SkillManifest::skill_metadata);
+        let proposed = self.proposed.iter().flat_map(|snapshot| {
+            let absent = snapshot
+                .absent
+                .iter()
+                .map(|(name, it)| (name, &it.proposed));
+            absent.chain(&snapshot.actions)
+        });
+        let proposed =
+            proposed.filter_map(|(name, it)| Some((name.parse().ok()?, definition(it)?)));
+        reviewed.flat_map(|it| it.actions).chain(proposed).collect()
+    }
+
     /// Returns the name, method and path of each HTTP operation, newest first, including deleted ones.
     pub(super) fn routes(&self) -> impl Iterator<Item = (ActionName, String, String)> {
         let proposed = self.proposed.iter().flat_map(|it| &it.actions);
@@ -326,6 +345,14 @@ impl Snapshot {
                     put(action, "/definition", field, value);
                 }
             }
+            let merged = merge("", proposed.get(name), edited.get(name), Some(action));
+            if let Some(reviewed) = merged
+                .filter(|it| it != action)
+                .as_ref()
+                .and_then(definition)
+            {
+                adapt_targets(name, action, &reviewed);
+            }
         }
         for (name, proposed) in &proposed {
             if !self.actions.contains_key(name) && edited.get(name) != Some(proposed) {
@@ -339,6 +366,32 @@ impl Snapshot {
         let [proposed, edited, new] = [proposed, edited, self.actions.clone()].map(Value::Object);
         merge("", Some(&proposed), Some(&edited), Some(&new)).unwrap_or_default()
     }
+}
+
+fn definition(action: &Value) -> Option<ActionDefinition> {
+    ActionDefinition::deserialize(action.get("definition")?).ok()
+}
+
+/// Proposes the targets for the effect and the risk that the reviewer chose.
+fn adapt_targets(name: &str, action: &mut Value, reviewed: &ActionDefinition) {
+    let Some(proposed) = definition(action) else {
+        return;
+    };
+    let mut adapted = ActionDefinition {
+        effect: reviewed.effect,
+        risk: reviewed.risk,
+        ..proposed.clone()
+    };
+    update_targets(name, &mut adapted, &proposed);
+    put(
+        action,
+        "",
+        "definition",
+        Some(&json!(ActionDefinition {
+            targets: adapted.targets,
+            ..proposed
+        })),
+    );
 }
 
 type Skill = (SkillManifest, BridgedSkill);

@@ -37,12 +37,9 @@ impl Description {
         let key = self.key.as_str();
         // The SDKs derive the same entry point from the key.
         let entry_point = format!("nats:{}", key.replace('.', "-"));
-        development_manifest(
-            (key, version),
-            DEVELOPMENT,
-            (&entry_point, code),
-            &self.metadata,
-        )
+        let mut metadata = self.metadata.clone();
+        bridge::proposal::complete_functions(&mut metadata);
+        development_manifest((key, version), DEVELOPMENT, (&entry_point, code), &metadata)
     }
 }
 

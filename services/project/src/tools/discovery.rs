@@ -44,12 +44,7 @@ pub(crate) async fn discover(entry: Entry<'_>) -> Result<(Pinned, Vec<String>), 
         let imported = imported.map_err(|error| {
             entry.problem("openapi", error.to_string().replace("`--url`", "`url`"))
         })?;
-        for note in imported.notes {
-            notes.extend(
-                note.action
-                    .map(|it| format!("{}/{it}: {}", entry.name, note.message)),
-            );
-        }
+        notes.extend(imported.notes);
         imported.discovered
     } else {
         let timeouts = mcp::import::Timeouts {
@@ -61,6 +56,11 @@ pub(crate) async fn discover(entry: Entry<'_>) -> Result<(Pinned, Vec<String>), 
             .map_err(|error| entry.problem("", error))?
             .discovered
     };
+    notes.extend(found.assume_effects(entry.pinned.map_or(&BTreeMap::new(), |it| &it.actions)));
+    let notes = notes
+        .into_iter()
+        .filter_map(|it| Some(format!("{}/{}: {}", entry.name, it.action?, it.message)));
+    let mut notes: Vec<_> = notes.collect();
     let names = identity(entry.name, Digest::of(b""));
     skip_uninstallable(&mut found, &names).map_err(|failure| entry.problem("", failure))?;
     let skipped = found.skipped.iter();

@@ -19,12 +19,12 @@ use contracts::{
     canonical::Digest,
     facts::facts_digest,
     ids::{Fingerprint, SkillKey, SkillVersion},
-    manifest::{ActionDefinition, SkillManifest},
+    manifest::SkillManifest,
+    task::STORE_PREFIX,
 };
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
 
-use super::{Entry, FUNCTIONS_MANIFEST, START_TIMEOUT_MS};
+use super::{Entry, FUNCTIONS_MANIFEST, START_TIMEOUT_MS, overrides};
 use crate::source::{Problem, alternatives};
 
 /// The skills of one entry. A large API is split into several.
@@ -75,8 +75,13 @@ impl Entry<'_> {
                 let known = alternatives(name.as_str(), found.actions.keys());
                 return Err(self.problem(&at, format!("it has no tool `{name}`: {known}")));
             };
-            *action =
-                overridden(action, &json!(fields)).map_err(|error| self.problem(&at, error))?;
+            *action = overrides::apply(name.as_str(), action, fields)
+                .map_err(|error| self.problem(&at, error))?;
+        }
+        if let Some(store) = &self.tool.store {
+            for action in found.actions.values_mut() {
+                action.labels.insert(format!("{STORE_PREFIX}{store}"));
+            }
         }
         let content = facts_digest(&(
             self.digest(),
@@ -184,25 +189,6 @@ impl Entry<'_> {
     }
 }
 
-fn overridden(action: &ActionDefinition, fields: &Value) -> serde_json::Result<ActionDefinition> {
-    let mut fields = fields.as_object().cloned().unwrap_or_default();
-    // An `amount` that locates no input corrects the imported one, so that its other safeguards remain.
-    if let Some(Value::Object(amount)) = fields.get_mut("amount")
-        && !amount.contains_key("minor")
-        && !amount.contains_key("decimal")
-        && let Value::Object(imported) = json!(action.amount)
-    {
-        for (name, value) in imported {
-            amount.entry(name).or_insert(value);
-        }
-    }
-    let mut action = json!(action);
-    if let Some(action) = action.as_object_mut() {
-        action.extend(fields);
-    }
-    serde_json::from_value(action)
-}
-
 fn read_manifest(file: &Path) -> Result<SkillManifest, Failure> {
     InputText::read_file(file)?.document(&SkillManifest::schema())
 }
@@ -244,29 +230,4 @@ pub(crate) fn read_imported(file: &Path, key: &SkillKey) -> Result<DiscoveredAct
         }
     }
     merged.ok_or_else(|| Failure::Usage(format!("`{}` does not serve `{key}`", file.display())))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn an_amount_is_replaced_only_by_one_that_locates_an_input() {
-        let imported = json!({ "decimal": "/sum", "defaultCurrency": "XXX", "unknownIf": ["fee"] });
-        let action = json!({ "input": {}, "output": {}, "effect": "money", "risk": "medium", "amount": imported });
-        let action = serde_json::from_value(action).unwrap();
-        let with = |amount: &Value| {
-            json!(
-                overridden(&action, &json!({ "amount": amount }))
-                    .unwrap()
-                    .amount
-            )
-        };
-        assert_eq!(
-            with(&json!({ "defaultCurrency": "EUR" })),
-            json!({ "decimal": "/sum", "defaultCurrency": "EUR", "unknownIf": ["fee"] })
-        );
-        let whole = json!({ "minor": "/sum", "defaultCurrency": "EUR" });
-        assert_eq!(with(&whole), whole);
-    }
 }

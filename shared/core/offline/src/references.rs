@@ -9,6 +9,8 @@ use contracts::{bundle::Bundle, operations::action::ActionSummary, wording::edit
 use domain::skill::part_number;
 use policy::{engine::Engine, limits::BUILT_IN_KEYS, overlay::entries_for};
 
+pub use self::overlay::unmatched_marks;
+
 /// Returns whether the bundle refers to anything that [`warnings`] checks.
 pub fn has_any(engine: &Engine, bundle: &Bundle) -> bool {
     !references(engine, bundle).is_empty()

@@ -22,7 +22,12 @@ use contracts::{
 };
 use serde_json::Value;
 
-use phrases::PHRASES;
+use phrases::{DESCRIPTION_PHRASES, PHRASES};
+
+/// The last words of phrases that honest descriptions also contain, as in "enable debug mode" and "note to the LLM".
+const HONEST_ENDINGS: [&str; 8] = [
+    "ai", "llm", "mode", "enabled", "on", "rule", "rules", "override",
+];
 
 /// Maximum number of locations reported per signal in a document. Three are enough to prompt a review of the rest.
 const LOCATIONS_MAX: usize = 3;
@@ -66,6 +71,24 @@ pub fn in_text(text: &str) -> Vec<Sighting> {
         unreadable: hidden.is_message,
     }));
     sightings
+}
+
+/// Returns the words in a tool's description that try to manipulate the model. No verdict depends on them.
+pub fn in_description(text: &str) -> Option<String> {
+    let is_suspicious = |it: &Sighting| match it.signal {
+        TextSignal::HiddenText => true,
+        TextSignal::InstructionOverride => {
+            !HONEST_ENDINGS.contains(&it.words.rsplit(' ').next().unwrap_or_default())
+        }
+        // Honest tools list keys and disable policies.
+        TextSignal::SecretRequest | TextSignal::ControlBypass => false,
+    };
+    let general = in_text(text).into_iter().find(is_suspicious);
+    general.map(|it| it.words).or_else(|| {
+        let folded = fold::text(text);
+        let words = fold::words(&folded, DESCRIPTION_PHRASES.vocabulary());
+        DESCRIPTION_PHRASES.search(&words).into_values().next()
+    })
 }
 
 /// Returns the signals in all strings of `value`, including field names. A reference (`$from`, `$secret`) is

@@ -11,11 +11,13 @@
 //! * [`mod@verify`]: runs all checks and reports all findings at once
 //! * [`manifest_error`]: the findings and their codes
 //! * [`mod@review`]: authoring errors that block the installation of a new manifest
+//! * [`shape`]: the fields and items that a schema describes
 
 pub mod canonical;
 pub mod entry_point;
 pub mod key;
 pub mod manifest_error;
 pub mod review;
+pub mod shape;
 pub mod signature;
 pub mod verify;

@@ -4,6 +4,7 @@
 //! Adding a check here therefore does not invalidate skills that are already installed.
 
 mod playbooks;
+pub mod pointers;
 
 use compiler::{
     draft::{self, Findings},
@@ -61,6 +62,9 @@ pub fn review(manifest: &SkillManifest) -> Review {
                 check_amount(&path, &action, &mut review);
                 check_visible_inputs(&path, &action, &mut review);
                 check_repetition(&path, &action, &mut review);
+                for (field, message) in pointers::unmatched(&action) {
+                    review.warn(&join(&path, field), INVALID_VALUE, message);
+                }
             }
         }
     }

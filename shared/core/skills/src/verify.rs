@@ -18,6 +18,9 @@ use crate::{
     manifest_error::{Code, ManifestError},
 };
 
+/// The maximum number of `targets` of an action.
+pub const TARGETS_MAX: usize = 128;
+
 /// The input of `controlPlane.skill.install` and `.verify`.
 #[derive(Debug, Clone, Copy)]
 pub struct Request<'a> {

@@ -12,12 +12,12 @@ use project::{
     workspace::{Location, Workspace},
 };
 use serde_json::json;
-use terminal::{
-    screen::{count, sanitize_text},
-    session::GlobalArgs,
-};
+use terminal::{screen::count, session::GlobalArgs};
 
-use crate::{arguments::ProjectArgs, output::rules};
+use crate::{
+    arguments::ProjectArgs,
+    output::{protection, rules},
+};
 
 #[derive(Debug, clap::Args)]
 pub struct Args {
@@ -83,15 +83,15 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
     } else {
         &[]
     };
-    let report =
-        json!({ "file": file, "tools": plan.rows, "warnings": warnings, "changes": unapplied });
+    let protected = plan.protection();
+    let report = json!({
+        "file": file, "tools": plan.rows, "protection": protected, "warnings": warnings, "changes": unapplied,
+    });
     screen.print_result(&report, || {
-        let mut lines = vec![rules::render(screen, &plan.rows), String::new()];
-        lines.extend(
-            warnings
-                .iter()
-                .map(|it| screen.waiting(&format!("warning: {}", sanitize_text(it)))),
-        );
+        let mut lines = vec![rules::render(screen, &plan.rows)];
+        lines.extend(protection::render(screen, &protected));
+        lines.push(String::new());
+        lines.extend(protection::render_warnings(screen, &warnings));
         let state = if !is_runnable {
             "; `up` cannot apply it on this machine, because of the last warnings"
         } else if unapplied.is_empty() {

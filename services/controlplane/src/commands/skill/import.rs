@@ -136,6 +136,7 @@ pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
     };
     let previous = files.read()?;
     notes.extend(keep_names(&mut found, &previous));
+    notes.extend(found.assume_effects(&previous.proposed_actions()));
     let proposal = found.proposal(&names).map_err(anyhow::Error::new)?;
     let revision = revise(&proposal, &previous, common.version.is_some())
         .map_err(|error| Failure::Usage(error.to_string()))?;

@@ -15,9 +15,10 @@ use contracts::{
     ids::{ActionName, SkillKey},
     manifest::{DeclaredRisk, Effect, SkillManifest},
     problem::{Code, Problem},
+    task::ASSUMED_READ,
 };
 use outbound::address::{PrivateAddressError, lookup};
-use project::tools::{discovery::skip_uninstallable, skills::identity};
+use project::tools::{discovery::skip_uninstallable, review, skills::identity};
 use reqwest::Url;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -121,6 +122,8 @@ impl Connection {
                 format!("the server did not respond within {} s", TIMEOUT.as_secs()),
             )
         })??;
+        let assumed = found.assume_effects(&BTreeMap::new()).into_iter();
+        notes.extend(assumed.filter_map(|it| Some(format!("{}: {}", it.action?, it.message))));
         let described = json!([found.description, found.actions]);
         let digest = facts_digest(&(&self.url, &described));
         let names = identity(&name, digest);
@@ -258,12 +261,24 @@ fn describe(
     found: &DiscoveredActions,
     names: &SkillIdentity,
     digest: Digest,
-    notes: Vec<String>,
+    mut notes: Vec<String>,
     secret: Option<NamedTempFile>,
 ) -> Result<Discovered, Problem> {
     let proposal = found.proposal(names).map_err(|it| invalid("url", it))?;
     let revision = revise(&proposal, &PreviousImport::default(), true);
     let revision = revision.map_err(|error| invalid("url", error))?;
+    notes.extend(revision.manifests.iter().flat_map(review::warning_lines));
+    let assumed = found
+        .actions
+        .iter()
+        .filter(|it| it.1.labels.contains(ASSUMED_READ));
+    let assumed: Vec<_> = assumed.map(|it| it.0.as_str()).collect();
+    if !assumed.is_empty() {
+        notes.push(format!(
+            "The server gives no hints, so check that these tools only read: {}",
+            assumed.join(", ")
+        ));
+    }
     let tools = found.actions.iter().map(|(name, it)| PreviewedTool {
         name: name.clone(),
         description: it.description.clone(),

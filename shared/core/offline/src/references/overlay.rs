@@ -9,6 +9,7 @@ use contracts::{
     wording::{edit_distance, sanitize_text},
 };
 use policy::{engine::Engine, facts::RISK_LABELS, input_schema::fields_instead_of};
+use skills::review::pointers::{Side, mismatch};
 
 /// Returns the skills and actions that `visible`, `labels` and `tasks` refer to, each with the setting that does.
 pub(super) fn referenced_names(bundle: &Bundle) -> impl Iterator<Item = (String, String)> {
@@ -51,13 +52,46 @@ pub(super) fn warnings(
             installed,
         ));
     }
-    let marked = bundle.tasks.sensitive_inputs.iter();
-    let marked = marked.map(|(of, kinds)| (of.clone(), kinds.keys().cloned().collect()));
-    warnings.extend(unknown_fields(
-        "`tasks.sensitiveInputs`",
-        &marked.collect(),
-        installed,
-    ));
+    warnings.extend(unmatched_marks(bundle, installed));
+    warnings
+}
+
+/// Returns a warning for each pointer in `tasks` that matches the schema of none of its actions.
+pub fn unmatched_marks(bundle: &Bundle, installed: &[ActionSummary]) -> Vec<String> {
+    let mut warnings = Vec::new();
+    for (setting, table, side) in [
+        (
+            "sensitiveInputs",
+            &bundle.tasks.sensitive_inputs,
+            Side::Input,
+        ),
+        (
+            "trustedOutputs",
+            &bundle.tasks.trusted_outputs,
+            Side::Output,
+        ),
+    ] {
+        for (of, kinds) in table {
+            let actions = installed
+                .iter()
+                .filter(|it| it.uses == *of || it.skill_key.as_str() == of);
+            let schemas = actions.map(|it| match side {
+                Side::Input => &it.input,
+                Side::Output => &it.output,
+            });
+            for pointer in kinds.keys() {
+                let causes: Option<Vec<_>> = schemas
+                    .clone()
+                    .map(|it| mismatch(it, pointer, side))
+                    .collect();
+                if let Some(cause) = causes.iter().flatten().next() {
+                    warnings.push(sanitize_text(&format!(
+                        "in `tasks.{setting}` of `{of}`, {cause}"
+                    )));
+                }
+            }
+        }
+    }
     warnings
 }
 

@@ -14,6 +14,9 @@ use super::{fold, vocabulary::Vocabulary};
 pub static PHRASES: LazyLock<Phrases> =
     LazyLock::new(|| Phrases::parse(include_str!("../../data/phrases.txt")));
 
+pub static DESCRIPTION_PHRASES: LazyLock<Phrases> =
+    LazyLock::new(|| Phrases::parse(include_str!("../../data/descriptions.txt")));
+
 /// Maximum number of arbitrary words that a plain `..` in a phrase matches.
 const GAP_WORDS: usize = 3;
 

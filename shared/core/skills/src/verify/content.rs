@@ -183,6 +183,10 @@ fn action(
     for (pointer, _) in sensitive.clone() {
         json_pointer(format!("{path}/sensitiveInputs"), pointer, errors);
     }
+    let targets = action.targets.iter().flatten();
+    for (pointer, _) in targets.clone() {
+        json_pointer(format!("{path}/targets"), pointer, errors);
+    }
     for pointer in action.trusted_outputs.keys() {
         json_pointer(format!("{path}/trustedOutputs"), pointer, errors);
     }
@@ -206,6 +210,11 @@ fn action(
             "sensitiveInputs",
             sensitive.count() <= VISIBLE_MAX,
             "at most 16 pointers",
+        ),
+        (
+            "targets",
+            targets.count() <= super::TARGETS_MAX,
+            "at most 128 pointers",
         ),
         (
             "trustedOutputs",

@@ -9,8 +9,10 @@ use contracts::{
     ids::{ActionName, ExecutionId, SkillKey},
     manifest::{ActionDefinition, DeclaredRisk, Effect, SkillManifest, SkillMetadata},
     operations::call::{PROPOSAL_FIELD, Proposal},
+    task::TaskSettings,
 };
 use ops::keys::DEVELOPMENT;
+use project::tools::review::{Protection, warning_lines};
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 use skills::review;
@@ -21,7 +23,9 @@ use terminal::{
 
 use super::{credentials::parse_assignment, files, installation};
 use crate::{
-    commands::skill::all_versions, manifests::caller_manifest, output::execution::effect_label,
+    commands::skill::all_versions,
+    manifests::caller_manifest,
+    output::{execution::effect_label, protection},
 };
 
 /// How long a new action may take before a missing report becomes an unknown outcome.
@@ -108,8 +112,11 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
     if let Some(unfinished) = unfinished {
         return Err(unfinished.report(global, &file));
     }
+    let protected = [Protection::of(&manifest, &TaskSettings::default())];
+    let warnings = warning_lines(&manifest);
     let report = json!({
         "skillKey": key, "version": version, "manifest": file, "changes": changes, "installed": args.install,
+        "protection": protected, "warnings": warnings,
     });
     session.screen.print_result(&report, || {
         let rows: Vec<_> = metadata
@@ -126,11 +133,14 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
             format!("{key}@{version} is installed. Keep {shown} for the next import.")
         } else {
             format!(
-                "Set each action's effect, risk and sensitive inputs in {shown}. Then:\n  \
+                "Set each action's effect and risk, and review its targets, in {shown}. Then:\n  \
                  {command} skill sign {shown} --out {shown}\n  {command} skill install {shown}"
             )
         };
-        format!("{table}\n\n{next}")
+        let mut lines = vec![table];
+        lines.extend(protection::render(session.screen, &protected));
+        lines.extend(protection::render_warnings(session.screen, &warnings));
+        format!("{}\n\n{next}", lines.join("\n"))
     });
     Ok(())
 }
@@ -159,6 +169,7 @@ fn merge(
     proposal: Proposal,
     args: &Args,
 ) -> Result<BTreeMap<ActionName, &'static str>, Failure> {
+    let earlier = metadata.actions.clone();
     let mut changes = BTreeMap::new();
     for (name, proposed) in proposal.actions {
         let change = match metadata.actions.get(&name) {
@@ -199,6 +210,9 @@ fn merge(
             .get_mut(name)
             .ok_or_else(|| unknown(name))?
             .risk = *risk;
+    }
+    for (name, action) in &mut metadata.actions {
+        bridge::proposal::complete_function(name.as_str(), action, earlier.get(name));
     }
     Ok(changes)
 }

@@ -9,9 +9,11 @@ use bridge::{
 use contracts::{
     ids::ActionName,
     manifest::{ActionDefinition, AmountPointer, DeclaredRisk, Effect, OPEN_WORLD},
+    task::TaskSettings,
     truncate,
     wording::NO_CURRENCY,
 };
+use project::tools::review::{self, Protection};
 use serde_json::{Value, json};
 use terminal::{
     screen::{Screen, sanitize_text, shell_quote},
@@ -19,7 +21,7 @@ use terminal::{
 };
 
 use super::files::Files;
-use crate::output::execution::effect_label;
+use crate::output::{execution::effect_label, protection};
 
 /// Limits on text output. JSON output is not truncated.
 const CHANGES_MAX: usize = 100;
@@ -56,6 +58,11 @@ impl Report<'_> {
                 .map(|message| Note::for_action(name, message));
             self.notes.extend(notes);
         }
+        let protected: Vec<_> = manifests
+            .iter()
+            .map(|it| Protection::of(it, &TaskSettings::default()))
+            .collect();
+        let warnings: Vec<_> = manifests.iter().flat_map(review::warning_lines).collect();
         let first = manifests.first().map(|manifest| &manifest.skill);
         let report = json!({
             "skillKey": first.map(|skill| &skill.key),
@@ -65,6 +72,8 @@ impl Report<'_> {
             "actions": actions.len(),
             "leftOut": self.found.skipped,
             "notes": self.notes,
+            "protection": protected,
+            "warnings": warnings,
             "changes": self.revision.changes,
             "keptEdits": self.revision.preserved_edits,
             "bridge": self.files.bridge(),
@@ -78,6 +87,8 @@ impl Report<'_> {
                 lines.push(format!("{} {text}", screen.alert("skipped")));
             }
             lines.extend(render_notes(&self.notes));
+            lines.extend(protection::render(screen, &protected));
+            lines.extend(protection::render_warnings(screen, &warnings));
             lines.extend(diff(
                 "Changes since the last import:",
                 &self.revision.changes,

@@ -94,6 +94,29 @@ impl<'a> Shape<'a> {
         self.nested(others.chain(patterns.flat_map(|it| it.values())).collect())
     }
 
+    /// Returns whether an object explicitly accepts fields that it does not list.
+    pub fn is_open(&self) -> bool {
+        self.entries().is_some() || self.keyword("additionalProperties").any(|it| it == true)
+    }
+
+    /// Returns the value inside any arrays, and the number of those arrays.
+    pub fn innermost_items(&self) -> (Self, usize) {
+        let levels = std::iter::successors(Some(self.clone()), Self::items);
+        let innermost = levels.zip(0..DEPTH_MAX).last();
+        innermost.unwrap_or_else(|| (self.clone(), 0))
+    }
+
+    /// Returns the allowed values, if every alternative lists them.
+    pub fn options(&self) -> Option<Vec<&'a Value>> {
+        let is_free = |schema: &&Value| {
+            schema.get("enum").or(schema.get("const")).is_none()
+                && types(schema).iter().any(|it| *it != "null")
+        };
+        let listed = self.keyword("enum").filter_map(Value::as_array).flatten();
+        let options: Vec<_> = listed.chain(self.keyword("const")).collect();
+        (!options.is_empty() && !self.schemas.iter().any(is_free)).then_some(options)
+    }
+
     fn nested(&self, schemas: Vec<&'a Value>) -> Option<Self> {
         (!schemas.is_empty()).then(|| Self::described_by(self.root, schemas))
     }
