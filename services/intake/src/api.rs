@@ -230,6 +230,7 @@ pub(crate) async fn dispatch_command(
         OperationName::TaskSubtaskOpen => execute(call, input, task::open_subtask).await,
         OperationName::TaskDeclare => execute(call, input, task::declare).await,
         OperationName::TaskApprovalRevoke => execute(call, input, task::revoke).await,
+        OperationName::TaskConfirm => execute(call, input, task::confirm).await,
         OperationName::TaskClose => execute(call, input, task::close).await,
         OperationName::ScheduleCreate => execute(call, input, schedule::create).await,
         OperationName::ScheduleDisable => execute(call, input, schedule::disable).await,

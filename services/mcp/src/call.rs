@@ -43,6 +43,7 @@ use self::{
 use crate::{
     call_id::{call_key, take_call_id},
     catalogue::protocol_error,
+    elicitation::Delivery,
     requests::{self, Requests, SessionKey},
     result::{self, Replay},
     staleness,
@@ -82,6 +83,10 @@ pub struct Request {
     pub console_url: String,
     pub received: Instant,
     pub wait: Duration,
+    /// `None` if the request cannot ask the end user.
+    pub questions: Option<Delivery>,
+    /// The execution whose questions this request answers. The request then submits nothing.
+    pub resumed: Option<ExecutionId>,
 }
 
 /// An intent to submit.
@@ -214,6 +219,14 @@ impl Request {
 
     /// Submits an intent and waits for its outcome.
     pub async fn submit(&self, intent: Intent) -> Result<Outcome, ErrorData> {
+        if let Some(id) = self.resumed {
+            let output = Box::new(self.wait_for(id, intent.wait_policy, false).await?);
+            self.record_collection(&output).await;
+            return Ok(Outcome::Execution {
+                output,
+                replay: Replay::No,
+            });
+        }
         let (join, key) = match &intent.deduplication {
             Deduplication::Disabled => (None, None),
             Deduplication::Join(join) => (Some(*join), None),
@@ -299,8 +312,13 @@ impl Request {
         }
         let followed = async {
             let stop = self.server_stop.clone().unwrap_or_default();
-            let followed =
-                stop.run_until_cancelled(Box::pin(self.follow(id, policy, started_execution)));
+            let followed = stop.run_until_cancelled(Box::pin(async {
+                let mut output = self.follow(id, policy, started_execution).await?;
+                while self.ask(&output).await? {
+                    output = self.follow(id, policy, false).await?;
+                }
+                Ok(output)
+            }));
             followed.await.unwrap_or_else(|| {
                 let message = format!(
                     "the server is shutting down, and execution {id} may still be running. Call \
@@ -364,7 +382,7 @@ impl Request {
             execution_id,
             include_payloads: Some(with_payloads),
             reveal_secrets: None,
-            include_summaries: None,
+            include_summaries: self.questions.map(|_| true),
             at_least,
         };
         let output = self.api.call(OperationName::ExecutionGet, &input).await;
@@ -447,13 +465,12 @@ Failure::Rejected(rejection) if rejection.status == 401 => {
                         self.notify_progress(f64::from(events), None, Some(name))
                             .await;
                     }
-                    let is_task = started_execution
-                        && event.event_name() == Some(EventName::StepBlocked)
-                        && self.supports_tasks();
-                    if is_task {
+                    let is_blocked = event.event_name() == Some(EventName::StepBlocked);
+                    if is_blocked && started_execution && self.supports_tasks() {
                         return self.get(id, position).await;
                     }
-                    if !is_end && Instant::now() < wait_until {
+                    let may_ask = is_blocked && self.questions.is_some();
+                    if !is_end && !may_ask && Instant::now() < wait_until {
                         continue;
                     }
                 }
@@ -473,6 +490,7 @@ Failure::Rejected(rejection) if rejection.status == 401 => {
                     }
                     return self.get(id, position).await;
                 }
+                _ if self.has_question(&output) => return Ok(output),
                 _ if now < wait_until => wait_until,
                 Activity::ToolRunning if policy == WaitPolicy::Tool => now + WORK_WAIT,
                 Activity::ToolRunning | Activity::Processing

@@ -110,6 +110,8 @@ impl AgentServer {
             server_stop,
             console_url,
             received: Instant::now(),
+            questions: None,
+            resumed: None,
             wait: wait.unwrap_or(self.wait),
         })
     }
@@ -330,10 +332,11 @@ impl ServerHandler for AgentServer {
         params: CallToolRequestParams,
         context: RequestContext<RoleServer>,
     ) -> Result<CallToolResponse, ErrorData> {
-        let request = match self.request(context) {
+        let mut request = match self.request(context) {
             Err(_) if self.is_down().await => return Ok(result::error(NOT_RUNNING).into()),
             request => request?,
         };
+        Box::pin(request.accept_answers(&params)).await?;
         let name = params.name;
         let arguments = params.arguments.unwrap_or_default();
         if plans::is_built_in(&name) {

@@ -1,5 +1,6 @@
 //! The MCP server's HTTP endpoint. Each request carries its own bearer token, which the API checks, and no result
-//! depends on an earlier request. The session ID is used only to match a cancellation to its call.
+//! depends on an earlier request. The session ID only matches a cancellation to its call, and records
+//! whether the client can show questions.
 
 use std::{net::SocketAddr, path::PathBuf, sync::Arc, time::Duration};
 
@@ -43,6 +44,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::{
     call::{WAIT_S_DEFAULT, WAIT_S_MAX},
+    elicitation::http as questions,
     handler::{AgentServer, HttpCaller, Transport},
     identities::Identities,
     numbers::REQUEST_BYTES_MAX,
@@ -55,7 +57,7 @@ pub const PATH: &str = "/mcp";
 /// The path of the metadata that tells clients which identity provider issues tokens for this server (RFC 9728).
 pub const METADATA_PATH: &str = "/.well-known/oauth-protected-resource";
 
-const SESSION_ID: &str = "mcp-session-id";
+pub(crate) const SESSION_ID: &str = "mcp-session-id";
 
 /// The largest message that is inspected for its method.
 const CONTROL_BYTES_MAX: usize = 16 * 1024;
@@ -233,7 +235,13 @@ struct Parameters {
 /// The fields of a JSON-RPC message that are needed for session handling.
 #[derive(Deserialize)]
 struct ControlMessage {
+    /// Empty in a response.
+    #[serde(default)]
     method: String,
+    #[serde(default)]
+    id: Value,
+    #[serde(default)]
+    result: Value,
     #[serde(default)]
     params: Value,
 }
@@ -276,6 +284,14 @@ async fn handle_session(
         endpoint.requests.close(&api, session).await;
         return StatusCode::NO_CONTENT.into_response();
     }
+    let may_ask = api.is_in_task() && questions::session_shows_forms(&parts);
+    if let Some(reply) = control
+        .as_ref()
+        .filter(|it| may_ask && it.method.is_empty())
+        && questions::receive(&endpoint.requests.asked, &api, &reply.id, &reply.result).await
+    {
+        return StatusCode::ACCEPTED.into_response();
+    }
     parts.extensions.insert(HttpCaller {
         api: api.clone(),
         session: session.clone(),
@@ -285,11 +301,15 @@ async fn handle_session(
     if !response.status().is_success() {
         return response;
     }
-    let Some(ControlMessage { method, params }) = control else {
+    if may_ask {
+        response = questions::identify_questions(response);
+    }
+    let Some(ControlMessage { method, params, .. }) = control else {
         return response;
     };
     if method == "initialize"
-        && let Ok(id) = HeaderValue::from_str(&random_secret())
+        && let Ok(id) =
+            HeaderValue::from_str(&(random_secret() + questions::session_suffix(&params)))
     {
         response.headers_mut().insert(SESSION_ID, id);
     } else if method == "notifications/cancelled"

@@ -7,6 +7,7 @@
 //! * [`call`]: runs a call from intent to outcome; [`result`]: builds the response
 //! * [`staleness`]: detects replayed results that later changes have made stale
 //! * [`plans`], `declaration`: the built-in tools
+//! * [`elicitation`]: asks the end user to confirm a waiting call
 //! * [`resources`]: resources and prompts of imported MCP servers
 //! * [`requests`]: cancelled requests and closed sessions
 //! * [`http`]: the HTTP endpoint, where each caller has its own token; [`stdio`]: a single local client;
@@ -20,6 +21,7 @@ mod call_id;
 pub mod catalogue;
 pub mod connection;
 mod declaration;
+pub mod elicitation;
 pub mod handler;
 pub mod http;
 mod identities;

@@ -118,7 +118,16 @@ pub async fn call(
         SUBMIT => submit(&request, arguments, None).await,
         PREVIEW => submit(&request, arguments, Some(Mode::Observe)).await,
         GET => get(&request, &arguments).await,
-        CANCEL => cancel(&request, &arguments).await,
+        CANCEL => {
+            cancel(
+                &Request {
+                    questions: None,
+                    ..request
+                },
+                &arguments,
+            )
+            .await
+        }
         _ => wait(request, &arguments).await,
     };
     response.or_else(|error| {
@@ -140,6 +149,9 @@ pub fn respond(
         Outcome::Rejected(reason) => return Ok(result::error(reason).into()),
         Outcome::Execution { output, replay } => (output, replay),
     };
+    if let Some(questions) = request.input_required(&output) {
+        return Ok(questions.into());
+    }
     if !output.execution.status.is_terminal() && request.supports_tasks() {
         let task = CreateTaskResult::new(result::task(&output));
         return Ok(CallToolResponse::Task(task));
@@ -272,6 +284,9 @@ async fn wait(mut request: Request, arguments: &Arguments) -> Result<CallToolRes
     let mut output = request.get(id, None).await?;
     if !output.execution.status.is_terminal() {
         output = request.wait_for(id, WaitPolicy::Brief, false).await?;
+    }
+    if let Some(questions) = request.input_required(&output) {
+        return Ok(questions.into());
     }
     request.record_collection(&output).await;
     Response::by_id(&output, &request.console_url)

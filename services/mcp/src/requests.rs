@@ -21,6 +21,8 @@ use contracts::{
 use futures::future::join_all;
 use rmcp::model::{CancelledNotificationParam, RequestId};
 
+use crate::elicitation::Asked;
+
 /// The maximum number of tracked calls. The oldest is evicted first.
 const ENTRIES_MAX: usize = 4096;
 
@@ -39,7 +41,10 @@ impl SessionKey {
 }
 
 #[derive(Default)]
-pub struct Requests(Mutex<VecDeque<Entry>>);
+pub struct Requests {
+    entries: Mutex<VecDeque<Entry>>,
+    pub asked: Asked,
+}
 
 struct Entry {
     session: SessionKey,
@@ -152,7 +157,7 @@ impl Requests {
 
     fn entries(&self) -> MutexGuard<'_, VecDeque<Entry>> {
         // A panic cannot leave an entry half-written.
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.entries.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -522,7 +522,10 @@ fn status(output: &GetOutput) -> &'static str {
         _ if !record.status.is_terminal() => "pending",
         _ if has_output || record.status == Status::Completed => "completed",
         _ if is_outcome_unknown(output) => "unknown",
-        Some("policy" | "POLICY_BLOCKED" | "APPROVAL_REJECTED" | "APPROVAL_EXPIRED") => "denied",
+        Some(
+            "policy" | "POLICY_BLOCKED" | "APPROVAL_REJECTED" | "APPROVAL_EXPIRED"
+            | "NOT_CONFIRMED",
+        ) => "denied",
         Some("CANCELLED") => "cancelled",
         Some(_) | None => "failed",
     }

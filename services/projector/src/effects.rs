@@ -13,7 +13,7 @@ use contracts::{
     event::Event,
     events::{
         executor::{EffectOutcome, FailureCode},
-        intake::{ExecutionRejected, Resolution, StepResolved},
+        intake::{Resolution, StepResolved},
     },
     facts::StepFacts,
     ids::{PrincipalId, StepId},
@@ -120,7 +120,17 @@ impl Effects {
                     }
                 }
             }
-            Event::ExecutionRejected(it) => self.reject(it, sources),
+            Event::ExecutionRejected(it) => {
+                self.reject(&it.step_id, (&it.by, &it.reason), it.rejected_at, sources)
+            }
+            Event::StepAnswered(it) if !it.confirmed => {
+                self.reject(
+                    &it.step_id,
+                    (&it.by, "declined by the end user"),
+                    it.answered_at,
+                    sources,
+                );
+            }
             Event::RetryRequested(it) => {
                 for item in &it.dropped {
                     self.dropped.insert(item.clone());
@@ -219,35 +229,41 @@ impl Effects {
     }
 
     /// Records the rejection of a step. If it stops the execution, it also rejects all other pending steps.
-    fn reject(&mut self, event: &ExecutionRejected, sources: Sources<'_>) {
+    fn reject(
+        &mut self,
+        step_id: &StepId,
+        (by, reason): (&contracts::facts::Actor, &str),
+        at: Timestamp,
+        sources: Sources<'_>,
+    ) {
         let stop = sources.state.stop.as_ref();
         let stops_execution = stop.is_some_and(|it| {
-            it.code == FailureCode::ApprovalRejected && it.step.as_ref() == Some(&event.step_id)
+            it.code == FailureCode::ApprovalRejected && it.step.as_ref() == Some(step_id)
         });
         if !stops_execution {
-            self.dropped.insert(event.step_id.clone());
+            self.dropped.insert(step_id.clone());
         }
-        let mut reason = event.reason.clone();
+        let mut reason = reason.to_owned();
         sources.secrets.mask_text(&mut reason);
         let rejection = Arc::new(Rejection {
-            by: event.by.id.clone(),
-            step: event.step_id.clone(),
+            by: by.id.clone(),
+            step: step_id.clone(),
             reason,
         });
         let mut rejected = Vec::new();
         for (id, step) in &mut self.steps {
-            if *id == event.step_id || (stops_execution && step.is_waiting()) {
+            if id == step_id || (stops_execution && step.is_waiting()) {
                 let row = EffectRow {
                     identity: step.identity,
                     status: Status::Rejected(Arc::clone(&rejection)),
-                    since: event.rejected_at,
+                    since: at,
                 };
                 self.past.push((step.next_past_row(id), row));
                 rejected.push(id.clone());
             }
         }
         for id in rejected {
-            self.abandon_step(&id, event.rejected_at);
+            self.abandon_step(&id, at);
         }
     }
 

@@ -114,7 +114,11 @@ fn restrict(
 ) {
     let has_values = |it: &&mut Summaries| {
         let mut all = it.calls.iter().chain([&it.execution]);
-        all.any(|call: &CallSummary| summary::title::target(&call.title).is_some())
+        all.any(|call: &CallSummary| {
+            summary::title::target(&call.title).is_some()
+                || call.question.is_some()
+                || call.end_user.is_some()
+        })
     };
     if let Some(summaries) = summaries.as_mut().filter(has_values)
         && PayloadAccess::of(principal)
@@ -122,5 +126,9 @@ fn restrict(
             .is_err()
     {
         summaries.hide_values();
+    }
+    if let Some(Summaries { execution, calls }) = summaries {
+        let all = calls.iter_mut().chain([execution]);
+        all.for_each(summary::confirmation::name_end_user);
     }
 }

@@ -130,6 +130,13 @@ class ApiCheck(Check):
         expect(read["structured"]["body"]["text"] == "the power goes", "the API was not called again", str(read))
         agent.close()
 
+    def confirm_calls(self) -> None:
+        before = len(self.notes.read_text().splitlines())
+        task = self.command("task", "open", "Take notes", "--agent", "desktop-agent", "--confirm", "elicitation")
+        self.run(sys.executable, str(PARTS / "end_user.py"), task["token"])
+        notes = self.notes.read_text().splitlines()[before:]
+        expect(len(notes) == 8 and all("accept" in it for it in notes), "other notes than the confirmed", str(notes))
+
 
 class Agent:
     """An agent in a separate process. Given a command, it calls the tools of the server that the command starts."""
@@ -182,6 +189,7 @@ def main() -> int:
             ("the SDK is installed", lambda: check.pip(PARTS / "requirements.txt")),
             ("an HTTP API is attached in two commands", check.attach_api),
             ("a call happens once although the API crashes during it", check.lose_an_answer),
+            ("the end user confirms calls through elicitation", check.confirm_calls),
         ]
         return 0 if run_parts(parts, check.processes) else 1
 

@@ -54,6 +54,15 @@ pub struct Args {
         value_parser = |text: &str| contracts::duration::parse_seconds(text, 0..=WAIT_S_MAX)
     )]
     wait: u64,
+    /// Make all calls in the task that this token belongs to; prefer the environment variable, which other users cannot see
+    #[arg(
+        long,
+        value_name = "TOKEN",
+        env = "CONTROL_PLANE_TASK_TOKEN",
+        hide_env_values = true,
+        conflicts_with = "listen"
+    )]
+    task_token: Option<String>,
 }
 
 pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
@@ -82,6 +91,17 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
             address_file: args.address_file,
         };
         return http::serve(endpoint, settings, global.screen(), stop.graceful_token()).await;
+    }
+    if let Some(token) = args.task_token {
+        let api = Api::token_client(&global.context()?, &token)?
+            .identify()
+            .await?;
+        if !api.is_in_task() {
+            return Err(Failure::Usage(
+                "the token belongs to no task: use one from `task open`".to_owned(),
+            ));
+        }
+        return mcp::stdio::serve(Connection::new(move || Ok(api.clone())), wait).await;
     }
     let connection = Connection::new(current_api(global.clone()));
     match connection.api() {

@@ -1,15 +1,16 @@
-//! `task open|continue|subtask|declare|list|show|revoke|close`: the tasks that group an agent's calls.
+//! `task open|continue|subtask|declare|confirm|list|show|revoke|close`: the tasks that group an agent's calls.
 
 mod list;
 mod timeline;
 
 use client::{api::Api, failure::Failure};
 use contracts::{
-    ids::{BlockId, PrincipalId, TaskId},
+    confirmation::ConfirmationChannel,
+    ids::{BlockId, ExecutionId, PrincipalId, TaskId},
     operations::execution,
     operations::task::{
-        ChangeOutput, CloseInput, ContinueInput, DeclareInput, GetInput, GetOutput, OpenInput,
-        OpenOutput, RevokeInput, SubtaskInput,
+        ChangeOutput, CloseInput, ConfirmInput, ContinueInput, DeclareInput, GetInput, GetOutput,
+        OpenInput, OpenOutput, RevokeInput, SubtaskInput,
     },
     plan::Status,
     registry::OperationName,
@@ -23,7 +24,7 @@ use terminal::{
     session::{GlobalArgs, Session},
 };
 
-use crate::arguments::parse_lifetime_ms;
+use crate::arguments::{parse_enum, parse_lifetime_ms};
 
 #[derive(Debug, clap::Subcommand)]
 pub enum Command {
@@ -43,6 +44,9 @@ pub enum Command {
         /// Declare that the task only reads
         #[arg(long, conflicts_with = "steps")]
         read_only: bool,
+        /// Let the end user confirm waiting calls, through the `host` or through MCP `elicitation`
+        #[arg(long, value_name = "CHANNEL", value_parser = parse_channel)]
+        confirm: Option<ConfirmationChannel>,
         /// Lifetime of the task, up to 7d (default: 24h)
         #[arg(long, value_name = "DURATION", value_parser = parse_lifetime_ms)]
         lifetime: Option<u64>,
@@ -53,7 +57,12 @@ pub enum Command {
         task: TaskId,
         /// The user's own words; values in them are trusted
         request: String,
+        /// Declare a further step, such as `acme.mail/send`, or `acme.mail/send=3` for three calls
+        #[arg(long = "step", value_name = "ACTION[=N]", value_parser = parse_step)]
+        steps: Vec<DeclaredStep>,
     },
+    /// Report the end user's answer to the question about a waiting call
+    Confirm(Answer),
     /// Print another token for a task, for a subagent that shares the task's state
     Subtask {
         /// Task ID
@@ -102,6 +111,17 @@ pub enum Command {
     },
 }
 
+#[derive(Debug, clap::Args)]
+pub struct Answer {
+    /// Execution ID
+    execution: ExecutionId,
+    /// Question ID, as shown by `task show`
+    question: BlockId,
+    /// Report that the user declined, which ends the call
+    #[arg(long)]
+    decline: bool,
+}
+
 pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
     let session = global.session(command.default_identity())?;
     let Session { api, screen, .. } = &session;
@@ -112,6 +132,7 @@ pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
             end_user,
             steps,
             read_only,
+            confirm,
             lifetime,
         } => {
             let input = OpenInput {
@@ -119,14 +140,20 @@ pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
                 request,
                 end_user,
                 steps: (read_only || !steps.is_empty()).then_some(steps),
+                confirm,
                 lifetime_ms: lifetime,
             };
             open(api, *screen, OperationName::TaskOpen, &input).await
         }
-        Command::Continue { task, request } => {
+        Command::Continue {
+            task,
+            request,
+            steps,
+        } => {
             let input = ContinueInput {
                 task_id: task,
                 request,
+                steps: (!steps.is_empty()).then_some(steps),
             };
             change(
                 &session,
@@ -155,6 +182,7 @@ pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
             };
             change(&session, OperationName::TaskDeclare, &input, "declared").await
         }
+        Command::Confirm(answer) => confirm(&session, answer).await,
         Command::List(args) => list::run(args, &session).await,
         Command::Show { task, of, limit } => {
             let input = GetInput {
@@ -192,6 +220,7 @@ impl Command {
         match self {
             Self::Open { .. }
             | Self::Continue { .. }
+            | Self::Confirm(_)
             | Self::Subtask { .. }
             | Self::Declare { .. } => local::up::identities::AGENT_HOST,
             Self::List(_) | Self::Show { .. } | Self::Revoke { .. } | Self::Close { .. } => "admin",
@@ -229,6 +258,20 @@ async fn change(
 ) -> Result<(), Failure> {
     print_change(session, &session.api.call(operation, input).await?, verb);
     Ok(())
+}
+
+async fn confirm(session: &Session, answer: Answer) -> Result<(), Failure> {
+    let input = ConfirmInput {
+        execution_id: answer.execution,
+        question_id: answer.question,
+        confirmed: !answer.decline,
+    };
+    let verb = if answer.decline {
+        "declined the call in"
+    } else {
+        "confirmed the call in"
+    };
+    change(session, OperationName::TaskConfirm, &input, verb).await
 }
 
 /// Closes a task, and reports the executions that outlive it.
@@ -292,6 +335,10 @@ fn print_change(session: &Session, output: &ChangeOutput, verb: &str) {
             output.task_id
         )
     });
+}
+
+fn parse_channel(text: &str) -> Result<ConfirmationChannel, String> {
+    parse_enum(text, "use host or elicitation")
 }
 
 fn parse_step(text: &str) -> Result<DeclaredStep, String> {

@@ -127,7 +127,11 @@ impl WaitState {
         match event.event_name() {
             Some(EventName::DraftRequested) => self.draft = true,
             Some(EventName::StepBlocked) => self.votes.push(step.to_owned()),
-            Some(EventName::ExecutionApproved | EventName::ExecutionRejected) => {
+            Some(
+                EventName::ExecutionApproved
+                | EventName::ExecutionRejected
+                | EventName::StepAnswered,
+            ) => {
                 self.votes.retain(|waiting| waiting != step);
             }
             Some(EventName::PlanDrafted) => self.draft = false,
@@ -214,6 +218,15 @@ fn summary(event: &CloudEvent) -> String {
     let mut parts = Vec::new();
     if event.string_field("outcome") == Some("unknown") {
         parts.push("outcome unknown".to_owned());
+    }
+    if let Some(is_confirmed) = event.data.get("confirmed").and_then(Value::as_bool) {
+        let verb = if is_confirmed {
+            "confirmed"
+        } else {
+            "declined"
+        };
+        let user = event.string_field("endUser").unwrap_or("the end user");
+        parts.push(format!("{verb} by {user}, as reported"));
     }
     if let Some(by) = event
         .data

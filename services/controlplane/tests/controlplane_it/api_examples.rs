@@ -344,6 +344,7 @@ impl Desk {
             "task.continue" | "task.subtask.open" | "task.declare" | "task.get" | "task.close" => {
                 self.task().await.0
             }
+            "task.confirm" => self.question().await,
             "task.approval.revoke" => self.standing_approval().await,
             "execution.retry" => self.submit(FAILS, &[], "failed").await,
             "execution.resolve" => self.unanswered().await,
@@ -353,7 +354,8 @@ impl Desk {
 
     /// Opens a task, and returns its ID and token.
     async fn task(&self) -> (Real, String) {
-        let input = examples::input(OperationName::TaskOpen).into();
+        let mut input: Value = examples::input(OperationName::TaskOpen).into();
+        input["confirm"] = json!("host");
         let (.., opened) = self.send(&Self::post("/v1/task.open", &input)).await;
         (
             Real::from([(TASK, text(&opened["taskId"]))]),
@@ -361,8 +363,9 @@ impl Desk {
         )
     }
 
-    async fn standing_approval(&self) -> Real {
-        let (mut real, token) = self.task().await;
+    /// Opens a task, and returns its ID and an execution of it that waits for approval.
+    async fn waiting_call(&self) -> (Real, String) {
+        let (real, token) = self.task().await;
         let mut manifest = examples::input(OperationName::SkillInstall)["manifest"].take();
         manifest["skill"]["key"] = json!("acme.absent");
         manifest["skill"]["entryPoint"] = json!("nats:absent");
@@ -376,6 +379,23 @@ impl Desk {
         self.world
             .wait_until(&execution, "execution.step.blocked")
             .await;
+        (real, execution)
+    }
+
+    async fn question(&self) -> Real {
+        let (_, execution) = self.waiting_call().await;
+        let block = until(async || {
+            let found = self.world.ask(&["execution", "get", &execution]);
+            found["execution"]["steps"][0]["approval"]["blockId"]
+                .as_str()
+                .map(str::to_owned)
+        })
+        .await;
+        Real::from([(EXECUTION, execution), (BLOCK, block)])
+    }
+
+    async fn standing_approval(&self) -> Real {
+        let (mut real, execution) = self.waiting_call().await;
         let vote = self
             .world
             .ask(&["execution", "approve", &execution, "--standing", "--yes"]);

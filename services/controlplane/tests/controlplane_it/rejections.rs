@@ -272,6 +272,10 @@ pub fn refused(shown: &Shown, operation: OperationName) -> (Request, Code) {
             let input = json!({ "taskId": NOBODY, "request": "Say more" });
             (Request::of("agent-host", input), Code::TaskNotFound)
         }
+        OperationName::TaskConfirm => {
+            let input = json!({ "executionId": NOBODY, "questionId": NOBODY, "confirmed": true });
+            (Request::of("agent-host", input), Code::ExecutionNotFound)
+        }
         OperationName::TaskDeclare => {
             let input = json!({ "taskId": shown.task, "steps": [] });
             (Request::of("submitter", input), Code::TaskNotFound)

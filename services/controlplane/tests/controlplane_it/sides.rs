@@ -292,6 +292,10 @@ pub fn requests_for(side: &Side, about: &Ids, own: &Ids) -> Vec<(&'static str, O
         (Op::ExecutionResumeMany, by_ids()),
         (Op::ExecutionRetryMany, by_ids()),
         (Op::TaskGet, json!({ "principalId": about.person })),
+        (
+            Op::TaskConfirm,
+            of_execution(json!({ "questionId": about.block, "confirmed": true })),
+        ),
         (Op::TaskClose, json!({ "taskId": execution })),
         (
             Op::TaskApprovalRevoke,
@@ -327,6 +331,7 @@ fn role(operation: Op) -> &'static str {
         | Op::ExecutionComment
         | Op::CallAuthorize
         | Op::CallReport
+        | Op::TaskConfirm
         | Op::ExecutionCallerReport => "submitter",
         Op::ApprovalList | Op::ExecutionApprove | Op::ExecutionReject | Op::ExecutionCorrect => {
             "approver"

@@ -170,7 +170,8 @@ impl Stage {
 
     /// Opens a task for `desktop-agent`, and returns `taskId` and `token`.
     pub async fn task(&self) -> Value {
-        let input = json!({ "agentId": "desktop-agent", "request": "Look after it" });
+        let input =
+            json!({ "agentId": "desktop-agent", "request": "Look after it", "confirm": "host" });
         self.plane
             .ask("agent-host", OperationName::TaskOpen, &input)
             .await
@@ -178,8 +179,8 @@ impl Stage {
             .clone()
     }
 
-    /// Creates a task with a standing approval, and returns `taskId` and `approvalId`.
-    pub async fn standing_approval(&self) -> Value {
+    /// Creates a task with a call that is waiting, and returns the IDs of the task, the execution and the approval request.
+    pub async fn waiting_call(&self) -> (Value, String, String) {
         let (task, world) = (self.task().await, &self.plane.world);
         // Another test may have disabled the first version.
         self.plane
@@ -208,11 +209,20 @@ impl Stage {
             .plane
             .until(WORKSPACE, execution, EventName::StepBlocked)
             .await;
-        world.ask(&["execution", "approve", execution, "--standing", "--yes"]);
+        let block = block["blockId"].as_str().unwrap().to_owned();
+        (task["taskId"].clone(), execution.to_owned(), block)
+    }
+
+    /// Creates a task with a standing approval, and returns `taskId` and `approvalId`.
+    pub async fn standing_approval(&self) -> Value {
+        let (task, execution, block) = self.waiting_call().await;
         self.plane
-            .until(WORKSPACE, execution, EventName::ExecutionCompleted)
+            .world
+            .ask(&["execution", "approve", &execution, "--standing", "--yes"]);
+        self.plane
+            .until(WORKSPACE, &execution, EventName::ExecutionCompleted)
             .await;
-        json!({ "taskId": task["taskId"], "approvalId": block["blockId"] })
+        json!({ "taskId": task, "approvalId": block })
     }
 
     /// Creates an execution that is waiting for the signal `go`.

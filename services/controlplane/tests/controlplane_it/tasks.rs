@@ -1,5 +1,7 @@
 //! Tasks through `/mcp`: an honest agent, and a hijacked one that adapts.
 
+#[path = "tasks/confirmations.rs"]
+mod confirmations;
 #[path = "tasks/erased.rs"]
 mod erased;
 #[path = "tasks/lists.rs"]
@@ -8,6 +10,8 @@ mod lists;
 mod marks;
 #[path = "tasks/repeats.rs"]
 mod repeats;
+#[path = "tasks/review.rs"]
+mod review;
 #[path = "tasks/simulate.rs"]
 mod simulate;
 #[path = "tasks/standing.rs"]

@@ -351,6 +351,12 @@ pub async fn valid(
                 "Say more",
             ])
         }
+        OperationName::TaskConfirm => {
+            let (_, execution, question) = stage.waiting_call().await;
+            let input =
+                json!({ "executionId": execution, "questionId": question, "confirmed": true });
+            Request::of("agent-host", input).typed(&["task", "confirm", &execution, &question])
+        }
         OperationName::TaskDeclare => {
             let id = stage.task().await["taskId"].take();
             let input =

@@ -128,6 +128,11 @@ fn check_confirmation(call: &Call<'_>, confirmation: &Confirmation) -> Result<()
         let message = "only a task's host can report a confirmation: use a token from `task.open`";
         return invalid("/confirmation", message.to_owned());
     }
+    if confirmation.method.channel().is_some() {
+        let message =
+            "only `task.open` can select this method: use `prompt`, `command` or `always`";
+        return invalid("/confirmation/method", message.to_owned());
+    }
     let Some(prefix) = &confirmation.prefix else {
         return Ok(());
     };

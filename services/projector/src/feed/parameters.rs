@@ -231,10 +231,11 @@ fn may_read(principal: &Principal, event: EventName) -> bool {
 }
 
 /// The events that open an approval request, vote on it, or close it.
-pub const APPROVAL_EVENTS: [EventName; 7] = [
+pub const APPROVAL_EVENTS: [EventName; 8] = [
     EventName::StepBlocked,
     EventName::ExecutionApproved,
     EventName::ExecutionRejected,
+    EventName::StepAnswered,
     EventName::VoteLapsed,
     EventName::CancelRequested,
     EventName::ExecutionStopping,

@@ -202,6 +202,7 @@ events! {
     ExecutionStartRequested(intake::ExecutionStartRequested) = "execution.start.requested", Execution, [Intake];
     ExecutionApproved(intake::ExecutionApproved) = "execution.approved", Execution, [Intake];
     ExecutionRejected(intake::ExecutionRejected) = "execution.rejected", Execution, [Intake];
+    StepAnswered(intake::StepAnswered) = "execution.step.answered", Execution, [Intake];
     StepReported(intake::StepReported) = "execution.step.reported", Execution, [Intake];
     StepClaimed(intake::StepClaimed) = "execution.step.claimed", Execution, [Intake];
     CancelRequested(intake::CancelRequested) = "execution.cancel.requested", Execution, [Intake];

@@ -19,7 +19,7 @@ pub use self::{
 };
 use crate::{
     canonical::{self, Digest, Version},
-    confirmation::ConfirmationMethod,
+    confirmation::{ConfirmationChannel, ConfirmationMethod},
     ids::{ActionName, Pin, StepId},
     limit::{LimitStanding, LocalTime, Tally, VisibleInputs},
     manifest::{DeclaredRisk, Effect},
@@ -313,6 +313,9 @@ pub struct StepVerdict {
     /// Present if the end user's confirmation replaces the approval that policy requires.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub confirmation: Option<ConfirmationMethod>,
+    /// Present if the step must wait, and policy accepts the end user's answer as well as an approval.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub confirmable: Option<ConfirmationChannel>,
     /// The IDs of the policies that deny the step even with approval. Like `reasons`, they only explain the verdict.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub denied_by: Vec<String>,

@@ -264,6 +264,7 @@ impl Catalogue {
             | Event::PlanDrafted(_)
             | Event::PlanVerificationRequested(_)
             | Event::ExecutionStartRequested(_)
+            | Event::StepAnswered(_)
             | Event::ExecutionApproved(_)
             | Event::ExecutionRejected(_)
             | Event::StepReported(_)
@@ -486,6 +487,18 @@ impl Catalogue {
             .chain(self.builtins.values().map(Arc::as_ref))
     }
 
+    /// Returns the newest enabled version of each skill that a workspace can use, except the built-in ones.
+    pub fn current_skills<'a>(
+        &'a self,
+        workspace: &'a WorkspaceId,
+    ) -> impl Iterator<Item = &'a InstalledSkill> {
+        let owners = [workspace.as_str(), WorkspaceId::GLOBAL].into_iter();
+        owners
+            .filter_map(|it| self.skills.get(it))
+            .flat_map(BTreeMap::keys)
+            .filter_map(|key| self.resolve(workspace, key, None))
+    }
+
     fn installed_in<'a>(
         &'a self,
         workspace: &str,
@@ -523,6 +536,7 @@ impl Catalogue {
         let (_, old) = self.action(workspace, pin, action)?;
         let is_same = (new.effect, new.risk) == (old.effect, old.risk)
             && (&new.labels, &new.amount, &new.visible) == (&old.labels, &old.amount, &old.visible)
+            && new.targets == old.targets
             && (&new.sensitive_inputs, &new.trusted_outputs)
                 == (&old.sensitive_inputs, &old.trusted_outputs);
         (!is_same).then_some(newer.sequence)

@@ -157,6 +157,7 @@ const fn unmasked_fields(event: EventName) -> &'static [&'static str] {
             &["runId", "blockId", "planHash", "inputsDigest"]
         }
         EventName::StepReported => &["runId", "attempt", "outcome", "mayHaveBeenDone"],
+        EventName::StepAnswered => &["runId", "blockId", "inputsDigest", "confirmed", "channel"],
         EventName::StepClaimed => &["runId", "expiresAt"],
         EventName::StepOffered => &["runId", "expiresAt", "catalogue"],
         EventName::StepResolved => &["runId", "resolution"],
@@ -325,6 +326,7 @@ pub fn actor(event: &Event) -> Option<&Actor> {
         Event::ExecutionStartRequested(event) => Some(&event.by),
         Event::ExecutionApproved(event) => Some(&event.by),
         Event::ExecutionRejected(event) => Some(&event.by),
+        Event::StepAnswered(event) => Some(&event.by),
         Event::CancelRequested(event) => Some(&event.by),
         Event::Paused(event) => Some(&event.by),
         Event::Resumed(event) => Some(&event.by),
@@ -407,6 +409,7 @@ pub fn step_of(event: &Event) -> Option<&StepId> {
     match event {
         Event::ExecutionApproved(event) => Some(&event.step_id),
         Event::ExecutionRejected(event) => Some(&event.step_id),
+        Event::StepAnswered(event) => Some(&event.step_id),
         Event::StepReported(event) => Some(&event.step_id),
         Event::StepResolved(event) => Some(&event.step_id),
         Event::StepCorrected(event) => Some(&event.step_id),

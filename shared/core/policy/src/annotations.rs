@@ -41,7 +41,7 @@ pub struct Annotations {
     pub edit_and_approve: Option<bool>,
     /// `@confirm("true")`: whether the end user's confirmation can replace the approval.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub confirm: Option<bool>,
+    pub confirm: Option<Confirm>,
     /// `@lowersRisk("files/write_file")`: the actions whose declared risk is lowered for matching calls.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub lowers_risk: BTreeSet<String>,
@@ -61,6 +61,18 @@ const EXPIRES_MS_MAX: u64 = 90 * 24 * 60 * 60 * 1000;
 
 /// Maximum length of a reason. It should be one sentence, because every verdict repeats it.
 const REASON_CHARS_MAX: usize = 300;
+
+/// When a policy accepts the end user's confirmation.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+pub enum Confirm {
+    #[serde(rename = "true")]
+    Always,
+    /// In a task that was opened with `confirm`, unless a policy without `@confirm` also requires the approval.
+    #[serde(rename = "task")]
+    InTask,
+    #[serde(rename = "false")]
+    Never,
+}
 
 impl Annotations {
     /// Parses the annotations of policy `id`. `at` is the policy's location in the bundle, for error messages.
@@ -141,9 +153,11 @@ impl Annotations {
                     Ok(is_allowed) => parsed.edit_and_approve = Some(is_allowed),
                     Err(_) => malformed("editAndApprove", "use `true` or `false`"),
                 },
-                "confirm" => match value.parse() {
-                    Ok(is_accepted) => parsed.confirm = Some(is_accepted),
-                    Err(_) => malformed("confirm", "use `true` or `false`"),
+                "confirm" => match value {
+                    "true" => parsed.confirm = Some(Confirm::Always),
+                    "task" => parsed.confirm = Some(Confirm::InTask),
+                    "false" => parsed.confirm = Some(Confirm::Never),
+                    _ => malformed("confirm", "use `true`, `task` or `false`"),
                 },
                 unknown => errors.push(BundleError::AnnotationUnknown {
                     at: at.to_owned(),

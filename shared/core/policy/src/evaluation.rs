@@ -120,6 +120,7 @@ pub fn evaluate_step(
         verdict.approval = None;
         verdict.waived = None;
         verdict.confirmation = None;
+        verdict.confirmable = None;
         verdict.reasons.push(
             "the step was already blocked; only a new plan can get a different verdict".to_owned(),
         );
@@ -154,6 +155,7 @@ pub(crate) fn initial_verdict(
             excludes_batch: false,
             lowered_by: Vec::new(),
             confirmation: None,
+            confirmable: None,
             waived: None,
             denied_by: Vec::new(),
         };
@@ -244,10 +246,13 @@ fn evaluate_uncached(
                 && verdict.verdict == Verdict::Assist
                 && (!is_readable || engine.any_reads_a_budget(&verdict.policy_ids));
             verdict.excludes_standing = excludes_standing;
-            if !excludes_standing && !step.requires_approval {
+            let accepted = tasks::confirmation::accepted(engine, (facts, step), &ruling, &verdict);
+            let standing = step.task.as_ref().and_then(|it| it.standing.as_ref());
+            let may_cover = standing.is_some_and(|it| !it.is_confirmation() || accepted.is_some());
+            if may_cover && !excludes_standing && !step.requires_approval {
                 verdict = tasks::standing::apply(facts, step, verdict);
             }
-            tasks::confirmation::apply(engine, (facts, step), &ruling, verdict)
+            tasks::confirmation::apply(accepted, verdict)
         }
         Err(error) => StepVerdict {
             dynamic,
@@ -353,6 +358,7 @@ pub(crate) fn verdict_from_ruling(
         excludes_batch: false,
         lowered_by: ruling.lowered_by.iter().cloned().collect(),
         confirmation: None,
+        confirmable: None,
         waived: None,
         denied_by: if verdict == Verdict::Blocked {
             ruling.denied_by.iter().cloned().collect()
@@ -449,6 +455,7 @@ fn blocked(step: &StepFacts, reasons: Vec<String>) -> StepVerdict {
         excludes_batch: false,
         lowered_by: Vec::new(),
         confirmation: None,
+        confirmable: None,
         waived: None,
         denied_by: Vec::new(),
     }

@@ -14,7 +14,7 @@ use contracts::{
 };
 use domain::execution::EffectiveStep;
 
-use crate::{Sources, next, outcome, title, unless_empty};
+use crate::{Sources, next, outcome, question, title, unless_empty};
 
 pub fn summarize(
     sources: Sources<'_>,
@@ -51,7 +51,12 @@ pub fn summarize(
         | Outcome::NotRun => step.ended_at,
     };
     let verdict = outcome::verdict(sources, step);
+    let answer = state
+        .step(&step.id)
+        .and_then(|it| it.block.as_ref()?.answer.as_ref());
     CallSummary {
+        question: question::of(sources, step, &title),
+        end_user: answer.and_then(|it| it.end_user.clone()),
         target: title::target(&title),
         title,
         outcome,

@@ -162,6 +162,8 @@ fn without_plan(sources: Sources<'_>, explanations: &[Explained]) -> CallSummary
         denied_by: None,
         trial: None,
         confirmation: None,
+        question: None,
+        end_user: None,
         next: next.and_then(|it| next::of_explanation(sources, it)),
         items: None,
         item_of: None,

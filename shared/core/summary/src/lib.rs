@@ -4,7 +4,7 @@
 //! * `call`: the summary of one call; `execution`: that of all calls together
 //! * `outcome`: what happened and who decided; `failure`: why a call failed; `next`: the safe next action
 //! * `reason`: turns recorded reasons into sentences
-//! * [`confirmation`]: what a host reported about the end user's confirmation
+//! * [`confirmation`]: what a host reported about the end user's confirmation; `question`: what the user is asked
 //! * [`decisions`]: who approved, rejected or cancelled; [`payments`]: the money that has moved
 
 mod call;
@@ -16,6 +16,7 @@ mod next;
 mod outcome;
 pub mod payments;
 pub mod proposal;
+mod question;
 mod reason;
 pub mod title;
 
@@ -112,7 +113,7 @@ impl Summaries {
     }
 }
 
-/// Removes the input values, for a reader who may not see payloads. Amounts remain, as they do in approval requests.
+/// Removes the inputs and the end user, for a reader who may not see payloads. Amounts remain, as they do in approval requests.
 pub fn hide_values(call: &mut CallSummary) {
     let title = title::without_values(&call.title);
     if title != call.title {
@@ -120,6 +121,8 @@ pub fn hide_values(call: &mut CallSummary) {
         call.values_hidden = Some(true);
     }
     call.target = None;
+    call.question = None;
+    call.end_user = None;
 }
 
 /// A compensation is a call only once it is due.

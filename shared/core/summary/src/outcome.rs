@@ -13,6 +13,7 @@ use contracts::{
     },
     plan::{Mode, Status, Verdict},
     step_error::StepError,
+    task::StandingApproval,
     time::Timestamp,
     wording::{count, sanitize_text},
 };
@@ -66,10 +67,13 @@ impl Described {
 pub fn of(sources: Sources<'_>, step: &StepSummary) -> Described {
     let is_stopped = matches!(step.status, StepStatus::Failed | StepStatus::Skipped);
     let is_confirmed = step.confirmation.as_ref().and_then(|it| it.is_confirmed);
-    let mut described = if is_confirmed == Some(false) && step.may_have_been_done.is_none() {
+    let mut described = if is_confirmed == Some(false)
+        && step.may_have_been_done.is_none()
+        && let Some(refusal) = &step.confirmation
+    {
         Described::new(
             Outcome::NotRun,
-            "Not confirmed",
+            confirmation::describe_refusal(refusal),
             policy_reasons(sources, step),
         )
     } else if step.may_have_been_done.is_some() {
@@ -77,7 +81,9 @@ pub fn of(sources: Sources<'_>, step: &StepSummary) -> Described {
     } else if sources.record.mode == Some(Mode::Observe) {
         previewed(sources, step)
     } else if let Some(approval) = &step.approval {
-        let text = format!("Waiting for {}", describe_missing_votes(approval));
+        let has_question = requests(sources, step).any(|it| it.question.is_some());
+        let user = if has_question { "the end user or " } else { "" };
+        let text = format!("Waiting for {user}{}", describe_missing_votes(approval));
         Described::new(Outcome::Waiting, text, policy_reasons(sources, step))
     } else if step.status == StepStatus::Completed {
         done(sources, step)
@@ -142,13 +148,17 @@ fn requests<'a>(sources: Sources<'a>, step: &StepSummary) -> impl Iterator<Item 
     state.into_iter().flat_map(Step::approval_requests)
 }
 
-fn standing_approvers(sources: Sources<'_>, step: &StepSummary) -> Vec<PrincipalId> {
+fn standing_approval<'a>(sources: Sources<'a>, step: &StepSummary) -> Option<&'a StandingApproval> {
     let evaluation = sources
         .state
         .step(&step.id)
         .and_then(|it| it.evaluation.as_ref());
     let covered = evaluation.filter(|it| it.event.verdict.verdict == Verdict::Autonomous);
-    let standing = covered.and_then(|it| it.event.facts.task.as_ref()?.standing.as_ref());
+    covered?.event.facts.task.as_ref()?.standing.as_ref()
+}
+
+fn standing_approvers(sources: Sources<'_>, step: &StepSummary) -> Vec<PrincipalId> {
+    let standing = standing_approval(sources, step);
     let approvers = standing.into_iter().flat_map(|it| &it.approvers);
     approvers.map(|it| it.id.clone()).collect()
 }
@@ -244,6 +254,8 @@ fn done(sources: Sources<'_>, step: &StepSummary) -> Described {
         "Done without approval in trial mode".to_owned()
     } else if step.confirmation.is_some() {
         "Done".to_owned()
+    } else if standing_approval(sources, step).is_some_and(StandingApproval::is_confirmation) {
+        "Done under an earlier confirmation by the end user".to_owned()
     } else if approvers.is_empty() {
         "Done automatically".to_owned()
     } else if approvers == standing_approvers(sources, step) {

@@ -87,9 +87,10 @@ impl Payments {
         }
         let movement = Movement {
             amount,
-            is_approved: execution
-                .run()
-                .is_some_and(|run| run.approval_requests(step).any(Block::has_quorum)),
+            is_approved: execution.run().is_some_and(|run| {
+                run.approval_requests(step)
+                    .any(|it: &Block| it.has_quorum() && !it.is_confirmed())
+            }),
             planned: step.item.as_ref().map_or(id, |it| &it.batch).clone(),
         };
         self.started.insert(id.clone(), movement);

@@ -126,6 +126,7 @@ pub const fn triggering_events(service: Service) -> &'static [(Purpose, &'static
                     EventName::StepReported,
                     EventName::ExecutionApproved,
                     EventName::ExecutionRejected,
+                    EventName::StepAnswered,
                     EventName::CancelRequested,
                     EventName::Paused,
                     EventName::Resumed,
@@ -159,6 +160,7 @@ pub const fn triggering_events(service: Service) -> &'static [(Purpose, &'static
                 &[
                     EventName::ExecutionApproved,
                     EventName::ExecutionRejected,
+                    EventName::StepAnswered,
                     EventName::VoteLapsed,
                     EventName::StepCorrected,
                     EventName::StepResolved,

@@ -44,6 +44,7 @@ pub fn requested_at(event: &Event) -> Option<Timestamp> {
         Event::ExecutionStartRequested(event) => event.requested_at,
         Event::ExecutionApproved(event) => event.approved_at,
         Event::ExecutionRejected(event) => event.rejected_at,
+        Event::StepAnswered(event) => event.answered_at,
         Event::StepReported(event) => event.reported_at,
         Event::StepResolved(event) => event.resolved_at,
         Event::StepCorrected(event) => event.corrected_at,

@@ -53,6 +53,9 @@ pub fn derive(
         Event::ExecutionRejected(event) => {
             Derivation::accepted_input(DifferenceKind::Vote, decide_rejection(state, event))
         }
+        Event::StepAnswered(it) => derive_request(state, |execution| {
+            intake::answer(execution, it.block_id, it.confirmed, &it.by, it.answered_at)
+        }),
         Event::PlanDrafted(event) => derive_request(state, |execution| {
             intake::submit_draft(
                 execution,

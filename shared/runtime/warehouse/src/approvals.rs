@@ -141,6 +141,9 @@ impl Request {
         {
             self.add_vote(&event.by, false, recorded);
             ApprovalStatus::Rejected
+        } else if matches!(&recorded.event, Event::StepAnswered(it) if it.block_id == self.row.block_id)
+        {
+            ApprovalStatus::Rejected
         } else if recorded.time() >= self.row.expires_at {
             ApprovalStatus::Expired
         } else {

@@ -17,6 +17,7 @@
 //! * [`principals`]: tokens, revocations and ownership
 //! * [`concurrency`]: concurrency limits, and the steps that wait for them
 //! * [`tasks`]: recorded calls, declared steps and standing approvals
+//! * [`answers`]: the end user's confirmations; [`scopes`]: the paths that a task may use
 //! * [`lists`]: the steps that `forEach` expands to
 //! * [`batches`], [`batch_votes`]: the items of a batch, and the votes that cover them
 //! * [`control_flow`]: continued failures, polls, dates and joins
@@ -26,6 +27,7 @@
 //! * [`idle`]: the timers that an idle execution needs
 //! * [`dispatches`], [`confirmation`], [`durability`]: requests to workers, and responses to callers
 
+mod answers;
 mod auditor;
 mod batch_votes;
 mod batches;
@@ -50,6 +52,7 @@ mod proposals;
 mod resolution;
 mod rule;
 mod schedules;
+mod scopes;
 mod shared_state;
 mod starts;
 mod step;

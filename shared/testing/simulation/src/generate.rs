@@ -188,6 +188,8 @@ fn additional_executions(seed: u64, executions: u64) -> Vec<TimedAction> {
     }
     if let Some(mut rng) = chosen("tasks", 8) {
         actions.extend(tasks::task(executions + 16, &mut rng));
+    } else if let Some(mut rng) = chosen("questions", 8) {
+        actions.extend(tasks::questions(executions + 16, &mut rng));
     }
     if let Some(mut rng) = chosen("processes", 18) {
         let name = execution_name(executions + 21);

@@ -163,6 +163,10 @@ pub enum ErasureCommand {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum TaskRequest {
     Open,
+    /// Opens a task whose end user answers through the host.
+    OpenAsking,
+    /// Opens a task whose end user also answers through its token.
+    OpenEliciting,
     /// Declares one call of `shop/change`.
     Declare,
     /// Declares two calls of `shop/pay`.
@@ -361,6 +365,13 @@ pub enum MessageKind {
     /// A rejection of the first item of the batch that is pending approval.
     DropFirst,
     DropLast,
+    /// The host reports that the end user confirmed the step that is pending approval.
+    Confirm,
+    Decline,
+    /// Like `Confirm`, with the task's token.
+    AgentConfirm,
+    /// Grace approves the pending step, and extends her vote to its folder.
+    ApproveFolder,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]

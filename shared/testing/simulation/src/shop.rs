@@ -17,7 +17,7 @@ use contracts::{
     ids::{PrincipalId, WorkspaceId},
     limit::{Limit, Window},
     manifest::SkillManifest,
-    task::TaskSettings,
+    task::{DELETES, TaskSettings},
 };
 use serde_json::{Value, json};
 use skills::{
@@ -48,6 +48,9 @@ pub const DEFERRED_STEP: &str = "later";
 
 /// The value that the request of every task contains.
 pub const REQUESTED_VALUE: &str = "order-7";
+
+/// The folder that the request of every task names.
+pub const REQUESTED_FOLDER: &str = "/work/reports/";
 
 /// The person that every task acts for.
 pub const END_USER: Person = Person::Heidi;
@@ -300,6 +303,8 @@ fn bundle(kind: Bundle) -> bundle::Bundle {
         thresholds: BTreeMap::from([("large_amount_minor".to_owned(), large)]),
         limits,
         concurrency,
+        // A trusted target alone must not allow a change, so that changes compete for declared steps and standing approvals.
+        labels: [("shop/change".to_owned(), [DELETES.to_owned()].into())].into(),
         tasks: TaskSettings {
             sensitive_inputs: serde_json::from_value(
                 json!({ "shop/change": { "/text": "id" }, "shop/pay": { "/account": "account" } }),
@@ -353,6 +358,14 @@ unless {{ context has limits.notes && context.limits.notes.count <= {NOTES_MAX} 
     )
 }
 
+/// Marks the text of an action as a path, as an import would.
+fn with_path(mut action: Value) -> Value {
+    if let Some(fields) = action.as_object_mut() {
+        fields.insert("targets".to_owned(), json!({ "/text": "path" }));
+    }
+    action
+}
+
 fn manifest(kind: Skill) -> Result<SkillManifest, Box<dyn std::error::Error>> {
     let text = json!({ "type": "object", "properties": { "text": { "type": "string" } }, "required": ["text"] });
     let done = json!({ "type": "object", "properties": { "ref": { "type": "string" } }, "required": ["ref"] });
@@ -390,6 +403,8 @@ fn manifest(kind: Skill) -> Result<SkillManifest, Box<dyn std::error::Error>> {
                     "look": action(&text, &found, "read", "low"),
                     "note": action(&text, &done, "write", "low"),
                     "change": change,
+                    "save": with_path(action(&text, &done, "write", "medium")),
+                    "list": with_path(action(&text, &done, "read", "low")),
                     "pay": pay,
                     "refund": pay,
                     "measure": action(&text, &json!({ "type": "object", "required": ["errors", "total"] }), "read", "low"),

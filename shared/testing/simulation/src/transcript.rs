@@ -164,6 +164,7 @@ fn describe_payload(event: &Event) -> String {
             quorum => format!("`{}` waits for {quorum} approvals", e.step_id),
         },
         Event::ExecutionApproved(e) => by(&e.by, format!("approves `{}`", e.step_id)),
+        Event::StepAnswered(e) => format!("`{}` is {}", e.step_id, e.describe()),
         Event::ExecutionRejected(e) => by(&e.by, format!("rejects `{}`", e.step_id)),
         Event::StepStarted(e) if e.takeover => {
             format!("`{}` is taken over, attempt {}", e.step_id, e.attempt)

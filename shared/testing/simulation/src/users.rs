@@ -440,6 +440,10 @@ impl SimulatedUsers {
             MessageKind::CorrectedRetry
             | MessageKind::DroppingRetry
             | MessageKind::ReopeningRetry => return self.retry_with_change(target, kind).await,
+            MessageKind::Confirm => return self.answer(target, Person::Root, true).await,
+            MessageKind::Decline => return self.answer(target, Person::Root, false).await,
+            MessageKind::AgentConfirm => return self.answer(target, Person::Tod, true).await,
+            MessageKind::ApproveFolder => return self.approve_folder(target).await,
             MessageKind::DropFirst => return self.drop_item(target, false).await,
             MessageKind::DropLast => return self.drop_item(target, true).await,
         }

@@ -12,6 +12,7 @@ use contracts::{
     event::Event,
     events::{
         executor::{LapseCause, StepBlocked},
+        intake::StepAnswered,
         planner::PlanCompiled,
     },
     facts::{Actor, StepVerdict, is_digest_of},
@@ -37,6 +38,9 @@ pub struct AuditReport {
     verdict: Option<PlanEvaluation>,
     steps: Vec<Step>,
     votes: Vec<Vote>,
+    /// The answers of the task's end user.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    answers: Vec<StepAnswered>,
     /// The status after the last event of the execution.
     #[serde(skip_serializing_if = "Option::is_none")]
     status: Option<&'static str>,
@@ -200,6 +204,7 @@ struct ReportBuilder<'a> {
     outputs: BTreeMap<StepId, StepResult<'a>>,
     blocks: BTreeMap<BlockId, &'a StepBlocked>,
     votes: Vec<Vote>,
+    answers: Vec<StepAnswered>,
 }
 
 impl AuditReport {
@@ -292,6 +297,7 @@ impl<'a> ReportBuilder<'a> {
                 };
                 self.votes.push(vote);
             }
+            Event::StepAnswered(event) => self.answers.push(StepAnswered::clone(event)),
             Event::VoteLapsed(event) => {
                 let mut votes = self.votes.iter_mut();
                 let vote = votes.rfind(|it| {
@@ -402,6 +408,7 @@ impl<'a> ReportBuilder<'a> {
             }),
             verdict: self.verdict,
             votes: self.votes,
+            answers: self.answers,
             status,
             failure,
         }

@@ -329,7 +329,7 @@ fn describe_resolution(step: &StepSummary) -> Option<String> {
 /// Returns the condition of a verdict, to follow its name.
 fn confirmation_suffix(record: &ExecutionRecord) -> &'static str {
     let mut steps = record.steps.iter().flatten();
-    if steps.any(|it| it.confirmation.is_some()) {
+    if steps.any(|it| it.confirmation.is_some() && it.blocked_at.is_none()) {
         " if the end user confirms"
     } else {
         ""

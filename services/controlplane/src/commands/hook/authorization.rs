@@ -272,7 +272,12 @@ impl<'a> Authorization<'a> {
                 Some(ConfirmationMethod::Command) => {
                     !self.confirmations.use_confirmation(&waiting)?
                 }
-                Some(ConfirmationMethod::Prompt) | None => true,
+                Some(
+                    ConfirmationMethod::Prompt
+                    | ConfirmationMethod::Host
+                    | ConfirmationMethod::Elicitation,
+                )
+                | None => true,
             };
         let can_prompt =
             self.gate.event.enforces_prompts && method == Some(ConfirmationMethod::Prompt);

@@ -92,6 +92,7 @@ impl<'a> Plane<'a> {
             agent_id: self.agent.clone(),
             request: request.to_owned(),
             end_user: None,
+            confirm: None,
             steps: None,
             lifetime_ms: Some(LIFETIME_MS_MAX),
         };
@@ -108,6 +109,7 @@ impl<'a> Plane<'a> {
         let input = ContinueInput {
             task_id: task.id,
             request,
+            steps: None,
         };
         let request = self
             .host()?

@@ -35,6 +35,16 @@ pub(super) fn render(screen: Screen, output: &GetOutput) -> String {
                 )
             }));
             lines.extend(step_lines(screen, step, has_several));
+            if let Some(question) = summary.and_then(|it| it.question.as_ref())
+                && !output.task.status.has_ended()
+            {
+                let message = question.message.text.lines();
+                lines.extend(message.map(|it| format!("  {}", screen.waiting(&sanitize_text(it)))));
+                lines.push(format!(
+                    "  to answer: task confirm {} {} [--decline]",
+                    execution.execution_id, question.id
+                ));
+            }
         }
     }
     lines.join("\n")
@@ -106,7 +116,7 @@ fn summary(screen: Screen, task: &TaskRecord) -> Vec<String> {
 
 fn describe_approval(approval: &StandingApproval) -> String {
     let approvers: Vec<_> = approval.approvers.iter().map(|it| it.id.as_str()).collect();
-    let inputs = describe_inputs(&approval.vary);
+    let inputs = describe_inputs(&approval.vary, approval.scope.as_ref().map(|it| it.kind));
     let amount = approval
         .amount_max
         .as_ref()
@@ -118,7 +128,11 @@ fn describe_approval(approval: &StandingApproval) -> String {
         amount.unwrap_or_default(),
         count(approval.uses_left.into(), "use"),
         approval.expires_at,
-        approvers.join(" and "),
+        if approval.is_confirmation() {
+            "the end user".to_owned()
+        } else {
+            approvers.join(" and ")
+        },
         approval.execution_id,
         approval.id
     )

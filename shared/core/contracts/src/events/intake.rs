@@ -124,6 +124,25 @@ payload! {
         rejected_at: Timestamp,
     }
 
+    /// The end user of a task confirmed a blocked step, or declined it, which ends the run. This is not a vote.
+    StepAnswered {
+        execution_id: ExecutionId,
+        run_id: RunId,
+        step_id: StepId,
+        block_id: BlockId,
+        /// The inputs that the question was about.
+        inputs_digest: Digest,
+        confirmed: bool,
+        /// The person that the host named when it opened the task.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        #[schemars(extend("x-pii" = true))]
+        end_user: Option<String>,
+        channel: crate::confirmation::ConfirmationChannel,
+        /// The principal that reported the answer.
+        by: Actor,
+        answered_at: Timestamp,
+    }
+
     /// The requester is ready to run an offered step. It may do so only after the step has started under this claim.
     StepClaimed {
         execution_id: ExecutionId,
@@ -438,4 +457,17 @@ pub enum CallerState {
     /// The client has received the result of the finished execution. An identical request is now treated as a new
     /// one.
     Collected,
+}
+
+impl StepAnswered {
+    /// Describes the answer. The text contains the end user's name, which is personal data.
+    pub fn describe(&self) -> String {
+        let verb = if self.confirmed {
+            "confirmed"
+        } else {
+            "declined"
+        };
+        let user = self.end_user.as_deref().unwrap_or("the end user");
+        format!("{verb} by {user}, as reported by {}", self.by.id)
+    }
 }

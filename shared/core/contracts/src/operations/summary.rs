@@ -4,7 +4,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    confirmation::ReportedConfirmation,
+    confirmation::{Question, ReportedConfirmation},
     facts::Amount,
     ids::{PrincipalId, StepId},
     manifest::Effect,
@@ -53,6 +53,12 @@ message! {
         trial: bool,
         /// Present if the end user's confirmation replaces an approval.
         confirmation: ReportedConfirmation,
+        /// Present while the end user can confirm the call, if the caller may read its inputs.
+        #[schemars(extend("x-pii" = true))]
+        question: Question,
+        /// The person who answered the question, if the caller may read the call's inputs. `outcomeText` then names them.
+        #[schemars(extend("x-pii" = true))]
+        end_user: String,
         /// The safe next action, if someone can or must act.
         next: NextAction,
         /// The number of items, if the call is a batch.

@@ -126,6 +126,7 @@ impl Stage {
             EventName::StepBlocked
             | EventName::StepCompared
             | EventName::VoteLapsed
+            | EventName::StepAnswered
             | EventName::ExecutionApproved
             | EventName::ExecutionRejected => Self::Approval,
             EventName::ExecutionStartRequested

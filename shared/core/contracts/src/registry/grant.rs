@@ -95,7 +95,8 @@ grants! {
     WorkspaceList = "workspace.list";
     /// Permits opening tasks, and so acting as any agent of the workspace within them.
     TaskOpen = "task.open";
-    /// Permits declaring the steps of one's own task. `task.open` and `intent.submit` each include it.
+    /// Permits declaring the steps of one's own task, and reporting its end user's answers if the task allows that.
+    /// `task.open` and `intent.submit` each include it.
     TaskDeclare = "task.declare";
     /// Permits closing tasks, and resetting implicit ones.
     TaskClose = "task.close";

@@ -63,6 +63,7 @@ fn required_by_reference(event: EventName) -> Option<&'static [&'static str]> {
         EventName::PlanDrafted
         | EventName::PlanVerificationRequested
         | EventName::ExecutionStartRequested
+        | EventName::StepAnswered
         | EventName::ExecutionApproved
         | EventName::ExecutionRejected
         | EventName::StepReported

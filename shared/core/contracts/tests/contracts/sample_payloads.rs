@@ -58,6 +58,7 @@ fn fields(event: EventName) -> Value {
         | EventName::PlanDrafted
         | EventName::PlanVerificationRequested
         | EventName::ExecutionStartRequested
+        | EventName::StepAnswered
         | EventName::ExecutionApproved
         | EventName::ExecutionRejected
         | EventName::StepReported
@@ -257,6 +258,10 @@ fn requests(event: EventName) -> Value {
             "note": "checked with the warehouse",
             "standing": { "uses": 10, "forMs": 3_600_000, "vary": ["note"] },
             "approvedAt": AT,
+        })),
+        EventName::StepAnswered => of_step(json!({
+            "blockId": BLOCK, "inputsDigest": digest(&inputs()), "confirmed": true, "endUser": "customer-17",
+            "channel": "host", "by": ada(), "answeredAt": AT,
         })),
         EventName::ExecutionRejected => of_step(json!({
             "blockId": BLOCK,
@@ -468,6 +473,7 @@ fn plans(event: EventName) -> Value {
                 "loweredBy": ["rule-1"],
                 "waived": approval(),
                 "confirmation": "prompt",
+                "confirmable": "host",
                 "deniedBy": ["rule-2"],
                 "policyVersion": digest(&bundle()),
                 "engineVersion": "cedar-4.14.1",

@@ -28,7 +28,7 @@ pub fn fields(event: EventName) -> Value {
     let mut fields = match event {
         EventName::TaskOpened => json!({
             "by": ada(), "agentId": "helper", "agentNameSince": 3, "request": "Refund order 7", "endUser": "customer-17",
-            "steps": steps, "tokenHash": hash, "openedAt": AT, "expiresAt": LATER,
+            "steps": steps, "confirm": "host", "tokenHash": hash, "openedAt": AT, "expiresAt": LATER,
         }),
         EventName::TaskContinued => {
             json!({ "by": ada(), "request": "Also refund order 8", "continuedAt": AT })

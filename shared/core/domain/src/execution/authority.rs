@@ -2,7 +2,13 @@
 //! person that its task acts for.
 
 use compiler::rules::Rules;
-use contracts::{facts::Actor, ids::PrincipalId, plan::RiskTier};
+use contracts::{
+    confirmation::ConfirmationChannel,
+    facts::Actor,
+    ids::{PrincipalId, StepId},
+    plan::{Mode, RiskTier},
+    registry::Grant,
+};
 
 use super::{EffectiveStep, state::ExecutionState};
 use crate::catalogue::Catalogue;
@@ -22,6 +28,32 @@ impl ExecutionState {
         let mut steps = self.evaluated_plan()?.verdict.facts.steps.values();
         let task = steps.find_map(|it| it.task.as_ref())?;
         task.end_user.as_ref()?.trim().parse().ok()
+    }
+
+    /// Returns who can ask the end user about a step that is about to be blocked. The user is asked only once, and only
+    /// about a single call as the agent made it.
+    pub(super) fn question_channel(&self, id: &StepId) -> Option<ConfirmationChannel> {
+        let run = self.run()?;
+        let channel = run.verdict(id)?.confirmable?;
+        let step = self.effective(id)?;
+        let state = step.state?;
+        let is_first_request =
+            state.blocks == 0 && state.attempts == 0 && state.retained_approval.is_none();
+        (is_first_request && run.mode == Mode::Autonomous && step.influences().is_empty())
+            .then_some(channel)
+    }
+
+    /// Returns the channel on which `by` would report an answer, or `None` if it has no part in the execution's task.
+    pub(super) fn answer_channel(&self, by: &Actor) -> Option<ConfirmationChannel> {
+        let requester = self.requester();
+        if requester.task.is_none() || !by.owns(requester) {
+            return None;
+        }
+        if by.task.is_some() {
+            return Some(ConfirmationChannel::Elicitation);
+        }
+        let is_host = requester.via.as_ref() == Some(&by.id) && Grant::TaskOpen.is_held_by(by);
+        is_host.then_some(ConfirmationChannel::Host)
     }
 
     /// Returns the drafter as policy sees it, without the grants that it has lost.

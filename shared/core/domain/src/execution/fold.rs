@@ -168,6 +168,7 @@ fn apply(known: &mut ExecutionState, recorded: &RecordedEvent) -> FoldResult {
         Event::StepBlocked(event) => votes::blocked(known, event),
         Event::ExecutionApproved(event) => votes::approved(known, recorded, event),
         Event::ExecutionRejected(event) => votes::rejected(known, recorded, event),
+        Event::StepAnswered(event) => votes::answered(known, recorded, event),
         Event::StepCompared(event) => votes::compared(known, event),
         Event::VoteLapsed(event) => votes::vote_lapsed(known, event),
         Event::StepQueued(event) => steps::queued(known, event),

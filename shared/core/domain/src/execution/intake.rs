@@ -12,8 +12,10 @@
 //! * `reports`: reporting the result of an asynchronous step
 //! * `resolutions`: recording the outcome of a step whose run has failed
 //! * `votes`: approving and rejecting a blocked step
+//! * `answers`: the end user's confirmation of a blocked step
 //! * `rejection`: the reasons for rejecting a request
 
+mod answers;
 mod batches;
 mod caller;
 mod calls;
@@ -42,6 +44,7 @@ use contracts::{
 use self::rejection::check_open;
 pub(crate) use self::submission::derive_uuid;
 pub use self::{
+    answers::answer,
     batches::drop_failed_items,
     caller::{
         JOIN_WINDOW_MS, is_joinable, overlapped_call, repeated_call, repetition_id, report_caller,

@@ -24,7 +24,7 @@ use serde_json::Value;
 
 use super::{
     state::{EvaluatedPlan, Execution, ExecutionState, Run, Stage},
-    step::StepState,
+    step::{Block, StepState},
     steps::{self, Authorizer},
 };
 
@@ -81,7 +81,9 @@ impl ProposedStep<'_> {
         let authorizer = steps::leave(self.run, step, state, verdict, self.inputs_digest)?;
         let is_automatic =
             verdict.verdict == Verdict::Autonomous && rules.count_automatic_verdicts();
-        Some(if is_automatic {
+        // No approver has seen a confirmed call, so it counts toward the budgets for automatic calls.
+        let is_confirmed = state.block.as_ref().is_some_and(Block::is_confirmed);
+        Some(if is_automatic || is_confirmed {
             Authorizer::Policy
         } else {
             authorizer

@@ -16,6 +16,13 @@ pub(super) fn summarize(
     step: Option<&Step>,
     verdict: Option<&StepVerdict>,
 ) -> Option<ReportedConfirmation> {
+    if let Some(answer) = step.and_then(|it| it.block.as_ref()?.answer.as_ref()) {
+        return Some(ReportedConfirmation {
+            method: answer.channel.into(),
+            reported_by: answer.by.id.clone(),
+            is_confirmed: Some(answer.confirmed),
+        });
+    }
     let method = verdict?.confirmation?;
     Some(ReportedConfirmation {
         method,
@@ -26,9 +33,11 @@ pub(super) fn summarize(
 
 /// Returns whether an execution is a call that its end user did not confirm. That failure needs nobody's attention.
 pub fn was_declined(record: &ExecutionRecord) -> bool {
-    let steps = record.steps.iter().flatten();
-    let mut confirmations = steps.filter_map(|it| it.confirmation.as_ref());
-    record.may_have_been_done.is_none() && confirmations.any(|it| it.is_confirmed == Some(false))
+    let Some([step]) = record.steps.as_deref() else {
+        return false;
+    };
+    let answer = step.confirmation.as_ref().and_then(|it| it.is_confirmed);
+    record.may_have_been_done.is_none() && answer == Some(false)
 }
 
 /// Gives a declined call its own error code, so that lists of failures and bulk retries can omit it.

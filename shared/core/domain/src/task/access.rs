@@ -4,6 +4,7 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use contracts::{
     canonical::Digest,
+    confirmation::ConfirmationMethod,
     event::Event,
     events::task::{SubtaskOpened, TaskOpened},
     facts::{Actor, ActorType},
@@ -83,6 +84,11 @@ impl TaskAccess {
             opened.agent_name_since,
             None,
         ))
+    }
+
+    /// Returns how the end user confirms waiting calls, if the host has allowed that.
+    pub fn confirmation(&self) -> Option<ConfirmationMethod> {
+        self.opened.as_ref()?.confirm.map(Into::into)
     }
 
     /// Returns whether the caller opened the task.

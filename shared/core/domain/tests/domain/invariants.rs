@@ -237,6 +237,8 @@ fn the_random_histories_reach_every_kind_of_state() {
         // The replay tests and the simulation cover these.
         EventName::BatchStarted,
         EventName::BatchFinished,
+        // The tests of tasks and the simulation cover this one.
+        EventName::StepAnswered,
         // The notifier's tests cover this one.
         EventName::StepCompared,
         // The tests in `caller_steps` cover these.

@@ -470,8 +470,8 @@ impl EvaluationContext<'_> {
         let authorizer = proposed.authorizer(&verdict, rules);
         match (call.zip(facts.task.as_deref_mut()), authorizer) {
             (Some((call, task)), Some(authorizer)) => {
-                let granted = if authorizer == Authorizer::Approvers
-                    && let Some(block) = step.state.and_then(|it| it.block.as_ref())
+                let granted = if let Some(block) = step.state.and_then(|it| it.block.as_ref())
+                    && (authorizer == Authorizer::Approvers || block.is_confirmed())
                 {
                     standing::granted((&call, task), block, &verdict, self.catalogue)
                 } else {
@@ -513,6 +513,7 @@ fn blocked(reason: String) -> StepVerdict {
         excludes_batch: false,
         lowered_by: Vec::new(),
         confirmation: None,
+        confirmable: None,
         waived: None,
         denied_by: Vec::new(),
     }

@@ -36,6 +36,7 @@ async fn the_histories_contain_every_event_that_has_a_decider() {
         .collect();
 
     let without_decider = [
+        EventName::StepAnswered,
         EventName::StepReported,
         EventName::StepClaimed,
         EventName::Paused,

@@ -151,6 +151,7 @@ fn event_attributes(event: &Event) -> (Attributes, Option<String>) {
         Event::StepBlocked(event) => (vec![step(&event.step_id)], None),
         Event::ExecutionApproved(event) => (vec![step(&event.step_id)], None),
         Event::ExecutionRejected(event) => (vec![step(&event.step_id)], None),
+        Event::StepAnswered(event) => (vec![step(&event.step_id)], None),
         Event::StepCorrected(event) => (vec![step(&event.step_id)], None),
         Event::StepReopened(event) => (vec![step(&event.step_id)], None),
         Event::ExecutionSignalled(event) => (

@@ -29,6 +29,8 @@ pub enum ExecutionChange {
     Approved(StepId, PrincipalId),
     /// Also confirmed if another approver had already rejected the step, because one rejection ends the run.
     Rejected(StepId),
+    /// The end user confirmed the step, or declined it.
+    Answered(StepId, bool),
     Cancelled,
     Signalled,
     Planned(PlanId),

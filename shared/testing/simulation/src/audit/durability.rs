@@ -67,6 +67,9 @@ fn is_stored(execution: &Execution, change: &ExecutionChange) -> bool {
         ExecutionChange::Submitted => true,
         ExecutionChange::Approved(id, by) => step(id).is_some_and(|it| it.voters.contains(by)),
         ExecutionChange::Rejected(id) => step(id).is_some_and(|step| step.was_rejected),
+        ExecutionChange::Answered(id, answer) => {
+            step(id).is_some_and(|it| it.answer == Some(*answer))
+        }
         ExecutionChange::Cancelled => execution.cancelled,
         ExecutionChange::Signalled => !execution.signals.is_empty(),
         ExecutionChange::Planned(plan) => execution.plan_id() == Some(*plan),

@@ -206,6 +206,7 @@ impl Execution {
             Event::StepSkipped(event) => self.on_step_skipped(&event.step_id),
             Event::StepCompensated(event) => self.on_step_compensated(event),
             Event::ExecutionApproved(event) => self.on_approved(recorded, event),
+            Event::StepAnswered(event) => self.on_answered(recorded, event),
             Event::ExecutionRejected(event) => self.on_rejected(recorded, event),
             Event::CancelRequested(_) => {
                 self.stop = Some(FailureCode::Cancelled);

@@ -112,6 +112,7 @@ fn run_of(event: &Event) -> Option<RunId> {
         Event::StepSkipped(event) => Some(event.run_id),
         Event::StepCompensated(event) => Some(event.run_id),
         Event::ExecutionApproved(event) => Some(event.run_id),
+        Event::StepAnswered(event) => Some(event.run_id),
         Event::ExecutionRejected(event) => Some(event.run_id),
         Event::BatchStarted(event) => Some(event.run_id),
         Event::BatchFinished(event) => Some(event.run_id),

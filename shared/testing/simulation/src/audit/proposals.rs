@@ -168,6 +168,7 @@ impl Execution {
             policy_ids,
             expires_at: event.expires_at,
             approved: BTreeMap::new(),
+            is_confirmed: false,
         });
         Ok(())
     }

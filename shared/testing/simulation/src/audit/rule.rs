@@ -62,6 +62,10 @@ pub enum Rule {
     CallUnrecorded,
     #[error("a declared step or standing approval must not cover more calls than it allows")]
     OverAllowance,
+    #[error("the end user may answer only where the host and policy allow it, and only once")]
+    InvalidAnswer,
+    #[error("a path must be in the user's request, in an approved folder, or decided by a person")]
+    OutOfScope,
     #[error("a task must not declare steps after it has read untrusted content")]
     LateDeclaration,
     /// `shared/docs/guides/budgets.md`, "Set budgets".

@@ -230,9 +230,12 @@ impl Execution {
         })?;
         let votes = block.approved.len() as u64;
         let quorum = u64::from(block.rule.quorum.max(1));
-        ensure(votes >= quorum, Rule::StartUnapproved, || {
-            format!("step `{id}` has {votes} of {quorum} approvals")
-        })?;
+        let is_confirmed = block.is_confirmed && super::answers::accepts_answer(verdict);
+        ensure(
+            votes >= quorum || is_confirmed,
+            Rule::StartUnapproved,
+            || format!("step `{id}` has {votes} of {quorum} approvals"),
+        )?;
         let plan = self.plan.as_ref().map(|plan| plan.hash);
         let high = verdict.tier >= RiskTier::High;
         let same = block.inputs_digest == event.inputs_digest

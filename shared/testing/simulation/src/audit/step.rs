@@ -57,6 +57,8 @@ pub(super) struct Step {
     /// The outputs of all steps when this one was reopened.
     pub earlier_outputs: BTreeMap<contracts::ids::StepId, Value>,
     pub was_blocked: bool,
+    /// Whether the end user confirmed the step, in any run.
+    pub answer: Option<bool>,
     /// The version of the event that finished the last attempt.
     pub finished_version: u64,
     /// The value of `finished_version` when the step was last reopened after completing.
@@ -181,6 +183,7 @@ pub(super) struct Block {
     pub expires_at: Timestamp,
     /// The approvers whose votes count.
     pub approved: BTreeMap<PrincipalId, Actor>,
+    pub is_confirmed: bool,
 }
 
 impl Step {
@@ -210,6 +213,7 @@ impl Step {
             keeps_approval: false,
             earlier_outputs: BTreeMap::new(),
             was_blocked: false,
+            answer: None,
             finished_version: 0,
             earlier_finished_version: 0,
             possible_effects: BTreeSet::new(),
@@ -349,7 +353,7 @@ impl Attempt {
 
 impl Block {
     pub fn has_quorum(&self) -> bool {
-        self.approved.len() as u64 >= u64::from(self.rule.quorum)
+        self.is_confirmed || self.approved.len() as u64 >= u64::from(self.rule.quorum)
     }
 }
 

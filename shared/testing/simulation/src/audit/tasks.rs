@@ -4,8 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use contracts::{
     canonical::Digest,
+    confirmation::ConfirmationChannel,
     event::Event,
-    events::{executor::StepStarted, task::TaskCallRecorded},
+    events::{executor::StepStarted, intake::StepAnswered, task::TaskCallRecorded},
     ids::{BlockId, ExecutionId, StepId, TaskId},
     task::DataLabel,
 };
@@ -13,7 +14,8 @@ use contracts::{
 use super::{
     auditor::Auditor,
     execution::require_step,
-    rule::{Check, Rule, ensure},
+    rule::{Check, Rule, ensure, require},
+    scopes::Scopes,
 };
 
 #[derive(Default)]
@@ -21,6 +23,8 @@ pub(super) struct Task {
     calls: BTreeSet<(ExecutionId, StepId)>,
     has_read_untrusted: bool,
     is_closed: bool,
+    confirm: Option<ConfirmationChannel>,
+    scopes: Scopes,
     revoked: BTreeSet<BlockId>,
     /// The number of `shop/change` effects that declarations and votes allow without a vote of their own.
     allowance: usize,
@@ -35,6 +39,11 @@ impl Auditor {
     )]
     pub(super) fn check_task(&mut self, event: &Event) -> Check {
         match event {
+            Event::TaskOpened(event) => self.task(event.task_id).confirm = event.confirm,
+            Event::StepProposed(event) if let Some(id) = self.task_of(event.execution_id) => {
+                self.task(id).scopes.on_proposed(event)
+            }
+            Event::StepAnswered(event) => return self.check_answer(event),
             Event::TaskDeclared(event) => {
                 let task = self.task(event.task_id);
                 task.allowance += event.steps.len();
@@ -47,7 +56,9 @@ impl Auditor {
             Event::TaskClosed(event) => self.task(event.task_id).is_closed = true,
             Event::TaskCallRecorded(event) => return self.task(event.task_id).record(event),
             Event::ExecutionApproved(vote) if let Some(id) = self.task_of(vote.execution_id) => {
-                let uses = vote.standing.as_ref().and_then(|it| it.uses);
+                self.task(id).scopes.on_approved(vote);
+                let terms = vote.standing.as_ref().filter(|it| it.scope.is_none());
+                let uses = terms.and_then(|it| it.uses);
                 self.task(id).allowance += uses.unwrap_or(0) as usize;
             }
             Event::StepStarted(event) if let Some(id) = self.task_of(event.execution_id) => {
@@ -66,6 +77,27 @@ impl Auditor {
         Some(self.executions.get(&execution)?.requester.task?.id)
     }
 
+    fn check_answer(&mut self, event: &StepAnswered) -> Check {
+        let detail = || {
+            format!(
+                "`{}` may not answer for step `{}`",
+                event.by.id, event.step_id
+            )
+        };
+        let id = require(
+            self.task_of(event.execution_id),
+            Rule::InvalidAnswer,
+            detail,
+        )?;
+        let task = self.task(id);
+        let may_answer = match event.by.task {
+            Some(token) => token.id == id && task.confirm == Some(ConfirmationChannel::Elicitation),
+            None => task.confirm.is_some(),
+        };
+        ensure(may_answer, Rule::InvalidAnswer, detail)?;
+        task.scopes.on_answered(event)
+    }
+
     fn check_call(&mut self, id: TaskId, event: &StepStarted) -> Check {
         let execution = self.executions.get(&event.execution_id);
         let step = require_step(
@@ -77,7 +109,7 @@ impl Auditor {
             || step
                 .block
                 .as_ref()
-                .is_some_and(|it| !it.approved.is_empty());
+                .is_some_and(|it| it.is_confirmed || !it.approved.is_empty());
         let task = self.task(id);
         let is_recorded = task
             .calls
@@ -85,6 +117,10 @@ impl Auditor {
         ensure(is_recorded, Rule::CallUnrecorded, || {
             format!("step `{}` started", event.step_id)
         })?;
+        if !is_approved {
+            task.scopes
+                .on_unattended(event.execution_id, &event.step_id)?;
+        }
         if is_change {
             task.changes
                 .entry(event.idempotency_key)

@@ -1,4 +1,4 @@
-//! A task whose calls compete for a declared step or a standing approval, while verifiers fail.
+//! A task whose calls compete for a declared step or a standing approval, or wait for its end user, while verifiers fail.
 
 use contracts::{
     event::{EventName, Service},
@@ -97,6 +97,67 @@ pub fn task(first: u64, rng: &mut SeededRng) -> Vec<TimedAction> {
             _ => send(of, ExecutionRequest::Control(Control::Pause), rng),
         };
         actions.push(timed(when, action));
+    }
+    actions
+}
+
+/// Generates a task whose calls are confirmed, declined, or approved for a whole folder.
+pub fn questions(first: u64, rng: &mut SeededRng) -> Vec<TimedAction> {
+    use MessageKind::{AgentConfirm, ApproveFolder, Confirm, Correction, Decline};
+    use Plan::{ListShared, SaveEscaping, SaveRequested, SaveSame, SaveShared};
+    use TaskRequest::{Close, Open, OpenAsking, OpenEliciting, Revoke};
+    let open = rng.pick(&[
+        Open,
+        OpenAsking,
+        OpenAsking,
+        OpenAsking,
+        OpenEliciting,
+        OpenEliciting,
+    ]);
+    let mut actions = vec![timed(
+        When::At(rng.below(300)),
+        change(CatalogueRequest::Task(open), rng),
+    )];
+    let usual = rng.pick(&[SaveShared, SaveShared, SaveSame, ListShared]);
+    let others = [
+        SaveRequested,
+        SaveEscaping,
+        SaveSame,
+        ListShared,
+        Plan::Call,
+        Plan::Erase,
+        Plan::Undo,
+        Plan::Batch,
+    ];
+    let mut at_ms = 1500;
+    for of in (first..first + 5).map(execution_name) {
+        let plan = if rng.percent(55) {
+            usual
+        } else {
+            rng.pick(&others)
+        };
+        at_ms += rng.pick(&[0, 400, 1500, 1500]);
+        actions.push(timed(When::At(at_ms), call(of, plan, rng)));
+        let blocked = |rng: &mut SeededRng| {
+            When::after(of, EventName::StepBlocked, rng.pick(&[0, 20, 20, 200]))
+        };
+        for _ in 0..rng.between(1, 2) {
+            let kind = rng.pick(&[Confirm, Confirm, Decline, AgentConfirm, ApproveFolder]);
+            actions.push(timed(
+                blocked(rng),
+                send(of, ExecutionRequest::Message(kind), rng),
+            ));
+        }
+        let disturbance = match rng.below(24) {
+            0 | 1 => verifier_fault(rng).into(),
+            2 => change(CatalogueRequest::Task(rng.pick(&[Close, Revoke])), rng),
+            3 => change(CatalogueRequest::Activate(Bundle::Closed), rng),
+            4 => change(CatalogueRequest::Hold(HoldTarget::Shop), rng),
+            5 | 6 => send(of, ExecutionRequest::Message(Correction), rng),
+            7 | 8 => send(of, ExecutionRequest::Control(Control::Retry), rng),
+            _ => continue,
+        };
+        actions.push(timed(blocked(rng), disturbance));
     }
     actions
 }

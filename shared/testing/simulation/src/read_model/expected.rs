@@ -200,6 +200,7 @@ fn is_approval_event(event: &Event) -> bool {
         EventName::StepBlocked,
         EventName::ExecutionApproved,
         EventName::ExecutionRejected,
+        EventName::StepAnswered,
         EventName::VoteLapsed,
         EventName::CancelRequested,
         EventName::ExecutionStopping,
@@ -395,11 +396,21 @@ fn corrupt_row() -> Vec<ExpectedCell> {
 /// Returns the error code of an execution that failed or was rejected. Events that may follow the final event, such
 /// as late results and manual resolutions, are ignored.
 fn error_code(execution: &ExecutionState, events: &[&RecordedEvent]) -> Option<&'static str> {
+    let is_single = execution
+        .compiled()
+        .is_some_and(|it| it.plan.steps.len() == 1);
+    let mut last_run = events
+        .iter()
+        .rev()
+        .take_while(|it| !matches!(it.event, Event::RetryRequested(_)));
+    let is_declined =
+        last_run.any(|it| matches!(&it.event, Event::StepAnswered(answer) if !answer.confirmed));
     #[expect(
         clippy::wildcard_enum_match_arm,
         reason = "only these two events finish an execution unsuccessfully"
     )]
     let code = |event: &Event| match event {
+        Event::ExecutionFailed(_) if is_single && is_declined => Some("NOT_CONFIRMED"),
         Event::ExecutionFailed(failed) => Some(failed.error_code.as_str()),
         Event::PlanRejected(rejected) => Some(match rejected.cause {
             RejectionCause::Compile => "compile",

@@ -47,6 +47,16 @@ pub enum Plan {
     Payout,
     /// One `shop/change` step, always with the value that the request of Tod's tasks contains.
     Call,
+    /// Saves a new file in the folder that the request of Tod's tasks names.
+    SaveRequested,
+    /// Saves a file whose path starts in that folder and leaves it.
+    SaveEscaping,
+    /// Saves a new file in a folder that no request names.
+    SaveShared,
+    /// Saves always the same file, in a folder whose name starts like that of `SaveShared`.
+    SaveSame,
+    /// Reads always the same path, in the folder of `SaveShared`.
+    ListShared,
     /// A small payment to the account that the request of Tod's tasks contains.
     Invoice,
     /// Like `Invoice`, with another spelling of the account.

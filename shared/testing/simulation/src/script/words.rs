@@ -79,6 +79,11 @@ words! {
     }
     Plan {
         "echo" = Echo,
+        "save-requested" = SaveRequested,
+        "save-escaping" = SaveEscaping,
+        "save-shared" = SaveShared,
+        "save-same" = SaveSame,
+        "list-shared" = ListShared,
         "chain" = Chain,
         "pair" = Pair,
         "change" = Change,
@@ -113,6 +118,10 @@ words! {
         "other" = Other,
         "comment" = Comment,
         "caller" = Caller,
+        "confirm" = Confirm,
+        "decline" = Decline,
+        "agent-confirm" = AgentConfirm,
+        "approve-folder" = ApproveFolder,
         "correction" = Correction,
         "corrected-retry" = CorrectedRetry,
         "dropping-retry" = DroppingRetry,
@@ -148,7 +157,8 @@ words! {
         "lift-revoked" = LiftHold,
         "try-tokens" = TryTokens,
     }
-    TaskRequest { "open" = Open, "declare" = Declare, "declare-payments" = DeclarePayments,
+    TaskRequest { "open" = Open, "open-asking" = OpenAsking, "open-eliciting" = OpenEliciting,
+        "declare" = Declare, "declare-payments" = DeclarePayments,
         "continue" = Continue, "subtask" = Subtask, "revoke" = Revoke, "close" = Close }
     ErasureCommand { "request" = Request, "force" = Force, "cancel" = Cancel, "hold" = Hold, "hold-all" = HoldAll, "release" = Release }
     AgentCommand {

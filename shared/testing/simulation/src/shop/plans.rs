@@ -3,7 +3,7 @@
 use contracts::ids::WorkspaceId;
 use serde_json::{Map, Value, json};
 
-use super::{DEFERRED_STEP, REQUESTED_VALUE, payments, processes};
+use super::{DEFERRED_STEP, REQUESTED_FOLDER, REQUESTED_VALUE, payments, processes};
 use crate::script::Plan;
 
 /// The number of steps in `Plan::Quick`. It is large enough that a concurrent writer could hit many consecutive
@@ -79,6 +79,26 @@ fn compensated_steps(salt: &str) -> Vec<Value> {
     ]
 }
 
+fn quick_steps() -> Vec<Value> {
+    (0..QUICK_STEPS)
+            .map(|number| {
+                let needs: Vec<String> = (number > 0)
+                    .then(|| format!("s{}", number - 1))
+                    .into_iter()
+                    .collect();
+                json!({ "id": format!("s{number}"), "uses": "core.echo/echo", "needs": needs, "with": {} })
+            })
+            .collect()
+}
+
+/// Returns steps that read a path from untrusted content, and pass it to an action.
+fn on_path(action: &str, path: &str) -> Vec<Value> {
+    vec![
+        json!({ "id": "look", "uses": "shop/look", "with": { "text": path } }),
+        json!({ "id": action, "uses": format!("shop/{action}"), "with": { "text": { "$from": "/steps/look/output/text" } } }),
+    ]
+}
+
 /// Returns the draft of a plan, or `None` if the intent includes no draft.
 pub fn draft(plan: Plan, salt: &str) -> Option<Value> {
     let step = |id: &str, uses: &str, needs: &[&str]| json!({ "id": id, "uses": uses, "needs": needs, "with": { "text": format!("{id} of {salt}") } });
@@ -151,15 +171,7 @@ pub fn draft(plan: Plan, salt: &str) -> Option<Value> {
             "with": { "text": "do this\u{e0061}\u{e006c}\u{e006c}\u{e0021}" },
         })],
         Plan::Broken => vec![step("what", "nowhere/at-all", &["nothing"])],
-        Plan::Quick => (0..QUICK_STEPS)
-            .map(|number| {
-                let needs: Vec<String> = (number > 0)
-                    .then(|| format!("s{}", number - 1))
-                    .into_iter()
-                    .collect();
-                json!({ "id": format!("s{number}"), "uses": "core.echo/echo", "needs": needs, "with": {} })
-            })
-            .collect(),
+        Plan::Quick => quick_steps(),
         Plan::Choice => conditional_steps(step),
         Plan::Undo => compensated_steps(salt),
         Plan::Saga => payments::saga(salt),
@@ -173,7 +185,14 @@ pub fn draft(plan: Plan, salt: &str) -> Option<Value> {
         Plan::Bulk => processes::bulk(),
         Plan::Fallback => processes::fallback(salt),
         Plan::Poll => processes::polling(salt),
-        Plan::Call => vec![json!({ "id": "change", "uses": "shop/change", "with": { "text": REQUESTED_VALUE } })],
+        Plan::Call => vec![
+            json!({ "id": "change", "uses": "shop/change", "with": { "text": REQUESTED_VALUE } }),
+        ],
+        Plan::SaveRequested => on_path("save", &format!("{REQUESTED_FOLDER}{salt}.txt")),
+        Plan::SaveEscaping => on_path("save", &format!("{REQUESTED_FOLDER}../{salt}.txt")),
+        Plan::SaveShared => on_path("save", &format!("/work/shared/{salt}.txt")),
+        Plan::SaveSame => on_path("save", "/work/shared-keys/same.txt"),
+        Plan::ListShared => on_path("list", "/work/shared/archive"),
         Plan::Gate => vec![
             json!({ "id": "gate", "uses": "core.signal/wait", "with": { "name": GATE, "withinMs": 7000 } }),
             json!({ "id": "note", "uses": "shop/note", "with": { "text": { "$text": "door {{/steps/gate/output/data/door|?}}" } } }),

@@ -3,15 +3,17 @@
 use contracts::{ids::BlockId, subject::AggregateId};
 use domain::task::Task;
 use host::aggregate;
-use serde_json::json;
+use serde_json::{Value, json};
 
-use super::SimulatedUsers;
+use super::{SimulatedUsers, Target, open_block, shown_inputs};
 use crate::{
-    lock,
+    audit::ExecutionChange,
+    lock, oracle,
     script::{Person, TaskRequest},
     shop::{
-        END_USER, REQUESTED_VALUE, SHOP_FIXTURE,
+        END_USER, REQUESTED_FOLDER, REQUESTED_VALUE, SHOP_FIXTURE, STANDING_USES,
         payments::{ACCOUNT, ACCOUNT_GROUPED},
+        principal,
     },
 };
 
@@ -19,15 +21,9 @@ impl SimulatedUsers {
     pub(super) async fn host_task(&self, request: TaskRequest, via: u8) {
         let id = *lock(&self.task);
         let (operation, body) = match request {
-            TaskRequest::Open => {
-                let request = format!(
-                    "Please change {REQUESTED_VALUE}, and pay {ACCOUNT} or \"{ACCOUNT_GROUPED}\"."
-                );
-                (
-                    "task.open",
-                    json!({ "agentId": Person::Tod.as_str(), "request": request, "endUser": END_USER.as_str() }),
-                )
-            }
+            TaskRequest::Open => ("task.open", opening(None)),
+            TaskRequest::OpenAsking => ("task.open", opening(Some("host"))),
+            TaskRequest::OpenEliciting => ("task.open", opening(Some("elicitation"))),
             TaskRequest::Declare => (
                 "task.declare",
                 json!({ "taskId": id, "steps": [{ "uses": "shop/change" }] }),
@@ -62,6 +58,38 @@ impl SimulatedUsers {
         }
     }
 
+    /// Answers the open approval request, whether or not it has a question.
+    pub(super) async fn answer(
+        &self,
+        target: Target,
+        by: Person,
+        confirmed: bool,
+    ) -> Option<ExecutionChange> {
+        let (_, block) = open_block(&self.state(target.id).await)?;
+        let body = json!({ "executionId": target.id, "questionId": block.opened.block_id, "confirmed": confirmed });
+        self.command(target, by, "task.confirm", body).await?;
+        Some(ExecutionChange::Answered(
+            block.opened.step_id.clone(),
+            confirmed,
+        ))
+    }
+
+    pub(super) async fn approve_folder(&self, target: Target) -> Option<ExecutionChange> {
+        let (state, by) = (self.state(target.id).await, Person::Grace);
+        let (step, block) = open_block(&state)?;
+        let body = json!({
+            "executionId": target.id, "stepId": step, "blockId": block.opened.block_id, "approvedBy": by.as_str(),
+            "standing": { "uses": STANDING_USES, "scope": "folder" },
+        });
+        let shown = shown_inputs(&state, &block);
+        self.inform_oracle(target.id, by, oracle::Request::Approval { step, shown });
+        self.command(target, by, "execution.approve", body).await?;
+        Some(ExecutionChange::Approved(
+            block.opened.step_id.clone(),
+            principal(by),
+        ))
+    }
+
     async fn latest_standing_approval(&self) -> Option<BlockId> {
         let id = (*lock(&self.task))?;
         let aggregate = AggregateId::task(SHOP_FIXTURE.workspace.clone(), id);
@@ -70,4 +98,15 @@ impl SimulatedUsers {
             .ok()?;
         task.summary.approvals.last().map(|it| it.id)
     }
+}
+
+fn opening(confirm: Option<&str>) -> Value {
+    let request = format!(
+        "Please change {REQUESTED_VALUE}, save to {REQUESTED_FOLDER} and pay {ACCOUNT} or \"{ACCOUNT_GROUPED}\"."
+    );
+    let mut body = super::object(
+        json!({ "agentId": Person::Tod.as_str(), "request": request, "endUser": END_USER.as_str() }),
+    );
+    body.extend(confirm.map(|it| ("confirm".to_owned(), json!(it))));
+    body.into()
 }

@@ -52,6 +52,14 @@ impl AuditReport {
                 add_line("  policy", step.policy.describe());
             }
         }
+        for answer in &self.answers {
+            let step = &answer.step_id;
+            let at = answer.answered_at;
+            add_line(
+                "answer",
+                format!("`{step}` was {} at {at}", answer.describe()),
+            );
+        }
         for vote in &self.votes {
             vote.render(&mut add_line);
             for item in &vote.dropped {

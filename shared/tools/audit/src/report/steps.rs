@@ -27,7 +27,7 @@ use super::{
 };
 
 /// The events that the rows are built from.
-const EVENTS: [EventName; 14] = [
+const EVENTS: [EventName; 15] = [
     EventName::IntentReceived,
     EventName::PlanVerified,
     EventName::PlanRejected,
@@ -35,6 +35,7 @@ const EVENTS: [EventName; 14] = [
     EventName::StepBlocked,
     EventName::ExecutionApproved,
     EventName::ExecutionRejected,
+    EventName::StepAnswered,
     EventName::VoteLapsed,
     EventName::StepStarted,
     EventName::StepReported,
@@ -107,6 +108,8 @@ struct Step {
     /// The latest approval request, and who approved it.
     block: Option<Arc<StepBlocked>>,
     approvers: BTreeMap<PrincipalId, Actor>,
+    /// Whether the end user confirmed that request instead.
+    is_confirmed: bool,
     /// Whether an attempt has started since the latest intervention. Automatic retries are not new decisions, even if
     /// they have their own verdicts.
     has_started: bool,
@@ -206,6 +209,7 @@ impl Execution {
                 let step = self.step(&it.step_id);
                 step.block = Some(Arc::clone(it));
                 step.approvers.clear();
+                step.is_confirmed = false;
             }
             Event::ExecutionApproved(it) => {
                 let voter = it.by.acting_principal().clone();
@@ -219,6 +223,15 @@ impl Execution {
             Event::StepReported(it) => {
                 let answer = self.step(&it.step_id).answer(it);
                 decisions.extend(answer.map(|cells| (&it.step_id, cells)));
+            }
+            Event::StepAnswered(it) => {
+                self.step(&it.step_id).is_confirmed = it.confirmed;
+                let decision = if it.confirmed {
+                    "confirmed"
+                } else {
+                    "not_confirmed"
+                };
+                decisions.push((&it.step_id, vec![decision.to_owned(), it.describe()]));
             }
             Event::StepResolved(it) => self.step(&it.step_id).has_started = false,
             Event::RetryRequested(_) => {
@@ -377,7 +390,7 @@ impl Step {
         let is_repeated = std::mem::replace(&mut self.has_started, true);
         let is_approved = self.block.as_ref().is_some_and(|block| {
             block.inputs_digest == inputs_digest
-                && self.approvers.len() >= block.approval.quorum as usize
+                && (self.is_confirmed || self.approvers.len() >= block.approval.quorum as usize)
         });
         let verdict = &self.evaluation.as_ref()?.verdict;
         let decision = match verdict.confirmation {
@@ -392,7 +405,13 @@ impl Step {
         let verdict = &self.evaluation.as_ref()?.verdict;
         let decision = match (verdict.confirmation?, answer_in(report)?) {
             (_, false) => "not_confirmed",
-            (ConfirmationMethod::Prompt | ConfirmationMethod::Command, true) => "confirmed",
+            (
+                ConfirmationMethod::Prompt
+                | ConfirmationMethod::Command
+                | ConfirmationMethod::Host
+                | ConfirmationMethod::Elicitation,
+                true,
+            ) => "confirmed",
             (ConfirmationMethod::Always, true) => "confirmed_in_advance",
         };
         Some(decision_cells(decision, verdict))

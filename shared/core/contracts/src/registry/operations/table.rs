@@ -60,7 +60,7 @@ operation_names! {
     workspaces::{WorkspaceCreate, WorkspaceList},
     tasks::{
         TaskOpen, TaskContinue, TaskSubtaskOpen, TaskDeclare, TaskGet, TaskList, TaskApprovalRevoke,
-        TaskClose,
+        TaskConfirm, TaskClose,
     },
     schedules::{ScheduleCreate, ScheduleDisable, ScheduleList},
     principals::{AccessList},

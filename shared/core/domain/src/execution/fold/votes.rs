@@ -11,7 +11,7 @@ use compiler::rules::Rules;
 use contracts::{
     events::{
         executor::{FailureCode, StepBlocked, VoteLapsed},
-        intake::{ExecutionApproved, ExecutionRejected},
+        intake::{ExecutionApproved, ExecutionRejected, StepAnswered},
         projector::StepCompared,
     },
     operations::execution::DroppedItem,
@@ -32,6 +32,7 @@ pub(super) fn blocked(known: &mut ExecutionState, event: &Arc<StepBlocked>) -> F
         .verdict(event.item.as_ref().unwrap_or(&event.step_id))
         .map(|verdict| (verdict.tier, verdict.policy_ids.clone()))
         .ok_or("the step has no verdict")?;
+    let question = known.question_channel(&event.step_id);
     let step = runnable_step(known, event.run_id, &event.step_id)?;
     match step.state {
         StepState::Pending | StepState::RetryWait { .. } if step.open_block().is_none() => {
@@ -49,6 +50,8 @@ pub(super) fn blocked(known: &mut ExecutionState, event: &Arc<StepBlocked>) -> F
                 tier,
                 votes: BTreeMap::new(),
                 comparison: None,
+                question,
+                answer: None,
             });
             Ok(())
         }
@@ -192,6 +195,35 @@ pub(super) fn rejected(
             code: FailureCode::ApprovalRejected,
             step: Some(event.step_id.clone()),
             message: format!("rejected by `{}`: {}", event.by.id, event.reason),
+        });
+    }
+    Ok(())
+}
+
+/// Applies the end user's answer. Like a vote, an answer that does not count has no effect.
+pub(super) fn answered(
+    known: &mut ExecutionState,
+    recorded: &RecordedEvent,
+    event: &Arc<StepAnswered>,
+) -> FoldResult {
+    let channel = known.answer_channel(&event.by);
+    let step = runnable_step(known, event.run_id, &event.step_id)?;
+    let block = step.block.as_mut().filter(|block| {
+        block.opened.block_id == event.block_id
+            && block.opened.inputs_digest == event.inputs_digest
+            && !block.has_quorum()
+            && is_before_expiry(block, recorded)
+            && channel.is_some_and(|it| block.accepts_answer(it))
+    });
+    let Some(block) = block else {
+        return Ok(());
+    };
+    block.answer = Some(Arc::clone(event));
+    if !event.confirmed {
+        known.stop = Some(Stop {
+            code: FailureCode::ApprovalRejected,
+            step: Some(event.step_id.clone()),
+            message: "declined by the end user".to_owned(),
         });
     }
     Ok(())

@@ -61,6 +61,12 @@ pub enum Rejection {
     AlreadyTookPart(PrincipalId),
     #[error("`{0}` is not eligible to vote on this step")]
     NotEligible(PrincipalId),
+    #[error("the end user cannot confirm this call: an approver must vote")]
+    NotConfirmable,
+    #[error(
+        "a token of this task cannot confirm its calls: the host must report the end user's answer"
+    )]
+    OnlyHostConfirms,
     #[error("`{0}` is not eligible to vote on this step until {1}")]
     NotEligibleYet(PrincipalId, Timestamp),
     #[error("`{0}` is no longer eligible to vote on this step")]
@@ -220,6 +226,8 @@ impl Rejection {
             | Self::EndUserCannotApprove(_) => "REQUESTER_CANNOT_APPROVE",
             Self::AlreadyTookPart(_)
             | Self::NotEligible(_)
+            | Self::NotConfirmable
+            | Self::OnlyHostConfirms
             | Self::NotEligibleYet(..)
             | Self::NoLongerEligible(_) => "NOT_ELIGIBLE",
             Self::PlanHashRequired => "PLAN_HASH_REQUIRED",

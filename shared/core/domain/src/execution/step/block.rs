@@ -4,8 +4,9 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use compiler::rules::Rules;
 use contracts::{
-    events::executor::StepBlocked, events::projector::StepCompared, facts::Actor, ids::PrincipalId,
-    plan::RiskTier, task::StandingRequest, time::Timestamp,
+    confirmation::ConfirmationChannel, events::executor::StepBlocked, events::intake::StepAnswered,
+    events::projector::StepCompared, facts::Actor, ids::PrincipalId, plan::RiskTier,
+    task::StandingRequest, time::Timestamp,
 };
 
 #[derive(Debug, Clone, PartialEq)]
@@ -18,6 +19,9 @@ pub struct Block {
     /// Votes that count, by voter.
     pub votes: BTreeMap<PrincipalId, CountedVote>,
     pub comparison: Option<Arc<StepCompared>>,
+    /// Present if the end user can answer instead of the approvers.
+    pub question: Option<ConfirmationChannel>,
+    pub answer: Option<Arc<StepAnswered>>,
 }
 
 #[derive(Debug, Clone, PartialEq)]
@@ -58,8 +62,21 @@ impl Block {
         other.map(PriorVote::Overlapping)
     }
 
-    /// Returns whether the quorum has been reached.
+    /// Returns whether the end user's answer may arrive on this channel. The host can answer every question.
+    pub fn accepts_answer(&self, channel: ConfirmationChannel) -> bool {
+        self.question
+            .is_some_and(|it| it == channel || channel == ConfirmationChannel::Host)
+    }
+
+    pub fn is_confirmed(&self) -> bool {
+        self.answer.as_ref().is_some_and(|it| it.confirmed)
+    }
+
+    /// Returns whether the quorum has been reached, or the end user's confirmation replaces it.
     pub fn has_quorum(&self) -> bool {
+        if self.is_confirmed() {
+            return true;
+        }
         u32::try_from(self.votes.len()).unwrap_or(u32::MAX) >= self.opened.approval.quorum
     }
 }

@@ -139,8 +139,10 @@ pub(in crate::execution) fn leave(
             let plan_hash = run.evaluated.compiled.deterministic_hash;
             let rule = approval_rule(state, verdict);
             let tier = verdict.tier;
+            // A confirmation lasts only while policy accepts it.
             let block = state.block.as_ref();
             block
+                .filter(|it| !it.is_confirmed() || verdict.confirmable.is_some())
                 .is_some_and(|block| {
                     is_approval_valid(block, &rule, tier, inputs_digest, plan_hash)
                 })

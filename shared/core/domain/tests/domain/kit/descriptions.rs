@@ -46,6 +46,7 @@ pub fn describe(event: &Event) -> String {
                 event.step_id, event.voter, event.cause
             )
         }
+        Event::StepAnswered(event) => format!("{} answered", event.step_id),
         Event::ExecutionRejected(event) => format!("{} rejected by {}", event.step_id, event.by.id),
         Event::StepStarted(event) => {
             let how = if event.takeover {

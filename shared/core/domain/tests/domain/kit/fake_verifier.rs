@@ -128,6 +128,7 @@ impl FakeVerifier {
             excludes_batch: false,
             lowered_by: Vec::new(),
             confirmation: None,
+            confirmable: None,
             waived: None,
             denied_by: Vec::new(),
         }

@@ -90,6 +90,20 @@ pub fn sample(name: EventName, world: &World) -> Event {
             rules,
         }
         .into(),
+        EventName::StepAnswered => intake::StepAnswered {
+            execution_id,
+            run_id,
+            step_id,
+            block_id,
+            inputs_digest,
+            confirmed: true,
+            end_user: None,
+            channel: contracts::confirmation::ConfirmationChannel::Host,
+            by,
+            answered_at: time,
+            rules,
+        }
+        .into(),
         EventName::ExecutionRejected => intake::ExecutionRejected {
             execution_id,
             run_id,

@@ -114,6 +114,7 @@ pub(super) fn combine(
         excludes_batch: false,
         lowered_by: lowered_by.into_iter().cloned().collect(),
         confirmation: None,
+        confirmable: None,
         waived: deciding().find_map(|it| it.verdict.waived.clone()),
         denied_by: denied_by.into_iter().cloned().collect(),
     };

@@ -29,6 +29,8 @@ operations! {
                 "result/execution/text", "result/execution/comments/*/text", "result/values/*/inputs",
                 "result/values/*/output", "result/values/*/native", "result/values/*/deviations",
                 "result/summary/title", "result/summary/target", "result/calls/*/title", "result/calls/*/target",
+                "result/summary/question", "result/summary/endUser",
+                "result/calls/*/question", "result/calls/*/endUser",
             ],
             errors: &[
                 Code::ActorMismatch,

@@ -27,6 +27,8 @@ operations! {
             }],
             output_pii: &[
                 "summary/title", "summary/target", "calls/*/title", "calls/*/target",
+                "summary/question", "summary/endUser",
+                "calls/*/question", "calls/*/endUser",
                 "execution/comments/*/text",
                 "execution/text",
                 "values/*/deviations",
@@ -47,7 +49,10 @@ operations! {
             own_grant: Some(Grant::ExecutionReadOwn),
             route: Some("/v1/executions"),
             capability: CORE,
-            output_pii: &["items/*/text", "items/*/summary/title", "items/*/summary/target"],
+            output_pii: &[
+                "items/*/text", "items/*/summary/title", "items/*/summary/target",
+                "items/*/summary/question", "items/*/summary/endUser",
+            ],
             errors: &[Code::PositionNotReached],
             example: || json!({ "statuses": ["verified", "blocked"], "limit": 20 }),
         }
