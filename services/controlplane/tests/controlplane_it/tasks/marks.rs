@@ -16,7 +16,7 @@ async fn a_mark_that_misses_its_input_allows_nothing() {
         ),
         (
             json!({ "office": { "/path": "path" } }),
-            "the action has no `sensitiveInputs`",
+            "the recipient in `to`",
         ),
         (
             json!({ "office": { "/path": "path", "/to": "recipient" } }),
