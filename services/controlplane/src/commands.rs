@@ -88,6 +88,8 @@ enum Command {
     Approve(execution::vote::Approve),
     /// Review and reject a waiting call
     Reject(execution::vote::Reject),
+    /// Propose rules that would have saved recent approvals
+    Suggest(project::suggest::Args),
     /// Show what `apply` would change, and which recent verdicts would differ
     Diff(project::remote::Diff),
     /// Make the workspace of another control plane match the project file
@@ -285,6 +287,7 @@ async fn dispatch(command: Command, global: &GlobalArgs) -> Result<ExitCode, Fai
         Command::Up(args) => Box::pin(up::run(*args, global)).await?,
         Command::Init(args) => project::init::run(&args, global)?,
         Command::Check(args) => Box::pin(project::check::run(args, global)).await?,
+        Command::Suggest(args) => Box::pin(project::suggest::run(args, global)).await?,
         Command::Diff(args) => Box::pin(project::remote::diff(args, global)).await?,
         Command::Apply(args) => Box::pin(project::remote::apply(args, global)).await?,
         Command::Export(args) => Box::pin(project::export::run(args, global)).await?,

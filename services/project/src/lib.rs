@@ -7,7 +7,7 @@
 //! * `rules`: the policies of the file, which the crate `rules` compiles; [`people`]: users, agents and teams
 //! * [`workspace`]: the current state of a workspace; [`record`]: what the file manages in it
 //! * [`plan`]: the wanted state; [`changes`]: how it differs; [`report`]: what it decides for each tool
-//! * [`apply`]: makes the changes
+//! * [`apply`]: makes the changes; [`suggest`]: proposes rules from past approvals
 //! * [`clients`]: creates a file from an MCP client's configuration; [`export`]: from a workspace
 //! * [`bundle_directory`]: a policy bundle as files
 
@@ -24,6 +24,7 @@ pub mod plan;
 pub mod record;
 mod rules;
 pub mod source;
+pub mod suggest;
 pub mod tools;
 mod variables;
 pub mod workspace;

@@ -3,11 +3,13 @@
 //! * [`init`]: creates it from an MCP client's configuration; [`export`]: from a workspace
 //! * [`check`]: shows what its rules decide
 //! * [`remote`]: `diff` and `apply`
+//! * [`suggest`]: proposes rules for it
 
 pub mod check;
 pub mod export;
 pub mod init;
 pub mod remote;
+pub mod suggest;
 
 use std::{
     collections::BTreeMap,
@@ -20,13 +22,21 @@ use std::{
 use anyhow::Context as _;
 use client::{failure::Failure, secrets::write_private};
 use local::up::project::{absolute, status::Status};
-use project::PRIVATE_DIRECTORY;
+use project::{PRIVATE_DIRECTORY, workspace::Location};
 use terminal::session::GlobalArgs;
 
 /// Returns whether the selected control plane is an `up` that applies this file itself.
 fn is_supervised(global: &GlobalArgs, file: &Path) -> bool {
     let status = Status::read(&global.context_sibling(""));
     global.selected_workspace().is_none() && status.is_some_and(|it| it.file == absolute(file))
+}
+
+fn location_of(global: &GlobalArgs, file: &Path) -> Location {
+    if is_supervised(global, file) {
+        Location::Local
+    } else {
+        Location::Remote
+    }
 }
 
 /// Returns the absolute directory of a project file.

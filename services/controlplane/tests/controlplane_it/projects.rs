@@ -1,5 +1,8 @@
 //! A project file on a running control plane. `project_story.py` checks it with real MCP servers.
 
+#[path = "projects/suggest.rs"]
+mod suggest;
+
 use std::{
     fs,
     sync::{Arc, Mutex},

@@ -110,11 +110,7 @@ impl Comparison {
 
 pub async fn diff(args: Diff, global: &GlobalArgs) -> Result<(), Failure> {
     let file = &args.project.file;
-    let location = if super::is_supervised(global, file) {
-        Location::Local
-    } else {
-        Location::Remote
-    };
+    let location = super::location_of(global, file);
     let Comparison {
         session,
         plan,
