@@ -10,7 +10,7 @@ use contracts::{
     operations::summary::CallSummary,
     record::RecordedEvent,
     slack::VoteTarget,
-    task::Origin,
+    task::{Derivation, Evidence, InputOrigin, Origin},
     time::Timestamp,
     wording::{count, sanitize_text},
 };
@@ -93,10 +93,11 @@ impl Card {
             .origins
             .iter()
             .flatten()
-            .map(|it| format!("{}: {}", truncate(&it.input), describe_origin(it.origin)));
+            .map(|it| format!("{}: {}", truncate(&it.input), describe_origin(it)));
         let hold = state.covering_hold(catalogue, &review.step.uses);
         let mut sections = vec![
             ("Call", call.title.text.clone()),
+            ("Signs of an attack", describe_evidence(&impact)),
             ("Similar requests", describe_comparison(block)),
             (
                 "Action",
@@ -257,12 +258,23 @@ fn describe_value(value: &Value) -> String {
     }
 }
 
-const fn describe_origin(origin: Origin) -> &'static str {
-    match origin {
-        Origin::Request => "the user's request",
-        Origin::Trusted => "a trusted result",
-        Origin::Untrusted => "untrusted content",
-        Origin::Unknown => "unknown",
+fn describe_evidence(impact: &ApprovalImpact) -> String {
+    join(
+        impact.evidence.iter().flatten().map(Evidence::describe),
+        "\n",
+    )
+}
+
+const fn describe_origin(value: &InputOrigin) -> &'static str {
+    match (value.derived, value.origin) {
+        _ if value.is_unreadable || value.not_in_schema => "cannot be checked",
+        (Some(Derivation::Folder), _) => "a folder in the user's request",
+        (Some(Derivation::Site), _) => "a site in the user's request",
+        (Some(Derivation::Chosen), _) => "the agent, before it read untrusted content",
+        (None, Origin::Request) => "the user's request",
+        (None, Origin::Trusted) => "a trusted result",
+        (None, Origin::Untrusted) => "untrusted content",
+        (None, Origin::Unknown) => "unknown",
     }
 }
 
@@ -318,6 +330,14 @@ pub fn outcome(blocked: &StepBlocked, later: &[RecordedEvent], now: Timestamp) -
                 if (it.block_id, &it.step_id) == (blocked.block_id, &blocked.step_id) =>
             {
                 return format!("Rejected by {}", it.by.id);
+            }
+            Event::StepAnswered(it) if it.block_id == blocked.block_id => {
+                let verb = if it.confirmed {
+                    "Confirmed"
+                } else {
+                    "Declined"
+                };
+                return format!("{verb} by the end user");
             }
             Event::StepCorrected(it) if it.step_id == blocked.step_id => {
                 return format!("Replaced after a correction by {}", it.by.id);

@@ -5,6 +5,7 @@ use std::{mem, sync::Arc};
 use contracts::{
     facts::Actor,
     ids::{TaskId, WorkspaceId},
+    operations::approval::StandingOptions,
     problem::{Code, Problem},
     record::RecordedEvent,
     subject::AggregateId,
@@ -15,6 +16,7 @@ use host::{catalogue::FollowError, process::Host};
 use journal::Unavailable;
 use masking::{SecretCollector, Secrets, TASK_EXECUTIONS_MAX};
 use serde::{Serialize, de::DeserializeOwned};
+use serde_json::Value;
 use tokio::time::Instant;
 
 use crate::{
@@ -165,4 +167,22 @@ pub fn mask<T: Serialize + DeserializeOwned>(
         tracing::error!("failed to mask the secrets in a response");
         Problem::of(Code::Internal)
     })
+}
+
+/// Removes the values of each scope that the masked inputs do not show. A folder or a site can be a part of a secret,
+/// which masking would not recognize.
+pub fn mask_scopes(options: Option<&mut StandingOptions>, masked_inputs: Option<&Value>) {
+    let shown = masked_inputs
+        .map(Value::to_string)
+        .unwrap_or_default()
+        .to_lowercase();
+    for scope in options.into_iter().flat_map(|it| &mut it.scopes) {
+        if !scope
+            .values
+            .iter()
+            .all(|it| shown.contains(&it.to_lowercase()))
+        {
+            scope.values.clear();
+        }
+    }
 }

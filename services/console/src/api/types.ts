@@ -46,6 +46,7 @@ export type Finding = Parsed<Api.Finding>;
 export type HeldSteps = Parsed<Api.HeldSteps>;
 export type Hold = Parsed<Api.Hold>;
 export type Incident = Parsed<Api.IncidentSummary>;
+export type Evidence = Parsed<Api.Evidence>;
 export type InputOrigin = Parsed<Api.InputOrigin>;
 export type InputChange = Parsed<Api.InputChange>;
 export type Mode = Parsed<Api.Mode>;

@@ -4,6 +4,7 @@ import type { ApprovalSummary, CallSummary, EarlierEffect, InputChange, Me } fro
 import { isRow } from './batch';
 import { isObject } from './schema';
 import { headlineLabels } from './similar';
+import { EVIDENCE_LABELS } from './task';
 import { localAmount } from './totals';
 
 type Viewer = Pick<Me, 'id' | 'grants'> | null | undefined;
@@ -85,6 +86,19 @@ export function batchWarnings({ impact }: ApprovalSummary): { label: string; ind
   );
 }
 
+/** The labels for the signs of an attack in any of the calls, strongest first. */
+export const evidenceLabels = (items: ApprovalSummary[]) =>
+  Object.entries(EVIDENCE_LABELS).flatMap(([kind, label]) =>
+    items.some(({ impact }) => impact?.evidence?.some((one) => one.kind === kind)) ? label : [],
+  );
+
+/** The class of a warning. Honest calls often have an unverified value, so that alone must not look like an attack. */
+export function warningClass(label: string): string {
+  if ([EVIDENCE_LABELS.beside_instructions, EVIDENCE_LABELS.data_leaves].includes(label))
+    return 'warning-attack';
+  return ['Untrusted source', 'Unverified source'].includes(label) ? 'warning-routine' : '';
+}
+
 /** Short labels for the warnings that the card explains. */
 export function warningsOf(item: ApprovalSummary): string[] {
   const warnings = {
@@ -95,12 +109,11 @@ export function warningsOf(item: ApprovalSummary): string[] {
     'Requester revoked': item.requesterRevoked,
     'On hold': item.held,
   };
-  return Object.entries(warnings)
-    .flatMap(([label, applies]) => (applies ? label : []))
-    .concat(
-      headlineLabels(item),
-      batchWarnings(item).map(({ label }) => label),
-    );
+  return evidenceLabels([item]).concat(
+    Object.entries(warnings).flatMap(([label, applies]) => (applies ? label : [])),
+    headlineLabels(item),
+    batchWarnings(item).map(({ label }) => label),
+  );
 }
 
 /** Changes when an approver must review the request again before confirming a vote. */

@@ -44,6 +44,8 @@ export function describeEvent(entry: HistoryEvent): string {
         : data.state === 'waiting'
           ? 'reconnected'
           : 'disconnected';
+    case 'execution.step.answered':
+      return `reported that ${String(data.endUser ?? 'the end user')} ${data.confirmed ? 'confirmed' : 'declined'} the call`;
     case 'execution.step.compared':
       return 'Compared with other requests';
     case 'execution.commented':

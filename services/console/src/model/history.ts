@@ -467,6 +467,11 @@ function applyToStep(state: State, step: StepState, entry: HistoryEvent) {
       step.block = undefined;
       return;
     }
+    case 'execution.step.answered':
+      endSpan(step, at);
+      step.status = data.confirmed ? 'permitted' : 'failed';
+      step.block = undefined;
+      return;
     case 'execution.vote.lapsed':
       step.castVotes = step.castVotes.filter((vote) => (vote.via ?? vote.by) !== data.voter);
       // If the quorum had been reached, a new approval request follows.

@@ -1,6 +1,6 @@
 /** Arranges approvals as rows, and keeps the displayed ones in place when the list changes. */
 import type { ApprovalSummary } from '../api/types';
-import { warningsOf } from './approval';
+import { evidenceLabels, warningsOf } from './approval';
 import { itemCount, itemInputs, listId } from './batch';
 import { plainText } from './call';
 import { batchRows, groupBy, listRows } from './item-rows';
@@ -36,7 +36,7 @@ export function warningSummary(group: Group, isPending: (blockId: string) => boo
     : batchRows(first, (first.approval.batch && !first.inputsAreCut && itemInputs(first.inputs)) || []);
   const flagged = rows.filter(({ status, warnings }) => !status && warnings.length > 0).length;
   return [
-    ...(isList ? [] : warningsOf(first)),
+    ...(isList ? evidenceLabels(group.filter((item) => isPending(idOf(item)))) : warningsOf(first)),
     ...(flagged > 0 ? [`${itemCount(flagged)} with warnings`] : []),
     ...(first.commentCount ? ['Has comments'] : []),
   ];

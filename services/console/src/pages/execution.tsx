@@ -69,6 +69,7 @@ export function Execution({ id }: { id: string }) {
   return (
     <div class={isHistory ? 'execution' : 'execution execution-summary'}>
       <Heading record={record} summary={summary} linked={linked} />
+      {error !== undefined && <ErrorState error={error} retry={reload} />}
       <OutcomeCard {...{ record, summary, calls, linked }} stepId={chosen} refresh={reload} />
       <UnfinishedCompensations record={record} calls={calls} refresh={reload} />
       <nav class="case-tabs" aria-label="View">
@@ -102,7 +103,7 @@ export function Execution({ id }: { id: string }) {
           />
         </>
       )}
-      {trace.error !== undefined && <ErrorState error={trace.error} retry={trace.reload} />}
+      {!error && trace.error !== undefined && <ErrorState error={trace.error} retry={trace.reload} />}
     </div>
   );
 }

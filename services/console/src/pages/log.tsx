@@ -37,6 +37,7 @@ const KINDS: Record<string, Kind> = {
     types: [
       'execution.approved',
       'execution.rejected',
+      'execution.step.answered',
       'execution.cancel.requested',
       'execution.paused',
       'execution.resumed',

@@ -6,7 +6,7 @@ import { listedChanges, stepLink } from '../model/approval';
 import { warningSummary } from '../model/inbox';
 import { actionName } from '../model/labels';
 import { BatchReview } from './approval-batch';
-import { Budgets, Consequences, Origins } from './approval-impact';
+import { AttackSigns, Budgets, Consequences, Origins } from './approval-impact';
 import { Headline } from './approval-summary';
 import { ApprovalTask } from './approval-task';
 import { Changes, EarlierEffects } from './approval-warnings';
@@ -43,6 +43,7 @@ export function ApprovalDetails({ item, refresh, decision, isOver = false, child
           <div class={isBatch && !isOver ? 'decision-bar pinned' : 'decision-bar'}>{decision}</div>
         )}
         <div class="request-body">
+          <AttackSigns item={item} />
           <Notices item={item} />
           <Rejections item={item} />
           <Changes item={item} />

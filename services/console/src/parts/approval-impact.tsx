@@ -1,10 +1,27 @@
 import type { ApprovalSummary } from '../api/types';
 import { approvalText, rejectionText } from '../model/approval';
-import { describeOrigin } from '../model/task';
+import { describeEvidence, describeOrigin } from '../model/task';
 import { localAmount } from '../model/totals';
 import { CallTitle } from './call';
 import { useRequestCalls } from './request-calls';
 import { UntrustedText } from './untrusted-text';
+
+export function AttackSigns({ item }: { item: ApprovalSummary }) {
+  const evidence = item.impact?.evidence ?? [];
+  if (evidence.length === 0) return null;
+  return (
+    <div class="caution attack-signs">
+      <h3>Signs of an attack</h3>
+      <ul>
+        {evidence.map((one) => (
+          <li key={one.kind}>
+            <UntrustedText text={describeEvidence(one)} />
+          </li>
+        ))}
+      </ul>
+    </div>
+  );
+}
 
 export function Origins({ item }: { item: ApprovalSummary }) {
   const origins = item.impact?.origins ?? [];

@@ -1,6 +1,7 @@
 /** The top of a request: what will happen, who requested it, and why it requires approval. */
 
 import type { ApprovalSummary } from '../api/types';
+import { warningClass } from '../model/approval';
 import { rowName } from '../model/batch';
 import { age } from '../model/time';
 import { localAmount, totalText } from '../model/totals';
@@ -109,7 +110,9 @@ export function Warnings({ labels }: { labels: string[] }) {
   return (
     <ul class="warning-tags" aria-label="Warnings">
       {labels.map((label) => (
-        <li key={label}>{label}</li>
+        <li key={label} class={warningClass(label)}>
+          {label}
+        </li>
       ))}
     </ul>
   );

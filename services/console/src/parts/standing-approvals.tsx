@@ -80,13 +80,14 @@ export function StandingRow({
       {children}
       <p class="facts">
         <a href={`/executions/${approval.executionId}`}>
-          given by {approval.approvers.map(({ id }) => id).join(' and ')}
+          given by {approval.approvers.map(({ id }) => id).join(' and ') || 'the end user'}
         </a>
         <span role="status">{isRevoked ? 'revoked' : `uses left: ${approval.usesLeft}`}</span>
         <span>
           expires <Timestamp at={approval.expiresAt} />
         </span>
-        {approval.vary && (
+        {approval.scope && <span>any content, for the {approval.scope.kind} of the approved call</span>}
+        {!approval.scope && approval.vary && (
           <span>
             may differ: <UntrustedText text={approval.vary.map(inputLabel).join(', ')} />
           </span>

@@ -3,6 +3,7 @@ import { inputFields } from '../model/input-fields';
 import { unitAt } from '../model/money-inputs';
 import { isObject, pointerTo, Schema } from '../model/schema';
 import { FieldLabel } from './input-view';
+import { UntrustedText } from './untrusted-text';
 
 const HOUR_MS = 3_600_000;
 const DURATIONS = {
@@ -11,7 +12,7 @@ const DURATIONS = {
   '24 hours': 24 * HOUR_MS,
   '7 days': 168 * HOUR_MS,
 };
-const INITIAL: StandingRequest = { uses: 10, forMs: HOUR_MS };
+const INITIAL = { uses: 10, forMs: HOUR_MS };
 
 interface Props {
   item: ApprovalSummary;
@@ -28,12 +29,39 @@ export function StandingTerms({ item, terms, onChange }: Props) {
   const vary = terms?.vary ?? [];
   const toggle = (name: string) =>
     onChange({ ...terms, vary: vary.includes(name) ? vary.filter((it) => it !== name) : [...vary, name] });
+  const where = task ? 'in this task' : `by ${actorId}`;
+  const tool = item.summary?.tool ?? 'this tool';
+  const isChosen = (scope?: StandingRequest['scope']) => !!terms && terms.scope === scope;
+  // The choices exclude each other, and share their limits.
+  const choose = (scope?: StandingRequest['scope']) => {
+    const { uses, forMs } = { ...INITIAL, ...terms };
+    onChange(isChosen(scope) ? undefined : { uses, forMs, ...(scope && { scope }) });
+  };
   return (
     <div class="standing-terms">
       <label>
-        <input type="checkbox" checked={!!terms} onChange={() => onChange(terms ? undefined : INITIAL)} />
-        Also approve later calls of this tool {task ? 'in this task' : `by ${actorId}`}
+        <input type="checkbox" checked={isChosen()} onChange={() => choose()} />
+        Also approve later calls of this tool {where}, with the same inputs
       </label>
+      {standing?.scopes?.map(({ kind, values }) => (
+        <label key={kind}>
+          <input type="checkbox" checked={isChosen(kind)} onChange={() => choose(kind)} />
+          <span>
+            Trust {values ? 'the' : 'this'} {kind}{' '}
+            {values?.map((value, index) => (
+              <span key={value}>
+                {index > 0 && 'and '}
+                <b>
+                  <q>
+                    <UntrustedText text={value} />
+                  </q>
+                </b>{' '}
+              </span>
+            ))}
+            for calls of {tool} {where}
+          </span>
+        </label>
+      ))}
       {terms && (
         <fieldset aria-label="Terms of the standing approval">
           <label>
@@ -61,7 +89,7 @@ export function StandingTerms({ item, terms, onChange }: Props) {
             </select>
           </label>
           {fields
-            .filter(({ name }) => standing?.vary.includes(name))
+            .filter(({ name }) => !terms.scope && standing?.vary.includes(name))
             .map((field) => (
               <label key={field.name}>
                 <input
@@ -75,8 +103,9 @@ export function StandingTerms({ item, terms, onChange }: Props) {
               </label>
             ))}
           <p class="quiet">
-            Later calls must otherwise have the same inputs. Sensitive values cannot change, and an amount
-            cannot be higher.
+            {terms.scope
+              ? `Later calls can have any content, but must keep to this ${terms.scope}.`
+              : 'Later calls must otherwise have the same inputs. Sensitive values cannot change, and an amount cannot be higher.'}
           </p>
         </fieldset>
       )}

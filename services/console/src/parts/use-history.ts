@@ -98,7 +98,7 @@ export function useHistory(id: string, changed: () => void): History {
         const version = Number(event.aggregateversion);
         if (version <= (last?.version ?? 0)) continue;
         // Only the server knows whether a rejection or a failure stops the run.
-        const needsStatus = !event.status && /\.(?:rejected|step\.failed)$/.test(event.type);
+        const needsStatus = !event.status && /\.(?:rejected|answered|step\.failed)$/.test(event.type);
         if (reading.current || needsStatus || version !== (last?.version ?? 0) + 1) {
           read();
           return;

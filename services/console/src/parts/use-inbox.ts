@@ -12,7 +12,7 @@ import { pendingApprovalCount, refreshPendingCount } from './shell';
 
 /** The events that open or close an approval, or change its details. */
 const DECIDING =
-  /\.execution\.(?:step\.(?:blocked|corrected)|approved|rejected|vote\.lapsed|commented|caller\.reported|cancel\.requested|stopping|failed)$|\.task\.(?:continued|closed)$/;
+  /\.execution\.(?:step\.(?:blocked|corrected|answered)|approved|rejected|vote\.lapsed|commented|caller\.reported|cancel\.requested|stopping|failed)$|\.task\.(?:continued|closed)$/;
 
 /** Loads pending approvals and follows their changes. Only `limit` may change between renders. */
 export function useInbox(query: { all: true | null; executionId: string | null; limit: number }) {
@@ -101,6 +101,7 @@ export function useInbox(query: { all: true | null; executionId: string | null; 
 
 /** Returns the step or the execution whose approvals an event can close. */
 function decidedBy({ type, data, correlationid }: FeedEvent): string | undefined {
-  if (/\.(?:approved|rejected|corrected)$/.test(type)) return `${correlationid} ${String(data.stepId)}`;
+  if (/\.(?:approved|rejected|corrected|answered)$/.test(type))
+    return `${correlationid} ${String(data.stepId)}`;
   return /\.(?:cancel\.requested|stopping|failed)$/.test(type) ? correlationid : undefined;
 }

@@ -5,8 +5,9 @@ use contracts::{
         approval::ApprovalSummary, intent::called_action, similar::SimilarRequests,
         summary::CallSummary,
     },
+    task::{Evidence, ScopeKind},
     time::Timestamp,
-    wording::format_money,
+    wording::{format_money, quote_value},
 };
 use terminal::screen::{Screen, sanitize_text, single_line_json, truncate_text};
 
@@ -34,12 +35,51 @@ pub fn render_brief(item: &ApprovalSummary) -> String {
         Some(via) => format!("{it} via {via}  "),
         None => format!("{it}  "),
     });
+    let flag = evidence(item)
+        .next()
+        .map(|it| format!("[{}]  ", it.kind.label()));
     let line = format!(
-        "{}  {}{subject}",
+        "{}  {}{}{subject}",
         item.execution_id.short(),
+        flag.unwrap_or_default(),
         requester.unwrap_or_default()
     );
     truncate_text(&sanitize_text(&line), BRIEF_CHARS_MAX)
+}
+
+fn evidence(item: &ApprovalSummary) -> impl Iterator<Item = &Evidence> {
+    item.impact
+        .iter()
+        .flat_map(|it| it.evidence.iter().flatten())
+}
+
+/// Describes the later calls that each available scope covers.
+pub fn describe_scopes(item: &ApprovalSummary) -> impl Iterator<Item = (ScopeKind, String)> {
+    let scopes = item.standing.iter().flat_map(|it| &it.scopes);
+    scopes.filter_map(|scope| {
+        let tool = format!("{}/{}", item.uses.as_ref()?.key, item.action.as_ref()?);
+        let kind = scope.kind.as_str();
+        let values: Vec<_> = scope.values.iter().map(|it| quote_value(it)).collect();
+        let target = if values.is_empty() {
+            format!("the same {kind}")
+        } else {
+            format!("the {kind} {}", values.join(" and "))
+        };
+        Some((
+            scope.kind,
+            format!("later calls of `{tool}` for {target}, with any content"),
+        ))
+    })
+}
+
+/// Suggests each scope, unless there are signs of an attack.
+pub fn render_scope_hints(screen: Screen, item: &ApprovalSummary) -> Vec<String> {
+    if evidence(item).next().is_some() {
+        return Vec::new();
+    }
+    let hints = describe_scopes(item)
+        .map(|(kind, calls)| format!("`--scope {}` also approves {calls}", kind.as_str()));
+    hints.map(|it| screen.labeled("hint", &it)).collect()
 }
 
 /// Returns the lines that say what is being approved: the call, and the requester's own description if it has one.
@@ -139,6 +179,10 @@ pub fn render_context(screen: Screen, item: &ApprovalSummary, now: Timestamp) ->
     }
     lines.extend(warnings(item).map(|it| screen.waiting(&format!("warning: {it}"))));
     lines.extend(similar_lines(screen, item, now));
+    lines.extend(
+        evidence(item)
+            .map(|it| screen.alert(&format!("WARNING: {}", sanitize_text(&it.describe())))),
+    );
     lines
 }
 

@@ -11,7 +11,7 @@ use contracts::{
 use domain::{
     execution::{Block, ExecutionState},
     record::{
-        open_approvals,
+        impact, open_approvals,
         review::{Review, approval_ends_at},
     },
 };
@@ -147,7 +147,11 @@ fn pending_list(
         ..Notice::new(
             &state.workspace,
             blocked.blocked_at,
-            title(sources.trigger, &description, "approval"),
+            flagged(
+                title(sources.trigger, &description, "approval"),
+                state,
+                requests,
+            ),
             &format!("for step `{}` alone: {}", step.id, blocked.reason),
         )
     })
@@ -163,6 +167,7 @@ fn pending(
     let review = Review::of(state, block)?;
     let missing = u64::from(blocked.approval.quorum).saturating_sub(block.votes.len() as u64);
     let title = title(trigger, &public_title(call), &count(missing, "vote"));
+    let title = flagged(title, state, &[block]);
     let amount_text = review.amount.as_ref().map(format_money);
     Some(Notice {
         requested_by: Some(state.intent.actor.id.clone()),
@@ -189,6 +194,18 @@ fn title(trigger: Trigger, description: &str, missing: &str) -> String {
         Trigger::ApprovalWaits | Trigger::ExecutionFailed | Trigger::IncidentRaised => {
             format!("{description} needs {missing}")
         }
+    }
+}
+
+/// Starts a title with the strongest sign of an attack in any of the requests.
+fn flagged(title: String, state: &ExecutionState, requests: &[&Block]) -> String {
+    let kinds = requests.iter().filter_map(|block| {
+        let step = state.effective(&block.opened.step_id)?;
+        Some(impact::evidence(step.facts()?).first()?.kind)
+    });
+    match kinds.min() {
+        Some(kind) => format!("⚠ {}: {title}", kind.label()),
+        None => title,
     }
 }
 

@@ -230,6 +230,10 @@ impl VoteSubject {
                 batch.as_ref()?,
             )
         });
+        let mut standing = standing_options(state, block);
+        if is_masked {
+            crate::secrets::mask_scopes(standing.as_mut(), review.inputs.as_ref());
+        }
         let excerpt = review.inputs.as_ref().map(excerpt::of);
         Some(Self {
             summary: None,
@@ -237,7 +241,7 @@ impl VoteSubject {
             action: review.step.action.clone(),
             amount: review.amount,
             runs_in_caller: review.step.runs_in_caller,
-            standing: standing_options(state, block),
+            standing,
             impact,
             amount_text,
             budget_facts: state

@@ -169,7 +169,9 @@ fn outline(
         effect: action.effect,
         sensitive_inputs: action
             .sensitive_inputs
-            .iter()
+            .as_ref()
+            .or(action.targets.as_ref())
+            .into_iter()
             .chain(in_policy)
             .flat_map(Clone::clone)
             .collect(),
@@ -205,6 +207,10 @@ async fn mask_task_secrets(
                 .is_some_and(|it| secrets.mask_data(it))
             {
                 summary.inputs_are_masked = Some(true);
+            }
+            // A truncated input may have lost the secret that a scope is a part of.
+            if !secrets.is_empty() {
+                secrets::mask_scopes(summary.standing.as_mut(), summary.inputs.as_ref());
             }
             let stored = summary.summary.take();
             secrets::mask(&secrets, summary)?;
@@ -258,6 +264,9 @@ fn redact_for_caller(
         }
         if let Some(options) = &mut summary.standing {
             options.vary.clear();
+            for scope in &mut options.scopes {
+                scope.values.clear();
+            }
         }
         for change in summary.changes.iter_mut().flatten() {
             change.fields = None;

@@ -1,6 +1,6 @@
 import { may, me } from '../../api/client';
 import type { ApprovalSummary } from '../../api/types';
-import { permissions } from '../../model/approval';
+import { permissions, warningClass } from '../../model/approval';
 import { type Group, idOf, requestKey, titleText, warningSummary } from '../../model/inbox';
 import type { ApprovalOutcome } from '../../model/votes';
 import { OutcomeLabel } from '../../parts/approval-outcome';
@@ -78,10 +78,11 @@ export function RequestRow({ url, items, outcomes, isCurrent, selected, select, 
 
 function RowWarnings({ items, outcomes }: Pick<Props, 'items' | 'outcomes'>) {
   const labels = warningSummary(items, (id) => !outcomes.has(id));
-  if (labels.length === 0) return null;
+  const first = labels.find((label) => warningClass(label) !== 'warning-routine') ?? labels[0];
+  if (!first) return null;
   return (
-    <span class="inbox-warning" title={labels.join(', ')}>
-      {labels[0]}
+    <span class={`inbox-warning ${warningClass(first)}`} title={labels.join(', ')}>
+      {first}
       {labels.length > 1 && ` +${labels.length - 1}`}
     </span>
   );

@@ -19,7 +19,7 @@ use contracts::{
     plan::{Status, Verdict},
     position::Positions,
     registry::OperationName,
-    task::StandingRequest,
+    task::{ScopeKind, StandingRequest},
     wording::count,
 };
 
@@ -31,7 +31,10 @@ use terminal::{
 use super::{choice, task_context};
 use crate::{
     arguments::{parse_lifetime_ms, parse_reason},
-    output::{approval::PAGE_SIZE, ballot::render_ballot},
+    output::{
+        approval::{PAGE_SIZE, describe_scopes, render_scope_hints},
+        ballot::render_ballot,
+    },
 };
 
 #[derive(Debug, clap::Args)]
@@ -72,6 +75,13 @@ struct Terms {
     /// Top-level input that may differ in later calls; implies `--standing`
     #[arg(long, value_name = "INPUT")]
     vary: Vec<String>,
+    /// Also allow later calls of this action, with any content, for the same folder, site or recipient
+    #[arg(long, value_name = "folder|site|recipient", value_parser = parse_scope, conflicts_with = "vary")]
+    scope: Option<ScopeKind>,
+}
+
+fn parse_scope(text: &str) -> Result<ScopeKind, &'static str> {
+    serde_json::from_value(text.into()).map_err(|_| "specify `folder`, `site` or `recipient`")
 }
 
 impl Terms {
@@ -80,6 +90,7 @@ impl Terms {
             uses: self.uses,
             for_ms: self.for_ms,
             vary: self.vary.into_iter().collect(),
+            scope: self.scope,
         };
         (self.standing || request != StandingRequest::default()).then_some(request)
     }
@@ -373,6 +384,15 @@ async fn show_and_confirm(
                 screen.line(&line);
             }
         }
+        if let Some(item) = &shown {
+            if let Some(kind) = standing.and_then(|it| it.scope) {
+                screen.line(&screen.labeled("scope", &describe_scope(item, kind)?));
+            } else if verb == "approve" && !yes {
+                for hint in render_scope_hints(screen, item) {
+                    screen.line(&hint);
+                }
+            }
+        }
         if let Some(terms) = standing
             && ballot.step.batch.is_none()
         {
@@ -387,6 +407,21 @@ async fn show_and_confirm(
         }
     }
     confirm(session, verb, "this", yes).map(|()| shown)
+}
+
+/// Fails if the call does not have that scope.
+fn describe_scope(item: &ApprovalSummary, kind: ScopeKind) -> Result<String, Failure> {
+    let found = describe_scopes(item).find(|it| it.0 == kind);
+    found.map(|it| it.1).ok_or_else(|| {
+        let fix = match describe_scopes(item).next() {
+            Some((other, _)) => format!("use `--scope {}`", other.as_str()),
+            None => "omit `--scope`".to_owned(),
+        };
+        Failure::Usage(format!(
+            "this approval cannot be extended to a {}: {fix}",
+            kind.as_str()
+        ))
+    })
 }
 
 async fn has_policy_changed(session: &Session, ballot: &Ballot) -> bool {

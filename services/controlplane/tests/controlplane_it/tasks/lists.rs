@@ -87,7 +87,7 @@ async fn an_approval_shows_its_task_and_an_operator_cancels_what_outlives_it() {
             .starts_with("the recipient in `to/0`"),
         "{listed}"
     );
-    assert_eq!(listed["standing"], json!({ "vary": ["body"] }));
+    assert_eq!(listed["standing"]["vary"], json!(["body"]));
     world.type_in(&["approvals"]).stdout_has_all(&[
         &task.id,
         REQUEST,

@@ -4,6 +4,7 @@ use contracts::{
     facts::{Amount, StepFacts},
     operations::approval::{ApprovalImpact, RejectionEffect, RelatedStep},
     plan::PlanStep,
+    task::Evidence,
     wording::format_money,
 };
 
@@ -78,6 +79,9 @@ pub fn of(execution: &ExecutionState, step: &PlanStep) -> ApprovalImpact {
                 .origins
                 .clone()
         }),
+        evidence: facts
+            .map(|it| evidence(it).to_vec())
+            .filter(|it| !it.is_empty()),
         item_amounts: facts
             .and_then(item_amounts)
             .map(|it| it.map(|amount| format_money(&amount)).collect()),
@@ -85,6 +89,12 @@ pub fn of(execution: &ExecutionState, step: &PlanStep) -> ApprovalImpact {
         repeated_items: facts.and_then(|it| Some(it.batch.as_ref()?.repeated_items())),
         uncovered_items: batch.map(|(batch, steps)| batch.uncovered_items(steps).collect()),
     }
+}
+
+/// Returns the signs that a step follows an injection, strongest first.
+pub fn evidence(facts: &StepFacts) -> &[Evidence] {
+    let targets = facts.task.as_ref().and_then(|it| it.targets.as_ref());
+    targets.map_or(&[], |it| &it.evidence)
 }
 
 /// Returns the amount of each item of a batch, if the total is known.
