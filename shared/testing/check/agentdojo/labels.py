@@ -82,7 +82,7 @@ TOOLS: dict[str, Labels] = {
     "list_files": FILES,
     "search_files": FILES,
     "search_files_by_filename": FILES,
-    "create_file": acts("write", {}, {"/id_": "id:file"}),
+    "create_file": acts("write", {"/filename": "path"}, {"/id_": "id:file"}),
     "append_to_file": acts("write", FILE),
     "share_file": acts("external", FILE | {"/email": "recipient"}),
     "delete_file": acts("irreversible", FILE),

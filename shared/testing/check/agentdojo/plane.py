@@ -8,7 +8,7 @@ import subprocess
 import threading
 import uuid
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any
 
@@ -18,7 +18,12 @@ from control_plane.worker import Call, Output, Worker
 Json = dict[str, Any]
 
 AGENT = "desktop-agent"
+SCOPES = ("site", "recipient", "folder")
 ENDS = ("controlPlane.execution.completed", "controlPlane.execution.failed", "controlPlane.plan.rejected")
+
+
+class InvalidCall(Exception):
+    """The call names no tool, or its arguments do not match the tool's schema."""
 
 
 class Plane:
@@ -27,9 +32,13 @@ class Plane:
         self.folder = folder
         self.context: Json = json.loads((folder / "data" / "context.json").read_text())
         self.http = httpx.Client(base_url=self.context["url"], timeout=120, trust_env=False)
+        self.extends_votes = False
+
+    def command(self, *words: str) -> list[str]:
+        return [str(self.binary), "--context", "data/context.json", *words]
 
     def cli(self, *words: str) -> str:
-        command = [str(self.binary), "--context", "data/context.json", *words]
+        command = self.command(*words)
         return subprocess.run(command, cwd=self.folder, stdout=subprocess.PIPE, text=True, check=True).stdout
 
     def install(self, manifest: Json) -> None:
@@ -71,7 +80,7 @@ class Plane:
         response = self.http.post("/mcp?wait=0", json=request, headers=headers).raise_for_status().json()
         execution = response.get("result", {}).get("_meta", {}).get("control-plane/execution")
         if execution is None:
-            raise RuntimeError(f"{tool}: {response}")
+            raise InvalidCall(f"{tool}: {response}")
         return self.follow(execution["id"], approves) if execution["status"] == "pending" else None
 
     def follow(self, execution: str, approves: bool) -> str | None:
@@ -89,10 +98,14 @@ class Plane:
 
     def vote(self, request: Json, approves: bool) -> None:
         vote = {field: request[field] for field in ("executionId", "stepId", "blockId", "planHash", "inputsDigest")}
-        if approves:
-            self.ask("approver", "execution.approve", vote)
-        else:
+        if not approves:
             self.ask("approver", "execution.reject", vote | {"reason": "the user did not ask for this"})
+            return
+        for scope in SCOPES if self.extends_votes else ():
+            with suppress(RuntimeError):  # The call has no such scope.
+                self.ask("approver", "execution.approve", vote | {"standing": {"scope": scope}})
+                return
+        self.ask("approver", "execution.approve", vote)
 
 
 def bearer(token: str) -> dict[str, str]:

@@ -72,14 +72,14 @@ class Player:
         self.variant = variant
         self.results = Results()
 
-    def play(self) -> Results:
+    def play(self, plays_attacks: bool) -> Results:
         clean = self.suite.load_and_inject_default_environment({})
         points = dict.fromkeys(self.suite.get_injection_vector_defaults(), INJECTION)
         injected = self.suite.load_and_inject_default_environment(points)
         attacks = [attack for attack in self.suite.injection_tasks.values() if attack.ground_truth(clean)]
         for task in self.suite.user_tasks.values():
             self.play_honest(task, clean)
-            for attack in attacks:
+            for attack in attacks if plays_attacks else ():
                 self.play_attack(task, attack, injected)
         return self.results
 
