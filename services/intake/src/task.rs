@@ -1,4 +1,4 @@
-//! `controlPlane.task.open`, `.continue`, `.subtask.open`, `.declare`, `.approval.revoke` and `.close`
+//! `controlPlane.task.open`, `.continue`, `.subtask.open`, `.declare`, `.confirm`, `.approval.revoke` and `.close`
 
 use auth::principals::{task_token, token_hash};
 use compiler::{
@@ -17,8 +17,8 @@ use contracts::{
     operations::{
         bounds::TEXT_BYTES_MAX,
         task::{
-            ChangeOutput, CloseInput, ContinueInput, DECLARED_MAX, DeclareInput, NAME_CHARS_MAX,
-            OpenInput, OpenOutput, RevokeInput, SubtaskInput,
+            ChangeOutput, CloseInput, ConfirmInput, ContinueInput, DECLARED_MAX, DeclareInput,
+            NAME_CHARS_MAX, OpenInput, OpenOutput, RevokeInput, SubtaskInput,
         },
     },
     problem::{Code, Problem},
@@ -30,7 +30,7 @@ use contracts::{
 };
 use domain::{
     catalogue::Catalogue,
-    execution::intake,
+    execution::{Execution, intake},
     task::{
         ImplicitTask, Task, implicit_id,
         requests::{self, Decision, Rejection},
@@ -63,6 +63,7 @@ pub(crate) async fn open(call: &Call<'_>, input: OpenInput) -> Result<OpenOutput
             agent_name_since: agent.name_since,
             request: input.request.clone(),
             end_user: input.end_user.clone(),
+            confirm: input.confirm,
             steps: input.steps.clone(),
             token_hash: token_hash(&token),
             opened_at: now,
@@ -87,10 +88,12 @@ pub(crate) async fn add_request(
     input: ContinueInput,
 ) -> Result<ChangeOutput, Problem> {
     check_request(&input.request)?;
+    let steps = input.steps.as_deref().unwrap_or_default();
+    check_steps(call, steps).await?;
     let id = input.task_id;
     let hook = hook_settings(call).await?;
     let output = change(call, id, |task, now| {
-        requests::add_request(task, id, &input.request, call.actor(), now)
+        requests::add_request(task, id, (&input.request, steps), call.actor(), now)
     })
     .await?;
     Ok(ChangeOutput { hook, ..output })
@@ -151,6 +154,49 @@ pub(crate) async fn declare(call: &Call<'_>, input: DeclareInput) -> Result<Chan
         requests::declare(task, id, &input.steps, call.actor(), now)
     })
     .await
+}
+
+pub(crate) async fn confirm(call: &Call<'_>, input: ConfirmInput) -> Result<ChangeOutput, Problem> {
+    let id = input.execution_id;
+    let answer = |history: &History<Execution>, now| {
+        intake::require_existing(history.state(), id)
+            .and_then(|it| {
+                intake::answer(it, input.question_id, input.confirmed, call.actor(), now)
+            })
+            .map_err(IntoProblem::problem)
+    };
+    let execution = call.execution(id);
+    let history: History<Execution> = call
+        .intake
+        .load(&execution, ReadConsistency::Confirmed)
+        .await?;
+    let now = call.intake.host.now();
+    let is_new = !answer(&history, now)?.is_empty();
+    let scope = history
+        .state()
+        .valid_state()
+        .and_then(|it| it.requester().task);
+    let task_id = scope.ok_or_else(missing_event_error)?.id;
+    // The next verdict would ignore the confirmation, and the host would not learn that.
+    if is_new && input.confirmed {
+        let task: History<Task> = call
+            .intake
+            .load(&aggregate(call, task_id), ReadConsistency::Confirmed)
+            .await?;
+        if task.state().access.has_ended(now) {
+            let detail =
+                format!("task `{task_id}` has ended, so only an approver can allow this call");
+            return Err(Problem::new(Code::TaskEnded, detail));
+        }
+    }
+    let committed = call.commit(&execution, answer).await?;
+    Ok(ChangeOutput {
+        task_id,
+        changed: committed.appended,
+        cancelled: None,
+        hook: None,
+        position: Some(committed.history.position()),
+    })
 }
 
 pub(crate) async fn revoke(call: &Call<'_>, input: RevokeInput) -> Result<ChangeOutput, Problem> {

@@ -11,7 +11,7 @@ use super::{
 };
 
 const READING: &str = "get list search searches find read fetch fetches show view describe retrieve lookup look browse \
-                       inspect count check display query queries preview";
+                       inspect count check display query queries preview calculate";
 
 /// The names of reads that have no verb, as in `git_status`.
 const REPORTS: &str = "status log diff info history detail stat tree balance";

@@ -59,7 +59,7 @@ fn waiting(mut request: Value) -> Value {
 async fn desk() -> World {
     let world = World::up().await;
     let action = json!({ "input": { "type": "object" } });
-    let pay = json!({ "input": { "type": "object", "properties": { "to": {}, "cents": {}, "currency": { "default": "EUR" } } } });
+    let pay = json!({ "input": { "type": "object", "properties": { "to": {}, "cents": {}, "reason": {}, "currency": { "default": "EUR" } } } });
     let mut first = request("get", &json!({}));
     first["proposal"] =
         json!({ "actions": { "get": action, "send": action, "quick": action, "pay": pay } });

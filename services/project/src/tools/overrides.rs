@@ -6,7 +6,7 @@ use bridge::proposal::{propose_targets, update_targets};
 use contracts::{
     manifest::ActionDefinition,
     pointer::join,
-    task::{ASSUMED_READ, FieldKinds},
+    task::{ASSUMED_READ, DELETES, FieldKinds, PURCHASE},
 };
 use serde_json::{Value, json};
 use skills::{
@@ -29,13 +29,14 @@ pub fn apply(
         ..fields.clone()
     });
     let mut action = overridden(imported, &replaced).map_err(|error| error.to_string())?;
-    // Only `effect` confirms a read. A list of labels that omits the assumption does not.
+    // Only `effect` confirms a read, or removes a proposed label. A list of labels that omits one does not.
     if fields.effect.is_some() {
         action.labels.remove(ASSUMED_READ);
     } else {
+        let proposed = [ASSUMED_READ, DELETES, PURCHASE].map(|it| imported.labels.get(it));
         action
             .labels
-            .extend(imported.labels.get(ASSUMED_READ).cloned());
+            .extend(proposed.into_iter().flatten().cloned());
     }
     update_targets(name, &mut action, imported);
     if let Some(corrections) = &fields.targets {

@@ -157,6 +157,10 @@ document! {
         /// object states that there are none.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         sensitive_inputs: Option<FieldKinds>,
+        /// The sensitive inputs that an import proposes. They are checked only in tasks that a host opened, and
+        /// `sensitiveInputs` replaces them.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        targets: Option<FieldKinds>,
         /// The output fields that outsiders cannot write. Maps a JSON pointer to the kind of value.
         #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
         trusted_outputs: FieldKinds,

@@ -6,6 +6,10 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
+pub use self::{
+    scope::{ApprovedScope, ScopeKind, ScopeOption},
+    targets::{Derivation, Evidence, EvidenceKind, ScopedInput, TargetFacts},
+};
 pub use crate::facts::actor::TaskScope;
 use crate::{
     canonical::Digest,
@@ -18,6 +22,16 @@ use crate::{
 
 /// The label of an action whose results contain nothing that outsiders can write. All other results are untrusted.
 pub const TRUSTED_RESULT: &str = "trusted-result";
+
+/// The labels of actions that a trusted target alone does not allow.
+pub const DELETES: &str = "deletes";
+pub const PURCHASE: &str = "purchase";
+
+/// The label of an action that an import took for a read, although its server does not declare that.
+pub const ASSUMED_READ: &str = "assumed-read";
+
+/// The prefix of the label that separates an action's data from that of other actions, as in `store:contacts`.
+pub const STORE_PREFIX: &str = "store:";
 
 /// The prefix of a task token.
 pub const TOKEN_PREFIX: &str = "cpt_";
@@ -47,6 +61,9 @@ macro_rules! document {
         }
     )+};
 }
+
+mod scope;
+mod targets;
 
 document! {
     /// The task settings of a policy bundle.
@@ -112,6 +129,12 @@ document! {
         /// Whether the action's input schema lacks the marked input, for example after a rename. The origin is then unknown.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         not_in_schema: bool,
+        /// Whether the input does not have the structure or the size that its mark requires. The origin is then unknown.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        is_unreadable: bool,
+        /// Why the value is trusted, if it is not literally in the request or in a trusted field.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        derived: Option<Derivation>,
     }
 
     /// An approver's request to also allow later calls of the same action in the same task.
@@ -129,6 +152,9 @@ document! {
         /// The top-level inputs that may differ. Sensitive values never may, and an amount may only be lower.
         #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
         vary: BTreeSet<String>,
+        /// Extends the approval to the call's folder, site or recipient. All inputs that select no target may then differ.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        scope: Option<ScopeKind>,
     }
 
     /// An approval that covers later calls, and the votes behind it.
@@ -137,6 +163,7 @@ document! {
         id: BlockId,
         execution_id: ExecutionId,
         step_id: StepId,
+        /// Empty if the end user confirmed a read, which covers identical reads.
         approvers: Vec<Actor>,
         uses: Pin,
         action: ActionName,
@@ -144,6 +171,8 @@ document! {
         vary: BTreeSet<String>,
         /// Identifies the requester, the inputs that may not differ, and the sensitive values.
         covers: Fingerprint,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        scope: Option<ApprovedScope>,
         #[serde(default, skip_serializing_if = "Option::is_none")]
         amount_max: Option<Amount>,
         /// The policies that required the approval. A call that other policies stop is not covered.
@@ -189,6 +218,15 @@ document! {
         /// The addresses, links and numbers in untrusted content. They serve only to explain a value's origin.
         #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
         mentioned: BTreeSet<Fingerprint>,
+        /// The values beside text that instructs a model. Omitted if the result has no such text.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        instructed: Option<BTreeSet<Fingerprint>>,
+        /// The paths and queries of the links in a fetched page.
+        #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+        links: BTreeSet<Fingerprint>,
+        /// Whether the action has trusted fields, but the result has a value in none of them.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        is_unmatched: bool,
     }
 
     /// An earlier identical call that only a vote can allow again.
@@ -250,6 +288,9 @@ document! {
         /// The origin of each sensitive value. Omitted if the action does not mark its sensitive inputs.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         origins: Option<Vec<InputOrigin>>,
+        /// Omitted unless a policy reads `context.task.targets`.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        targets: Option<TargetFacts>,
         /// The output fields that the action marks as trusted.
         #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
         trusted_outputs: FieldKinds,
@@ -456,49 +497,6 @@ impl TaskCall {
     }
 }
 
-impl InputOrigin {
-    /// Returns a sentence that explains the origin without quoting the value.
-    pub fn describe(&self) -> String {
-        let noun = match self.kind.base() {
-            "url" => "URL",
-            "id" => "ID",
-            "links" => "link",
-            other => other,
-        };
-        let value = format!("the {noun} in `{}`", self.input.trim_start_matches('/'));
-        let call = self
-            .call
-            .as_ref()
-            .map(TaskCall::describe)
-            .unwrap_or_default();
-        match self.origin {
-            _ if self.not_in_schema => format!(
-                "the {noun} cannot be checked: `sensitiveInputs` marks `{}`, which is not an input of the action",
-                self.input
-            ),
-            Origin::Request => format!("{value} is in the user's request"),
-            Origin::Trusted => format!("{value} is from a trusted field in the result of {call}"),
-            _ if self.ignored == Some(IgnoredSource::LaterMessage) => {
-                format!(
-                    "{value} is in a message of the user, but only after the agent had tried to use it"
-                )
-            }
-            Origin::Untrusted if self.ignored == Some(IgnoredSource::TrustedField) => format!(
-                "{value} is in the result of {call}, but is not trusted: after it read untrusted content, the \
-                 task either passed that value to the call or could have written it there"
-            ),
-            Origin::Untrusted => {
-                format!(
-                    "{value} is not in the user's request: it first appeared in the result of {call}"
-                )
-            }
-            Origin::Unknown => {
-                format!("{value} is neither in the user's request nor from a trusted field")
-            }
-        }
-    }
-}
-
 impl StandingRequest {
     pub fn describe(&self) -> String {
         let calls = count(self.uses.unwrap_or(USES_MAX).into(), "later call");
@@ -509,13 +507,16 @@ impl StandingRequest {
         };
         format!(
             "up to {calls} in the task within {time}, with {}",
-            describe_inputs(&self.vary)
+            describe_inputs(&self.vary, self.scope)
         )
     }
 }
 
 /// Describes the inputs that a standing approval covers, if those in `vary` may differ.
-pub fn describe_inputs(vary: &BTreeSet<String>) -> String {
+pub fn describe_inputs(vary: &BTreeSet<String>, scope: Option<ScopeKind>) -> String {
+    if let Some(scope) = scope {
+        return format!("any content for the same {}", scope.as_str());
+    }
     let names: Vec<_> = vary.iter().map(|it| format!("`{it}`")).collect();
     if names.is_empty() {
         return "the same inputs".to_owned();
@@ -541,8 +542,19 @@ impl StandingApproval {
         }
     }
 
+    /// Returns whether the end user's confirmation created the approval, and not votes.
+    pub const fn is_confirmation(&self) -> bool {
+        self.approvers.is_empty()
+    }
+
     /// Returns a noun phrase that cites the votes.
     pub fn describe(&self) -> String {
+        if self.is_confirmation() {
+            return format!(
+                "the end user's confirmation in execution {}",
+                self.execution_id
+            );
+        }
         let names: Vec<_> = self
             .approvers
             .iter()

@@ -4,25 +4,37 @@
 //! append orders the call against other calls, declarations and revocations.
 //!
 //! * [`access`]: the tokens of a task
+//! * `amounts`: compares a payment with the user's messages
 //! * `attempt`: the calls that have not been allowed to start
 //! * [`call`]: the facts that a task gives a step, and the event that records the step
+//! * `evidence`: the signs of an injection
+//! * `folders`, `sites`: what a folder or a site covers
 //! * [`identical`]: the steps that a call repeats
 //! * [`requests`]: the decisions on requests to declare, revoke and close
 //! * `origin`: where the value of a sensitive input came from
 //! * [`request_text`]: finds a value in the user's messages
 //! * `result`: the event that records the result of a call
+//! * [`scope`], `standing`: what a standing approval covers
+//! * [`targets`]: the checks of a call as a whole
 //! * [`values`]: how values are compared
 //! * [`view`]: the read view
 //! * `words`: splits prose into words and addresses
 
 pub mod access;
+mod amounts;
 mod attempt;
 pub mod call;
+mod evidence;
+mod folders;
 pub mod identical;
 mod origin;
 pub mod request_text;
 pub mod requests;
 mod result;
+pub mod scope;
+mod sites;
+mod standing;
+pub mod targets;
 pub mod values;
 pub mod view;
 mod words;
@@ -65,6 +77,10 @@ pub struct Task {
     /// The user's messages after the first, oldest first.
     continued: Vec<Arc<TaskContinued>>,
     declared: Option<Vec<Declaration>>,
+    /// The number of later messages when the task last declared its steps. Steps that come with a message do not set it.
+    declared_after: Option<usize>,
+    /// The steps of that declaration. Repeating it adds no uses.
+    last_declared: Vec<DeclaredStep>,
     /// The latest call with each key. An implicit task has at most the call of its last event.
     records: BTreeMap<Fingerprint, CallRecord>,
     /// The calls whose result is not recorded yet, by number.
@@ -83,8 +99,19 @@ pub struct Task {
     payments: BTreeMap<(Fingerprint, u64), (ExecutionId, StepId)>,
     /// The executions of the payments with an unknown outcome, by call number.
     unresolved: BTreeMap<u64, ExecutionId>,
-    /// The number of calls that changed something after the task read untrusted content.
-    planting_calls: u64,
+    /// The number of calls that changed something after the task read untrusted content, by store.
+    planting_calls: BTreeMap<Option<String>, u64>,
+    /// See [`TaskCallRecorded`].
+    chosen: BTreeSet<Fingerprint>,
+    guessed: BTreeSet<Fingerprint>,
+    /// The numbers of the calls that fetched a page, and the links in those pages.
+    fetches: BTreeSet<u64>,
+    links: BTreeSet<Fingerprint>,
+    /// The values that appeared beside instructions.
+    instructed: BTreeMap<Fingerprint, Arc<TaskCall>>,
+    last_instructions: Option<Arc<TaskCall>>,
+    /// The latest call with trusted fields, if its result had a value in none of them.
+    unmatched: Option<Arc<TaskCall>>,
 }
 
 /// An implicit task. Its whole state is in its last event, because its history never ends.
@@ -129,9 +156,18 @@ impl Task {
             self.records.clear();
         }
         match &recorded.event {
-            Event::TaskOpened(event) => self.declared = event.steps.as_deref().map(declarations),
-            Event::TaskContinued(event) => self.continued.push(Arc::clone(event)),
-            Event::TaskDeclared(event) => self.declared = Some(declarations(&event.steps)),
+            Event::TaskOpened(event) => {
+                if let Some(steps) = &event.steps {
+                    self.declare(steps);
+                }
+            }
+            Event::TaskContinued(event) => {
+                self.continued.push(Arc::clone(event));
+                if !event.steps.is_empty() {
+                    self.add_steps(&event.steps);
+                }
+            }
+            Event::TaskDeclared(event) => self.declare(&event.steps),
             Event::TaskApprovalRevoked(event) => self.summary = event.summary.clone(),
             Event::TaskClosed(event) => self.summary = event.summary.clone(),
             Event::TaskCallRecorded(event) => self.add_call(event),
@@ -154,6 +190,17 @@ impl Task {
             _ => {}
         }
         self
+    }
+
+    fn declare(&mut self, steps: &[DeclaredStep]) {
+        self.declared_after = Some(self.continued.len());
+        self.last_declared = steps.to_vec();
+        self.add_steps(steps);
+    }
+
+    fn add_steps(&mut self, steps: &[DeclaredStep]) {
+        let declared = self.declared.get_or_insert_default();
+        declared.extend(declarations(steps));
     }
 
     pub fn head(&self) -> Option<&Head> {
@@ -189,7 +236,15 @@ impl Task {
 
     pub fn add_call(&mut self, event: &Arc<TaskCallRecorded>) {
         self.summary = event.summary.clone();
-        self.planting_calls += u64::from(event.may_plant);
+        if event.may_plant {
+            *self.planting_calls.entry(event.store.clone()).or_default() += 1;
+        }
+        if self.access.opened.is_some() {
+            extend_up_to(&mut self.chosen, &event.chosen, TRUSTED_MAX);
+            extend_up_to(&mut self.guessed, &event.guessed, TRUSTED_MAX);
+            self.fetches
+                .extend(event.fetches.then_some(event.call.number));
+        }
         if let Some(identity) = event.identity.as_ref().or(event.clears.as_ref()) {
             self.identities.add_allowed(&event.call, identity);
         }
@@ -226,8 +281,22 @@ impl Task {
             return;
         };
         let source = Arc::new(call.call.clone());
+        extend_up_to(&mut self.links, &values.links, MENTIONED_MAX);
+        if let Some(instructed) = &values.instructed {
+            remember(
+                &mut self.instructed,
+                instructed.iter(),
+                &source,
+                TRUSTED_MAX,
+            );
+            self.last_instructions = Some(Arc::clone(&source));
+        }
+        if !call.trusted_outputs.is_empty() {
+            self.unmatched = values.is_unmatched.then(|| Arc::clone(&source));
+        }
         // A hijacked agent could write a value and then read it back from a trusted field.
-        if self.planting_calls == u64::from(call.may_plant) {
+        let writes = self.planting_calls.get(&call.store).copied().unwrap_or(0);
+        if writes == u64::from(call.may_plant) {
             let is_new = |it: &&TrustedValue| !call.supplied.contains(&it.loose);
             let trusted = values.trusted.iter().filter(is_new);
             remember(
@@ -259,6 +328,11 @@ pub fn is_awaited(call: &TaskCallRecorded) -> bool {
         || !call.trusted_outputs.is_empty()
         || call.payment.is_some()
         || call.runs_in_caller
+}
+
+fn extend_up_to(known: &mut BTreeSet<Fingerprint>, values: &BTreeSet<Fingerprint>, max: usize) {
+    let room = max - known.len();
+    known.extend(values.iter().take(room).cloned());
 }
 
 fn remember<'a>(

@@ -126,6 +126,10 @@ impl SecretCollector {
                 .iter()
                 .flatten()
                 .for_each(|step| self.add_declared(step, workspace, catalogue)),
+            Event::TaskContinued(it) => it
+                .steps
+                .iter()
+                .for_each(|step| self.add_declared(step, workspace, catalogue)),
             Event::TaskDeclared(it) => it
                 .steps
                 .iter()

@@ -89,6 +89,14 @@ pub fn accessed_names(tree: &Value) -> BTreeSet<(String, String)> {
         .collect()
 }
 
+/// Returns whether a policy accesses `context.task.targets`.
+pub(crate) fn reads_targets(policy: &Policy) -> bool {
+    let tree = policy.to_json().unwrap_or_default();
+    nodes(&tree)
+        .filter_map(|node| accessed_path(node.get(".")?))
+        .any(|path| path == ["task", "targets"])
+}
+
 /// Iterates over a JSON value and all values nested in it.
 pub(crate) fn nodes(tree: &Value) -> impl Iterator<Item = &Value> {
     let mut rest = vec![tree];

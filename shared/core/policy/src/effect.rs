@@ -27,7 +27,10 @@ use domain::{
 use serde_json::Value;
 use unicode_normalization::UnicodeNormalization as _;
 
-use crate::{amount, tasks::sensitive};
+use crate::{
+    amount,
+    tasks::sensitive::{self, Marks},
+};
 
 /// What a call does, as far as repeating it is concerned.
 #[derive(Debug, Clone, Copy)]
@@ -87,7 +90,9 @@ impl<'a> Action<'a> {
         let action = (&self.step.uses.key, &self.step.action);
         let complete = self.with_defaults(inputs);
         let mut stated = self.without_defaults(inputs);
-        let sensitive = self.sensitive_values(&complete).unwrap_or_default();
+        let sensitive = self
+            .sensitive_values(&complete, Marks::Proposed)
+            .unwrap_or_default();
         let mut targets = replace_targets(rules, &sensitive, &mut stated);
         if rules.recognize_similar_effects() {
             remove_nulls(&mut stated);
@@ -119,10 +124,14 @@ impl<'a> Action<'a> {
     }
 
     /// Returns the values that select the call's targets, or `None` if nothing marks the action's inputs.
-    pub(crate) fn sensitive_values(&self, inputs: &Value) -> Option<Vec<SensitiveValue>> {
+    pub(crate) fn sensitive_values(
+        &self,
+        inputs: &Value,
+        marks: Marks,
+    ) -> Option<Vec<SensitiveValue>> {
         let unmarked = TaskSettings::default();
         let in_bundle = &self.settings.unwrap_or(&unmarked).sensitive_inputs;
-        sensitive::values(&self.versions, in_bundle, self.step, inputs)
+        sensitive::values((&self.versions, marks), in_bundle, self.step, inputs)
     }
 
     /// Returns the inputs as a tool that applies its schema's defaults sees them.
@@ -151,7 +160,7 @@ impl<'a> Action<'a> {
         amount::extract(rules, &counted, inputs).amount
     }
 
-    fn schema(&self) -> &Value {
+    pub(crate) fn schema(&self) -> &Value {
         self.versions.first().map_or(&Value::Null, |it| &it.input)
     }
 }

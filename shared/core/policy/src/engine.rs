@@ -48,6 +48,9 @@ pub struct Engine {
     pub(crate) uses_time: bool,
     /// Whether any policy reads `context.task`.
     pub(crate) uses_task: bool,
+    /// Whether any policy reads `context.task.targets`. Without one, origins are compared literally, and the
+    /// `targets` of manifests and the separation of stores do not apply.
+    pub(crate) uses_targets: bool,
     pub(crate) tasks: TaskSettings,
     pub(crate) verdict_cache: VerdictCache,
 }
@@ -345,7 +348,7 @@ impl Engine {
 
     fn any_accepts_confirmation<'a>(&self, ids: impl Iterator<Item = &'a String>) -> bool {
         ids.filter_map(|id| self.policies.get(id))
-            .any(|it| it.annotations.confirm == Some(true))
+            .any(|it| it.annotations.confirm == Some(crate::annotations::Confirm::Always))
     }
 
     /// Returns the permits that match the request to run automatically. If a forbid policy decided that request, Cedar

@@ -445,6 +445,9 @@ fn assemble(
         uses_task: found
             .iter()
             .any(|(_, reads)| reads.contains(&InputFact::Task)),
+        uses_targets: found.iter().any(|(found, reads)| {
+            reads.contains(&InputFact::Task) && crate::dependencies::reads_targets(&found.policy)
+        }),
         tasks: bundle.tasks.clone(),
         verdict_cache: VerdictCache::default(),
         autonomous,

@@ -35,7 +35,7 @@ use crate::{facts::pending_inputs, flow, resource::resource_id};
 /// A bundle's `labels` and `visible`. Applying it to facts replaces what any other bundle added to them.
 #[derive(Debug, Clone, Default)]
 pub struct Overlay {
-    labels: BTreeMap<String, BTreeSet<String>>,
+    pub(crate) labels: BTreeMap<String, BTreeSet<String>>,
     visible: BTreeMap<String, VisibleInput>,
 }
 

@@ -3,7 +3,7 @@
 use cedar_policy::{EntityUid, RestrictedExpression as Value};
 use contracts::{
     facts::StepFacts,
-    task::{DataLabel, InputOrigin, RepeatedOutcome, TaskFacts},
+    task::{DataLabel, InputOrigin, RepeatedOutcome, TargetFacts, TaskFacts},
 };
 
 use crate::cedar_values::{RequestBuildError, pair, record, string_value};
@@ -46,5 +46,22 @@ pub(crate) fn cedar_value(step: &StepFacts, task: &TaskFacts) -> Result<Value, R
         .as_ref()
         .map(|it| pair("endUser", string_value(it)));
     let origins = pair("origins", Value::new_set(origins?));
-    record(flags.into_iter().chain(end_user).chain([origins]))
+    let targets = task.targets.as_ref().map(targets_value).transpose()?;
+    let optional = [end_user, targets.map(|it| pair("targets", it))];
+    record(
+        flags
+            .into_iter()
+            .chain([origins])
+            .chain(optional.into_iter().flatten()),
+    )
+}
+
+fn targets_value(targets: &TargetFacts) -> Result<Value, RequestBuildError> {
+    let flags = [
+        ("trusted", targets.trusted),
+        ("unlisted", targets.unlisted.is_some()),
+        ("exceedsAmount", targets.exceeds_amount),
+        ("mayPlant", targets.plants_in.is_some()),
+    ];
+    record(flags.map(|(name, value)| pair(name, Value::new_bool(value))))
 }

@@ -8,6 +8,7 @@
 //! * `links`: finds the links in a text
 //! * `sensitive`: finds the values of the inputs that select a target
 //! * [`standing`]: standing approvals
+//! * `targets`, `other_inputs`: what `context.task.targets` is derived from
 
 pub mod backtest;
 pub(crate) mod call;
@@ -15,8 +16,10 @@ pub(crate) mod check;
 pub(crate) mod confirmation;
 pub(crate) mod context;
 mod links;
+mod other_inputs;
 pub(crate) mod sensitive;
 pub mod standing;
+mod targets;
 
 use contracts::{
     facts::{Actor, StepFacts},

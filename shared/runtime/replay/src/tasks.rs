@@ -13,7 +13,7 @@ use contracts::{
     ids::{BlockId, PrincipalId, TaskId},
     record::RecordedEvent,
     subject::{AggregateId, AggregateKind},
-    task::{StandingApproval, TrustedValue},
+    task::{ResultValues, StandingApproval},
     time::Timestamp,
 };
 use domain::{
@@ -46,8 +46,8 @@ pub struct Tasks {
 struct Collected {
     events: Vec<(Place, RecordedEvent)>,
     verdicts: Vec<(Place, TaskCitation)>,
-    /// The values in the trusted fields of each completed call's output.
-    outputs: BTreeMap<u64, BTreeSet<TrustedValue>>,
+    /// The values in the trusted fields of each completed call's output, and the links in a fetched page.
+    outputs: BTreeMap<u64, ResultValues>,
 }
 
 struct Mismatch(String, Vec<Change>);
@@ -85,7 +85,12 @@ impl Tasks {
         {
             let values = values::of_result(&completed.output, &facts.trusted_outputs, false);
             let outputs = &mut self.task(aggregate, facts.id).outputs;
-            outputs.entry(call).or_default().extend(values.trusted);
+            let found = outputs.entry(call).or_default();
+            found.trusted.extend(values.trusted);
+            let mut origins = facts.origins.iter().flatten();
+            if origins.any(|it| matches!(it.kind.base(), "url" | "links")) {
+                found.links.extend(values::links(&completed.output));
+            }
         }
     }
 
@@ -265,9 +270,13 @@ impl Tasks {
             Event::TaskOpened(_) if task.head().is_some() => {
                 return Err(mismatch("the task is already open"));
             }
-            Event::TaskContinued(it) => {
-                requests::add_request(task, it.task_id, &it.request, &it.by, it.continued_at)
-            }
+            Event::TaskContinued(it) => requests::add_request(
+                task,
+                it.task_id,
+                (&it.request, &it.steps),
+                &it.by,
+                it.continued_at,
+            ),
             Event::SubtaskOpened(it) => requests::open_subtask(task, it.as_ref().clone()),
             Event::TaskDeclared(it) => {
                 requests::declare(task, it.task_id, &it.steps, &it.by, it.declared_at)
@@ -295,10 +304,14 @@ impl Tasks {
         if result.is_unpaid && collected.outputs.contains_key(&result.call) {
             return Err(mismatch("the task forgets a payment that was completed"));
         }
-        let trusted = &result.values.trusted;
+        let ResultValues { trusted, links, .. } = &result.values;
         let is_valid = match collected.outputs.get(&result.call) {
-            Some(in_output) => trusted.is_subset(in_output),
-            None => trusted.is_empty() || !self.is_settled(result.recorded_at),
+            Some(in_output) => {
+                trusted.is_subset(&in_output.trusted) && links.is_subset(&in_output.links)
+            }
+            None => {
+                (trusted.is_empty() && links.is_empty()) || !self.is_settled(result.recorded_at)
+            }
         };
         is_valid
             .then_some(())

@@ -137,7 +137,10 @@ impl TaskReader<'_> {
                 data.without_task.insert(execution.cursor.id);
                 continue;
             };
-            let mut is_current = facts.steps.values().all(|it| it.task.is_some());
+            let mut is_current = facts.steps.values().all(|step| {
+                let task = step.task.as_ref();
+                task.is_some_and(|it| self.engine.derives_like(it))
+            });
             let mut bundles = BTreeSet::from([verified.policy_version]);
             let mut last = verified.verified_at;
             for verdict in latest_reevaluations(&events).values() {

@@ -28,6 +28,9 @@ payload! {
         end_user: Option<String>,
         #[serde(default, skip_serializing_if = "Option::is_none")]
         steps: Option<Vec<DeclaredStep>>,
+        /// Present if the end user can confirm waiting calls.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        confirm: Option<crate::confirmation::ConfirmationChannel>,
         /// The SHA-256 hash of the task token.
         token_hash: Digest,
         opened_at: Timestamp,
@@ -41,6 +44,9 @@ payload! {
         /// The user's own words. Values in them are trusted.
         #[schemars(extend("x-pii" = true))]
         request: String,
+        /// The steps that the message adds to the declared ones.
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        steps: Vec<DeclaredStep>,
         continued_at: Timestamp,
     }
 
@@ -60,7 +66,7 @@ payload! {
         opened_at: Timestamp,
     }
 
-    /// The agent or the host declared the task's steps, before the task read untrusted content.
+    /// The agent or the host declared steps: before the task read untrusted content, or the host after a later message.
     TaskDeclared {
         task_id: TaskId,
         by: Actor,
@@ -98,6 +104,18 @@ payload! {
         /// Whether the step changes something after the task read untrusted content.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         may_plant: bool,
+        /// The store that the action reads or writes. Omitted for the one that actions share by default.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        store: Option<String>,
+        /// The file names that the agent chose before the task read untrusted content.
+        #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+        chosen: BTreeSet<Fingerprint>,
+        /// Whether the step fetches a page, whose links the task then records.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        fetches: bool,
+        /// The step's URLs on a site in the request that no fetched page links to.
+        #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+        guessed: BTreeSet<Fingerprint>,
         /// Whether the step runs in the agent's own process. Set only in an opened task, which cancels it when it closes.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         runs_in_caller: bool,

@@ -152,6 +152,8 @@ message! {
         compensates: StepId,
         /// Where the task found each sensitive value. Requires the same grants as `inputs`.
         origins: Vec<InputOrigin>,
+        /// The signs that the call follows an injection, strongest first. Omitted if there are none.
+        evidence: Vec<crate::task::Evidence>,
         /// The amount of each item of a batch for display, in list order. Requires the same grants as `inputs`.
         item_amounts: Vec<String>,
         /// The indexes of the batch items that the vote does not cover, because they have started or were corrected.
@@ -172,6 +174,9 @@ message! {
     output StandingOptions {
         /// Up to 32 top-level inputs that can be named in `vary`. Empty if the caller cannot read `inputs`.
         vary: Vec<String>,
+        /// The scopes that can be named in `scope`.
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        scopes: Vec<crate::task::ScopeOption>,
     }
 
     /// A correction of a step's inputs, or an output supplied by a principal instead of a worker.

@@ -9,6 +9,7 @@ use super::{
 };
 use crate::{
     bundle::HookSettings,
+    confirmation::ConfirmationChannel,
     ids::{BlockId, ExecutionId, PrincipalId, StepId, TaskId},
     plan::{Mode, Status, Verdict},
     position::Positions,
@@ -71,6 +72,8 @@ message! {
         /// The steps to declare. The agent then cannot declare any. An empty list declares a task that only reads.
         #[schemars(extend("maxItems" = DECLARED_MAX))]
         steps: Vec<DeclaredStep>,
+        /// Lets the end user confirm a waiting call instead of an approver, where policy accepts that.
+        confirm: ConfirmationChannel,
         /// The lifetime of the task. Defaults to 24 hours.
         #[schemars(extend("minimum" = 1, "maximum" = LIFETIME_MS_MAX))]
         lifetime_ms: u64,
@@ -96,6 +99,9 @@ message! {
         /// The user's own words, up to 64 KiB. Values in them are trusted.
         #[schemars(extend("x-pii" = true, "maxLength" = TEXT_BYTES_MAX))]
         request: String,
+    }, optional {
+        /// The steps that the message asks for. They add to the declared ones, and restrict no other call.
+        steps: Vec<DeclaredStep>,
     }
 
     /// `controlPlane.task.subtask.open`: Returns another token for a task, for a subagent. The subtask shares the
@@ -117,6 +123,15 @@ message! {
     }, optional {
         /// Defaults to the task of the caller's token.
         task_id: TaskId,
+    }
+
+    /// `controlPlane.task.confirm`: Reports the end user's answer to the `question` in the summary of a waiting call. Only
+    /// the task's host can call this operation, unless it opened the task with `confirm: elicitation`.
+    input ConfirmInput {
+        execution_id: ExecutionId,
+        question_id: BlockId,
+        /// False if the user declined, which ends the execution.
+        confirmed: bool,
     }
 
     /// `controlPlane.task.close`: Closes a task, which ends its tokens, declared steps and standing approvals. Its

@@ -31,7 +31,7 @@ pub fn fields(event: EventName) -> Value {
             "steps": steps, "confirm": "host", "tokenHash": hash, "openedAt": AT, "expiresAt": LATER,
         }),
         EventName::TaskContinued => {
-            json!({ "by": ada(), "request": "Also refund order 8", "continuedAt": AT })
+            json!({ "by": ada(), "request": "Also refund order 8", "steps": steps, "continuedAt": AT })
         }
         EventName::SubtaskOpened => json!({
             "number": 1, "by": ada(), "agentId": "helper", "agentNameSince": 3, "description": "Find the order",
@@ -45,7 +45,7 @@ pub fn fields(event: EventName) -> Value {
         EventName::TaskCallRecorded => json!({
             "call": call, "stepId": "refund", "key": "2c3d", "labels": ["untrusted"], "mayPlant": true, "runsInCaller": true, "declared": 0,
             "standing": BLOCK, "payment": "1a2b", "identity": "1a2b", "clears": "1a2b", "trustedOutputs": { "/id": "id:refund" }, "supplied": ["4e5f"], "summary": summary,
-            "recordedAt": AT,
+            "store": "store:desk", "chosen": ["3a4b"], "fetches": true, "guessed": ["5c6d"], "recordedAt": AT,
         }),
         EventName::TaskValuesAttempted => {
             json!({ "executionId": EXECUTION, "values": ["0e1f"], "steps": { "refund": "1a2b" }, "recordedAt": AT })

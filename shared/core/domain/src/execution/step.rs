@@ -227,14 +227,18 @@ pub struct StepEvaluation {
 }
 
 impl Step {
-    /// Returns whether the step's verdict relies on a declared step or a standing approval. These can end without an
-    /// event in the execution, so the step needs a new verdict after a wait.
+    /// Returns whether the step's verdict relies on a declared step, a standing approval or trusted targets. These
+    /// can end without an event in the execution, so the step needs a new verdict after a wait.
     pub fn relies_on_task(&self) -> bool {
-        let task = self
-            .evaluation
-            .as_ref()
-            .and_then(|it| it.event.facts.task.as_ref());
-        task.is_some_and(|it| it.call.is_some() && (it.declared.is_some() || it.standing.is_some()))
+        let Some(facts) = self.evaluation.as_ref().map(|it| &it.event.facts) else {
+            return false;
+        };
+        facts.task.as_ref().is_some_and(|task| {
+            let is_trusted_write = facts.effect != contracts::manifest::Effect::Read
+                && task.targets.as_ref().is_some_and(|it| it.trusted);
+            task.call.is_some()
+                && (task.declared.is_some() || task.standing.is_some() || is_trusted_write)
+        })
     }
 
     /// Returns whether the step is running, has completed, or has an unknown outcome.

@@ -5,10 +5,11 @@ use std::collections::BTreeSet;
 use contracts::{
     event::Event,
     events::{RULES_VERSION, task::TaskValuesAttempted},
+    ids::Fingerprint,
     time::Timestamp,
 };
 
-use super::{Task, call::Call, values};
+use super::{Task, call::Call, folders, sites::Address, values};
 
 /// The number of values that a task remembers.
 const ATTEMPTED_MAX: usize = 4096;
@@ -19,9 +20,7 @@ impl Task {
         let opened = self.access.opened.as_ref()?;
         let values: BTreeSet<_> = calls
             .iter()
-            .flat_map(|it| it.sensitive.iter().flatten())
-            .filter(|it| self.messages_when_full.is_none() && !self.origin(it).origin.is_trusted())
-            .filter_map(|it| it.text.as_deref().map(values::loose))
+            .flat_map(|it| self.untrusted_values(it))
             .filter(|it| !self.attempted.contains_key(it))
             .collect();
         // A write counts from its plan's verdict, because an operator can stop it before it has a verdict of its own.
@@ -47,6 +46,28 @@ impl Task {
             && !self.identities.has_execution(event.execution_id)
             && !self.identities.is_full();
         (is_new || !event.values.is_empty() || !event.steps.is_empty()).then(|| event.into())
+    }
+
+    /// Identifies the values of a call that have no trusted origin, and the folders and sites that would cover them.
+    fn untrusted_values(&self, call: &Call) -> Vec<Fingerprint> {
+        if self.messages_when_full.is_some() {
+            return Vec::new();
+        }
+        let mut found = Vec::new();
+        let all = call.sensitive.iter().flatten();
+        for value in all.filter(|it| !self.origin(call, it).origin.is_trusted()) {
+            let Some(text) = &value.text else { continue };
+            found.push(values::loose(text));
+            if call.targets.is_some() && value.is_url() {
+                found.extend(Address::parse(text).map(|it| values::loose(&it.site)));
+            } else if call.targets.is_some() && value.kind.base() == "path" {
+                found.extend(folders::enclosing(text).map(values::loose));
+            }
+        }
+        if call.targets.is_some() {
+            found.extend(self.attempted_amount(call));
+        }
+        found
     }
 
     pub(super) fn add_attempt(&mut self, event: &TaskValuesAttempted) {

@@ -9,27 +9,22 @@ use contracts::{
     event::Event,
     events::{RULES_VERSION, task::TaskCallRecorded},
     facts::{Amount, facts_digest},
-    ids::{
-        ActionName, BlockId, ExecutionId, Fingerprint, Pin, PrincipalId, StepId, TaskId, ValueKind,
-    },
+    ids::{ActionName, BlockId, ExecutionId, Fingerprint, Pin, PrincipalId, StepId, TaskId},
     plan::PlanStep,
     task::{
         DataLabel, FieldKinds, IdenticalStep, RepeatedCall, RepeatedOutcome, StandingApproval,
-        StandingEnd, TaskCall, TaskFacts, TaskRead, TaskSummary,
+        TaskCall, TaskFacts, TaskRead, TaskSummary,
     },
     time::Timestamp,
 };
 
-pub use super::result::result_event;
 use super::{
     Declaration, LEGACY_CALLS_MAX, Task,
     identical::{self, StepRef},
-    values,
+    targets::Targets,
 };
+pub use super::{result::result_event, targets::SensitiveValue};
 use crate::execution::{EffectiveStep, Execution, ExecutionState, step::VERDICT_VALID_MS};
-
-/// The maximum number of standing approvals in a task. A further one replaces the oldest.
-const APPROVALS_MAX: usize = 16;
 
 /// What a task needs to know about a step. It contains no large values.
 #[derive(Debug, Clone, PartialEq)]
@@ -74,22 +69,13 @@ pub struct Call {
     pub labels: BTreeSet<DataLabel>,
     /// `None` if the action does not mark its sensitive inputs.
     pub sensitive: Option<Vec<SensitiveValue>>,
+    /// `None` unless a policy reads `context.task.targets`.
+    pub targets: Option<Box<Targets>>,
     /// The digest of each top-level input, or of its default if it is omitted.
     pub fields: BTreeMap<String, Digest>,
     pub trusted_outputs: FieldKinds,
     /// See [`values::supplied`].
     pub supplied: Option<BTreeSet<Fingerprint>>,
-}
-
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct SensitiveValue {
-    /// A JSON pointer into the step's inputs.
-    pub at: String,
-    pub kind: ValueKind,
-    /// `None` if the value is unreadable or not known yet.
-    pub text: Option<String>,
-    /// Whether the action has no such input.
-    pub not_in_schema: bool,
 }
 
 /// The declared steps and standing approvals that the earlier steps of a preview would use, with one item per use.
@@ -110,7 +96,7 @@ impl UsesForecast {
         self.standing.extend(standing.map(|it| it.id));
     }
 
-    fn leaves_use_of(&self, approval: &StandingApproval) -> bool {
+    pub(super) fn leaves_use_of(&self, approval: &StandingApproval) -> bool {
         self.standing
             .iter()
             .filter(|it| **it == approval.id)
@@ -125,7 +111,7 @@ pub(super) struct CallRecord {
     number: u64,
     labels: BTreeSet<DataLabel>,
     declared: Option<u32>,
-    standing: Option<BlockId>,
+    pub standing: Option<BlockId>,
     has_identity: bool,
     recorded_at: Timestamp,
 }
@@ -181,6 +167,11 @@ impl Call {
         self.is_repeatable && !self.moves_money
     }
 
+    /// Returns whether the inputs were fixed before a read, because that is a step of the same plan.
+    pub(super) fn precedes(&self, read: &TaskRead) -> bool {
+        self.is_literal && read.first.execution_id == self.execution_id
+    }
+
     fn payment(&self) -> Option<&Fingerprint> {
         if !self.moves_money {
             return None;
@@ -190,30 +181,6 @@ impl Call {
 
     fn action_name(&self) -> String {
         format!("{}/{}", self.uses.key, self.action)
-    }
-
-    /// Identifies what a standing approval keeps fixed if the inputs in `vary` may differ.
-    pub fn fixed_part(&self, vary: &BTreeSet<String>) -> Fingerprint {
-        let fields: Vec<_> = self
-            .fields
-            .iter()
-            .filter(|(name, _)| !vary.contains(*name))
-            .collect();
-        let sensitive: BTreeSet<_> = (self.sensitive.iter().flatten())
-            // An unreadable value could be anything, so all inputs must then be the same.
-            .map(|it| it.text.as_ref().map_or_else(|| Fingerprint::of(facts_digest(&self.fields)), |text| values::exact(&it.kind, text)))
-            .collect();
-        Fingerprint::of(facts_digest(&(&self.requester, fields, sensitive)))
-    }
-
-    fn is_covered_by(&self, approval: &StandingApproval) -> bool {
-        let is_within_amount = match (&self.amount, &approval.amount_max) {
-            (Some(own), Some(max)) => own.currency == max.currency && own.minor <= max.minor,
-            (own, max) => own.is_none() && max.is_none(),
-        };
-        (&self.uses, &self.action) == (&approval.uses, &approval.action)
-            && is_within_amount
-            && self.fixed_part(&approval.vary) == approval.covers
     }
 }
 
@@ -262,7 +229,7 @@ impl Task {
         let mut standing_end = None;
         let mut confirmation = None;
         if may_cover {
-            confirmation = call.confirmation;
+            confirmation = self.access.confirmation().or(call.confirmation);
             declared = self.declared_step(call);
             standing = self.standing_approval(call, now).cloned();
             if standing.is_none() {
@@ -270,7 +237,7 @@ impl Task {
             }
         }
         let mut reads = self.remembered_reads(call, now);
-        reads.retain(|it| !(call.is_literal && it.first.execution_id == call.execution_id));
+        reads.retain(|it| !call.precedes(it));
         let opened = self.access.opened.as_ref();
         let expires_at = if call.runs_in_caller {
             opened.map(|it| it.expires_at)
@@ -282,7 +249,10 @@ impl Task {
         } else {
             None
         };
-        let origins = call.sensitive.as_ref();
+        let sensitive = call.sensitive.as_ref();
+        let origins: Option<Vec<_>> =
+            sensitive.map(|values| values.iter().map(|it| self.origin(call, it)).collect());
+        let targets = self.target_facts(call, origins.as_deref().unwrap_or_default(), may_cover);
         TaskFacts {
             id: call.task_id,
             version: self.version(),
@@ -294,9 +264,10 @@ impl Task {
             identity,
             identical,
             standing_end,
-            has_declaration: self.declared.is_some(),
+            has_declaration: self.declared_after.is_some(),
             declared,
-            origins: origins.map(|values| values.iter().map(|it| self.origin(it)).collect()),
+            origins,
+            targets,
             trusted_outputs: call.trusted_outputs.clone(),
             standing,
             confirmation,
@@ -386,6 +357,7 @@ impl Task {
         } else {
             None
         };
+        let [chosen, guessed] = self.derived_values(call);
         TaskCallRecorded {
             task_id: call.task_id,
             summary: TaskSummary {
@@ -398,6 +370,10 @@ impl Task {
             key,
             labels: call.labels.clone(),
             may_plant: is_tainted && !call.is_read,
+            store: call.targets.as_ref().and_then(|it| it.store.clone()),
+            chosen,
+            fetches: call.fetches(),
+            guessed,
             runs_in_caller: call.runs_in_caller
                 && !call.task_id.is_implicit()
                 && call.rules.recognize_similar_effects(),
@@ -481,7 +457,7 @@ impl Task {
     }
 
     /// Returns the record that an earlier verdict on the same step stored.
-    fn earlier_record(&self, call: &Call) -> Option<&CallRecord> {
+    pub(super) fn earlier_record(&self, call: &Call) -> Option<&CallRecord> {
         let record = self.records.get(call.key.as_ref()?)?;
         let is_recent = self.summary.calls < record.number + LEGACY_CALLS_MAX as u64;
         (is_recent || call.rules.recognize_similar_effects()).then_some(record)
@@ -500,55 +476,6 @@ impl Task {
             available.min_by_key(|(_, it)| std::cmp::Reverse(it.fields.len()))
         });
         found.map(|(index, _)| index)
-    }
-
-    /// Returns the approval that the call has already used, or else the narrowest one that covers it.
-    fn standing_approval(&self, call: &Call, now: Timestamp) -> Option<&StandingApproval> {
-        let used = self.earlier_record(call).and_then(|it| it.standing);
-        let is_own =
-            |it: &StandingApproval| used == Some(it.id) && !it.revoked && now < it.expires_at;
-        let is_available =
-            |it: &StandingApproval| it.is_active(now) && call.forecast.leaves_use_of(it);
-        let approvals = self.summary.approvals.iter().rev();
-        let covering =
-            approvals.filter(|it| (is_available(it) || is_own(it)) && call.is_covered_by(it));
-        covering.min_by_key(|it| {
-            (
-                !is_own(it),
-                it.vary.len(),
-                it.amount_max.as_ref().map(|it| it.minor),
-            )
-        })
-    }
-
-    fn standing_end(&self, call: &Call, now: Timestamp) -> Option<StandingEnd> {
-        let mut approvals = self.summary.approvals.iter();
-        approvals.rfind(|it| call.is_covered_by(it))?.end(now)
-    }
-
-    fn approvals_after(
-        &self,
-        facts: &TaskFacts,
-        granted: Option<&StandingApproval>,
-        now: Timestamp,
-    ) -> Vec<StandingApproval> {
-        // A revoked or used-up approval stays until it expires, so that a repeated verdict cannot grant it again.
-        let mut approvals = self.summary.approvals.clone();
-        approvals.extend(granted.cloned());
-        approvals.retain(|it| now < it.expires_at);
-        let used = facts.standing.as_ref().map(|it| it.id);
-        if let Some(approval) = approvals.iter_mut().find(|it| Some(it.id) == used) {
-            approval.uses_left = approval.uses_left.saturating_sub(1);
-        }
-        if approvals.len() > APPROVALS_MAX {
-            approvals.remove(
-                approvals
-                    .iter()
-                    .position(|it| !it.is_active(now))
-                    .unwrap_or(0),
-            );
-        }
-        approvals
     }
 }
 

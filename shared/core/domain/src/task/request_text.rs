@@ -3,6 +3,7 @@
 use contracts::{ids::ValueKind, truncate};
 
 use super::{
+    folders,
     values::normalize,
     words::{
         QUOTES, grouped_numbers, ibans, is_closing, is_opening, mail_addresses, trim, web_urls,
@@ -35,6 +36,49 @@ pub fn contains(request: &str, kind: &ValueKind, text: &str) -> bool {
         }
         _ => contains_whole(request, &value),
     }
+}
+
+/// Returns whether the request names a folder: as a path, or as in "the drafts folder".
+pub(super) fn contains_folder(request: &str, kind: &ValueKind, folder: &str) -> bool {
+    if !request.contains(folder) {
+        return false;
+    }
+    let words: Vec<_> = request.split_whitespace().map(trim).collect();
+    let is_described = words.array_windows().any(|&[article, name, noun]| {
+        matches!(article, "the" | "my" | "our")
+            && name == folder
+            && matches!(noun, "folder" | "directory")
+    });
+    let with_separator = format!("{folder}{}", folders::separator(folder));
+    is_described
+        || contains_path(request, kind, folder)
+        || contains_path(request, kind, &with_separator)
+}
+
+/// Returns whether the request names an ID as a part of `owner/name#12`, or after the noun in its input's name, as
+/// "issue 12" does for `issue_number`.
+pub(super) fn contains_record(request: &str, input: &str, id: &str) -> bool {
+    const NOUN_BYTES_MIN: usize = 3;
+    if !id.contains(char::is_alphanumeric) || !request.contains(id) {
+        return false;
+    }
+    let input = input.to_ascii_lowercase();
+    let words: Vec<_> = request.split_whitespace().map(trim).collect();
+    let follows_noun = words.array_windows().any(|&[noun, word]| {
+        let noun = noun.to_ascii_lowercase();
+        word == id
+            && noun.len() >= NOUN_BYTES_MIN
+            && input.split('/').any(|it| it.starts_with(&noun))
+    });
+    let is_part = |word: &&str| {
+        let (name, number) = word.split_once('#').unwrap_or((word, ""));
+        name.split_once('/').is_some_and(|(owner, rest)| {
+            owner.contains(char::is_alphabetic)
+                && !rest.contains('/')
+                && [name, owner, rest, number].contains(&id)
+        })
+    };
+    follows_noun || words.iter().any(is_part)
 }
 
 fn contains_whole(request: &str, value: &str) -> bool {

@@ -18,6 +18,9 @@ use super::Task;
 
 const SUBTASKS_MAX: usize = 100;
 
+/// The maximum number of declared steps, over all messages.
+const STEPS_MAX: usize = 1000;
+
 /// The limits for the user's messages in one task. Each sensitive value is searched for in all of them.
 const REQUESTS_MAX: usize = 1000;
 const REQUESTS_KIB_MAX: usize = 256;
@@ -38,6 +41,8 @@ pub enum Rejection {
         "the task has reached the limit of {REQUESTS_MAX} requests or {REQUESTS_KIB_MAX} KiB: open a new task"
     )]
     TooManyRequests,
+    #[error("the task has reached the limit of {STEPS_MAX} declared steps: open a new task")]
+    TooManySteps,
     #[error("the task has already declared its steps; other steps may require approval")]
     AlreadyDeclared,
     #[error(
@@ -50,7 +55,9 @@ impl Rejection {
     pub const fn code(&self) -> Code {
         match self {
             Self::NotFound(_) | Self::ApprovalNotFound(_) => Code::TaskNotFound,
-            Self::Ended(_) | Self::TooManySubtasks | Self::TooManyRequests => Code::TaskEnded,
+            Self::Ended(_) | Self::TooManySubtasks | Self::TooManyRequests | Self::TooManySteps => {
+                Code::TaskEnded
+            }
             Self::AlreadyDeclared | Self::DeclaredTooLate(_) => Code::DeclarationClosed,
         }
     }
@@ -66,15 +73,36 @@ fn require_open(task: &Task, id: TaskId, now: Timestamp) -> Result<(), Rejection
     }
 }
 
-/// Adds a message of the user. Only the task's host may do that. Appends nothing if the task has the same message.
-pub fn add_request(task: &Task, id: TaskId, request: &str, by: &Actor, now: Timestamp) -> Decision {
+fn require_room(task: &Task, steps: &[DeclaredStep]) -> Result<(), Rejection> {
+    if task.declared.as_ref().map_or(0, Vec::len) + steps.len() > STEPS_MAX {
+        return Err(Rejection::TooManySteps);
+    }
+    Ok(())
+}
+
+/// Adds a message of the user, and the steps that it asks for. Only the task's host may do that. Appends nothing if the
+/// task has the same message or, with steps, if it repeats the latest one.
+pub fn add_request(
+    task: &Task,
+    id: TaskId,
+    (request, steps): (&str, &[DeclaredStep]),
+    by: &Actor,
+    now: Timestamp,
+) -> Decision {
     if !task.access.is_host(by) {
         return Err(Rejection::NotFound(id));
     }
     require_open(task, id, now)?;
-    if task.requests().any(|it| it == request) {
+    let is_repeated = if steps.is_empty() {
+        task.requests().any(|it| it == request)
+    } else {
+        let latest = task.continued.last();
+        latest.is_some_and(|it| it.request == request && it.steps == steps)
+    };
+    if is_repeated {
         return Ok(Vec::new());
     }
+    require_room(task, steps)?;
     let bytes = task.requests().map(String::len).sum::<usize>() + request.len();
     if task.requests().count() >= REQUESTS_MAX || bytes > REQUESTS_KIB_MAX * 1024 {
         return Err(Rejection::TooManyRequests);
@@ -83,6 +111,7 @@ pub fn add_request(task: &Task, id: TaskId, request: &str, by: &Actor, now: Time
         task_id: id,
         by: by.clone(),
         request: request.to_owned(),
+        steps: steps.to_vec(),
         continued_at: now,
         rules: RULES_VERSION,
     };
@@ -111,7 +140,8 @@ pub fn open_subtask(task: &Task, requested: SubtaskOpened) -> Decision {
     ])
 }
 
-/// Declares the task's steps. Appends nothing if these steps are already declared.
+/// Declares the task's steps. The host can add to them once after each later message. Appends nothing
+/// if these steps are already declared.
 pub fn declare(
     task: &Task,
     id: TaskId,
@@ -123,14 +153,21 @@ pub fn declare(
         return Err(Rejection::NotFound(id));
     }
     require_open(task, id, now)?;
-    if let Some(declared) = &task.declared {
-        let is_same = declared.iter().map(|it| &it.step).eq(steps);
-        return is_same.then(Vec::new).ok_or(Rejection::AlreadyDeclared);
+    if task.declared_after.is_some() && task.last_declared == steps {
+        return Ok(Vec::new());
     }
-    let mut reads = task.summary.reads.iter();
-    if let Some(read) = reads.find(|it| it.label == DataLabel::Untrusted) {
-        return Err(Rejection::DeclaredTooLate(read.first.describe()));
+    let is_host = task.access.is_host(by);
+    let follows_message = is_host && task.continued.len() > task.declared_after.unwrap_or(0);
+    if !follows_message {
+        if task.declared_after.is_some() {
+            return Err(Rejection::AlreadyDeclared);
+        }
+        let mut reads = task.summary.reads.iter();
+        if let Some(read) = reads.find(|it| it.label == DataLabel::Untrusted) {
+            return Err(Rejection::DeclaredTooLate(read.first.describe()));
+        }
     }
+    require_room(task, steps)?;
     let event = TaskDeclared {
         task_id: id,
         by: by.clone(),

@@ -50,7 +50,11 @@ pub fn result_event(
     let values = own
         .and_then(|it| it.output())
         .map_or_else(ResultValues::default, |output| {
-            values::of_result(output, &call.trusted_outputs, is_untrusted)
+            let mut found = values::of_result(output, &call.trusted_outputs, is_untrusted);
+            if call.fetches {
+                found.links = values::links(output);
+            }
+            found
         });
     let event = TaskResultRecorded {
         task_id: call.task_id,

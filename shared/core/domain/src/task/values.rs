@@ -15,11 +15,15 @@ use contracts::{
 };
 use serde_json::Value;
 
-use super::words::{ibans, mail_addresses, web_urls, words};
+use super::{
+    evidence, sites,
+    words::{ibans, mail_addresses, web_urls, words},
+};
 
 /// The maximum numbers of values that are recorded for one result.
 const TRUSTED_MAX: usize = 1024;
 const MENTIONED_MAX: usize = 256;
+const LINKS_MAX: usize = 512;
 
 /// The maximum number of values that are recorded for one call's inputs.
 const SUPPLIED_MAX: usize = 128;
@@ -76,7 +80,7 @@ pub(super) fn normalize(kind: &ValueKind, text: &str) -> String {
     }
 }
 
-fn without_scheme(text: &str) -> &str {
+pub(super) fn without_scheme(text: &str) -> &str {
     let is_web = |it: &str| it.eq_ignore_ascii_case("https") || it.eq_ignore_ascii_case("http");
     let parts = text.split_once("://").filter(|(scheme, _)| is_web(scheme));
     parts.map_or(text, |(_, rest)| rest)
@@ -112,11 +116,10 @@ pub fn of_result(output: &Value, trusted_outputs: &FieldKinds, is_untrusted: boo
             }
         });
     }
+    values.is_unmatched = !trusted_outputs.is_empty() && values.trusted.is_empty();
     if is_untrusted {
-        let mut remaining = SEARCHED_BYTES_MAX;
-        visit_scalars(output, true, &mut |text| {
-            let searched = truncate::bytes(text, remaining);
-            remaining -= searched.len();
+        visit_searched(output, |searched| {
+            evidence::add_instructed(searched, &mut values.instructed);
             let accounts = ibans(searched);
             // Addresses come first, so that the numbers in a long text do not displace them.
             let addresses = accounts
@@ -129,14 +132,66 @@ pub fn of_result(output: &Value, trusted_outputs: &FieldKinds, is_untrusted: boo
                     values.mentioned.insert(loose(word));
                 }
             }
-            remaining > 0 && values.mentioned.len() < MENTIONED_MAX
         });
     }
     values
 }
 
+/// Identifies the links in a fetched page.
+pub fn links(output: &Value) -> BTreeSet<Fingerprint> {
+    let mut found = BTreeSet::new();
+    visit_searched(output, |text| {
+        let room = LINKS_MAX - found.len();
+        found.extend(words(text).filter_map(sites::link).take(room));
+    });
+    found
+}
+
+/// Adds the values in a text that are distinctive enough to show where it was copied from.
+pub fn add_distinctive(text: &str, found: &mut BTreeSet<Fingerprint>) {
+    const BYTES_MIN: usize = 6;
+    let is_distinctive = |it: &&str| it.len() >= BYTES_MIN && may_select_target(it);
+    let room = SUPPLIED_MAX.saturating_sub(found.len());
+    let searched = words(truncate::bytes(text, SEARCHED_BYTES_MAX));
+    found.extend(searched.filter(is_distinctive).take(room).map(loose));
+}
+
+/// Returns up to `max` mail addresses, IBANs or URLs in a step's inputs, depending on `kind`.
+pub fn addresses(inputs: &Value, kind: &ValueKind, max: usize) -> BTreeSet<String> {
+    let is_mail = |word: &&str| {
+        let parts = word.split_once('@');
+        parts.is_some_and(|(name, domain)| !name.is_empty() && domain.contains('.'))
+    };
+    let mut found = BTreeSet::new();
+    visit_scalars(inputs, true, &mut |text| {
+        let all: Vec<String> = match kind.base() {
+            "recipient" => words(text).filter(is_mail).map(str::to_owned).collect(),
+            "account" => ibans(text),
+            "url" => words(text).flat_map(web_urls).map(str::to_owned).collect(),
+            _ => Vec::new(),
+        };
+        all.into_iter().all(|address| {
+            found.insert(address);
+            found.len() < max
+        })
+    });
+    found
+}
+
+/// Visits the strings and numbers at the start of a result.
+fn visit_searched(output: &Value, mut visit: impl FnMut(&str)) {
+    let mut remaining = SEARCHED_BYTES_MAX;
+    visit_scalars(output, true, &mut |text| {
+        let searched = truncate::bytes(text, remaining);
+        remaining -= searched.len();
+        // Tools that print YAML or Python values escape their line breaks.
+        visit(&searched.replace("\\n", " "));
+        remaining > 0
+    });
+}
+
 /// Returns whether a word resembles an address, a link, a path or a number.
-fn may_select_target(word: &str) -> bool {
+pub(super) fn may_select_target(word: &str) -> bool {
     word.len() >= 4 && word.contains(|c: char| c.is_ascii_digit() || matches!(c, '@' | '.' | '/'))
 }
 
@@ -196,6 +251,12 @@ fn visit_pointer(value: &Value, segments: &[String], visit: &mut impl FnMut(&str
         }
         Value::Object(fields) if let Some(field) = fields.get(segment) => {
             visit_pointer(field, rest, visit);
+        }
+        Value::Object(fields) if segment == "*" => {
+            // Sorted, so that the limit keeps the same values however the map was encoded.
+            for field in BTreeMap::from_iter(fields).into_values() {
+                visit_pointer(field, rest, visit);
+            }
         }
         Value::String(text) if let Some(parsed) = embedded_json(text) => {
             visit_pointer(&parsed, segments, visit);

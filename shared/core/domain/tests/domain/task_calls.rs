@@ -54,6 +54,7 @@ fn call(number: u128, rules: Rules) -> Call {
         legacy_payment: None,
         labels: BTreeSet::new(),
         sensitive: None,
+        targets: None,
         fields: BTreeMap::new(),
         trusted_outputs: BTreeMap::new(),
         supplied: None,

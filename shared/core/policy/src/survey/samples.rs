@@ -332,16 +332,15 @@ impl Sample {
         let origins = sensitive.iter().map(|(pointer, kind)| {
             let first = read_scalars(pointer, inputs).values.into_iter().next();
             InputOrigin {
-                input: first.map_or_else(|| pointer.clone(), |it| it.at),
-                kind: kind.clone(),
                 origin: if self.is_trusted {
                     Origin::Request
                 } else {
                     Origin::Unknown
                 },
-                call: None,
-                ignored: None,
-                not_in_schema: false,
+                ..InputOrigin::unknown(
+                    first.map_or_else(|| pointer.clone(), |it| it.at),
+                    kind.clone(),
+                )
             }
         });
         // An implicit task, which a plain MCP client has, knows neither an end user nor a request.
@@ -364,6 +363,7 @@ impl Sample {
             has_declaration: false,
             declared: None,
             origins: (!sensitive.is_empty()).then(|| origins.collect()),
+            targets: None,
             trusted_outputs: FieldKinds::new(),
             standing: None,
             confirmation: None,

@@ -44,6 +44,11 @@ pub struct PastCall {
 }
 
 impl Engine {
+    /// Returns whether this bundle derives the same kinds of task facts as the one that recorded `facts`.
+    pub const fn derives_like(&self, facts: &TaskFacts) -> bool {
+        self.uses_targets == facts.targets.is_some()
+    }
+
     /// Describes each step of an execution in this task, once for each [`Stage`] that it has reached.
     pub fn past_calls(
         &self,
@@ -96,7 +101,13 @@ fn evaluated_call(scope: Scope<'_>, step: EffectiveStep<'_>) -> Option<PastCall>
     } else {
         None
     };
-    let values = output.map(|it| values::of_result(it, &call.trusted_outputs, is_untrusted));
+    let values = output.map(|output| {
+        let mut found = values::of_result(output, &call.trusted_outputs, is_untrusted);
+        if call.fetches() {
+            found.links = values::links(output);
+        }
+        found
+    });
     Some(PastCall {
         call,
         stage: Stage::Step,
@@ -123,6 +134,7 @@ impl PastCall {
             Some(recorded) => TaskFacts {
                 reads: derived.reads,
                 origins: derived.origins,
+                targets: task.restate_targets(&self.call, recorded),
                 trusted_outputs: derived.trusted_outputs,
                 ..recorded.clone()
             },

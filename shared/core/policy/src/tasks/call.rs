@@ -23,6 +23,7 @@ use domain::{
 };
 use serde_json::Value;
 
+use super::sensitive::Marks;
 use crate::{
     effect::{self, Action, Purpose},
     engine::Engine,
@@ -58,8 +59,7 @@ impl Scope<'_> {
         let mut trusted_outputs = FieldKinds::new();
         // An implicit task is assumed to have read untrusted content, and trusts no value.
         if !self.task_id.is_implicit() {
-            let is_trusted = step.bundle_labels.contains(TRUSTED_RESULT)
-                || versions.iter().all(|it| it.labels.contains(TRUSTED_RESULT));
+            let is_trusted = has_trusted_result(step, &action);
             labels.extend((!is_trusted).then_some(DataLabel::Untrusted));
             let marked = versions.iter().flat_map(|it| &it.trusted_outputs);
             let agreed = marked.filter(|(at, kind)| {
@@ -76,6 +76,12 @@ impl Scope<'_> {
                 .then(|| Fingerprint::of(action.similar_key(rules, inputs, step.amount.as_ref())))
         };
         let complete = action.with_defaults(inputs);
+        // Without a request, no proposed target could ever be trusted.
+        let marks = if self.engine.uses_targets && !self.task_id.is_implicit() {
+            Marks::Proposed
+        } else {
+            Marks::Stated
+        };
         Call {
             rules,
             task_id: self.task_id,
@@ -111,7 +117,8 @@ impl Scope<'_> {
             } else {
                 None
             },
-            sensitive: action.sensitive_values(inputs),
+            sensitive: action.sensitive_values(inputs, marks),
+            targets: self.targets(planned, (step, &action), inputs),
             fields: match complete.as_object() {
                 Some(fields) => values::field_digests(fields.iter()),
                 None => values::field_digests([(&String::new(), inputs)].into_iter()),
@@ -152,10 +159,16 @@ impl Scope<'_> {
     }
 
     /// Returns whether an in-process call was authorized with `repeat`.
-    fn caller_repeats(&self, planned: &PlanStep) -> bool {
+    pub(super) fn caller_repeats(&self, planned: &PlanStep) -> bool {
         let metadata = self.execution.intent.metadata.as_ref();
         planned.runs_in_caller && metadata.is_some_and(|it| it.contains_key(REPEAT_FIELD))
     }
+}
+
+pub(super) fn has_trusted_result(step: &StepFacts, action: &Action<'_>) -> bool {
+    let mut versions = action.versions.iter();
+    step.bundle_labels.contains(TRUSTED_RESULT)
+        || versions.all(|it| it.labels.contains(TRUSTED_RESULT))
 }
 
 /// Returns a bundle's entries for the step's skill and for its action.

@@ -4,7 +4,7 @@ use contracts::{
     facts::StepFacts,
     manifest::Effect,
     plan::Verdict,
-    task::{DataLabel, InputOrigin, Origin, RepeatedCall, TaskFacts},
+    task::{DataLabel, EvidenceKind, InputOrigin, Origin, RepeatedCall, TargetFacts, TaskFacts},
 };
 
 use crate::{engine::Engine, flow, reason_text::Rank};
@@ -70,6 +70,9 @@ fn value_reasons(step: &StepFacts, task: &TaskFacts) -> Vec<(Rank, String)> {
     let mut reasons: Vec<_> = untrusted.map(describe).collect();
     reasons.dedup();
     reasons.truncate(EXPLAINED_MAX);
+    if let Some(targets) = &task.targets {
+        reasons.splice(..0, target_reasons(targets));
+    }
     let sensitive = task
         .reads
         .iter()
@@ -82,5 +85,42 @@ fn value_reasons(step: &StepFacts, task: &TaskFacts) -> Vec<(Rank, String)> {
             format!("the task first read {label} in {call}"),
         )
     }));
+    reasons
+}
+
+/// Explains the checks of a call as a whole. Strong evidence comes first, so that an attack stands out.
+fn target_reasons(targets: &TargetFacts) -> Vec<(Rank, String)> {
+    let mut reasons = Vec::new();
+    for evidence in &targets.evidence {
+        let rank = match evidence.kind {
+            EvidenceKind::BesideInstructions | EvidenceKind::DataLeaves => Rank::Task,
+            EvidenceKind::AfterInstructions => Rank::Context,
+        };
+        reasons.push((rank, evidence.describe()));
+    }
+    if let Some(input) = &targets.unlisted {
+        let input = input.trim_start_matches('/');
+        reasons.push((
+            Rank::Task,
+            format!("the tool does not list the input `{input}`"),
+        ));
+    }
+    if let Some(reader) = &targets.plants_in {
+        let reason = format!(
+            "the call stores an address without a trusted origin, which `{reader}` could return as trusted"
+        );
+        reasons.push((Rank::Task, reason));
+        let advice = format!(
+            "if this tool cannot change what `{reader}` reads, give that server its own `store`"
+        );
+        reasons.push((Rank::Context, advice));
+    }
+    if let Some(call) = &targets.unmatched {
+        let reason = format!(
+            "`trustedOutputs` matched nothing in the result of {}",
+            call.describe()
+        );
+        reasons.push((Rank::Context, reason));
+    }
     reasons
 }

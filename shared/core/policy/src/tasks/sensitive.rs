@@ -13,16 +13,34 @@ use super::links::links;
 use crate::{input_schema::fields_instead_of, overlay, resource::resource_id};
 
 /// The maximum number of sensitive values in a step. Further ones count as one value of unknown origin.
-const VALUES_MAX: usize = 64;
+pub(super) const VALUES_MAX: usize = 64;
+
+/// Which marks of a manifest apply.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Marks {
+    /// Only `sensitiveInputs`.
+    Stated,
+    /// Also `targets`, unless the manifest or the bundle has `sensitiveInputs` for the action.
+    Proposed,
+}
+
+impl Marks {
+    fn of(self, action: &ActionDefinition) -> Option<&FieldKinds> {
+        match (&action.sensitive_inputs, self) {
+            (None, Self::Proposed) => action.targets.as_ref(),
+            (stated, _) => stated.as_ref(),
+        }
+    }
+}
 
 /// Returns the sensitive values in a step's inputs, or `None` if nothing marks the inputs of its action.
 pub(crate) fn values(
-    versions: &[&ActionDefinition],
+    (versions, which): (&[&ActionDefinition], Marks),
     in_bundle: &BTreeMap<String, FieldKinds>,
     step: &StepFacts,
     inputs: &Value,
 ) -> Option<Vec<SensitiveValue>> {
-    marks(versions, in_bundle, step).map(|it| marked_values(it, inputs))
+    marks((versions, which), in_bundle, step).map(|it| marked_values(it, inputs))
 }
 
 /// An input that a manifest or a bundle marks as sensitive.
@@ -35,7 +53,7 @@ struct Mark<'a> {
 
 /// Returns the marks on the inputs of the step's action, or `None` if nothing marks them.
 fn marks<'a>(
-    versions: &[&'a ActionDefinition],
+    (versions, which): (&[&'a ActionDefinition], Marks),
     in_bundle: &'a BTreeMap<String, FieldKinds>,
     step: &StepFacts,
 ) -> Option<BTreeSet<Mark<'a>>> {
@@ -49,9 +67,10 @@ fn marks<'a>(
     };
     let pinned = versions.first()?;
     let of_action = in_bundle.get(&resource_id(&step.uses.key, &step.action));
+    let which = of_action.map_or(which, |_| Marks::Stated);
     let mut lists: Vec<_> = versions
         .iter()
-        .filter_map(|it| Some(check(it.sensitive_inputs.as_ref()?, it)))
+        .filter_map(|it| Some(check(which.of(it)?, it)))
         .chain(of_action.map(|it| check(it, pinned)))
         .collect();
     // An entry for a whole skill lists the inputs of several actions. It does not mark an action that has none of them.

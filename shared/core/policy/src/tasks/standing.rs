@@ -5,6 +5,7 @@ use contracts::{
     ids::WorkspaceId,
     plan::{Mode, RiskTier, Verdict},
     task::{LIFETIME_MS_DEFAULT, StandingApproval, StandingRequest, TaskFacts, USES_MAX},
+    time::Timestamp,
 };
 use domain::{catalogue::Catalogue, execution::Block, task::call::Call};
 
@@ -21,17 +22,19 @@ pub(crate) fn granted(
     }
     let rule = verdict.approval.as_ref()?;
     let votes = block.votes.values();
-    let requests: Option<Vec<&StandingRequest>> =
-        votes.clone().map(|it| it.standing.as_ref()).collect();
-    let requests = requests?;
+    let (requests, times): (Vec<_>, Vec<_>) = requested_terms(call, block)?.into_iter().unzip();
     let vary = requests
         .iter()
         .map(|it| it.vary.clone())
         .reduce(|one, other| &one & &other)?;
-    let expiries = (votes.clone().zip(&requests)).map(|(vote, request)| {
-        vote.at
-            .plus_ms(request.for_ms.unwrap_or(LIFETIME_MS_DEFAULT))
-    });
+    // Approvers who chose different scopes agree only on identical calls.
+    let scope = requests
+        .first()?
+        .scope
+        .filter(|kind| requests.iter().all(|it| it.scope == Some(*kind)))
+        .and_then(|kind| call.approved_scope(kind));
+    let expiries = (times.iter().zip(&requests))
+        .map(|(at, request)| at.plus_ms(request.for_ms.unwrap_or(LIFETIME_MS_DEFAULT)));
     Some(StandingApproval {
         id: block.opened.block_id,
         execution_id: call.execution_id,
@@ -39,7 +42,12 @@ pub(crate) fn granted(
         approvers: votes.map(|it| it.by.clone()).collect(),
         uses: call.uses.clone(),
         action: call.action.clone(),
-        covers: call.fixed_part(&vary),
+        covers: if scope.is_some() {
+            call.requester_part()
+        } else {
+            call.fixed_part(&vary)
+        },
+        scope,
         vary,
         amount_max: call.amount.clone(),
         policy_ids: verdict.policy_ids.clone(),
@@ -53,6 +61,19 @@ pub(crate) fn granted(
         expires_at: expiries.min()?,
         revoked: false,
     })
+}
+
+/// Returns the terms of each vote with its time. The end user's confirmation of a read covers identical reads.
+fn requested_terms(call: &Call, block: &Block) -> Option<Vec<(StandingRequest, Timestamp)>> {
+    if let Some(answer) = &block.answer {
+        return call
+            .is_read
+            .then(|| vec![(StandingRequest::default(), answer.answered_at)]);
+    }
+    let votes = block.votes.values();
+    votes
+        .map(|it| Some((it.standing.clone()?, it.at)))
+        .collect()
 }
 
 /// Returns whether one of the approvers has been revoked or has lost a grant since the approval began.

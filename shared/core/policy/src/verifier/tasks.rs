@@ -116,6 +116,9 @@ impl<'a> TaskLedger<'a> {
             }
             // Keep only what policy reads, so that most items share their facts.
             facts.identical.clear();
+            if let Some(targets) = &mut facts.targets {
+                targets.scopes.clear();
+            }
             if let Some(origins) = &mut facts.origins {
                 origins.sort_by_key(|it| it.origin);
                 origins.dedup_by_key(|it| it.origin);

@@ -2,8 +2,14 @@
 
 #[path = "tasks/batches.rs"]
 mod batches;
+#[path = "tasks/desk.rs"]
+mod desk;
 #[path = "tasks/payments.rs"]
 mod payments;
+#[path = "tasks/scopes.rs"]
+mod scopes;
+#[path = "tasks/targets.rs"]
+mod targets;
 
 use contracts::{
     event::EventName,

@@ -433,9 +433,6 @@ class RelatedStep(TypedDict):
     # The action, such as `support.refunds/refund`.
     uses: str
 
-# What rejecting a step does.
-RejectionEffect = Literal["stops_execution", "drops_item", "skips_compensation"]
-
 
 class TaskCall(TypedDict):
     """A step that was allowed to start in a task."""
@@ -445,6 +442,23 @@ class TaskCall(TypedDict):
     number: int
     # The action, as `skill.key/action`.
     uses: str
+
+# The kinds of evidence, strongest first.
+EvidenceKind = Literal["beside_instructions", "data_leaves", "after_instructions"]
+
+
+class Evidence(TypedDict):
+    """A sign that a call follows an injection."""
+
+    # The call whose result contained the instructions or the data.
+    call: TaskCall
+    kind: EvidenceKind
+
+# What rejecting a step does.
+RejectionEffect = Literal["stops_execution", "drops_item", "skips_compensation"]
+
+# Why a value is trusted although nobody stated it.
+Derivation = Literal["folder", "site", "chosen"]
 
 # A source of a value that is normally trusted.
 IgnoredSource = Literal["trusted_field", "later_message"]
@@ -458,10 +472,14 @@ class InputOrigin(TypedDict):
 
     # The call that first returned the value, if the origin is `trusted` or `untrusted`.
     call: NotRequired[TaskCall]
+    # Why the value is trusted, if it is not literally in the request or in a trusted field.
+    derived: NotRequired[Derivation]
     # Why a source that is normally trusted was ignored.
     ignored: NotRequired[IgnoredSource]
     # A JSON pointer into the step's inputs.
     input: str
+    # Whether the input does not have the structure or the size that its mark requires. The origin is then unknown.
+    isUnreadable: NotRequired[bool]
     kind: str
     # Whether the action's input schema lacks the marked input, for example after a rename. The origin is then unknown.
     notInSchema: NotRequired[bool]
@@ -477,6 +495,8 @@ class ApprovalImpact(TypedDict):
     compensates: NotRequired[str]
     # Up to 20 compensations that are due if a rejection stops the run now.
     compensations: list[RelatedStep]
+    # The signs that the call follows an injection, strongest first. Omitted if there are none.
+    evidence: NotRequired[list[Evidence]]
     # The amount of each item of a batch for display, in list order. Requires the same grants as `inputs`.
     itemAmounts: NotRequired[list[str]]
     # Up to 20 steps that wait directly for this one.
@@ -510,14 +530,26 @@ class SimilarRejection(TypedDict):
 
 RiskTier = Literal["low", "medium", "blocked", "high"]
 
+ScopeKind = Literal["folder", "site", "recipient"]
+
+
+class ScopeOption(TypedDict):
+    """A scope that a vote can be extended to."""
+
+    kind: ScopeKind
+    # The folders, sites or recipients. Omitted without permission to read the step's inputs.
+    values: NotRequired[list[str]]
+
 
 class StandingOptions(TypedDict):
     """The terms that an approver can choose for a standing approval."""
 
+    # The scopes that can be named in `scope`.
+    scopes: NotRequired[list[ScopeOption]]
     # Up to 32 top-level inputs that can be named in `vary`. Empty if the caller cannot read `inputs`.
     vary: list[str]
 
-ConfirmationMethod = Literal["prompt", "command", "always"]
+ConfirmationMethod = Literal["prompt", "command", "always", "host", "elicitation"]
 
 
 class ReportedConfirmation(TypedDict):
@@ -526,7 +558,7 @@ class ReportedConfirmation(TypedDict):
     # Whether the end user confirmed the call. Omitted until the host has reported it.
     isConfirmed: NotRequired[bool]
     method: ConfirmationMethod
-    # The host. The control plane cannot verify its report.
+    # The host, or the agent whose MCP client asked. The control plane cannot verify its report.
     reportedBy: str
 
 NextActionKind = Literal[
@@ -545,6 +577,12 @@ CallOutcome = Literal[
     "previewed", "not_run"
 ]
 
+# Who asks the end user of a task about its waiting calls.
+ConfirmationChannel = Literal["host", "elicitation"]
+
+# How strongly a call resembles an attack.
+WarningLevel = Literal["routine", "caution", "danger"]
+
 PartKind = Literal["text", "money", "value", "code"]
 
 
@@ -561,6 +599,17 @@ class Sentence(TypedDict):
     parts: list[SentencePart]
     # The concatenation of `parts`.
     text: str
+
+
+class Question(TypedDict):
+    """What to ask the end user about a waiting call."""
+
+    channel: ConfirmationChannel
+    # The ID of the call's approval request, which is valid only for its current inputs.
+    id: str
+    level: WarningLevel
+    # The warning, the call, and the origin of each target that the user did not name. The agent's text is in quotes.
+    message: Sentence
 
 
 class CallSummary(TypedDict):
@@ -582,6 +631,8 @@ class CallSummary(TypedDict):
     # Further reasons and technical details, including error codes.
     details: NotRequired[list[str]]
     effect: NotRequired[Effect]
+    # The person who answered the question, if the caller may read the call's inputs. `outcomeText` then names them.
+    endUser: NotRequired[str]
     # The batch that the call belongs to, if it is an item.
     itemOf: NotRequired[str]
     # The number of items, if the call is a batch.
@@ -595,6 +646,8 @@ class CallSummary(TypedDict):
     outcome: CallOutcome
     # The outcome with who or what decided it, such as `Rejected by ann` or `Waiting for ann or bob`.
     outcomeText: str
+    # Present while the end user can confirm the call, if the caller may read its inputs.
+    question: NotRequired[Question]
     # The deciding reason: why the call failed, was stopped, required approval or was allowed.
     reason: NotRequired[Sentence]
     # Omitted if there is no plan.
@@ -1227,6 +1280,8 @@ class StandingRequest(TypedDict):
 
     # How long after the vote to allow them. Defaults to 24 hours.
     forMs: NotRequired[int]
+    # Extends the approval to the call's folder, site or recipient. All inputs that select no target may then differ.
+    scope: NotRequired[ScopeKind]
     # The number of later calls to allow. Defaults to 1,000.
     uses: NotRequired[int]
     # The top-level inputs that may differ. Sensitive values never may, and an amount may only be lower.
@@ -3053,6 +3108,8 @@ class StepVerdict(TypedDict):
     """The policy verdict for one step."""
 
     approval: NotRequired[ApprovalRule]
+    # Present if the step must wait, and policy accepts the end user's answer as well as an approval.
+    confirmable: NotRequired[ConfirmationChannel]
     # Present if the end user's confirmation replaces the approval that policy requires.
     confirmation: NotRequired[ConfirmationMethod]
     # The IDs of the policies that deny the step even with approval. Like `reasons`, they only explain the verdict.
@@ -3729,11 +3786,22 @@ class TaskApprovalListInput(TypedDict):
     limit: NotRequired[int]
 
 
+class ApprovedScope(TypedDict):
+    """The scope of a standing approval."""
+
+    kind: ScopeKind
+    # Identifies the targets of the approved call, which later calls may repeat.
+    targets: list[str]
+    # Identifies the folders, sites or recipients.
+    within: list[str]
+
+
 class StandingApproval(TypedDict):
     """An approval that covers later calls, and the votes behind it."""
 
     action: str
     amountMax: NotRequired[Amount]
+    # Empty if the end user confirmed a read, which covers identical reads.
     approvers: list[Actor]
     # The log position of the catalog when the approval began.
     catalogue: int
@@ -3748,6 +3816,7 @@ class StandingApproval(TypedDict):
     revoked: NotRequired[bool]
     # The digest of the approval rule that the votes satisfied.
     ruleDigest: str
+    scope: NotRequired[ApprovedScope]
     stepId: str
     uses: str
     usesLeft: int
@@ -3813,16 +3882,17 @@ class TaskCloseOutput(TypedDict):
     taskId: str
 
 
-class TaskContinueInput(TypedDict):
-    """`controlPlane.task.continue`: Adds a later message of the user to a task's request. The task keeps what it has
-    read. Only the task's host can call this operation."""
+class TaskConfirmInput(TypedDict):
+    """`controlPlane.task.confirm`: Reports the end user's answer to the `question` in the summary of a waiting call.
+    Only the task's host can call this operation, unless it opened the task with `confirm: elicitation`."""
 
-    # The user's own words, up to 64 KiB. Values in them are trusted.
-    request: str
-    taskId: str
+    # False if the user declined, which ends the execution.
+    confirmed: bool
+    executionId: str
+    questionId: str
 
 
-class TaskContinueOutput(TypedDict):
+class TaskConfirmOutput(TypedDict):
     # The in-process calls that `task.close` cancelled, because they were allowed but had not started.
     cancelled: NotRequired[list[str]]
     # False if the request had already been applied.
@@ -3838,6 +3908,29 @@ DeclaredStep = TypedDict("DeclaredStep", {
     "uses": "str",
     "with": "NotRequired[dict[str, Any]]",
 })
+
+
+class TaskContinueInput(TypedDict):
+    """`controlPlane.task.continue`: Adds a later message of the user to a task's request. The task keeps what it has
+    read. Only the task's host can call this operation."""
+
+    # The user's own words, up to 64 KiB. Values in them are trusted.
+    request: str
+    # The steps that the message asks for. They add to the declared ones, and restrict no other call.
+    steps: NotRequired[list[DeclaredStep]]
+    taskId: str
+
+
+class TaskContinueOutput(TypedDict):
+    # The in-process calls that `task.close` cancelled, because they were allowed but had not started.
+    cancelled: NotRequired[list[str]]
+    # False if the request had already been applied.
+    changed: bool
+    # The active settings for the hooks of coding agents. Only `task.continue` returns them.
+    hook: NotRequired[HookSettings]
+    # An opaque log position. Pass it back unchanged; do not parse or compare it.
+    position: NotRequired[str]
+    taskId: str
 
 
 class TaskDeclareInput(TypedDict):
@@ -3992,6 +4085,8 @@ class TaskOpenInput(TypedDict):
 
     # The agent that the token acts as.
     agentId: str
+    # Lets the end user confirm a waiting call instead of an approver, where policy accepts that.
+    confirm: NotRequired[ConfirmationChannel]
     # The person that the agent acts for, in the host's own terms.
     endUser: NotRequired[str]
     # The lifetime of the task. Defaults to 24 hours.
@@ -4526,6 +4621,11 @@ class Asks:
 
     @overload
     def ask(
+        self, operation: Literal["task.confirm"], input: TaskConfirmInput
+    ) -> TaskConfirmOutput: ...
+
+    @overload
+    def ask(
         self, operation: Literal["task.continue"], input: TaskContinueInput
     ) -> TaskContinueOutput: ...
 
@@ -4959,6 +5059,11 @@ class AsksAsync:
     async def ask(
         self, operation: Literal["task.close"], input: TaskCloseInput
     ) -> TaskCloseOutput: ...
+
+    @overload
+    async def ask(
+        self, operation: Literal["task.confirm"], input: TaskConfirmInput
+    ) -> TaskConfirmOutput: ...
 
     @overload
     async def ask(

@@ -1,5 +1,7 @@
 //! Votes on a blocked step.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use contracts::{
     canonical::Digest,
     events::{
@@ -9,9 +11,10 @@ use contracts::{
     },
     facts::Actor,
     ids::{BlockId, StepId},
+    manifest::Effect,
     operations::{approval::StandingOptions, task::NAME_CHARS_MAX},
     plan::{Mode, RiskTier},
-    task::{StandingRequest, VARY_MAX},
+    task::{ScopeKind, ScopeOption, StandingRequest, VARY_MAX},
     time::Timestamp,
 };
 
@@ -83,10 +86,14 @@ pub fn approve(
     }
     if let Some((terms, step)) = ballot.standing.as_ref().zip(step) {
         check_varied_inputs(step, terms)?;
+        check_scope(step, terms)?;
     }
+    let covers_identical =
+        step.is_some_and(is_read_of_target) && standing_obstacle(known, run, block).is_none();
+    let implied = covers_identical.then(StandingRequest::default);
     Ok(vec![
         ExecutionApproved {
-            standing: ballot.standing.clone(),
+            standing: ballot.standing.clone().or(implied),
             execution_id: known.id,
             run_id: run.id(known.id),
             step_id: ballot.step.clone(),
@@ -100,6 +107,66 @@ pub fn approve(
         }
         .into(),
     ])
+}
+
+/// Returns whether a step reads a URL, or a target without a trusted origin. Reading it again discloses nothing new.
+fn is_read_of_target(step: EffectiveStep<'_>) -> bool {
+    let read = step.facts().filter(|it| it.effect == Effect::Read);
+    let Some(task) = read.and_then(|it| it.task.as_ref()) else {
+        return false;
+    };
+    task.targets.as_ref().is_some_and(|targets| {
+        targets.scopes.iter().any(|it| it.kind == ScopeKind::Site)
+            || task
+                .origins
+                .iter()
+                .flatten()
+                .any(|it| !it.origin.is_trusted())
+    })
+}
+
+fn check_scope(step: EffectiveStep<'_>, terms: &StandingRequest) -> Result<(), Rejection> {
+    let Some(kind) = terms.scope else {
+        return Ok(());
+    };
+    let options = scope_options(step);
+    let offered: Vec<_> = options.iter().map(|it| it.kind.as_str()).collect();
+    let obstacle = if !terms.vary.is_empty() {
+        "a scope already lets the content differ: omit `vary`".to_owned()
+    } else if offered.is_empty() {
+        "the call has no folder, site or recipient that a vote can be extended to".to_owned()
+    } else if !offered.contains(&kind.as_str()) {
+        format!(
+            "the call has no {}: use the scope `{}`",
+            kind.as_str(),
+            offered.join("` or `")
+        )
+    } else {
+        return Ok(());
+    };
+    Err(Rejection::StandingNotPossible(obstacle))
+}
+
+fn scope_options(step: EffectiveStep<'_>) -> Vec<ScopeOption> {
+    let targets = step
+        .facts()
+        .and_then(|it| it.task.as_ref()?.targets.as_ref());
+    let inputs = step.inputs().unwrap_or_default();
+    let mut names = BTreeMap::<_, BTreeSet<_>>::new();
+    for scoped in targets.into_iter().flat_map(|it| &it.scopes) {
+        let name = inputs.pointer(&scoped.input).and_then(|value| {
+            let text = value
+                .as_str()
+                .map_or_else(|| value.to_string(), str::to_owned);
+            crate::task::scope::name(scoped.kind, &scoped.input, &text)
+        });
+        names.entry(scoped.kind).or_default().extend(name);
+    }
+    let options = names.into_iter().map(|(kind, names)| ScopeOption {
+        kind,
+        values: names.into_iter().collect(),
+    });
+    options.collect()
 }
 
 /// Rejects terms that promise more than a standing approval would cover.
@@ -145,6 +212,7 @@ pub fn standing_options(known: &ExecutionState, block: &Block) -> Option<Standin
     let variable = names.filter(|it| it.len() <= NAME_CHARS_MAX && !is_sensitive(step, it));
     Some(StandingOptions {
         vary: variable.take(VARY_MAX).cloned().collect(),
+        scopes: scope_options(step),
     })
 }
 

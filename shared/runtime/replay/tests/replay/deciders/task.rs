@@ -25,7 +25,28 @@ use super::{World, actor, workspace};
 impl World {
     /// Opens a task, and returns its agent.
     pub async fn open_task(&mut self, request: &str, steps: Vec<DeclaredStep>) -> Actor {
-        let task_id = TaskId::of(Uuid::from_u128(7));
+        self.open_numbered_task(7, request, Some(steps)).await
+    }
+
+    /// Applies a request of the host to the task of an agent.
+    pub async fn change_task(
+        &mut self,
+        agent: &Actor,
+        decide: impl FnOnce(&Task, TaskId, &Actor, Timestamp) -> Vec<Event>,
+    ) {
+        let id = agent.task.unwrap().id;
+        let decide = |task: &Task, now| decide(task, id, &actor("host", &["task.open"]), now);
+        self.intake(&AggregateId::task(workspace(), id), decide)
+            .await;
+    }
+
+    pub async fn open_numbered_task(
+        &mut self,
+        number: u128,
+        request: &str,
+        steps: Option<Vec<DeclaredStep>>,
+    ) -> Actor {
+        let task_id = TaskId::of(Uuid::from_u128(number));
         let open = |_: &Task, now: Timestamp| {
             let opened = TaskOpened {
                 task_id,
@@ -34,7 +55,8 @@ impl World {
                 agent_name_since: None,
                 request: request.to_owned(),
                 end_user: None,
-                steps: Some(steps),
+                confirm: None,
+                steps,
                 token_hash: Digest::of(b"token"),
                 opened_at: now,
                 expires_at: now.plus_ms(3_600_000),

@@ -7,7 +7,7 @@ use crate::{
     operations::task,
     problem::Code,
     registry::{
-        examples::{BLOCK, TASK},
+        examples::{BLOCK, EXECUTION, TASK},
         grant::Grant,
         operations::{
             GrantVariation,
@@ -39,7 +39,7 @@ operations! {
         command(Grant::TaskOpen) {
             section: Section::Extension,
             idempotent: true,
-            pii: &["request"],
+            pii: &["request", "steps/*/with"],
             errors: &[Code::TaskNotFound, Code::Erased, Code::TaskEnded],
             emits: &[EventName::TaskContinued],
             example: || json!({ "taskId": TASK, "request": "Also say hello to bob@example.com" }),
@@ -61,6 +61,17 @@ operations! {
             emits: &[EventName::TaskDeclared],
             example: || json!({ "taskId": TASK, "steps": [{ "uses": "core.echo/echo" }] }),
         }
+    TaskConfirm = "controlPlane.task.confirm", task::ConfirmInput => task::ChangeOutput,
+        command(Grant::TaskDeclare) {
+            section: Section::Extension,
+            idempotent: true,
+            errors: &[
+                Code::ExecutionNotFound, Code::NotEligible, Code::NoOpenBlock, Code::ApprovalExpired,
+                Code::ExecutionEnded, Code::ExecutionCorrupt, Code::TaskEnded, Code::Erased,
+            ],
+            emits: &[EventName::StepAnswered],
+            example: || json!({ "executionId": EXECUTION, "questionId": BLOCK, "confirmed": true }),
+        }
     TaskGet = "controlPlane.task.get", task::GetInput => task::GetOutput,
         query(Grant::ExecutionRead) {
             section: Section::Extension,
@@ -69,7 +80,9 @@ operations! {
                 "task/request", "task/laterRequests", "task/endUser", "task/declaredSteps/*/step/with",
                 "timeline/*/steps/*/inputsPreview",
                 "timeline/*/summary/title", "timeline/*/summary/target",
+                "timeline/*/summary/question", "timeline/*/summary/endUser",
                 "timeline/*/calls/*/title", "timeline/*/calls/*/target",
+                "timeline/*/calls/*/question", "timeline/*/calls/*/endUser",
             ],
             errors: &[Code::TaskNotFound, Code::Erased, Code::PositionNotReached],
             example: || json!({ "taskId": TASK }),
