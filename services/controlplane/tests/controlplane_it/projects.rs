@@ -163,6 +163,30 @@ async fn an_allow_lowers_only_the_declared_risk() {
 }
 
 #[tokio::test]
+async fn an_edit_is_looser_if_it_allows_more_only_in_a_task_or_after_a_trial() {
+    for (before, after) in [
+        ("rules:\n  - ask: desk/order\n", ""),
+        (
+            "trial: true\n",
+            "trial: true\nrules:\n  - allow: desk/order\n",
+        ),
+    ] {
+        let shop = Shop::new("");
+        let desk = format!(
+            "  desk: {{ openapi: ./shop.json, url: '{}', overrides: {{ order: {{ effect: external, labels: [] }} }} }}\n",
+            shop.url()
+        );
+        shop.write(&format!("{desk}{before}"));
+        let world = shop.up().await;
+        shop.write(&format!("{desk}{after}"));
+        requested_edit(&world).await;
+        world
+            .type_in(&["diff", "--project", &shop.file()])
+            .stdout_has("more calls run automatically: desk/order");
+    }
+}
+
+#[tokio::test]
 async fn trial_mode_waives_only_approvals_below_high_risk() {
     let shop = Shop::new(
         "trial: true\nrules:\n  - deny: shop/order\n    when: { note: never }\n  - ask: shop/order\n",

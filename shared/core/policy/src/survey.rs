@@ -89,7 +89,9 @@ pub fn is_looser(now: &StepVerdict, was: &StepVerdict) -> bool {
         (Some(new), Some(old)) => !new.implies(old) || now.tier < was.tier,
         (Some(_) | None, _) => false,
     };
-    now.verdict < was.verdict || accepts_more
+    let outlasts_trial =
+        was.waived.is_some() && now.waived.is_none() && now.verdict == Verdict::Autonomous;
+    now.verdict < was.verdict || accepts_more || outlasts_trial
 }
 
 /// The verdicts on all kinds of calls to one tool.
@@ -133,10 +135,18 @@ impl<'a> Survey<'a> {
     /// Returns the kinds of calls that this bundle treats more loosely than `earlier`.
     pub fn looser_than(&self, earlier: &Survey<'_>, tool: &Tool) -> Previews {
         let (samples, is_complete) = samples::of(&[self, earlier], tool, SAMPLES_MAX);
-        let looser = samples.into_iter().filter_map(|sample| {
+        let compare = |sample: Sample| {
             let was = earlier.preview(tool, sample.clone())?;
             self.preview(tool, sample)
                 .filter(|now| is_looser(&now.verdict, &was.verdict))
+        };
+        // Without an `ask` rule, a call may still wait in general, but run in a task that trusts its targets.
+        let looser = samples.into_iter().filter_map(|sample| {
+            let trusted = Sample {
+                is_trusted: true,
+                ..sample.clone()
+            };
+            compare(sample).or_else(|| compare(trusted))
         });
         Previews {
             all: looser.collect(),

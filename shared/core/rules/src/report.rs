@@ -394,6 +394,9 @@ impl Subject<'_> {
                 let separator = if row.when.is_empty() { "" } else { ", and " };
                 row.when = format!("{}{separator}{}", row.when, self.large_amount());
             }
+            if preview.sample.is_trusted && policy.is_none() && row.when.is_empty() {
+                "a task trusts its targets".clone_into(&mut row.when);
+            }
             let example = preview.sample.describe();
             if origin.is_none() && policy.is_some() && row.when.is_empty() && !example.is_empty() {
                 row.when = format!("for example if {example}");

@@ -9,7 +9,7 @@ use contracts::{
     ids::{TaskId, uuid_v5},
     limit::{LimitStanding, LocalTime, Tally},
     pointer,
-    task::{FieldKinds, InputOrigin, Origin, TaskFacts},
+    task::{FieldKinds, InputOrigin, Origin, TargetFacts, TaskFacts},
     visible::ValueType,
     wording::format_money,
 };
@@ -363,7 +363,10 @@ impl Sample {
             has_declaration: false,
             declared: None,
             origins: (!sensitive.is_empty()).then(|| origins.collect()),
-            targets: None,
+            targets: Some(TargetFacts {
+                trusted: self.is_trusted,
+                ..TargetFacts::default()
+            }),
             trusted_outputs: FieldKinds::new(),
             standing: None,
             confirmation: None,
