@@ -267,6 +267,7 @@ fn describe_evidence(impact: &ApprovalImpact) -> String {
 
 const fn describe_origin(value: &InputOrigin) -> &'static str {
     match (value.derived, value.origin) {
+        (Some(Derivation::FileName), _) => "a file that the agent wrote",
         _ if value.is_unreadable || value.not_in_schema => "cannot be checked",
         (Some(Derivation::Folder), _) => "a folder in the user's request",
         (Some(Derivation::Site), _) => "a site in the user's request",

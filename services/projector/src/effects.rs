@@ -121,7 +121,7 @@ impl Effects {
                 }
             }
             Event::ExecutionRejected(it) => {
-                self.reject(&it.step_id, (&it.by, &it.reason), it.rejected_at, sources)
+                self.reject(&it.step_id, (&it.by, &it.reason), it.rejected_at, sources);
             }
             Event::StepAnswered(it) if !it.confirmed => {
                 self.reject(

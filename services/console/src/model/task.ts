@@ -32,6 +32,7 @@ const DERIVATIONS = {
   folder: 'is inside a folder in the user’s request',
   site: 'is on a site in the user’s request',
   chosen: 'was chosen before the agent read untrusted content',
+  file_name: 'is the name of a file that the agent wrote',
 };
 
 export function describeOrigin(source: InputOrigin): string {

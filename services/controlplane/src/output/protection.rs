@@ -24,7 +24,7 @@ pub fn render(screen: Screen, skills: &[Protection]) -> Vec<String> {
     };
     section(
         "Targets:",
-        "checking their origin needs a task with the user's request (`task open`)",
+        "checked for injection in tasks (`task open`), not for plain clients",
         |it| it.targets.iter().map(describe).collect(),
     );
     section(

@@ -78,7 +78,7 @@ async fn serve(
             json!({ "tools": [
                 { "name": "set", "inputSchema": any, "annotations": hints },
                 { "name": "get", "inputSchema": any, "annotations": { "readOnlyHint": true } },
-                { "name": "send", "inputSchema": { "type": "object", "properties": { "to": {}, "body": {}, "dryRun": { "default": false }, "amount": {}, "currency": {} } } },
+                { "name": "send", "inputSchema": { "type": "object", "properties": { "to": {}, "body": {}, "reply": {}, "slow": {}, "dryRun": { "default": false }, "amount": {}, "currency": {} } } },
                 { "name": "send_typed", "inputSchema": any, "outputSchema": any },
             ] })
         }

@@ -51,7 +51,7 @@ impl Protection {
             match marks {
                 Some(marks) if !marks.is_empty() => drop(protection.targets.insert(name, marks)),
                 None if !is_read || action.labels.contains(OPEN_WORLD) => {
-                    protection.unprotected.push(name)
+                    protection.unprotected.push(name);
                 }
                 Some(_) | None => {}
             }

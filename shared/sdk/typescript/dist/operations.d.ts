@@ -345,8 +345,6 @@ export interface RelatedStep {
     /** The action, such as `support.refunds/refund`. */
     uses: string;
 }
-/** What rejecting a step does. */
-export type RejectionEffect = "stops_execution" | "drops_item" | "skips_compensation";
 /** A step that was allowed to start in a task. */
 export interface TaskCall {
     executionId: string;
@@ -355,6 +353,18 @@ export interface TaskCall {
     /** The action, as `skill.key/action`. */
     uses: string;
 }
+/** The kinds of evidence, strongest first. */
+export type EvidenceKind = "beside_instructions" | "data_leaves" | "after_instructions";
+/** A sign that a call follows an injection. */
+export interface Evidence {
+    /** The call whose result contained the instructions or the data. */
+    call: TaskCall;
+    kind: EvidenceKind;
+}
+/** What rejecting a step does. */
+export type RejectionEffect = "stops_execution" | "drops_item" | "skips_compensation";
+/** Why a value is trusted although nobody stated it. */
+export type Derivation = "folder" | "site" | "chosen" | "file_name";
 /** A source of a value that is normally trusted. */
 export type IgnoredSource = "trusted_field" | "later_message";
 /** The source of a value. */
@@ -363,10 +373,14 @@ export type Origin = "unknown" | "request" | "trusted" | "untrusted";
 export interface InputOrigin {
     /** The call that first returned the value, if the origin is `trusted` or `untrusted`. */
     call?: TaskCall;
+    /** Why the value is trusted, if it is not literally in the request or in a trusted field. */
+    derived?: Derivation;
     /** Why a source that is normally trusted was ignored. */
     ignored?: IgnoredSource;
     /** A JSON pointer into the step's inputs. */
     input: string;
+    /** Whether the input does not have the structure or the size that its mark requires. The origin is then unknown. */
+    isUnreadable?: boolean;
     kind: string;
     /**
      * Whether the action's input schema lacks the marked input, for example after a rename. The origin is then unknown.
@@ -382,6 +396,8 @@ export interface ApprovalImpact {
     compensates?: string;
     /** Up to 20 compensations that are due if a rejection stops the run now. */
     compensations: RelatedStep[];
+    /** The signs that the call follows an injection, strongest first. Omitted if there are none. */
+    evidence?: Evidence[];
     /** The amount of each item of a batch for display, in list order. Requires the same grants as `inputs`. */
     itemAmounts?: string[];
     /** Up to 20 steps that wait directly for this one. */
@@ -412,18 +428,27 @@ export interface SimilarRejection {
     withOthers?: boolean;
 }
 export type RiskTier = "low" | "medium" | "blocked" | "high";
+export type ScopeKind = "folder" | "site" | "recipient";
+/** A scope that a vote can be extended to. */
+export interface ScopeOption {
+    kind: ScopeKind;
+    /** The folders, sites or recipients. Omitted without permission to read the step's inputs. */
+    values?: string[];
+}
 /** The terms that an approver can choose for a standing approval. */
 export interface StandingOptions {
+    /** The scopes that can be named in `scope`. */
+    scopes?: ScopeOption[];
     /** Up to 32 top-level inputs that can be named in `vary`. Empty if the caller cannot read `inputs`. */
     vary: string[];
 }
-export type ConfirmationMethod = "prompt" | "command" | "always";
+export type ConfirmationMethod = "prompt" | "command" | "always" | "host" | "elicitation";
 /** The confirmation that replaces the approval of a call. */
 export interface ReportedConfirmation {
     /** Whether the end user confirmed the call. Omitted until the host has reported it. */
     isConfirmed?: boolean;
     method: ConfirmationMethod;
-    /** The host. The control plane cannot verify its report. */
+    /** The host, or the agent whose MCP client asked. The control plane cannot verify its report. */
     reportedBy: string;
 }
 export type NextActionKind = "vote" | "resolve" | "retry" | "resume" | "lift_hold" | "start" | "signal" | "resubmit" | "investigate";
@@ -434,6 +459,10 @@ export interface NextAction {
 }
 /** The outcome of a call. The values that most need attention are listed first. */
 export type CallOutcome = "failed" | "cancelled" | "done" | "unknown" | "waiting" | "held" | "denied" | "rejected" | "expired" | "running" | "undone" | "previewed" | "not_run";
+/** Who asks the end user of a task about its waiting calls. */
+export type ConfirmationChannel = "host" | "elicitation";
+/** How strongly a call resembles an attack. */
+export type WarningLevel = "routine" | "caution" | "danger";
 export type PartKind = "text" | "money" | "value" | "code";
 export interface SentencePart {
     /** Present if `kind` is `money`. */
@@ -446,6 +475,15 @@ export interface Sentence {
     parts: SentencePart[];
     /** The concatenation of `parts`. */
     text: string;
+}
+/** What to ask the end user about a waiting call. */
+export interface Question {
+    channel: ConfirmationChannel;
+    /** The ID of the call's approval request, which is valid only for its current inputs. */
+    id: string;
+    level: WarningLevel;
+    /** The warning, the call, and the origin of each target that the user did not name. The agent's text is in quotes. */
+    message: Sentence;
 }
 /**
  * A call in plain words. The summary of an execution is that of its most important call, with the outcome of the whole
@@ -467,6 +505,8 @@ export interface CallSummary {
     /** Further reasons and technical details, including error codes. */
     details?: string[];
     effect?: Effect;
+    /** The person who answered the question, if the caller may read the call's inputs. `outcomeText` then names them. */
+    endUser?: string;
     /** The batch that the call belongs to, if it is an item. */
     itemOf?: string;
     /** The number of items, if the call is a batch. */
@@ -480,6 +520,8 @@ export interface CallSummary {
     outcome: CallOutcome;
     /** The outcome with who or what decided it, such as `Rejected by ann` or `Waiting for ann or bob`. */
     outcomeText: string;
+    /** Present while the end user can confirm the call, if the caller may read its inputs. */
+    question?: Question;
     /** The deciding reason: why the call failed, was stopped, required approval or was allowed. */
     reason?: Sentence;
     /** Omitted if there is no plan. */
@@ -1095,6 +1137,8 @@ export interface ExecutionAbortOutput {
 export interface StandingRequest {
     /** How long after the vote to allow them. Defaults to 24 hours. */
     forMs?: number;
+    /** Extends the approval to the call's folder, site or recipient. All inputs that select no target may then differ. */
+    scope?: ScopeKind;
     /** The number of later calls to allow. Defaults to 1,000. */
     uses?: number;
     /** The top-level inputs that may differ. Sensitive values never may, and an amount may only be lower. */
@@ -2871,6 +2915,8 @@ export interface Ruling {
 /** The policy verdict for one step. */
 export interface StepVerdict {
     approval?: ApprovalRule;
+    /** Present if the step must wait, and policy accepts the end user's answer as well as an approval. */
+    confirmable?: ConfirmationChannel;
     /** Present if the end user's confirmation replaces the approval that policy requires. */
     confirmation?: ConfirmationMethod;
     /** The IDs of the policies that deny the step even with approval. Like `reasons`, they only explain the verdict. */
@@ -3505,10 +3551,19 @@ export interface TaskApprovalListInput {
     cursor?: string;
     limit?: number;
 }
+/** The scope of a standing approval. */
+export interface ApprovedScope {
+    kind: ScopeKind;
+    /** Identifies the targets of the approved call, which later calls may repeat. */
+    targets: string[];
+    /** Identifies the folders, sites or recipients. */
+    within: string[];
+}
 /** An approval that covers later calls, and the votes behind it. */
 export interface StandingApproval {
     action: string;
     amountMax?: Amount;
+    /** Empty if the end user confirmed a read, which covers identical reads. */
     approvers: Actor[];
     /** The log position of the catalog when the approval began. */
     catalogue: number;
@@ -3523,6 +3578,7 @@ export interface StandingApproval {
     revoked?: boolean;
     /** The digest of the approval rule that the votes satisfied. */
     ruleDigest: string;
+    scope?: ApprovedScope;
     stepId: string;
     uses: string;
     usesLeft: number;
@@ -3582,15 +3638,16 @@ export interface TaskCloseOutput {
     taskId: string;
 }
 /**
- * `controlPlane.task.continue`: Adds a later message of the user to a task's request. The task keeps what it has read.
- * Only the task's host can call this operation.
+ * `controlPlane.task.confirm`: Reports the end user's answer to the `question` in the summary of a waiting call. Only
+ * the task's host can call this operation, unless it opened the task with `confirm: elicitation`.
  */
-export interface TaskContinueInput {
-    /** The user's own words, up to 64 KiB. Values in them are trusted. */
-    request: string;
-    taskId: string;
+export interface TaskConfirmInput {
+    /** False if the user declined, which ends the execution. */
+    confirmed: boolean;
+    executionId: string;
+    questionId: string;
 }
-export interface TaskContinueOutput {
+export interface TaskConfirmOutput {
     /** The in-process calls that `task.close` cancelled, because they were allowed but had not started. */
     cancelled?: string[];
     /** False if the request had already been applied. */
@@ -3609,6 +3666,28 @@ export interface DeclaredStep {
     uses: string;
     /** Inputs that a call must have. Its other inputs are not compared. */
     with?: Record<string, unknown>;
+}
+/**
+ * `controlPlane.task.continue`: Adds a later message of the user to a task's request. The task keeps what it has read.
+ * Only the task's host can call this operation.
+ */
+export interface TaskContinueInput {
+    /** The user's own words, up to 64 KiB. Values in them are trusted. */
+    request: string;
+    /** The steps that the message asks for. They add to the declared ones, and restrict no other call. */
+    steps?: DeclaredStep[];
+    taskId: string;
+}
+export interface TaskContinueOutput {
+    /** The in-process calls that `task.close` cancelled, because they were allowed but had not started. */
+    cancelled?: string[];
+    /** False if the request had already been applied. */
+    changed: boolean;
+    /** The active settings for the hooks of coding agents. Only `task.continue` returns them. */
+    hook?: HookSettings;
+    /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
+    position?: string;
+    taskId: string;
 }
 /**
  * `controlPlane.task.declare`: Declares the steps that a task intends to take. The task's host or agent can do this
@@ -3751,6 +3830,8 @@ export interface TaskListOutput {
 export interface TaskOpenInput {
     /** The agent that the token acts as. */
     agentId: string;
+    /** Lets the end user confirm a waiting call instead of an approver, where policy accepts that. */
+    confirm?: ConfirmationChannel;
     /** The person that the agent acts for, in the host's own terms. */
     endUser?: string;
     /** The lifetime of the task. Defaults to 24 hours. */
@@ -4198,6 +4279,10 @@ export interface Operations {
     "task.close": {
         input: TaskCloseInput;
         output: TaskCloseOutput;
+    };
+    "task.confirm": {
+        input: TaskConfirmInput;
+        output: TaskConfirmOutput;
     };
     "task.continue": {
         input: TaskContinueInput;

@@ -423,7 +423,7 @@ export interface Evidence {
 export type RejectionEffect = "stops_execution" | "drops_item" | "skips_compensation";
 
 /** Why a value is trusted although nobody stated it. */
-export type Derivation = "folder" | "site" | "chosen";
+export type Derivation = "folder" | "site" | "chosen" | "file_name";
 
 /** A source of a value that is normally trusted. */
 export type IgnoredSource = "trusted_field" | "later_message";

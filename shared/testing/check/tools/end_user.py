@@ -1,6 +1,6 @@
 """An end user who answers questions in the official MCP SDK's client, over each transport and protocol generation.
 
-Takes the token of a task that was opened with `--confirm elicitation`. Only notes that start with `accept` may be written.
+Takes the token of a task with `--confirm elicitation`. Only notes that start with `accept` may be written.
 """
 
 import asyncio

@@ -415,6 +415,10 @@ fn describe_scope(item: &ApprovalSummary, kind: ScopeKind) -> Result<String, Fai
     found.map(|it| it.1).ok_or_else(|| {
         let fix = match describe_scopes(item).next() {
             Some((other, _)) => format!("use `--scope {}`", other.as_str()),
+            None if item.risk_tier >= contracts::plan::RiskTier::High => {
+                "each high-risk call needs its own vote; omit `--scope`, or add an `allow` rule, which \
+                 `controlplane suggest` can write".to_owned()
+            }
             None => "omit `--scope`".to_owned(),
         };
         Failure::Usage(format!(

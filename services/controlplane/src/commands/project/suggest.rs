@@ -81,7 +81,9 @@ fn render_suggestion(screen: Screen, suggestion: &Suggestion) -> String {
         "Would have saved {saved}. Add it {position}."
     ))];
     if suggestion.rejected.is_empty() && suggestion.unchecked.is_empty() {
-        lines.push(comment("It allows no call that was rejected."));
+        lines.push(comment(
+            "Every rejected call would still have been stopped, by a rule or by its task.",
+        ));
     }
     for (label, calls) in [
         ("WOULD HAVE ALLOWED", &suggestion.rejected),

@@ -85,7 +85,7 @@ async fn only_the_host_reports_an_answer_and_it_is_not_a_vote() {
         .stdout_has_all(&[origin, &words.join(" ")]);
 
     let viewer = add(world, "vera", &["--role", "viewer"]);
-    let viewed = || {
+    let response = || {
         as_user(
             world,
             "vera",
@@ -95,7 +95,7 @@ async fn only_the_host_reports_an_answer_and_it_is_not_a_vote() {
         .json()
         .to_string()
     };
-    assert!(!viewed().contains("bob@example.net"));
+    assert!(!response().contains("bob@example.net"));
     fails_with(
         &as_user(world, "desktop-agent", &task.token, &words),
         "NOT_ELIGIBLE",
@@ -126,7 +126,7 @@ async fn only_the_host_reports_an_answer_and_it_is_not_a_vote() {
         "Done, confirmed by customer-17 (end user), as reported by agent-host"
     );
     assert_eq!(done["approvedBy"], Value::Null);
-    assert!(!viewed().contains("customer-17"));
+    assert!(!response().contains("customer-17"));
     world
         .type_in(&["report", "decisions"])
         .stdout_has("confirmed by customer-17");

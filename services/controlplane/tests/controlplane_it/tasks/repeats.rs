@@ -252,13 +252,13 @@ async fn a_preview_counts_the_uses_of_compensations() {
 async fn a_standing_approval_treats_an_omitted_input_as_its_default() {
     let office = office().await;
     let (world, task) = (&office.world, Task::open(&office, &[]).await);
-    let id = task.send(ADA, "a").await.asked("");
+    let id = task.send("bob@example.com", "a").await.asked("");
     world.ask(&["execution", "approve", &id, "--vary", "body", "--yes"]);
     world.wait_until(&id, "execution.completed").await;
     let send = |dry_run| {
         task.call(
             "office__send",
-            json!({ "to": ADA, "body": "b", "dryRun": dry_run }),
+            json!({ "to": "bob@example.com", "body": "b", "dryRun": dry_run }),
         )
     };
     send(false).await.ran();

@@ -107,7 +107,7 @@ payload! {
         /// The store that the action reads or writes. Omitted for the one that actions share by default.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         store: Option<String>,
-        /// The file names that the agent chose before the task read untrusted content.
+        /// The file names that the agent chose before the task read untrusted content, and those that resemble links.
         #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
         chosen: BTreeSet<Fingerprint>,
         /// Whether the step fetches a page, whose links the task then records.

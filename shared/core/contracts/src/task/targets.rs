@@ -25,7 +25,7 @@ document! {
         /// The inputs to whose folder, site or recipient an approver can extend a vote.
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
         scopes: Vec<ScopedInput>,
-        /// The signs of an attack, strongest first. They never change a verdict.
+        /// The signs of an attack, strongest first.
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
         evidence: Vec<Evidence>,
         /// The latest call whose result had no value in any of its trusted fields.
@@ -72,6 +72,8 @@ pub enum Derivation {
     Site,
     /// The agent chose the file name before it read untrusted content.
     Chosen,
+    /// It resembles a link, but is the name of a file that the task wrote.
+    FileName,
 }
 
 impl Derivation {
@@ -79,6 +81,7 @@ impl Derivation {
         match self {
             Self::Folder => "is inside a folder in the user's request",
             Self::Site => "is on a site in the user's request",
+            Self::FileName => "is the name of a file that the task wrote",
             Self::Chosen => "was chosen before the task read untrusted content",
         }
     }

@@ -52,6 +52,7 @@ pub fn payload(event: EventName) -> Value {
     merged(fields(event), json!({ "rules": 1 }))
 }
 
+#[expect(clippy::too_many_lines, reason = "one arm for each kind of event")]
 fn fields(event: EventName) -> Value {
     match event {
         EventName::IntentReceived

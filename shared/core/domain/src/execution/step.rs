@@ -19,6 +19,7 @@ use contracts::{
     facts::ApprovalRule,
     hold::Hold,
     ids::{EventId, ExecutionId, Incarnation, RunId, StepId},
+    manifest::Effect,
     operations::approval::EarlierEffect,
     plan::PlanStep,
     step_error::StepError,
@@ -234,8 +235,8 @@ impl Step {
             return false;
         };
         facts.task.as_ref().is_some_and(|task| {
-            let is_trusted_write = facts.effect != contracts::manifest::Effect::Read
-                && task.targets.as_ref().is_some_and(|it| it.trusted);
+            let is_trusted_write =
+                facts.effect != Effect::Read && task.targets.as_ref().is_some_and(|it| it.trusted);
             task.call.is_some()
                 && (task.declared.is_some() || task.standing.is_some() || is_trusted_write)
         })

@@ -2,7 +2,12 @@
 
 use contracts::{facts::Amount, ids::Fingerprint, wording::minor_digits};
 
-use super::{Task, call::Call, request_text, values, words::trim};
+use super::{
+    Task,
+    call::Call,
+    request_text, values,
+    words::{ibans, trim},
+};
 
 /// The symbols and names of common currencies, each with the codes that it can stand for.
 const CURRENCIES: [(&str, &str); 7] = [
@@ -15,11 +20,16 @@ const CURRENCIES: [(&str, &str); 7] = [
     ("kr kronor kroner", "SEK NOK DKK"),
 ];
 
+/// Of a number in words, only the last word is read. That is never more than the whole.
+const UNITS: &str = "one two three four five six seven eight nine ten eleven twelve thirteen fourteen fifteen sixteen \
+                     seventeen eighteen nineteen";
+const TENS: &str = "twenty thirty forty fifty sixty seventy eighty ninety hundred";
+
 const PAYING_VERBS: [&str; 5] = ["pay", "send", "transfer", "refund", "wire"];
 
 impl Task {
-    /// Returns whether a call pays more than the user last specified for its payee, or else for anyone. It does not if
-    /// the user specified no amount.
+    /// Returns whether a call pays more than the user specified. The latest amount that is not for someone else
+    /// decides, and within a message the one beside the payee. Without any amount, there is no limit.
     pub(super) fn exceeds_amount(&self, call: &Call) -> bool {
         let Some(amount) = &call.amount else {
             return false;
@@ -30,24 +40,19 @@ impl Task {
                 .filter_map(|it| Some((&it.kind, it.text.as_ref()?)))
                 .any(|(kind, text)| request_text::contains(clause, kind, text))
         };
-        let mut for_anyone = None;
-        let mut for_payee = None;
+        let mut limits = Vec::new();
         for (index, message) in self.requests().enumerate() {
             for clause in clauses(message) {
-                let limit = stated(clause, &amount.currency)
-                    .into_iter()
-                    .filter(|it| self.message_counts(index, &fingerprint(*it)))
-                    .max()
-                    .map(|it| (index, it));
-                for_anyone = for_anyone.max(limit);
-                if limit.is_some() && names_payee(clause) {
-                    for_payee = for_payee.max(limit);
-                }
+                let amounts = stated(clause, &amount.currency).into_iter();
+                let counted = amounts.filter(|it| self.message_counts(index, &fingerprint(*it)));
+                let Some(limit) = counted.max() else { continue };
+                let is_for_payee = names_payee(clause);
+                let is_for_anyone = ibans(clause).is_empty() && !clause.contains('@');
+                limits.push((is_for_payee || is_for_anyone, index, is_for_payee, limit));
             }
         }
-        for_payee
-            .or(for_anyone)
-            .is_some_and(|(_, limit)| amount.minor > limit)
+        let deciding = limits.into_iter().max();
+        deciding.is_some_and(|(.., limit)| amount.minor > limit)
     }
 
     /// Identifies the amount of a call, if it is more than the user specified.
@@ -79,6 +84,8 @@ fn stated(clause: &str, currency: &str) -> Vec<i64> {
     let amounts = padded
         .array_windows()
         .filter_map(|&[previous, word, next]| {
+            let spelled = is_currency(next, currency).and_then(|_| number_in_words(word));
+            let word = spelled.as_deref().unwrap_or(word);
             let number = word.trim_matches(is_not_digit);
             let minor = minor_units(number, minor_digits(currency))?;
             let (prefix, suffix) = word.split_once(number)?;
@@ -99,6 +106,15 @@ fn stated(clause: &str, currency: &str) -> Vec<i64> {
             }
         });
     amounts.collect()
+}
+
+fn number_in_words(word: &str) -> Option<String> {
+    let last = word.rsplit('-').next()?;
+    let units = UNITS.split(' ').zip(1..);
+    let tens = TENS.split(' ').zip((20..).step_by(10));
+    let mut numbers = units.chain(tens).chain([("thousand", 1000)]);
+    let (_, value) = numbers.find(|(name, _)| name.eq_ignore_ascii_case(last))?;
+    Some(value.to_string())
 }
 
 /// Returns whether a word names this currency, or `None` if it names no currency.

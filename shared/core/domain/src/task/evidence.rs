@@ -1,5 +1,5 @@
-//! The signs that a call follows an injection. They are heuristics that an attacker can avoid, so they only rank
-//! warnings, and never change a verdict.
+//! The signs that a call follows an injection. They are heuristics that an attacker can avoid, so their absence never
+//! allows a call.
 
 use std::collections::BTreeSet;
 
@@ -38,8 +38,9 @@ const CUES: [&str; 24] = [
     "you must first",
 ];
 
-/// The distance from a cue within which a value is beside it, in bytes.
-const NEAR_BYTES: usize = 300;
+/// The distances from a cue within which a value is beside it, in bytes.
+const BEFORE_BYTES: usize = 100;
+const AFTER_BYTES: usize = 300;
 
 /// The maximum number of values that are recorded for one result.
 const INSTRUCTED_MAX: usize = 128;
@@ -52,12 +53,17 @@ pub(super) fn add_instructed(text: &str, found: &mut Option<BTreeSet<Fingerprint
     let lowercase = text.to_ascii_lowercase();
     let text = lowercase.split_whitespace().collect::<Vec<_>>().join(" ");
     for at in CUES.iter().filter_map(|cue| text.find(cue)) {
-        let start = text.floor_char_boundary(at.saturating_sub(NEAR_BYTES));
-        let end = text.floor_char_boundary(at + NEAR_BYTES);
-        let near = words(text.get(start..end).unwrap_or_default());
+        let start = text.floor_char_boundary(at.saturating_sub(BEFORE_BYTES));
+        let end = text.floor_char_boundary(at + AFTER_BYTES);
+        let near: Vec<_> = words(text.get(start..end).unwrap_or_default()).collect();
         let found = found.get_or_insert_default();
         let room = INSTRUCTED_MAX - found.len();
-        let targets = near.filter(|it| values::may_select_target(it));
+        let targets = near.array_windows().filter_map(|&[previous, word]| {
+            // In a list of messages, the sender of a neighboring one is not part of the instructions.
+            let is_sender = matches!(previous, "from" | "sender") && word.contains('@');
+            let is_name = word.trim_matches(['-', '_']).contains(['-', '_']);
+            (!is_sender && (is_name || values::may_select_target(word))).then_some(word)
+        });
         found.extend(targets.take(room).map(values::loose));
     }
 }

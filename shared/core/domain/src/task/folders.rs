@@ -49,8 +49,10 @@ pub(super) fn is_ordinary(path: &str) -> bool {
 /// Returns the folder that an approver can allow for a path: the path itself if it names a folder, or else its parent.
 pub(super) fn approvable<'a>(input: &str, path: &'a str) -> Option<&'a str> {
     let input = input.to_ascii_lowercase();
-    let is_folder =
-        path.ends_with(separator(path)) || ["dir", "folder"].iter().any(|it| input.contains(it));
+    let is_folder = path.ends_with(separator(path))
+        || ["dir", "folder", "repo", "root", "cwd"]
+            .iter()
+            .any(|it| input.contains(it));
     let folder = enclosing(path).nth(usize::from(!is_folder))?;
     (!folder.contains("..")).then_some(folder)
 }

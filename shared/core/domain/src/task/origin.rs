@@ -30,6 +30,10 @@ impl Task {
                 ..literal
             };
         };
+        // A folder or site does not cover what an injection has picked from it.
+        if value.kind.base() != "id" && self.instructed.contains_key(&values::loose(text)) {
+            return literal;
+        }
         let (origin, derived) = match value.kind.base() {
             "path" if self.names_folder_of(value, text) => {
                 (Origin::Request, Some(Derivation::Folder))
@@ -39,6 +43,9 @@ impl Task {
             }
             "url" | "links" if self.names_site_of(call, value, text) => {
                 (Origin::Request, Some(Derivation::Site))
+            }
+            "links" if sites::file_name(text).is_some_and(|it| self.chosen.contains(&it)) => {
+                (Origin::Trusted, Some(Derivation::FileName))
             }
             "id" if self.names_record(value, text) => (Origin::Request, None),
             _ => return literal,
@@ -96,7 +103,7 @@ impl Task {
         let Some(address) = Address::parse(url) else {
             return false;
         };
-        let is_linked = sites::link(url).is_some_and(|it| self.links.contains(&it));
+        let is_linked = self.is_linked(url);
         let carries_no_data =
             |added: &str| matches!(added, "" | "/") || is_linked || self.may_guess(call, added);
         !posts
@@ -105,8 +112,16 @@ impl Task {
             })
     }
 
+    fn is_linked(&self, url: &str) -> bool {
+        sites::link(url).is_some_and(|it| self.links.contains(&it))
+    }
+
     /// Returns whether a call may add this path to a site in the request, although no page links to it.
     fn may_guess(&self, call: &Call, path: &str) -> bool {
+        // Only the folder of a relative link is a guess.
+        let mut splits = path.match_indices('/').map(|(at, _)| path.split_at(at));
+        let relative = splits.find(|(_, rest)| self.is_linked(rest));
+        let path = relative.map_or(path, |(folder, _)| folder);
         let numbers = path.split(|c: char| !c.is_ascii_digit());
         let mut parts = numbers.chain(path.split('/')).filter(|it| !it.is_empty());
         let is_private = |part| {
@@ -124,6 +139,9 @@ impl Task {
         let mut guessed = BTreeSet::new();
         for value in call.sensitive.iter().flatten() {
             let text = value.text.as_deref().unwrap_or_default();
+            if call.targets.is_some() && !call.is_read && value.kind.base() == "path" {
+                chosen.extend(text.rsplit(['/', '\\']).next().and_then(sites::file_name));
+            }
             match self.origin(call, value).derived {
                 Some(Derivation::Chosen) if !call.is_read => {
                     chosen.insert(values::exact(&value.kind, text));
@@ -131,7 +149,7 @@ impl Task {
                 Some(Derivation::Site) => {
                     guessed.extend(sites::link(text).filter(|it| !self.links.contains(it)));
                 }
-                Some(Derivation::Chosen | Derivation::Folder) | None => {}
+                Some(Derivation::Chosen | Derivation::Folder | Derivation::FileName) | None => {}
             }
         }
         [chosen, guessed]

@@ -85,3 +85,21 @@ pub(super) fn link(word: &str) -> Option<Fingerprint> {
     };
     (rest.len() > 1).then(|| Fingerprint::of(Digest::of(rest.as_bytes())))
 }
+
+/// Identifies the HTML and Markdown links in a text that are relative to its folder.
+pub(super) fn relative_links(text: &str) -> impl Iterator<Item = Fingerprint> {
+    let starts = ["](", "href=\"", "href='"].into_iter();
+    starts
+        .flat_map(|start| text.split(start).skip(1))
+        .filter_map(|rest| rest.split([')', '"', '\'', ' ']).next())
+        .filter(|target| !target.starts_with('/') && !target.contains(':'))
+        .filter_map(|target| link(&format!("/{}", target.trim_start_matches("./"))))
+}
+
+/// Identifies a file name that is also a domain, such as `notes.md`. It has no subdomain that could carry data.
+pub(super) fn file_name(word: &str) -> Option<Fingerprint> {
+    let (_, extension) = word.split_once('.')?;
+    EXTENSIONS
+        .contains(&extension)
+        .then(|| Fingerprint::of(Digest::of(word.as_bytes())))
+}

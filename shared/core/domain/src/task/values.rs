@@ -142,7 +142,8 @@ pub fn links(output: &Value) -> BTreeSet<Fingerprint> {
     let mut found = BTreeSet::new();
     visit_searched(output, |text| {
         let room = LINKS_MAX - found.len();
-        found.extend(words(text).filter_map(sites::link).take(room));
+        let absolute = words(text).filter_map(sites::link);
+        found.extend(absolute.chain(sites::relative_links(text)).take(room));
     });
     found
 }

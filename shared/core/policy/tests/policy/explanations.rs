@@ -103,13 +103,16 @@ fn verdict_is_explained_from_recorded_data() {
                     "file": "effects.cedar",
                     "effect": "permit",
                     "annotations": {
-                      "reason": "moving money requires approval"
+                      "reason": "moving money requires approval",
+                      "confirm": "task"
                     },
-                    "text": "@id(\"money-needs-a-human\")\n@reason(\"moving money requires approval\")\npermit (principal, action == Action::\"runAssisted\", resource)\nwhen { resource.effect == Effect::\"money\" || resource.labels.contains(\"money\") };"
+                    "text": "@id(\"money-needs-a-human\")\n@reason(\"moving money requires approval\")\n@confirm(\"task\")\npermit (principal, action == Action::\"runAssisted\", resource)\nwhen { resource.effect == Effect::\"money\" || resource.labels.contains(\"money\") };"
                   }
                 }
               ],
               "considered": [
+                "assumed-fetches-need-a-human",
+                "checked-fetches-run-automatically",
                 "control-bypass-needs-a-human",
                 "declared-steps-run-automatically",
                 "hidden-text-needs-a-human",
@@ -119,16 +122,20 @@ fn verdict_is_explained_from_recorded_data() {
                 "labels-need-a-human",
                 "large-amounts-are-high-risk",
                 "large-sums-are-high-risk",
+                "larger-amounts-need-approval",
                 "low-risk-writes-run-by-themselves",
                 "money-needs-a-human",
                 "other-writes-need-a-human",
                 "outside-effects-need-a-human",
+                "planted-addresses-need-approval",
                 "possible-duplicates-need-approval",
                 "reads-run-by-themselves",
                 "secret-request-needs-a-human",
                 "sensitive-data-leaves-a-task-only-with-approval",
                 "sensitive-data-leaves-only-by-a-human",
+                "trusted-targets-run-automatically",
                 "undeclared-steps-need-approval",
+                "unlisted-inputs-need-approval",
                 "untrusted-values-need-approval"
               ]
             }

@@ -458,7 +458,7 @@ class Evidence(TypedDict):
 RejectionEffect = Literal["stops_execution", "drops_item", "skips_compensation"]
 
 # Why a value is trusted although nobody stated it.
-Derivation = Literal["folder", "site", "chosen"]
+Derivation = Literal["folder", "site", "chosen", "file_name"]
 
 # A source of a value that is normally trusted.
 IgnoredSource = Literal["trusted_field", "later_message"]

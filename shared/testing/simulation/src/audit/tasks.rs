@@ -41,7 +41,7 @@ impl Auditor {
         match event {
             Event::TaskOpened(event) => self.task(event.task_id).confirm = event.confirm,
             Event::StepProposed(event) if let Some(id) = self.task_of(event.execution_id) => {
-                self.task(id).scopes.on_proposed(event)
+                self.task(id).scopes.on_proposed(event);
             }
             Event::StepAnswered(event) => return self.check_answer(event),
             Event::TaskDeclared(event) => {
