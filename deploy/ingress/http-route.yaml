@@ -217,6 +217,12 @@ spec:
             value: /v1/controlPlane.batch.preview
         - path:
             type: Exact
+            value: /v1/connection.list
+        - path:
+            type: Exact
+            value: /v1/controlPlane.connection.list
+        - path:
+            type: Exact
             value: /v1/policy.prepare
         - path:
             type: Exact
@@ -260,6 +266,9 @@ spec:
             value: /agents
         - path:
             type: PathPrefix
+            value: /accounts
+        - path:
+            type: PathPrefix
             value: /admin
         - path:
             type: PathPrefix
@@ -300,7 +309,7 @@ spec:
     # MCP requests from agents, if `controlplane mcp` is running. A call may block until its outcome is known.
     - matches:
         - path:
-            type: Exact
+            type: PathPrefix
             value: /mcp
         - path:
             type: PathPrefix

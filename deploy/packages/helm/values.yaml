@@ -78,6 +78,8 @@ mcp:
   url: ""
   # The URLs of the identity providers that issue tokens to agents.
   identityProviders: []
+  # The scopes that clients request from them: the provider's `mcp.scope` and `mcp.extraScopes`.
+  scopes: []
 
 # A single address for commands and queries, through the Gateway API. If `tls.secret` is set, the gateway needs a
 # BackendTLSPolicy for intake and the projector.

@@ -14,8 +14,10 @@ import { applyTheme } from './parts/theme';
 import { followLinks, go, useLocation } from './router';
 import { useStore } from './store';
 
+const Accounts = lazy(async () => (await import('./pages/accounts')).Accounts);
 const Agents = lazy(async () => (await import('./pages/agents')).Agents);
 const Approvals = lazy(async () => (await import('./pages/approvals')).Approvals);
+const Consent = lazy(async () => (await import('./pages/consent')).Consent);
 const Execution = lazy(async () => (await import('./pages/execution')).Execution);
 const Executions = lazy(async () => (await import('./pages/executions')).Executions);
 const Health = lazy(async () => (await import('./pages/health')).Health);
@@ -38,15 +40,17 @@ function Console() {
   const url = useLocation();
   const who = useStore(me);
   const isSignIn = url.pathname === '/sign-in';
+  const isConsent = url.pathname === '/oauth/authorize';
   const { error, reload } = useLoad(isSignIn ? 'sign-in' : 'me', async () => {
     if (!isSignIn && !me.value) await resumeSession();
   });
   useEffect(() => {
-    if (who !== null || isSignIn) return;
+    if (who !== null || isSignIn || isConsent) return;
     const here = url.pathname + url.search;
     go(here === '/' ? '/sign-in' : `/sign-in?next=${encodeURIComponent(here)}`, 'replace');
   }, [who, isSignIn]);
   if (isSignIn) return <SignIn />;
+  if (isConsent && who !== undefined) return <Consent />;
   if (who)
     return (
       <Shell>
@@ -77,6 +81,8 @@ function page(url: URL) {
       return id ? <Execution key={id} id={id} /> : <Executions />;
     case 'tasks':
       return task ? <Task key={task} id={task} /> : <Tasks />;
+    case 'accounts':
+      return <Accounts />;
     case 'agents':
       return <Agents />;
     case 'approvals':

@@ -41,6 +41,8 @@ mod bounds;
 mod caller_steps;
 #[path = "controlplane_it/causes.rs"]
 mod causes;
+#[path = "controlplane_it/client_sign_in.rs"]
+mod client_sign_in;
 #[path = "controlplane_it/coding_hook.rs"]
 mod coding_hook;
 #[path = "controlplane_it/connections.rs"]

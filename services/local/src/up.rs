@@ -13,7 +13,7 @@
 //! * [`child`]: process supervision; [`readiness`]: readiness checks; [`services`]: starts the services
 //! * [`bridges`]: workers that call external tools; [`drafter`]: the optional drafter
 //! * [`project`]: applies the project file; [`connections`]: tools from the console; `servers`: runs both
-//! * [`gateway`]: a single address for commands and queries
+//! * [`gateway`]: a single address for commands and queries; [`oauth`]: sign-in for MCP clients
 //! * [`tenants`]: the broker's users; `tenant_updates`: updates them when workspaces and principals change
 //! * [`bootstrap`]: the initial policy and its trusted publishers
 
@@ -34,6 +34,7 @@ mod erasure_schedule;
 pub mod gateway;
 pub mod identities;
 pub mod maintenance;
+pub mod oauth;
 pub mod project;
 pub mod readiness;
 mod servers;
@@ -64,6 +65,7 @@ use journal::{
     layout::StreamCount,
     permissions::{OPERATOR, caller_name},
 };
+use mcp::{authorization::address::Address, http::McpEndpoint};
 use ops::{
     install::{Switch, describe_changes},
     keys,
@@ -284,7 +286,9 @@ async fn start_services(
     let upstreams = addresses.upstreams;
     let connections = Endpoint::new(&upstreams, &settings.workspace, directory, args);
     let socket = (listener, encryption);
-    let codes = start_gateway(socket, upstreams, &url, &connections, children)?;
+    let address = Address::new(&url, args.console_url.as_deref())?.with_configured_origins()?;
+    let oauth = oauth::Server::open(directory, upstreams.token_client()?, address)?;
+    let codes = start_gateway(socket, upstreams, Arc::new(oauth), &connections, children);
 
     let context = Context {
         url,
@@ -323,17 +327,18 @@ async fn start_services(
 fn start_gateway(
     (listener, tls): (TcpListener, Option<Arc<Tls>>),
     upstreams: gateway::Upstreams,
-    url: &str,
+    oauth: Arc<oauth::Server>,
     connections: &Endpoint,
     children: &mut Children,
-) -> Result<Codes, Failure> {
+) -> Codes {
     let codes = Codes::default();
-    let mcp = upstreams.mcp_endpoint(url)?;
+    let mcp = McpEndpoint::new(Arc::clone(&oauth).authorization());
     children.start_task(|stop| {
         let own = mcp.routes(stop.clone()).merge(connections.clone().routes());
+        let own = own.merge(oauth.routes(stop.clone()));
         gateway::serve(codes.clone(), listener, tls, upstreams, own, stop)
     });
-    Ok(codes)
+    codes
 }
 
 fn metrics_url((service, address): (Service, SocketAddr)) -> (Service, String) {

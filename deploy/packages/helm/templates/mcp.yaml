@@ -40,6 +40,9 @@ spec:
             {{- range .Values.mcp.identityProviders }}
             - --identity-provider={{ . }}
             {{- end }}
+            {{- range .Values.mcp.scopes }}
+            - --scope={{ . }}
+            {{- end }}
           ports:
             - { name: http, containerPort: 8080 }
           env:

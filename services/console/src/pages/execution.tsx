@@ -130,6 +130,7 @@ function Heading({ record, summary, linked }: HeadingProps) {
           <span>
             Requested by <AgentLink id={record.actor.id} />
             {record.actor.via && ` through ${record.actor.via}`}
+            {record.actor.client && ` through the agent ${record.actor.client}`}
           </span>
         )}
         <Timestamp at={record.createdAt} />

@@ -115,7 +115,7 @@ export function SignIn() {
           <Logo /> Control Plane
         </h1>
         <p class="lead">See what your agents plan to do, who approved it, and what happened.</p>
-        {/^\/(approvals|executions\/)/.test(nextPage(url)) && (
+        {/^\/(approvals|executions\/|oauth\/)/.test(nextPage(url)) && (
           <p>After you sign in, you continue to the page that you opened.</p>
         )}
         {missing && (
@@ -164,7 +164,7 @@ export function SignIn() {
 }
 
 /** An illustration of railway tracks, with one signal that represents an approval. */
-function Illustration() {
+export function Illustration() {
   return (
     <svg class="illustration" viewBox="0 0 600 800" preserveAspectRatio="xMidYMid slice" aria-hidden="true">
       <g class="illustration-far">

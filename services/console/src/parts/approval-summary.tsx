@@ -70,8 +70,14 @@ export function Headline({ item, list, warnings, isOver }: HeadlineProps) {
             </>
           )}
           {actorVia && `(via ${actorVia}) `}
+          {item.actorClient && `(via the agent ${item.actorClient}) `}
           <Age at={item.openedAt} /> ago
         </span>
+        {summary?.account && (
+          <span>
+            Uses <Line text={summary.account} />
+          </span>
+        )}
         {!isOver && <TimeLeft item={item} />}
         {!isOver && approval.quorum > 1 && (
           <span>

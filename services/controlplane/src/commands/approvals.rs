@@ -87,6 +87,8 @@ pub fn render_approval(screen: Screen, item: &ApprovalSummary, now: Timestamp) -
     let mut add_line = |topic: &str, text: String| lines.push(screen.labeled(topic, &text));
     if let Some(actor) = &item.actor_id {
         let via = item.actor_via.as_ref().map(|it| format!(" (via {it})"));
+        let client = item.actor_client.as_ref();
+        let via = via.or(client.map(|it| format!(" (via the agent {it})")));
         add_line("requester", format!("{actor}{}", via.unwrap_or_default()));
     }
     if let Some(uses) = &item.uses

@@ -3,30 +3,36 @@
 use std::{
     net::SocketAddr,
     path::PathBuf,
-    sync::{Mutex, PoisonError},
+    sync::{Arc, Mutex, PoisonError},
     time::Duration,
 };
 
-use auth::watched::Stamp;
+use auth::{identity::mcp::AuthorizationServers, watched::Stamp};
 use client::{
     api::{Api, TokenClient, client_at},
     failure::Failure,
 };
+use contracts::ids::SkillKey;
 use edge::config::names;
 use local::{
     listener::{TlsArgs, parse_listen_address},
-    up::identities::{DESKTOP_AGENT, MCP_CLIENT},
+    up::{
+        identities::{DESKTOP_AGENT, MCP_CLIENT},
+        oauth::consent,
+    },
 };
 use mcp::{
+    authorization::{Authorization, address::Address},
     call::{WAIT_S_DEFAULT, WAIT_S_MAX},
     connection::Connection,
     http::{self, ListenSettings},
+    view::View,
 };
 use terminal::{session::GlobalArgs, stop::Stop};
 
 #[derive(Debug, clap::Args)]
 pub struct Args {
-    /// Serve agents over HTTP at this address, each with its own token; defaults to standard input and output
+    /// Serve agents over HTTP, each with its own token [default: standard input and output]
     #[arg(long, value_name = "ADDRESS", value_parser = parse_listen_address)]
     listen: Option<SocketAddr>,
     #[command(flatten)]
@@ -43,9 +49,21 @@ pub struct Args {
     /// URL that agents use to reach this server, if it differs from the control plane's
     #[arg(long, value_name = "URL", requires = "listen")]
     public_url: Option<String>,
-    /// Identity provider whose tokens are accepted; may be repeated
+    /// Issuer at which clients sign in; may be repeated
     #[arg(long, value_name = "URL", requires = "listen")]
     identity_provider: Vec<String>,
+    /// Scope that clients request; may be repeated
+    #[arg(long, requires = "identity_provider", value_parser = parse_scope)]
+    scope: Vec<String>,
+    /// Allow the client whose sign-in page shows this code
+    #[arg(long, value_name = "CODE", conflicts_with = "listen")]
+    allow: Option<String>,
+    /// Serve one skill's tools under their original names
+    #[arg(long, value_name = "KEY", conflicts_with = "listen")]
+    skill: Option<SkillKey>,
+    /// Offer a tool search instead of listing every tool
+    #[arg(long, conflicts_with = "listen")]
+    search: bool,
     /// How long a call waits for approval before it is reported as pending; keep this below the client's timeout
     #[arg(
         long,
@@ -66,6 +84,9 @@ pub struct Args {
 }
 
 pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
+    if let Some(code) = &args.allow {
+        return allow(code, global).await;
+    }
     let wait = Duration::from_secs(args.wait);
     if let Some(listen) = args.listen {
         let tls = args.encryption.load(Some(listen))?;
@@ -83,8 +104,13 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
         };
         let stop = Stop::on_signals()?;
         let public = args.public_url.unwrap_or(url);
-        let endpoint =
-            http::McpEndpoint::new(bare, &public, args.identity_provider)?.with_wait(wait);
+        let address = Address::new(&public, None)?.with_configured_origins()?;
+        let servers = AuthorizationServers {
+            issuers: args.identity_provider,
+            scopes: args.scope,
+        };
+        let authorization = Authorization::new(bare, address, Arc::new(servers));
+        let endpoint = http::McpEndpoint::new(authorization).with_wait(wait);
         let settings = ListenSettings {
             listen,
             tls,
@@ -92,6 +118,10 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
         };
         return http::serve(endpoint, settings, global.screen(), stop.graceful_token()).await;
     }
+    let view = View {
+        skill: args.skill,
+        is_search: args.search,
+    };
     if let Some(token) = args.task_token {
         let api = Api::token_client(&global.context()?, &token)?
             .identify()
@@ -101,22 +131,46 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
                 "the token belongs to no task: use one from `task open`".to_owned(),
             ));
         }
-        return mcp::stdio::serve(Connection::new(move || Ok(api.clone())), wait).await;
+        return mcp::stdio::serve(Connection::new(move || Ok(api.clone())), wait, view).await;
     }
     let connection = Connection::new(current_api(global.clone()));
     match connection.api() {
-        Ok(_) => mcp::stdio::serve(connection, wait).await,
+        Ok(_) => mcp::stdio::serve(connection, wait, view).await,
         Err(failure @ Failure::Unreachable { .. }) => {
             global.screen().with_notes_to_stderr().note(
                 "waiting",
                 &format!("{failure}: the tools appear once `controlplane up` runs"),
             );
-            mcp::stdio::serve(connection, wait)
+            mcp::stdio::serve(connection, wait, view)
                 .await
                 .map_err(|_| failure)
         }
         Err(failure) => Err(failure),
     }
+}
+
+async fn allow(code: &str, global: &GlobalArgs) -> Result<(), Failure> {
+    let context = global.context()?;
+    let user = global.identity(&context, "submitter")?;
+    let allowed = consent::allow(&context, &user.token, code).await?;
+    global
+        .screen()
+        .print_result(&serde_json::json!(allowed), || {
+            format!(
+                "allowed {} ({}) to call tools for `{}`: the sign-in continues in your browser",
+                allowed.client, allowed.destination, user.id
+            )
+        });
+    Ok(())
+}
+
+/// Parses a scope (RFC 6749, section 3.3).
+fn parse_scope(text: &str) -> Result<String, &'static str> {
+    let is_allowed = |c: char| c.is_ascii_graphic() && !matches!(c, '"' | '\\');
+    if text.is_empty() || !text.chars().all(is_allowed) {
+        return Err("specify one scope, without spaces or quotes, and repeat the option for more");
+    }
+    Ok(text.to_owned())
 }
 
 /// Returns a function that reads the context again whenever it has changed, as it does at each start of `up`.

@@ -33,6 +33,7 @@ pub fn render_brief(item: &ApprovalSummary) -> String {
     };
     let requester = item.actor_id.as_ref().map(|it| match &item.actor_via {
         Some(via) => format!("{it} via {via}  "),
+        None if item.actor_client.is_some() => format!("{it}'s agent  "),
         None => format!("{it}  "),
     });
     let flag = evidence(item)
@@ -202,11 +203,12 @@ fn similar_lines(screen: Screen, item: &ApprovalSummary, now: Timestamp) -> Vec<
     lines
 }
 
-/// Formats the step's task, with the user's first and latest message.
+/// Formats the step's personal account and its task, with the user's first and latest message.
 fn task_lines(screen: Screen, item: &ApprovalSummary) -> Vec<String> {
     let id = item.task_id.map(|it| it.to_string());
     let task = item.task.as_ref();
     let lines = [
+        ("uses", item.summary.as_ref().and_then(|it| it.account.as_ref())),
         ("task", id.as_ref()),
         ("end user", task.and_then(|it| it.end_user.as_ref())),
         ("prompt", task.and_then(|it| it.request.as_ref())),

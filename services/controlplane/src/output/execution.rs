@@ -41,9 +41,10 @@ pub fn describe_terms(approval: &OpenApproval) -> String {
 
 /// Formats an actor's ID, followed by the principal that acted on the actor's behalf, if any.
 pub fn describe_actor(actor: &Actor) -> String {
-    match &actor.via {
-        Some(via) => format!("{} (via {via})", actor.id),
-        None => actor.id.to_string(),
+    match (&actor.via, &actor.client) {
+        (Some(via), _) => format!("{} (via {via})", actor.id),
+        (None, Some(client)) => format!("{} (via the agent {client})", actor.id),
+        (None, None) => actor.id.to_string(),
     }
 }
 

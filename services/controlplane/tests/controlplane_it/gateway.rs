@@ -7,6 +7,10 @@ use axum::{
 };
 use edge::session::codes::Codes;
 use local::up::gateway::{self, Upstreams};
+use mcp::{
+    authorization::{Authorization, address::Address},
+    http::McpEndpoint,
+};
 use reqwest::{Client, Method, StatusCode};
 use serde_json::{Value, json};
 use tokio::{net::TcpListener, sync::mpsc};
@@ -49,7 +53,11 @@ async fn gateway(intake: SocketAddr, projector: SocketAddr) -> (String, Codes) {
     };
     // The MCP endpoint has its own HTTP client, which needs the crypto provider that `client` installs.
     let _ = client();
-    let agents = behind.mcp_endpoint("http://127.0.0.1").unwrap();
+    let agents = McpEndpoint::new(Authorization::new(
+        behind.token_client().unwrap(),
+        Address::new("http://127.0.0.1", None).unwrap(),
+        std::sync::Arc::new(auth::identity::mcp::AuthorizationServers::default()),
+    ));
     let (codes, stop) = (Codes::default(), CancellationToken::new());
     let serving = gateway::serve(
         codes.clone(),

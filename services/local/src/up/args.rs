@@ -102,7 +102,7 @@ pub struct Args {
     /// [default: off]
     #[arg(long, value_name = "FILE", env = names::SLACK_FILE, hide_env_values = true)]
     pub slack: Option<FileOrOff>,
-    /// Public URL of the console, used for links in notifications [default: the `--listen` address]
+    /// Public URL, for links and MCP sign-in [default: the `--listen` address]
     #[arg(long, value_name = "URL", env = names::CONSOLE_URL, hide_env_values = true)]
     pub console_url: Option<String>,
     /// Publishers whose development keys are added to the policy's trusted keys, even if a policy is already

@@ -163,6 +163,11 @@ impl Directory {
         self.secrets().join("checkpoints.pem")
     }
 
+    /// Returns the path of the file that lists the MCP clients that users have signed in to.
+    pub fn client_sign_ins(&self) -> PathBuf {
+        self.secrets().join("client-sign-ins.json")
+    }
+
     /// Returns the path of the key that protects browser sessions.
     pub fn session_key(&self) -> PathBuf {
         self.secrets().join("sessions.key")

@@ -47,7 +47,6 @@ use hyper_util::{
     client::legacy::{Client, connect::HttpConnector},
     rt::TokioExecutor,
 };
-use mcp::http::McpEndpoint;
 use serde_json::{Map, Value, json};
 use tokio::{net::TcpListener, time::timeout};
 use tokio_util::sync::CancellationToken;
@@ -95,12 +94,8 @@ struct Gateway {
 }
 
 impl Upstreams {
-    /// Creates the MCP endpoint, which calls the services like any other client. `url` is the gateway's URL.
-    pub fn mcp_endpoint(&self, url: &str) -> Result<McpEndpoint, Failure> {
-        McpEndpoint::new(self.token_client()?, url, Vec::new())
-    }
-
-    fn token_client(&self) -> Result<TokenClient, Failure> {
+    /// Returns a client that calls the services directly.
+    pub fn token_client(&self) -> Result<TokenClient, Failure> {
         let [commands, queries] = [self.intake, self.projector].map(|it| format!("http://{it}"));
         Ok(TokenClient::new(api::client()?, commands, queries).with_gate(self.gate.clone()))
     }
@@ -206,7 +201,11 @@ async fn discard(request: Request, length: usize) -> Problem {
 }
 
 impl Gateway {
-    async fn route(&self, request: Request) -> Result<Response, HttpRejection> {
+    async fn route(&self, mut request: Request) -> Result<Response, HttpRejection> {
+        if request.uri().path() == super::oauth::AUTHORIZE {
+            // All pages of the console are one document.
+            *request.uri_mut() = Uri::from_static("/");
+        }
         let path = request.uri().path();
         if path == routing::SESSION && request.method() == Method::POST {
             return self.sign_in(request).await;

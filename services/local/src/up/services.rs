@@ -195,6 +195,7 @@ fn environment(settings: &ServiceSettings<'_>, instance: Instance) -> Vec<(&'sta
         (names::STREAMS, settings.streams.get().to_string()),
         (names::DURABILITY, settings.durability.as_str().to_owned()),
         (names::NATS_API, nats_api.to_owned()),
+        (names::CONSOLE_URL, settings.console_url.to_owned()),
     ];
     if settings.passwords.is_some() {
         env.push((names::NATS_USER, service.to_string()));
@@ -224,7 +225,6 @@ fn environment(settings: &ServiceSettings<'_>, instance: Instance) -> Vec<(&'sta
         }
         Service::Notifier => {
             files.push((names::NOTICES_FILE, settings.notices.map(Path::to_owned)));
-            env.push((names::CONSOLE_URL, settings.console_url.to_owned()));
         }
         Service::Planner | Service::Verifier | Service::Executor => {}
     }

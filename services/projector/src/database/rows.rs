@@ -184,6 +184,8 @@ pub struct VoteSubject {
     pub is_masked: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub caller_disconnected_at: Option<Timestamp>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub client: Option<String>,
     pub changes: Vec<InputChange>,
     pub earlier_effects: Vec<EarlierEffect>,
     pub comments: Vec<Comment>,
@@ -259,6 +261,7 @@ impl VoteSubject {
             is_cut: excerpt.as_ref().is_some_and(|(_, is_cut)| *is_cut),
             inputs: excerpt.map(|(inputs, _)| inputs),
             caller_disconnected_at: state.caller_disconnected_at(),
+            client: state.requester().client.clone(),
         })
     }
 }

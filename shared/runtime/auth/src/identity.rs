@@ -16,6 +16,7 @@
 //! * [`keys`], [`signature`]: signature verification with the `jsonwebtoken` crate
 //! * [`claims`]: the mapping from a valid token to a principal
 //! * [`sign_in`]: user sign-in through a provider; [`session_claims`]: the claims stored in a session
+//! * [`mcp`]: the tokens of MCP clients
 //! * [`fetch`]: HTTP requests to a provider
 
 mod claims;
@@ -24,6 +25,7 @@ mod fetch;
 mod key_set;
 mod key_set_error;
 pub mod keys;
+pub mod mcp;
 mod remote;
 pub mod session_claims;
 pub mod sign_in;
@@ -85,6 +87,8 @@ fn render_findings(findings: &[Finding]) -> String {
 /// The configured identity providers. The file is reloaded when it changes.
 pub struct Providers {
     path: PathBuf,
+    /// The URL of the MCP endpoint, which is an audience of every provider.
+    mcp_url: Option<String>,
     watched: Watched<Vec<TrustedProvider>>,
     /// Providers whose key sets were opened before the file was rejected for errors in other providers. They are
     /// cached so that each reload attempt does not open the key sets again.
@@ -124,13 +128,15 @@ impl Providers {
     }
 
     /// Loads the file, which must exist.
-    pub fn load(path: &Path) -> Result<Self, ProvidersError> {
+    pub fn load(path: &Path, public_url: Option<&str>) -> Result<Self, ProvidersError> {
+        let mcp_url = public_url.map(|url| format!("{}/mcp", url.trim_end_matches('/')));
         let paths = vec![path.to_owned()];
         let mut pending = Vec::new();
-        let read = || read(path, &[], &mut pending);
+        let read = || read(path, mcp_url.as_deref(), &[], &mut pending);
         Ok(Self {
             path: path.to_owned(),
             watched: Watched::load("the identity providers", paths, read)?,
+            mcp_url,
             pending: Mutex::default(),
             log_quota: Mutex::new(LogQuota {
                 since: Instant::now(),
@@ -155,7 +161,7 @@ impl Providers {
     fn current(&self) -> Arc<Vec<TrustedProvider>> {
         self.watched.current(|active| {
             let mut pending = self.pending.lock().unwrap_or_else(PoisonError::into_inner);
-            read(&self.path, active, &mut pending)
+            read(&self.path, self.mcp_url.as_deref(), active, &mut pending)
         })
     }
 
@@ -283,6 +289,7 @@ fn escape_for_log(text: &str) -> String {
 /// provider cannot be opened, the valid providers are stored in `pending` for the next attempt.
 fn read(
     path: &Path,
+    mcp_url: Option<&str>,
     active: &[TrustedProvider],
     pending: &mut Vec<TrustedProvider>,
 ) -> Result<Vec<TrustedProvider>, ProvidersError> {
@@ -309,7 +316,8 @@ fn read(
     let document = Document::parse(file.json.as_bytes()).map_err(invalid_content)?;
     let mut trusted = Vec::new();
     let mut findings = Vec::new();
-    for (at, provider) in document.providers.into_iter().enumerate() {
+    for (at, mut provider) in document.providers.into_iter().enumerate() {
+        provider.audiences.extend(mcp_url.map(str::to_owned));
         let reusable = active.iter().chain(pending.iter()).find(|existing| {
             existing.provider.keys == provider.keys && existing.provider.issuer == provider.issuer
         });

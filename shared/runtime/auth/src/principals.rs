@@ -13,10 +13,12 @@
 //! * [`header`]: the token of a request, and the reasons for rejecting it
 //! * [`assignable`]: the grants that can be assigned to a principal
 //! * [`sessions`]: signed-in browser sessions
+//! * [`clients`]: MCP clients that act for a user
 //! * [`tasks`]: tokens that are limited to one task
 //! * [`voters`]: checks that policies have enough eligible approvers
 
 pub mod assignable;
+pub mod clients;
 mod document;
 mod header;
 pub(crate) mod principal;
@@ -48,7 +50,7 @@ use host::process::Host;
 use self::{document::File, recorded::Recorded, roster::Roster, tasks::TaskTokens};
 pub use self::{
     document::{Credential, Declarations, Document, PrincipalsError, token, token_hash},
-    header::{Unauthenticated, bearer},
+    header::{Unauthenticated, bearer, request_token},
     principal::Principal,
     tasks::{EndedTask, task_token},
 };
@@ -98,10 +100,13 @@ impl Principals {
         file: Option<&Path>,
         providers: Option<&Path>,
         session_key: Option<&Secret>,
+        public_url: Option<&str>,
     ) -> anyhow::Result<Self> {
         let seal = session_key.map(Seal::parse).transpose();
         let principals = Self {
-            providers: providers.map(Providers::load).transpose()?,
+            providers: providers
+                .map(|path| Providers::load(path, public_url))
+                .transpose()?,
             seal: seal.context(SESSION_KEY_FILE)?,
             ..Self::load(file)?
         };
@@ -163,6 +168,9 @@ impl Principals {
             return self.resume(&session, now).await;
         }
         let token = &*header::request_token(headers)?;
+        if let Some(delegation) = self.open_delegation(token) {
+            return self.admit_client(&delegation, now).await;
+        }
         let is_signed = identity::looks_like_jwt(token);
         let mut roster = self.roster().await?;
         if let Some((tasks, task)) = self.tasks.as_ref().zip(tasks::named_task(token)) {
@@ -373,6 +381,7 @@ impl Principals {
             task: None,
             via: Some(principal.actor.id.clone()),
             name_since: name_since.max(principal.actor.name_since),
+            client: None,
             kind: if principal.actor.kind == ActorType::Agent {
                 // An agent remains an agent when it acts as a user.
                 ActorType::Agent

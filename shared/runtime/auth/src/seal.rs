@@ -1,4 +1,4 @@
-//! Authenticated encryption ("sealing") of values stored in the browser. Any process with the key can decrypt them,
+//! Authenticated encryption ("sealing") of values that browsers and clients store. Any process with the key can decrypt them,
 //! so a session survives restarts and works on every projector and intake.
 
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
@@ -18,6 +18,10 @@ const CHARS_MIN: usize = 32;
 pub enum Purpose {
     Session,
     SignIn,
+    Delegation,
+    AccessToken,
+    RefreshToken,
+    ToolCredential,
 }
 
 impl Purpose {
@@ -25,6 +29,10 @@ impl Purpose {
         match self {
             Self::Session => b"control-plane session 1",
             Self::SignIn => b"control-plane sign-in 1",
+            Self::Delegation => b"control-plane delegation 1",
+            Self::AccessToken => b"control-plane access token 1",
+            Self::RefreshToken => b"control-plane refresh token 1",
+            Self::ToolCredential => b"control-plane tool credential 1",
         }
     }
 }

@@ -191,6 +191,7 @@ impl Config {
             self.principals_file.as_deref(),
             self.identity_providers_file.as_deref(),
             self.session_key.as_ref(),
+            self.console_url.as_deref(),
         )
     }
 

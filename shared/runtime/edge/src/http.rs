@@ -147,7 +147,7 @@ impl IntoResponse for HttpRejection {
 }
 
 /// Builds the `WWW-Authenticate` header defined in RFC 6750, section 3.
-fn challenge(invalid_token: Option<&str>) -> HeaderValue {
+pub fn challenge(invalid_token: Option<&str>) -> HeaderValue {
     let plain = HeaderValue::from_static("Bearer");
     let Some(reason) = invalid_token else {
         return plain;

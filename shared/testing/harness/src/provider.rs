@@ -2,14 +2,14 @@
 
 use std::{fs, path::Path};
 
-use serde_json::json;
+use serde_json::{Value, json};
 use testkit::{
     issuer::{SigningKey, key_set},
     time::now,
 };
 
 pub const FILE: &str = "providers.json";
-const ISSUER: &str = "https://id.example.com";
+pub const ISSUER: &str = "https://id.example.com";
 
 fn key() -> SigningKey {
     SigningKey::ed25519("key", 1)
@@ -22,7 +22,7 @@ pub fn configure(directory: &Path) {
     let provider = json!({
         "name": "acme", "issuer": ISSUER, "audiences": ["control-plane"], "keys": { "file": keys },
         "algorithms": ["EdDSA"], "principal": "/sub", "workspace": { "constant": "demo" },
-        "type": { "constant": "user" }, "roles": { "claim": "/roles", "values": { "vote": ["approver"] } },
+        "type": { "constant": "user" }, "roles": { "claim": "/roles", "values": { "vote": ["approver"], "call": ["submitter"] } },
     });
     fs::write(
         directory.join(FILE),
@@ -33,9 +33,14 @@ pub fn configure(directory: &Path) {
 
 /// Returns a token for the approver `acme:<subject>`.
 pub fn approver_token(subject: &str) -> String {
+    token(json!({ "aud": "control-plane", "sub": subject, "roles": ["vote"] }))
+}
+
+/// Returns a token with these claims that is valid for an hour.
+pub fn token(mut claims: Value) -> String {
     let issued_at = now().as_millis() / 1000;
-    key().token(&json!({
-        "iss": ISSUER, "aud": "control-plane", "sub": subject, "iat": issued_at, "exp": issued_at + 3600,
-        "roles": ["vote"],
-    }))
+    claims["iss"] = ISSUER.into();
+    claims["iat"] = issued_at.into();
+    claims["exp"] = (issued_at + 3600).into();
+    key().token(&claims)
 }

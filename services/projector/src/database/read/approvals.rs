@@ -251,6 +251,7 @@ fn summary(row: &SqliteRow, parsed: Option<VoteSubject>) -> Result<ApprovalSumma
         may_vote: row.try_get("may_vote")?,
         actor_id: parse_optional(row.try_get("actor")?)?,
         actor_via: parse_optional(row.try_get("via")?)?,
+        actor_client: subject.and_then(|it| it.client.clone()),
         text: row.try_get("text")?,
         uses: subject.map(|subject| subject.uses.clone()),
         action: subject.map(|subject| subject.action.clone()),

@@ -63,6 +63,8 @@ message! {
         actor_id: PrincipalId,
         /// The principal that submitted the request on behalf of `actorId`, if any. It cannot vote either.
         actor_via: PrincipalId,
+        /// The MCP client that made the call for the user `actorId`, by its own unverified name.
+        actor_client: String,
         #[schemars(extend("x-pii" = true))]
         text: String,
         uses: Pin,

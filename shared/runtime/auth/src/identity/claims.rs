@@ -23,10 +23,11 @@ pub fn principal(
     now: Timestamp,
 ) -> Result<Principal, InvalidToken> {
     check_times(provider, claims, now)?;
-    if !has_audience(claims, &provider.audiences) {
+    if !has_audience(claims, &provider.audiences) && !super::mcp::has_audience(provider, claims) {
         return Err(InvalidToken::Audience);
     }
-    map_principal(provider, claims)
+    let client = super::mcp::client(provider, claims);
+    Ok(map_principal(provider, claims)?.through_client(client.as_deref()))
 }
 
 /// Derives the principal from claims whose times and audience have already been checked, such as at sign-in.
@@ -44,6 +45,7 @@ pub fn map_principal(provider: &Provider, claims: &Value) -> Result<Principal, I
             task: None,
             via: None,
             name_since: None,
+            client: None,
             kind,
             id: principal_id(&provider.name, value)?,
             grants,
@@ -119,10 +121,12 @@ fn time_claim(claims: &Value, name: &str) -> Result<Option<u64>, InvalidToken> {
 
 /// Returns `true` if the `aud` claim contains one of `audiences`.
 pub fn has_audience(claims: &Value, audiences: &[String]) -> bool {
-    let is_ours = |audience: &Value| {
-        let audience = audience.as_str();
-        audience.is_some_and(|it| audiences.iter().any(|ours| ours == it))
-    };
+    any_audience(claims, |it| audiences.iter().any(|ours| ours == it))
+}
+
+/// Returns `true` if the `aud` claim is well-formed and contains an accepted value.
+pub fn any_audience(claims: &Value, is_accepted: impl Fn(&str) -> bool) -> bool {
+    let is_ours = |audience: &Value| audience.as_str().is_some_and(&is_accepted);
     match claims.get("aud") {
         Some(Value::Array(value)) => {
             value.iter().all(Value::is_string) && value.iter().any(is_ours)
@@ -224,10 +228,14 @@ pub fn claim_names<'a>(
     pointer: &Pointer,
     claims: &'a Value,
 ) -> impl Iterator<Item = &'a str> + use<'a> {
-    let names: Vec<&str> = match pointer.lookup(claims) {
+    names(pointer.lookup(claims)).into_iter()
+}
+
+/// Like [`claim_names`], for the value of a claim.
+pub fn names(claim: Option<&Value>) -> Vec<&str> {
+    match claim {
         Some(Value::Array(names)) => names.iter().filter_map(Value::as_str).collect(),
         Some(Value::String(names)) => names.split(' ').collect(),
         Some(_) | None => Vec::new(),
-    };
-    names.into_iter()
+    }
 }

@@ -35,7 +35,8 @@ pub struct Provider {
     /// The required value of the `iss` claim. Must match exactly.
     #[schemars(length(min = 1, max = 512))]
     pub issuer: String,
-    /// The accepted audiences. The `aud` claim must contain at least one.
+    /// The accepted audiences. The `aud` claim must contain at least one. A URL that ends in `/mcp` is the audience of
+    /// MCP clients, and includes the endpoints below it.
     #[schemars(length(min = 1, max = 16), inner(length(min = 1, max = 512)))]
     pub audiences: Vec<String>,
     /// The source of the provider's public keys. If omitted, or if neither `file` nor `url` is set, the keys are
@@ -75,6 +76,29 @@ pub struct Provider {
     /// Enables sign-in to the console through this provider.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sign_in: Option<SignIn>,
+    #[serde(default)]
+    pub mcp: McpScopes,
+}
+
+/// The scopes that MCP clients request when a user signs in.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields, default)]
+pub struct McpScopes {
+    /// A user's token with this scope belongs to an agent that acts for the user. Use it for nothing else.
+    #[schemars(regex(pattern = "^[!#-\\[\\]-~]{1,256}$"))]
+    pub scope: String,
+    /// Further scopes that the provider requires, for example to include roles in the token.
+    #[schemars(length(max = 32), inner(regex(pattern = "^[!#-\\[\\]-~]{1,256}$")))]
+    pub extra_scopes: Vec<String>,
+}
+
+impl Default for McpScopes {
+    fn default() -> Self {
+        Self {
+            scope: "control-plane.mcp".to_owned(),
+            extra_scopes: Vec::new(),
+        }
+    }
 }
 
 /// The console's OIDC client settings, for the authorization code flow with PKCE. Register `<console

@@ -26,6 +26,9 @@ pub struct Session {
     /// When the session expires, as a Unix time in seconds.
     until: u64,
     claims: Value,
+    /// Present if the session was created from the token of an MCP client.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    client: Option<String>,
 }
 
 impl Session {
@@ -48,6 +51,7 @@ impl Session {
         Self {
             until: expires_at,
             claims: stored,
+            client: None,
         }
     }
 }
@@ -91,9 +95,12 @@ impl Providers {
     ) -> Result<Session, InvalidToken> {
         let token = Token::parse(text)?;
         let all = self.current();
-        let (provider, _) = validate(&all, &token, now).await?;
+        let (provider, principal) = validate(&all, &token, now).await?;
         let expires_at = claims::expiry_seconds(provider, &token.claims)?;
-        Ok(Session::of(provider, &token.claims, expires_at))
+        Ok(Session {
+            client: principal.actor.client,
+            ..Session::of(provider, &token.claims, expires_at)
+        })
     }
 
     /// Returns the principal of a session.
@@ -107,6 +114,7 @@ impl Providers {
         }
         let all = self.current();
         let provider = &find_issuer(&all, &session.claims)?.provider;
-        claims::map_principal(provider, &session.claims)
+        let principal = claims::map_principal(provider, &session.claims)?;
+        Ok(principal.through_client(session.client.as_deref()))
     }
 }

@@ -198,6 +198,7 @@ impl Credential {
                 task: None,
                 via: None,
                 name_since: None,
+                client: None,
                 kind: self.kind,
                 id: self.id.clone(),
                 grants,

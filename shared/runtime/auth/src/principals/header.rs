@@ -25,6 +25,8 @@ pub enum Unauthenticated {
     Revoked,
     #[error("the token's task is closed or has expired: the host must open a new task")]
     TaskEnded,
+    #[error("the user's token has expired, or was replaced or revoked: sign in again")]
+    SignInEnded,
     #[error("cannot check the token, because the event log is unavailable: retry later")]
     LogUnavailable,
     #[error("{0}")]
@@ -36,9 +38,12 @@ impl Unauthenticated {
     pub fn is_token_rejected(self) -> bool {
         match self {
             Self::Missing | Self::Malformed | Self::LogUnavailable => false,
-            Self::Unknown | Self::Expired | Self::Revoked | Self::TaskEnded | Self::Invalid(_) => {
-                true
-            }
+            Self::Unknown
+            | Self::Expired
+            | Self::Revoked
+            | Self::TaskEnded
+            | Self::SignInEnded
+            | Self::Invalid(_) => true,
         }
     }
 
@@ -70,7 +75,7 @@ impl From<Unauthenticated> for Problem {
 }
 
 /// Returns the token from the `Authorization` header, or else from the session cookie.
-pub(super) fn request_token(headers: &HeaderMap) -> Result<Cow<'_, str>, Unauthenticated> {
+pub fn request_token(headers: &HeaderMap) -> Result<Cow<'_, str>, Unauthenticated> {
     if headers.contains_key(AUTHORIZATION) {
         return bearer(headers).map(Cow::Borrowed);
     }

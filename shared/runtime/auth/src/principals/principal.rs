@@ -1,10 +1,12 @@
 //! An authenticated caller, and the checks of its grants.
 
+use std::collections::BTreeSet;
+
 use contracts::{
     facts::Actor,
     ids::WorkspaceId,
     problem::{Code, Problem},
-    registry::{Grant, Operation},
+    registry::{Grant, Operation, Role},
 };
 use serde_json::{Map, Value};
 
@@ -38,6 +40,15 @@ impl Principal {
         Err(Problem::new(Code::Forbidden, detail))
     }
 
+    /// Checks that the caller is a user in person, as operations on their own accounts require.
+    pub fn require_user(&self) -> Result<(), Problem> {
+        if self.actor.is_user_in_person() {
+            return Ok(());
+        }
+        let detail = "an agent or a service cannot manage personal accounts: sign in to the console as a user";
+        Err(Problem::new(Code::Forbidden, detail))
+    }
+
     /// Checks that the principal may call `operation` with this input.
     pub fn authorize(
         &self,
@@ -48,4 +59,20 @@ impl Principal {
             .authorize(&self.actor, input)
             .map_err(Problem::missing_grant)
     }
+}
+
+/// Returns the grants of a task token or an MCP client: the actor's custom grants, and its built-in grants limited to
+/// those of an agent and to its own executions. With a wider grant, it could read results that its task has not recorded.
+pub(super) fn confined_grants(actor: &Actor) -> BTreeSet<String> {
+    let limit = |name: &String| {
+        let Ok(grant) = name.parse::<Grant>() else {
+            return Some(name.clone());
+        };
+        let limited = grant.own().unwrap_or(grant);
+        let is_for_schedules =
+            matches!(limited, Grant::ScheduleListOwn | Grant::ScheduleDisableOwn);
+        (Role::Agent.grants().contains(&limited) && !is_for_schedules)
+            .then(|| limited.as_str().to_owned())
+    };
+    actor.grants.iter().filter_map(limit).collect()
 }

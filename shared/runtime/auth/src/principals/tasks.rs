@@ -1,11 +1,11 @@
 //! Task tokens. A token names its workspace and task, and the task's history holds its hash.
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::sync::Arc;
 
 use contracts::{
     facts::Actor,
     ids::{TaskId, WorkspaceId},
-    registry::{Grant, Role},
+    registry::Grant,
     subject::AggregateId,
     task::TOKEN_PREFIX,
     time::Timestamp,
@@ -14,7 +14,9 @@ use domain::task::access::TaskAccess;
 use host::{aggregate_cache::AggregateCache, process::Host};
 use journal::{format_error_chain, history::LoadError};
 
-use super::{Principal, Unauthenticated, roster::Roster, token, token_hash};
+use super::{
+    Principal, Unauthenticated, principal::confined_grants, roster::Roster, token, token_hash,
+};
 
 /// The number of idle tasks that are cached.
 const CACHED_MAX: usize = 1024;
@@ -82,7 +84,7 @@ impl TaskTokens {
         let agent = agent.ok_or(Unauthenticated::Revoked)?;
         Ok(Principal {
             actor: Actor {
-                grants: grants_in_task(&agent.actor),
+                grants: confined_grants(&agent.actor),
                 ..holder
             },
             workspace: workspace.clone(),
@@ -99,20 +101,4 @@ fn load_error(error: &LoadError) -> Unauthenticated {
         "cannot read the task of a token"
     );
     Unauthenticated::LogUnavailable
-}
-
-/// Returns the agent's custom grants, and its built-in grants limited to its own executions. With a wider grant, the
-/// agent could read results that its task has not recorded.
-fn grants_in_task(agent: &Actor) -> BTreeSet<String> {
-    let limit = |name: &String| {
-        let Ok(grant) = name.parse::<Grant>() else {
-            return Some(name.clone());
-        };
-        let limited = grant.own().unwrap_or(grant);
-        let is_for_schedules =
-            matches!(limited, Grant::ScheduleListOwn | Grant::ScheduleDisableOwn);
-        (Role::Agent.grants().contains(&limited) && !is_for_schedules)
-            .then(|| limited.as_str().to_owned())
-    };
-    agent.grants.iter().filter_map(limit).collect()
 }

@@ -44,6 +44,10 @@ impl Origins {
         origins.collect::<Option<_>>().map(Self)
     }
 
+    pub fn names(&self) -> impl Iterator<Item = &str> {
+        self.0.iter().filter_map(|origin| origin.to_str().ok())
+    }
+
     /// Returns a CORS layer that lets these origins call the API with a token. Browsers do not send cookies with
     /// these requests, so the origins can never use a console user's session.
     pub fn layer(&self) -> Option<CorsLayer> {

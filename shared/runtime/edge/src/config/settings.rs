@@ -184,9 +184,9 @@ pub const ALL: &[Setting] = &[
         "File listing the destinations that notifications can be sent to",
     ),
     for_services(
-        NOTIFIER,
+        &[Service::Intake, Service::Projector, Service::Notifier],
         names::CONSOLE_URL,
-        "Public URL of the console, such as `https://control-plane.example.com`",
+        "The public URL, such as `https://control-plane.example.com`",
     ),
     for_all(names::LOG, "Log level or `tracing` filter [info]"),
     for_all(names::LOG_FORMAT, "Log format: `text` or `json` [text]"),

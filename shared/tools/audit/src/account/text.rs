@@ -220,6 +220,8 @@ impl Vote {
 
 fn describe_actor(actor: &Actor) -> String {
     let via = actor.via.as_ref().map(|via| format!(" (via {via})"));
+    let client = actor.client.as_ref();
+    let via = via.or(client.map(|it| format!(" (via the agent {it})")));
     let reused = actor
         .name_since
         .map(|since| format!(" (reused name, since catalog event {since})"));

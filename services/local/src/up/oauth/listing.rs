@@ -1,0 +1,62 @@
+//! Lets users list their clients and sign them out.
+
+use std::{collections::BTreeSet, sync::Arc};
+
+use axum::{
+    Json,
+    extract::{Path, State},
+    http::StatusCode,
+};
+use contracts::{
+    canonical::Digest,
+    problem::{Code, Problem},
+};
+use edge::http::HttpRejection;
+use serde_json::{Value, json};
+
+use super::{Server, error::OAuthError, sign_ins::User};
+
+pub(super) async fn list(
+    State(server): State<Arc<Server>>,
+    user: User,
+) -> Result<Json<Value>, HttpRejection> {
+    let mut sign_ins = server.sign_ins.of(&user);
+    let credentials: BTreeSet<_> = sign_ins.iter().map(|it| it.user.credential).collect();
+    for credential in credentials {
+        // The token may have been replaced, or may belong to an earlier user with this name.
+        if server
+            .client_grants(credential)
+            .await
+            .map_err(OAuthError::from)?
+            .is_none()
+        {
+            sign_ins.retain(|it| it.user.credential != credential);
+        }
+    }
+    let items = sign_ins.iter().map(|it| {
+        json!({
+            "id": it.id,
+            "client": it.client,
+            "destination": it.destination,
+            "skill": it.skill,
+            "refreshedAt": it.refreshed_at,
+        })
+    });
+    Ok(Json(json!({ "items": items.collect::<Vec<_>>() })))
+}
+
+pub(super) async fn sign_out(
+    State(server): State<Arc<Server>>,
+    user: User,
+    Path(id): Path<Digest>,
+) -> Result<StatusCode, HttpRejection> {
+    if !server
+        .sign_ins
+        .get(id)
+        .is_some_and(|it| it.belongs_to(&user))
+    {
+        return Err(Problem::new(Code::NotFound, "you are not signed in to this client").into());
+    }
+    server.sign_ins.remove(id).await?;
+    Ok(StatusCode::NO_CONTENT)
+}
