@@ -2,6 +2,7 @@
 
 mod http;
 mod mcp;
+mod personal;
 mod remote;
 
 use std::path::Path;
@@ -17,7 +18,8 @@ use serde::{Deserialize, Serialize};
 
 pub use self::{
     http::{BodyFormat, Encoding, HttpAction, HttpApi, Parameter, Place, ResponseFormat, Style},
-    mcp::{McpAction, McpMethod, McpServer, McpTools, Process},
+    mcp::{McpAction, McpClient, McpMethod, McpServer, McpTools, Process, Sessions},
+    personal::{Exchange, Personal, SignIn},
     remote::{Auth, Basic, Remote},
 };
 
@@ -59,6 +61,9 @@ pub enum BridgeFileError {
     Header(String),
     #[error("both `auth` and an `Authorization` header are set: remove one")]
     AuthConflict,
+    /// An error in `signIn` or `personal`.
+    #[error("{0}")]
+    SignIn(String),
     #[error("invalid URL `{0}`: use one that starts with `https://` or `http://`")]
     Url(String),
     #[error(

@@ -13,7 +13,7 @@ mod request;
 mod response;
 mod routes;
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use contracts::{ids::ActionName, step_error::StepError};
 use reqwest::{Request, StatusCode, Url, header::LOCATION};
@@ -22,6 +22,7 @@ use worker::{Call, Failure, Reply, Response, Unavailable};
 
 use self::{outcome::NoResponse, response::ReceivedResponse, routes::Routes};
 use crate::{
+    accounts::Account,
     file::{BridgeFileError, HttpAction, HttpApi},
     remote::{Connection, Credentials},
 };
@@ -36,7 +37,7 @@ pub struct Api {
 }
 
 struct Operation {
-    action: HttpAction,
+    action: Arc<HttpAction>,
     connection: Connection,
 }
 
@@ -58,6 +59,7 @@ impl Api {
             }
             let own = action.server.as_ref().and_then(|url| others.get(url));
             let connection = own.unwrap_or(&default).clone();
+            let action = Arc::new(action);
             operations.insert(name, Operation { action, connection });
         }
         Ok(Self { operations, routes })
@@ -65,12 +67,13 @@ impl Api {
 
     /// Calls an action's operation and reports the outcome within the given time. The bridge never waits for an
     /// unavailable API, because only the control plane knows whether a call was cancelled or held in the meantime.
-    pub async fn call(&self, call: &Call, within: Duration) -> Response {
+    pub async fn call(&self, call: &Call, within: Duration, account: &Account) -> Response {
         let failed = |error, message| Reply::Error(Failure::of(error, message)).into();
         let Some(operation) = self.operation(&call.action) else {
             let message = format!("this bridge has no operation for `{}`", call.action);
             return failed(StepError::NotServed, message);
         };
+        let operation = operation.with_account(account);
         let request = match request::build(
             operation.connection.url(),
             &self.routes,
@@ -110,6 +113,18 @@ impl Api {
 }
 
 impl Operation {
+    fn with_account(&self, account: &Account) -> Self {
+        let connection = match account {
+            Account::Shared => self.connection.clone(),
+            Account::Remote(own) => self.connection.with_credentials_of(own),
+            Account::Process(..) => unreachable!("an HTTP API has no process"),
+        };
+        Self {
+            action: Arc::clone(&self.action),
+            connection,
+        }
+    }
+
     /// Sends a request, resends it if its credentials have expired, and follows redirects for reads. Returns an
     /// error if no response arrives.
     async fn attempt(
@@ -128,6 +143,8 @@ impl Operation {
                 credentials = renewed;
                 crate::check_start_window().map_err(NoResponse::Unreachable)?;
                 received = self.send(request, &url, &credentials, deadline).await?;
+            } else if let Some(failure) = self.connection.rejection() {
+                return Err(failure.into());
             }
         }
         for _ in 0..REDIRECTS_MAX {
@@ -141,20 +158,15 @@ impl Operation {
     }
 
     async fn credentials(&self, deadline: Instant) -> Result<Credentials, NoResponse> {
-        let credentials = match timeout_at(deadline, self.connection.credentials()).await {
-            Ok(credentials) => credentials.map_err(|error| error.failure()),
-            Err(_) => Err(Failure::of(
+        match timeout_at(deadline, self.connection.credentials()).await {
+            Ok(Ok(credentials)) => Ok(credentials),
+            Ok(Err(error)) if error.is_transient() => Err(NoResponse::Unreachable(error.failure())),
+            Ok(Err(error)) => Err(NoResponse::Failed(error.failure())),
+            Err(_) => Err(NoResponse::Unreachable(Failure::of(
                 StepError::CredentialsUnavailable,
                 "the token endpoint did not respond within the step's `timeoutMs`",
-            )),
-        };
-        credentials.map_err(|failure| {
-            if failure.retryable {
-                NoResponse::Unreachable(failure)
-            } else {
-                NoResponse::Failed(failure)
-            }
-        })
+            ))),
+        }
     }
 
     async fn send(

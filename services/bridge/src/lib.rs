@@ -6,15 +6,19 @@
 //! * [`mcp`]: tools of MCP servers; [`http`]: operations of HTTP APIs
 //! * [`proposal`]: generates a manifest and a bridge file from existing tools, for review and signing
 //! * [`remote`]: HTTP clients for the servers in a bridge file
+//! * [`accounts`]: each user's own account; [`sign_in`]: OAuth with a browser; [`store`]: the encrypted credentials
 //!
 //! By design, the bridge makes no decisions about a call. Policy has already evaluated it.
 
+pub mod accounts;
 pub mod file;
 pub mod http;
 pub mod mcp;
 pub mod proposal;
 pub mod remote;
 pub mod serving;
+pub mod sign_in;
+pub mod store;
 
 use std::time::Duration;
 

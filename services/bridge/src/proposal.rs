@@ -129,6 +129,7 @@ impl DiscoveredActions {
     pub fn proposal(&self, names: &SkillIdentity) -> Result<Proposal, NotCanonical> {
         let entry_point = entry_point(&names.key);
         let metadata = SkillMetadata {
+            personal_accounts: self.tools.is_personal(),
             description: self.description.clone(),
             actions: self.actions.clone(),
             playbooks: BTreeMap::new(),

@@ -1,18 +1,22 @@
 //! Connections to the HTTP servers in a bridge file.
 
 mod credentials;
+mod error;
+pub(crate) mod stored;
 
 use std::sync::Arc;
 
 use auth::watched::Watched;
 use outbound::{Options, SetupError};
 use reqwest::{Client, Url};
+use worker::Failure;
 
-use self::credentials::CredentialSource;
+use self::{credentials::CredentialSource, stored::StoredCredential};
 use crate::file::{BridgeFileError, Remote};
 pub use outbound::Secrets;
 
-pub use self::credentials::{Credentials, CredentialsError};
+pub(crate) use self::error::Cause;
+pub use self::{credentials::Credentials, error::CredentialsError};
 
 /// A server, its HTTP client and its credentials. Clones share the connection pool and the token cache.
 #[derive(Clone)]
@@ -31,11 +35,7 @@ struct Server {
 impl Connection {
     /// Validates the settings and checks that the secrets are readable, without sending a request.
     pub fn new(remote: &Remote) -> Result<Self, BridgeFileError> {
-        let options = Options {
-            allow_private: remote.private,
-            tls: remote.tls.clone(),
-            ..Options::default()
-        };
+        let options = options(remote);
         Ok(Self {
             server: Arc::new(Server::new(&remote.url, &options)?),
             source: Arc::new(CredentialSource::new(remote, &options)?),
@@ -48,6 +48,22 @@ impl Connection {
             server: Arc::new(Server::new(url, &self.server.options)?),
             source: Arc::clone(&self.source),
         })
+    }
+
+    /// Returns a connection to the same server with a user's credential.
+    pub(crate) fn for_user(&self, credential: StoredCredential) -> Self {
+        Self {
+            server: Arc::clone(&self.server),
+            source: Arc::new(self.source.for_user(credential)),
+        }
+    }
+
+    /// Returns a connection to the same server with the credentials of `other`.
+    pub(crate) fn with_credentials_of(&self, other: &Self) -> Self {
+        Self {
+            server: Arc::clone(&self.server),
+            source: Arc::clone(&other.source),
+        }
     }
 
     /// Returns the client for the origin of [`Self::url`]. It does not follow redirects and has no request timeout.
@@ -70,6 +86,11 @@ impl Connection {
         self.source.invalidate(credentials);
     }
 
+    /// Returns the failure for a 401 that a retry did not resolve, if the remedy is to sign in or connect again.
+    pub fn rejection(&self) -> Option<Failure> {
+        self.source.rejection().map(|it| it.failure())
+    }
+
     /// Returns the secrets to mask in all server responses.
     pub fn secrets(&self) -> &Secrets {
         &self.source.secrets
@@ -78,9 +99,7 @@ impl Connection {
 
 impl Server {
     fn new(text: &str, options: &Options) -> Result<Self, BridgeFileError> {
-        let url = Url::parse(text).ok();
-        let url = url.filter(|url| matches!(url.scheme(), "http" | "https") && url.has_host());
-        let url = url.ok_or_else(|| BridgeFileError::Url(text.to_owned()))?;
+        let url = parse_url(text)?;
         let description = "the bridge's certificates";
         let client = match Watched::load(description, options.tls.paths(), || options.client(&url))
         {
@@ -102,6 +121,20 @@ impl Server {
         let current = self.client.current(|_| self.options.client(&self.url));
         Client::clone(&current)
     }
+}
+
+pub(crate) fn options(remote: &Remote) -> Options {
+    Options {
+        allow_private: remote.private,
+        tls: remote.tls.clone(),
+        ..Options::default()
+    }
+}
+
+pub(crate) fn parse_url(text: &str) -> Result<Url, BridgeFileError> {
+    let url = Url::parse(text).ok();
+    let url = url.filter(|url| matches!(url.scheme(), "http" | "https") && url.has_host());
+    url.ok_or_else(|| BridgeFileError::Url(text.to_owned()))
 }
 
 /// Returns the cause of a failed request, without its URL.

@@ -9,6 +9,8 @@
     reason = "a test fails by panicking, and reads the clock like the executor"
 )]
 
+#[path = "bridge_it/accounts.rs"]
+mod accounts;
 #[path = "bridge_it/api.rs"]
 mod api;
 #[path = "bridge_it/credentials.rs"]
@@ -21,14 +23,22 @@ mod exclusive;
 mod http;
 #[path = "bridge_it/imported.rs"]
 mod imported;
+#[path = "bridge_it/issuer.rs"]
+mod issuer;
 #[path = "bridge_it/mcp.rs"]
 mod mcp;
 #[path = "bridge_it/numbers.rs"]
 mod numbers;
 #[path = "bridge_it/openapi.rs"]
 mod openapi;
+#[path = "bridge_it/protocols.rs"]
+mod protocols;
+#[path = "bridge_it/questions.rs"]
+mod questions;
 #[path = "bridge_it/remote.rs"]
 mod remote;
+#[path = "bridge_it/separation.rs"]
+mod separation;
 #[path = "bridge_it/served.rs"]
 mod served;
 #[path = "bridge_it/sessions.rs"]

@@ -6,7 +6,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use bridge::file::{BridgeFile, McpServer, Process, Remote, Setting, Tools};
+use bridge::file::{BridgeFile, McpServer, McpTools, Process, Remote, Sessions, Setting, Tools};
 use client::{failure::Failure, input::InputText};
 use contracts::{
     bundle::Bundle,
@@ -186,10 +186,7 @@ impl Export {
         let mut resolved = bridge;
         resolved.resolve_paths(&path.with_file_name(""));
         let tool = match resolved.skills.first().map(|it| &it.tools) {
-            Some(Tools::Mcp(tools)) => match &tools.server {
-                McpServer::Process(process) => process_tool(process, &mut converter),
-                McpServer::Http(remote) => remote_tool(remote, &mut converter),
-            },
+            Some(Tools::Mcp(tools)) => mcp_tool(tools, &mut converter),
             // The bridge file does not name the API's document.
             Some(Tools::Http(_)) | None => Tool {
                 imported: Some(converter.relative(&path.to_string_lossy()).into()),
@@ -279,6 +276,19 @@ impl Export {
     }
 }
 
+fn mcp_tool(tools: &McpTools, converter: &mut Converter<'_>) -> Tool {
+    let tool = match &tools.server {
+        McpServer::Process(process) => process_tool(process, converter),
+        McpServer::Http(remote) => remote_tool(remote, converter),
+    };
+    let is_shared = tools.client.sessions == Sessions::Shared && tool.personal.is_off();
+    Tool {
+        sessions: is_shared.then_some(Sessions::Shared),
+        sampling: tools.client.sampling,
+        ..tool
+    }
+}
+
 fn process_tool(process: &Process, converter: &mut Converter<'_>) -> Tool {
     let directory = process
         .directory
@@ -288,6 +298,7 @@ fn process_tool(process: &Process, converter: &mut Converter<'_>) -> Tool {
         command: Some(converter.command(&process.command)),
         directory: directory.filter(|it| it != "."),
         env: references(&process.environment, converter),
+        personal: process.personal.clone(),
         ..Tool::default()
     }
 }
@@ -298,6 +309,8 @@ fn remote_tool(remote: &Remote, converter: &mut Converter<'_>) -> Tool {
         headers: references(&remote.headers, converter),
         query: references(&remote.query, converter),
         auth: remote.auth.clone(),
+        sign_in: remote.sign_in.clone(),
+        personal: remote.personal.clone(),
         tls: remote.tls.clone(),
         private: remote.private,
         ..Tool::default()

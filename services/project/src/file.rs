@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, path::PathBuf};
 
-use bridge::file::{Auth, Tls};
+use bridge::file::{Auth, Personal, Sessions, SignIn, Tls};
 pub use contracts::rule::{Budget, Rule, Text};
 use contracts::{
     ids::{ActionName, DestinationName, PrincipalId, ScheduleId, SkillKey},
@@ -81,6 +81,17 @@ pub struct Tool {
     pub query: BTreeMap<String, Text>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub auth: Option<Auth>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub sign_in: Option<SignIn>,
+    /// Calls use each user's own account. The other credentials then only list the tools.
+    #[serde(skip_serializing_if = "Personal::is_off")]
+    pub personal: Personal,
+    /// Which calls share a session or process of an MCP server. The default is `separate`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub sessions: Option<Sessions>,
+    /// Allows an MCP server to send prompts to the agent's model.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub sampling: bool,
     #[serde(skip_serializing_if = "Tls::is_default")]
     pub tls: Tls,
     /// Allows the server's name to resolve to a private address.

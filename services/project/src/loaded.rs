@@ -81,11 +81,15 @@ impl Project {
     }
 
     /// Lists the actions of a server or an API, which runs the server's command. Returns notes for the reviewer.
-    pub async fn pin(&mut self, name: &SkillKey) -> Result<Vec<String>, Failure> {
+    pub async fn pin(
+        &mut self,
+        name: &SkillKey,
+        is_signed_in: bool,
+    ) -> Result<Vec<String>, Failure> {
         let Some(entry) = self.entries().find(|it| it.name == name) else {
             return Ok(Vec::new());
         };
-        let found = discovery::discover(entry).await;
+        let found = discovery::discover(entry, is_signed_in).await;
         let (pinned, notes) = found.map_err(|problem| self.source.failure(&[problem]))?;
         self.lock.tools.insert(name.clone(), pinned);
         Ok(notes)

@@ -27,6 +27,9 @@ pub struct Lock {
 pub struct Pinned {
     /// The digest of the settings that the actions were listed with.
     pub source: Digest,
+    /// Whether the server required a sign-in.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub signs_in: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub description: Option<String>,
     pub actions: BTreeMap<ActionName, ActionDefinition>,

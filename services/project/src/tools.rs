@@ -1,11 +1,13 @@
 //! An entry under `tools`.
 //!
+//! * `accounts`: sign-in and personal accounts
 //! * `command`: the process of an MCP server, and the directories that it uses
 //! * [`discovery`]: lists a server's actions
 //! * `overrides`: applies the file's corrections to an action
 //! * [`review`]: targets, assumptions and suspicious descriptions
 //! * [`skills`]: the manifests and the bridge file of pinned actions
 
+mod accounts;
 mod command;
 pub mod discovery;
 mod overrides;
@@ -14,7 +16,7 @@ pub mod skills;
 
 use std::{collections::BTreeMap, fs, path::Path};
 
-use bridge::file::{McpServer, Remote, Setting};
+use bridge::file::{McpClient, McpServer, Remote, Setting};
 use contracts::{canonical::Digest, facts::facts_digest, ids::SkillKey, pointer};
 
 pub use self::command::{is_filesystem_server, join_words};
@@ -75,6 +77,7 @@ impl Entry<'_> {
                 "set exactly one of `command`, `url`, `openapi`, `functions` and `imported`",
             ));
         }
+        let is_mcp = tool.command.is_some() || (is_remote && tool.openapi.is_none());
         let misplaced = [
             ("env", !tool.env.is_empty() && tool.command.is_none()),
             (
@@ -84,6 +87,10 @@ impl Entry<'_> {
             ("headers", !tool.headers.is_empty() && !is_remote),
             ("query", !tool.query.is_empty() && !is_remote),
             ("auth", tool.auth.is_some() && !is_remote),
+            ("signIn", tool.sign_in.is_some() && !is_remote),
+            ("personal", !(tool.personal.is_off() || is_remote || is_mcp)),
+            ("sessions", tool.sessions.is_some() && !is_mcp),
+            ("sampling", tool.sampling && !is_mcp),
             ("tls", !tool.tls.is_default() && !is_remote),
             ("only", !tool.only.is_empty() && tool.openapi.is_none()),
         ];
@@ -117,6 +124,7 @@ impl Entry<'_> {
         {
             return Err(self.problem("openapi", download_advice(url, self.name)));
         }
+        self.validate_accounts()?;
         self.words().map(drop)
     }
 
@@ -139,6 +147,10 @@ impl Entry<'_> {
                 }
             }
         }
+        if self.has_literal_client_secret() {
+            let message = "`clientSecret` is a secret: write `${NAME}` or `${file:PATH}` instead";
+            problems.push(self.problem("signIn", message));
+        }
         problems
     }
 
@@ -160,14 +172,20 @@ impl Entry<'_> {
             Digest::of(&bytes)
         });
         let words = self.words().unwrap_or_default();
-        facts_digest(&(
+        let digest = facts_digest(&(
             words,
             &tool.directory,
             &tool.env,
             &tool.url,
             &tool.only,
             document,
-        ))
+        ));
+        // A server may offer more tools to a client with sampling, and a user's key replaces a parameter of an API.
+        let key_name = tool.openapi.as_ref().and(tool.personal.key_name());
+        if tool.sampling || key_name.is_some() {
+            return facts_digest(&(digest, tool.sampling, key_name));
+        }
+        digest
     }
 
     pub fn is_pinned(&self) -> bool {
@@ -198,6 +216,11 @@ impl Entry<'_> {
             {
                 *value = Text::String("[secret]".to_owned());
             }
+        }
+        if let Some(settings) = &mut tool.sign_in
+            && self.has_literal_client_secret()
+        {
+            settings.client_secret = Some(Setting::Text("[secret]".to_owned()));
         }
         let command = tool
             .command
@@ -248,11 +271,26 @@ impl Entry<'_> {
             headers: self.settings("headers", &tool.headers)?,
             query: self.settings("query", &tool.query)?,
             auth: tool.auth.clone(),
+            sign_in: self.sign_in_settings()?,
+            stored_credential: None,
+            personal: tool.personal.clone(),
             tls: tool.tls.clone(),
             private: tool.private || is_private,
         };
+        if self.signs_in(&remote) {
+            remote.stored_credential = Some(self.name.to_string());
+        }
         remote.resolve_paths(self.root);
         Ok(remote)
+    }
+
+    fn mcp_client(&self) -> McpClient {
+        let default = McpClient::for_new_import();
+        McpClient {
+            sessions: self.tool.sessions.unwrap_or(default.sessions),
+            sampling: self.tool.sampling,
+            ..default
+        }
     }
 
     fn mcp_server(&self) -> Result<McpServer, Problem> {

@@ -11,6 +11,8 @@
     reason = "expectations are written by `UPDATE_EXPECT=1`"
 )]
 
+#[path = "project/accounts.rs"]
+mod accounts;
 #[path = "project/changes.rs"]
 mod changes;
 #[path = "project/clients.rs"]

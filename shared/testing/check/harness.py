@@ -101,6 +101,7 @@ def environment(binaries: Path, root: Path) -> dict[str, str]:
     return env | {
         "PATH": f"{binaries}{os.pathsep}{os.environ['PATH']}",
         "XDG_CONFIG_HOME": str(root / "config"),
+        "XDG_STATE_HOME": str(root / "state"),
         "PYTHONUNBUFFERED": "1",
     }
 

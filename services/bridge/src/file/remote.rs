@@ -6,7 +6,7 @@ use outbound::{Tls, oauth::OAuth, secret::Setting};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::is_false;
+use super::{Personal, SignIn, is_false};
 
 /// An HTTP server and the credentials for it.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -21,6 +21,14 @@ pub struct Remote {
     pub query: BTreeMap<String, Setting>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub auth: Option<Auth>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sign_in: Option<SignIn>,
+    /// The name under which the import saved its sign-in in the credential store.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stored_credential: Option<String>,
+    /// Calls use each user's own account. The other credentials then only list the tools.
+    #[serde(default, skip_serializing_if = "Personal::is_off")]
+    pub personal: Personal,
     #[serde(default, skip_serializing_if = "Tls::is_default")]
     pub tls: Tls,
     /// Whether the server and its token endpoint may have private addresses, such as `10.0.0.7`.
@@ -48,6 +56,22 @@ pub struct Basic {
 }
 
 impl Remote {
+    /// Returns whether `auth` or `headers` provides the `Authorization` header.
+    pub fn has_authorization(&self) -> bool {
+        self.auth.is_some()
+            || self
+                .headers
+                .keys()
+                .any(|it| it.eq_ignore_ascii_case("authorization"))
+    }
+
+    /// Returns whether a 401 calls for a sign-in, and not for the correction of a configured secret.
+    pub fn may_sign_in(&self) -> bool {
+        let mut settings = self.headers.values().chain(self.query.values());
+        let has_secret = settings.any(|it| !matches!(it, Setting::Text(_)));
+        !self.has_authorization() && (self.sign_in.is_some() || !has_secret)
+    }
+
     /// Resolves the relative paths of secrets and certificates against `directory`.
     pub fn resolve_paths(&mut self, directory: &Path) {
         for setting in self.headers.values_mut().chain(self.query.values_mut()) {
@@ -61,6 +85,13 @@ impl Remote {
             }
             Some(Auth::OAuth(oauth)) => oauth.resolve_paths(directory),
             None => {}
+        }
+        if let Some(secret) = self
+            .sign_in
+            .as_mut()
+            .and_then(|it| it.client_secret.as_mut())
+        {
+            secret.resolve_path(directory);
         }
         self.tls.resolve_paths(directory);
     }

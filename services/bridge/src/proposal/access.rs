@@ -6,7 +6,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use crate::file::{Auth, Basic, OAuth, Remote, SecretFile, Setting, Tls};
+use crate::file::{Auth, Basic, OAuth, Personal, Remote, SecretFile, Setting, SignIn, Tls};
 
 const AUTHORIZATION: &str = "Authorization";
 
@@ -20,6 +20,8 @@ pub enum Scheme {
     Query(String),
     Cookie(String),
     OAuth {
+        /// The authorization and token endpoints of the authorization code flow.
+        sign_in_urls: Option<(String, String)>,
         token_url: Option<String>,
         scopes: Vec<String>,
     },
@@ -38,6 +40,9 @@ pub struct Access {
     pub headers: BTreeMap<String, PathBuf>,
     pub query: BTreeMap<String, PathBuf>,
     pub oauth: Option<OAuthClient>,
+    /// Whether `oauth` is the client for a sign-in with a browser.
+    pub signs_in: bool,
+    pub personal: Personal,
     pub tls: Tls,
     pub allow_private: bool,
 }
@@ -77,9 +82,10 @@ impl Access {
                 url,
                 headers: files(&self.headers),
                 query: files(&self.query),
-                auth: None,
+                personal: self.personal.clone(),
                 tls: self.tls.clone(),
                 private: self.allow_private,
+                ..Remote::default()
             },
             schemes: BTreeSet::new(),
             notes: Vec::new(),
@@ -97,7 +103,9 @@ impl Access {
         if let Some(file) = &self.token_file {
             configured.add_token(schemes, file)?;
         }
-        if let Some(client) = &self.oauth {
+        if self.uses_browser() {
+            configured.server.sign_in = self.sign_in(schemes);
+        } else if let Some(client) = &self.oauth {
             configured.add_oauth(schemes, client)?;
         }
         for (name, scheme) in schemes {
@@ -130,12 +138,57 @@ impl Access {
         Ok(configured)
     }
 
+    fn uses_browser(&self) -> bool {
+        self.signs_in || (!self.personal.is_off() && self.personal.key_name().is_none())
+    }
+
+    /// Returns the sign-in settings from the options and the document, if they have any.
+    fn sign_in(&self, schemes: &[(String, Scheme)]) -> Option<SignIn> {
+        let declared = schemes.iter().find_map(|(_, scheme)| {
+            let Scheme::OAuth {
+                sign_in_urls,
+                scopes,
+                ..
+            } = scheme
+            else {
+                return None;
+            };
+            let (authorization_url, token_url) = sign_in_urls.clone()?;
+            Some(SignIn {
+                authorization_url: Some(authorization_url),
+                token_url: Some(token_url),
+                scopes: Some(scopes.clone()),
+                ..SignIn::default()
+            })
+        });
+        let Some(client) = &self.oauth else {
+            return declared;
+        };
+        let mut settings = declared.unwrap_or_default();
+        settings.client_id = Some(client.id.clone());
+        settings.client_secret = client.secret_file.as_ref().map(|it| secret(it, ""));
+        settings.token_url = client.token_url.clone().or(settings.token_url);
+        if !client.scopes.is_empty() {
+            settings.scopes = Some(client.scopes.clone());
+        }
+        Some(settings)
+    }
+
     /// Returns whether an explicitly supplied header, query parameter or certificate satisfies a scheme.
     fn satisfies(&self, scheme: &Scheme) -> bool {
-        let has_header = |name: &str| self.headers.keys().any(|it| it.eq_ignore_ascii_case(name));
+        let has_header = |name: &str| {
+            let token = self.uses_browser().then_some(AUTHORIZATION);
+            let names = self.headers.keys().map(String::as_str);
+            names
+                .chain(self.personal.key_name())
+                .chain(token)
+                .any(|it| it.eq_ignore_ascii_case(name))
+        };
         match scheme {
             Scheme::Header(name) => has_header(name),
-            Scheme::Query(name) => self.query.contains_key(name),
+            Scheme::Query(name) => {
+                self.query.contains_key(name) || self.personal.key_name() == Some(name.as_str())
+            }
             Scheme::Cookie(_) => has_header("Cookie"),
             Scheme::ClientCertificate => self.tls.certificate_file.is_some(),
             Scheme::Bearer | Scheme::Basic | Scheme::OAuth { .. } | Scheme::Unsupported(_) => {
@@ -213,6 +266,7 @@ impl ConfiguredServer {
             if let Scheme::OAuth {
                 token_url: declared,
                 scopes: needed,
+                ..
             } = scheme
             {
                 token_url = token_url.or_else(|| declared.clone());

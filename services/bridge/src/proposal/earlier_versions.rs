@@ -3,7 +3,10 @@
 use contracts::ids::{SkillKey, SkillVersion};
 use domain::skill::part_number;
 
-use crate::file::{BridgedSkill, McpServer, Tools};
+use crate::{
+    accounts::recipient,
+    file::{BridgedSkill, McpServer, Tools},
+};
 
 /// The entries of the previous bridge file, grouped by how a new import treats them.
 #[derive(Default)]
@@ -42,8 +45,12 @@ impl EarlierVersions {
     }
 }
 
-/// Returns whether two entries describe the same server. Their credentials may differ.
+/// Returns whether two entries describe the same server. Their shared credentials may differ.
 pub fn is_same_server(old: &Tools, new: &Tools) -> bool {
+    // A user has one connection for all versions of a skill.
+    if (old.is_personal() || new.is_personal()) && recipient(old) != recipient(new) {
+        return false;
+    }
     match (old, new) {
         (Tools::Http(old), Tools::Http(new)) => old.server.url == new.server.url,
         (Tools::Mcp(old), Tools::Mcp(new)) => match (&old.server, &new.server) {

@@ -21,7 +21,13 @@ const ROUTES: &str = "/tools/http/routes";
 const SETS: [&str; 3] = ["/labels", "/required", "/amount/unknownIf"];
 
 /// Server settings whose values are never shown, because they may contain a literal secret.
-const CONFIDENTIAL: [&str; 4] = ["/headers", "/query", "/auth", "/environment"];
+const CONFIDENTIAL: [&str; 5] = [
+    "/clientSecret",
+    "/headers",
+    "/query",
+    "/auth",
+    "/environment",
+];
 
 /// A value that differs between two documents. `from` is absent if the value was added, and `to` is absent if it
 /// was removed.

@@ -435,6 +435,14 @@ fn assemble(
     ] {
         put(&mut manifest, parent, field, Some(&value));
     }
+    // The reviewer may have set `personal` in the bridge file.
+    let personal = entry.tools.is_personal().then_some(Value::Bool(true));
+    put(
+        &mut manifest,
+        "/metadata",
+        "personalAccounts",
+        personal.as_ref(),
+    );
     Ok((serde_json::from_value(manifest)?, entry))
 }
 

@@ -1,16 +1,18 @@
-//! The credentials of a request, from files, variables and OAuth servers.
+//! The credentials of a request, from files, variables, OAuth servers and the credential store.
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use contracts::step_error::StepError;
 use outbound::{Options, Secrets, oauth::TokenProvider, secret::Setting};
 use reqwest::{
     Request, Url,
     header::{AUTHORIZATION, COOKIE, HeaderMap, HeaderName, HeaderValue},
 };
-use worker::Failure;
 
-use super::Server;
-use crate::file::{Auth, Basic, BridgeFileError, Remote};
+use super::{Cause, CredentialsError, Server, stored::StoredCredential};
+use crate::{
+    file::{Auth, Basic, BridgeFileError, Personal, Remote},
+    sign_in::shared::SharedSignIn,
+    store::Store,
+};
 
 /// The headers and query parameters that authenticate a request. It does not implement `Debug`, to keep it out of
 /// logs.
@@ -20,17 +22,11 @@ pub struct Credentials {
     pub query: Vec<(String, String)>,
 }
 
-/// An error in obtaining credentials, which prevents the request from being sent. The message contains no secrets.
-#[derive(Debug, Clone, thiserror::Error)]
-#[error("{message}")]
-pub struct CredentialsError {
-    message: String,
-    is_transient: bool,
-}
-
 pub(super) struct CredentialSource {
     remote: Remote,
     oauth: Option<(Server, TokenProvider)>,
+    /// The shared sign-in if `remote` specifies one, and otherwise a user's credential.
+    stored: Option<StoredCredential>,
     pub secrets: Secrets,
 }
 
@@ -71,32 +67,6 @@ impl Credentials {
     }
 }
 
-impl CredentialsError {
-    /// Returns whether a retry can succeed without a configuration change.
-    pub fn is_transient(&self) -> bool {
-        self.is_transient
-    }
-
-    /// Returns the step failure, which reports that the action was not performed.
-    pub fn failure(&self) -> Failure {
-        Failure {
-            retryable: self.is_transient,
-            ..Failure::of(StepError::CredentialsUnavailable, self.message.clone())
-        }
-    }
-}
-
-impl From<BridgeFileError> for CredentialsError {
-    fn from(error: BridgeFileError) -> Self {
-        // Treat the error as transient, because a secret file can be missing or incomplete while it is being
-        // rotated.
-        Self {
-            message: error.to_string(),
-            is_transient: true,
-        }
-    }
-}
-
 impl CredentialSource {
     pub fn new(remote: &Remote, options: &Options) -> Result<Self, BridgeFileError> {
         let is_authorization = |name: &String| AUTHORIZATION == name.as_str();
@@ -113,37 +83,107 @@ impl CredentialSource {
             }
             Some(Auth::Basic(_)) | None => None,
         };
+        let stored = match &remote.stored_credential {
+            Some(name) => {
+                Some(SharedSignIn::new(name, remote, &Store::from_environment())?.credential())
+            }
+            None => None,
+        };
         let source = Self {
             remote: remote.clone(),
             oauth,
+            stored,
             secrets,
         };
         source.read()?;
         Ok(source)
     }
 
+    pub fn for_user(&self, credential: StoredCredential) -> Self {
+        assert!(
+            !self.remote.has_authorization() && self.stored.is_none(),
+            "a personal tool is served without its shared credential"
+        );
+        Self {
+            remote: self.remote.clone(),
+            oauth: None,
+            stored: Some(credential),
+            secrets: Secrets::default(),
+        }
+    }
+
     pub async fn current(&self) -> Result<Credentials, CredentialsError> {
         let mut credentials = self.read()?;
         if let Some((server, tokens)) = &self.oauth {
             let token = tokens.access_token(&server.client()).await;
-            let token = token.map_err(|error| CredentialsError {
-                message: error.to_string(),
-                is_transient: error.is_transient,
-            })?;
+            let token = token.map_err(|it| Cause::transient_if(it.is_transient).error(it))?;
             let bearer = format!("Bearer {token}");
             self.insert(&mut credentials, AUTHORIZATION.as_str(), &bearer)?;
         }
+        if let Some(stored) = &self.stored {
+            let secret = stored.secret(&self.secrets).await;
+            self.add_stored(&mut credentials, secret.map_err(|it| self.with_remedy(it))?)?;
+        }
         Ok(credentials)
+    }
+
+    pub fn rejection(&self) -> Option<CredentialsError> {
+        let error = Cause::Expired.error("the server rejected the account's credential");
+        self.stored.is_some().then(|| self.with_remedy(error))
+    }
+
+    /// The user of a call cannot renew a shared sign-in, so its expiry must not make the call wait for them.
+    fn with_remedy(&self, error: CredentialsError) -> CredentialsError {
+        match &self.remote.stored_credential {
+            Some(name) if error.cause == Cause::Expired => Cause::Permanent.error(format!(
+                "{error}: run `controlplane check --sign-in {name}`, or repeat `skill import` with `--sign-in`"
+            )),
+            Some(_) | None => error,
+        }
+    }
+
+    fn add_stored(
+        &self,
+        credentials: &mut Credentials,
+        secret: String,
+    ) -> Result<(), BridgeFileError> {
+        match (&self.remote.stored_credential, &self.remote.personal) {
+            (None, Personal::Query { query }) => {
+                credentials.query.push((query.clone(), secret));
+                Ok(())
+            }
+            (None, Personal::Header { header, prefix }) => {
+                let default = if AUTHORIZATION == header.as_str() {
+                    "Bearer "
+                } else {
+                    ""
+                };
+                let prefix = prefix.as_deref().unwrap_or(default);
+                // Users may paste their key with its prefix.
+                let key = secret.strip_prefix(prefix).unwrap_or(&secret);
+                self.secrets.register(key);
+                self.insert(credentials, header, &format!("{prefix}{key}"))
+            }
+            _ => self.insert(
+                credentials,
+                AUTHORIZATION.as_str(),
+                &format!("Bearer {secret}"),
+            ),
+        }
     }
 
     /// Invalidates a rejected OAuth token. Nothing else is cached, because files are read for every request.
     pub fn invalidate(&self, credentials: &Credentials) {
         let header = credentials.headers.get(AUTHORIZATION);
         let token = header.and_then(|it| it.to_str().ok()?.strip_prefix("Bearer "));
-        if let Some((_, tokens)) = &self.oauth
-            && let Some(token) = token
-        {
+        let Some(token) = token else {
+            return;
+        };
+        if let Some((_, tokens)) = &self.oauth {
             tokens.invalidate(token);
+        }
+        if let Some(stored) = &self.stored {
+            stored.invalidate(token);
         }
     }
 

@@ -25,6 +25,7 @@ use axum::{
     response::IntoResponse as _,
 };
 use bridge::{
+    accounts::Account,
     file::{HttpApi, Tools},
     http::{
         Api,
@@ -92,7 +93,9 @@ impl Attached {
             "deadline": "2100-01-01T00:00:00Z", "inputs": inputs,
         });
         let call = serde_json::from_value(call).unwrap();
-        self.api.call(&call, Duration::from_mins(1)).await
+        self.api
+            .call(&call, Duration::from_mins(1), &Account::Shared)
+            .await
     }
 
     /// Checks that the bridge rejects inputs that the schema of `run` accepts.

@@ -8,6 +8,7 @@ use std::{
 use bridge::{
     file::{BridgeFile, BridgeFileError, Tools},
     serving::Bridge,
+    store::Store,
 };
 use client::{context::NatsTls, failure::Failure};
 use contracts::ids::WorkspaceId;
@@ -129,6 +130,7 @@ async fn serve(files: Vec<BridgeFile>, settings: &ConnectionSettings) -> Result<
     let bridge =
         Bridge::new(files).map_err(|error: BridgeFileError| Failure::Usage(error.to_string()))?;
     logging::start(LOG_FILTER, LogFormat::Text);
+    tokio::spawn(rotate_credentials());
     let stop = Stop::on_signals()?;
     let ConnectionSettings {
         url,
@@ -147,6 +149,16 @@ async fn serve(files: Vec<BridgeFile>, settings: &ConnectionSettings) -> Result<
         .serve(&worker, workspace.as_str(), &stop.graceful_token())
         .await;
     served.map_err(|error| Failure::Other(anyhow::Error::new(error)))
+}
+
+async fn rotate_credentials() {
+    match Store::from_environment().rotate().await {
+        Ok(None) => {}
+        Ok(Some(files)) => {
+            tracing::info!(files, "the credential store now needs only its first key");
+        }
+        Err(error) => tracing::warn!(%error, "cannot check the keys of the credential store"),
+    }
 }
 
 impl ConnectionArgs {

@@ -18,7 +18,7 @@ use std::{
 };
 
 use anyhow::Context as _;
-use bridge::file::{BridgeFile, McpServer, Remote, Setting, Tools};
+use bridge::file::{BridgeFile, Remote, Setting};
 use client::{
     api::{Api, ApiTransport},
     failure::Failure,
@@ -307,11 +307,5 @@ impl<'a> Connections<'a> {
 
 /// Returns the server of a connection. All of its skills have the same one.
 fn remote(file: &BridgeFile) -> Option<&Remote> {
-    match &file.skills.first()?.tools {
-        Tools::Http(api) => Some(&api.server),
-        Tools::Mcp(tools) => match &tools.server {
-            McpServer::Http(remote) => Some(remote),
-            McpServer::Process(_) => None,
-        },
-    }
+    file.skills.first()?.tools.remote()
 }

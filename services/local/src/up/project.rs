@@ -1,6 +1,6 @@
 //! Applies the project file at the start and after each edit.
 //!
-//! * [`pinning`]: lists the tools of new servers
+//! * [`pinning`]: lists the tools of new servers; [`sign_in`]: signs in to those that require it
 //! * [`prepared`]: everything that an edit needs, checked before anything changes
 //! * `confirmation`: asks a person before an edit loosens anything; `answer`: reads their answer in the terminal
 //! * `host`: the local key and tokens
@@ -11,6 +11,7 @@ mod confirmation;
 mod host;
 pub mod pinning;
 pub mod prepared;
+pub mod sign_in;
 pub mod status;
 mod watch;
 
@@ -260,7 +261,12 @@ impl<'a> Reloader<'a> {
                 .await?;
             consent = Consent::Given;
             is_listed = true;
-            let pinned = pinning::pin(&mut project, pinning::Which::Unpinned, self.screen).await;
+            // A sign-in can take minutes, and must not delay the next edit.
+            let edits = self.watch.without_lock();
+            let pinned = tokio::select! {
+                pinned = pinning::pin(&mut project, pinning::Which::Unpinned, self.screen) => pinned,
+                () = edits.changed() => return Err(Interruption::Superseded),
+            };
             self.watch.mark_lock_seen();
             pinned?;
             workspace = self.workspace().await?;
@@ -327,7 +333,8 @@ impl<'a> Reloader<'a> {
         workspace: &Workspace,
         prepared: &Prepared,
     ) -> Result<(), Failure> {
-        for warning in &prepared.plan.warnings {
+        let sign_ins = pinning::sign_in_warnings(project).await;
+        for warning in prepared.plan.warnings.iter().chain(&sign_ins) {
             self.screen.note("warning", warning);
         }
         if self.notifier == super::Notifier::Absent && !project.file.notifications.is_empty() {

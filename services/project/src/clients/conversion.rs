@@ -29,9 +29,6 @@ impl Converter<'_> {
         if server.get("disabled").is_some_and(|it| it == true) {
             return Err("it is disabled".to_owned());
         }
-        if text("type") == Some("sse") {
-            return Err("it uses the older SSE transport".to_owned());
-        }
         if text("envFile").is_some() {
             return Err("it has an `envFile`: list its variables under `env`".to_owned());
         }

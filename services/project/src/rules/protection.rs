@@ -1,8 +1,12 @@
 //! The policies that every project has, whatever its rules. They keep an agent from granting itself more through a tool
 //! that can reach the project's files.
 
-use std::{collections::BTreeSet, path::Path};
+use std::{
+    collections::BTreeSet,
+    path::{Path, PathBuf},
+};
 
+use bridge::store::{self, Store};
 use contracts::{manifest::Effect, visible::ValueType};
 use rules::{
     arguments::{Argument, field_names},
@@ -16,8 +20,13 @@ use crate::{
     loaded::{Project, lock_path},
 };
 
-/// The directories that contain tokens and secrets.
-const SECRET_DIRECTORIES: [&str; 2] = [".control-plane", PRIVATE_DIRECTORY];
+/// The directories and files that contain tokens and secrets.
+const SECRET_NAMES: [&str; 4] = [
+    ".control-plane",
+    PRIVATE_DIRECTORY,
+    store::DIRECTORY_NAME,
+    store::KEY_FILE_NAME,
+];
 
 /// The files in which an agent could connect its client to a server directly.
 const CLIENT_FILES: [&str; 4] = [
@@ -43,6 +52,7 @@ impl Protections<'_, '_> {
         let root = &self.project.root;
         let mut writes = BTreeSet::new();
         let mut reads = BTreeSet::new();
+        let credentials = self.reachable_credentials();
         for skill in self
             .compiler
             .context
@@ -50,18 +60,16 @@ impl Protections<'_, '_> {
             .iter()
             .filter(|it| it.paths.is_local)
         {
-            let reaches_project = skill
-                .paths
-                .directories
-                .iter()
-                .any(|it| root.starts_with(it));
+            let reaches_secrets = skill.paths.directories.iter().any(|directory| {
+                root.starts_with(directory) || credentials.iter().any(|it| overlap(it, directory))
+            });
             let base = match self.compiler.context.location {
                 Location::Local => skill.paths.base.as_ref().unwrap_or(root).as_path(),
                 Location::Remote => Path::new("/"),
             };
             for action in &skill.actions {
                 let (label, inputs) = match action.tool.effect {
-                    Effect::Read if reaches_project => ("read", &mut reads),
+                    Effect::Read if reaches_secrets => ("read", &mut reads),
                     Effect::Read => continue,
                     Effect::Write | Effect::External | Effect::Money | Effect::Irreversible => {
                         ("written", &mut writes)
@@ -84,7 +92,7 @@ impl Protections<'_, '_> {
             }
         }
         for input in writes {
-            let test = self.protected_paths(&format!("context.inputs.{input}"));
+            let test = self.protected_paths(&format!("context.inputs.{input}"), &credentials);
             self.add_high_risk(
                 &input,
                 &test,
@@ -92,13 +100,14 @@ impl Protections<'_, '_> {
             );
         }
         for input in reads {
-            let test = format!(
-                "context.inputs.{input}.parts.containsAny({})",
-                set(SECRET_DIRECTORIES)
-            );
+            let value = format!("context.inputs.{input}");
+            let mut tests = vec![format!("{value}.parts.containsAny({})", set(SECRET_NAMES))];
+            if self.compiler.context.location == Location::Local {
+                tests.extend(is_within(&value, credentials.iter().cloned()));
+            }
             self.add_high_risk(
                 &input,
-                &test,
+                &any(tests),
                 "the call could read the control plane's tokens",
             );
         }
@@ -107,7 +116,28 @@ impl Protections<'_, '_> {
         }
     }
 
-    fn protected_paths(&self, value: &str) -> String {
+    /// Returns the paths of the credential store and its key that are in a tool's directories, with and without symbolic links.
+    fn reachable_credentials(&self) -> BTreeSet<PathBuf> {
+        let skills = &self.compiler.context.skills;
+        let mut paths = BTreeSet::new();
+        for path in Store::from_environment().paths() {
+            // The store may not exist yet.
+            let resolve =
+                |it: &Path| Some(it.canonicalize().ok()?.join(path.strip_prefix(it).ok()?));
+            let resolved = path
+                .ancestors()
+                .find_map(resolve)
+                .map(|it| it.components().collect::<PathBuf>());
+            let spellings: Vec<_> = resolved.into_iter().chain([path]).collect();
+            let mut directories = skills.iter().flat_map(|it| &it.paths.directories);
+            if directories.any(|directory| spellings.iter().any(|it| overlap(it, directory))) {
+                paths.extend(spellings);
+            }
+        }
+        paths
+    }
+
+    fn protected_paths(&self, value: &str, credentials: &BTreeSet<PathBuf>) -> String {
         let project = self.project;
         let own = [project.source.path.clone(), lock_path(&project.source.path)];
         let own = own
@@ -115,7 +145,7 @@ impl Protections<'_, '_> {
             .filter_map(|it| Some(it.file_name()?.to_str()?.to_lowercase()));
         let usual = [crate::FILE_NAME, crate::LOCK_NAME]
             .into_iter()
-            .chain(SECRET_DIRECTORIES)
+            .chain(SECRET_NAMES)
             .chain(CLIENT_FILES);
         let names: BTreeSet<_> = own.chain(usual.map(str::to_owned)).collect();
         let mut tests = vec![format!("{value}.parts.containsAny({})", set(names))];
@@ -125,16 +155,17 @@ impl Protections<'_, '_> {
         let tools = project.file.tools.values();
         let referenced = tools.flat_map(|it| [&it.functions, &it.openapi, &it.imported]);
         let referenced = referenced.chain([&project.file.cedar]).flatten();
-        let referenced: Vec<_> = referenced
-            .filter_map(|it| {
-                policy::overlay::path::normalize(project.root.join(it).to_str()?, None).ok()
-            })
-            .collect();
-        if !referenced.is_empty() {
-            tests.push(format!("{value}.within.containsAny({})", set(referenced)));
-        }
+        let referenced = referenced.map(|it| project.root.join(it));
+        tests.extend(is_within(
+            value,
+            referenced.chain(credentials.iter().cloned()),
+        ));
         let is_move = any(DIRECTORY_VERBS.map(|it| format!("resource.name like \"*{it}*\"")));
-        let ancestors = set(project.root.ancestors().map(Path::to_string_lossy));
+        let ancestors = credentials
+            .iter()
+            .chain([&project.root])
+            .flat_map(|it| it.ancestors());
+        let ancestors = set(ancestors.map(Path::to_string_lossy));
         tests.push(format!("({is_move} && {ancestors}.contains({value}.text))"));
         any(tests)
     }
@@ -172,4 +203,16 @@ impl Protections<'_, '_> {
         };
         self.compiler.add(&policy, None);
     }
+}
+
+fn overlap(one: &Path, other: &Path) -> bool {
+    one.starts_with(other) || other.starts_with(one)
+}
+
+/// Returns the test whether `value` is in one of the paths, or `None` if there are none.
+fn is_within(value: &str, paths: impl Iterator<Item = PathBuf>) -> Option<String> {
+    let paths: Vec<_> = paths
+        .filter_map(|it| policy::overlay::path::normalize(it.to_str()?, None).ok())
+        .collect();
+    (!paths.is_empty()).then(|| format!("{value}.within.containsAny({})", set(paths)))
 }

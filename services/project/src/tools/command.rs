@@ -156,6 +156,7 @@ impl Entry<'_> {
             command,
             directory: Some(paths.base.unwrap_or_else(|| self.root.to_owned())),
             environment,
+            personal: self.tool.personal.clone(),
         })
     }
 }

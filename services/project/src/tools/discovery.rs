@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, path::PathBuf};
 
 use bridge::{
-    file::Tools,
+    file::{McpServer, Tools},
     http, mcp,
     proposal::{Access, DiscoveredActions, Size, SkillIdentity},
 };
@@ -20,7 +20,10 @@ use super::{Entry, START_TIMEOUT_MS, skills::identity};
 use crate::{lock::Pinned, source::Problem};
 
 /// Returns the entry's actions, and notes for the reviewer.
-pub(crate) async fn discover(entry: Entry<'_>) -> Result<(Pinned, Vec<String>), Problem> {
+pub(crate) async fn discover(
+    entry: Entry<'_>,
+    is_signed_in: bool,
+) -> Result<(Pinned, Vec<String>), Problem> {
     let mut notes = Vec::new();
     let mut found = if let Some(document) = &entry.tool.openapi {
         // The importer omits the parameters that a credential supplies. It needs only their names.
@@ -35,6 +38,7 @@ pub(crate) async fn discover(entry: Entry<'_>) -> Result<(Pinned, Vec<String>), 
             access: Access {
                 headers: names(&entry.tool.headers),
                 query: names(&entry.tool.query),
+                personal: entry.tool.personal.clone(),
                 allow_private: true,
                 ..Access::default()
             },
@@ -51,7 +55,11 @@ pub(crate) async fn discover(entry: Entry<'_>) -> Result<(Pinned, Vec<String>), 
             start_ms: Some(START_TIMEOUT_MS),
             call_ms: None,
         };
-        let imported = mcp::import::discover(entry.mcp_server()?, timeouts).await;
+        let mut server = entry.mcp_server()?;
+        if let McpServer::Http(remote) = &mut server {
+            remote.stored_credential = is_signed_in.then(|| entry.name.to_string());
+        }
+        let imported = mcp::import::discover_as(server, timeouts, entry.mcp_client()).await;
         imported
             .map_err(|error| entry.problem("", error))?
             .discovered
@@ -78,6 +86,10 @@ impl Entry<'_> {
     pub(crate) fn to_pinned(self, found: DiscoveredActions) -> Pinned {
         let mut pinned = Pinned {
             source: self.source_digest(),
+            signs_in: found
+                .tools
+                .remote()
+                .is_some_and(|it| it.stored_credential.is_some()),
             description: found.description,
             actions: found.actions,
             mcp: BTreeMap::new(),

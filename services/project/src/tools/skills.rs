@@ -123,6 +123,7 @@ impl Entry<'_> {
         };
         let server = Remote {
             url: pinned.url.unwrap_or_default(),
+            personal: self.tool.personal.clone(),
             ..Remote::default()
         };
         let tools = if self.tool.openapi.is_some() {
@@ -135,6 +136,7 @@ impl Entry<'_> {
             Tools::Mcp(McpTools {
                 server: McpServer::Http(server),
                 start_timeout_ms: Some(START_TIMEOUT_MS),
+                client: self.mcp_client(),
                 actions: pinned.mcp,
             })
         };
@@ -177,10 +179,15 @@ impl Entry<'_> {
         if let Some(imported) = &self.tool.imported {
             file.resolve_paths(&self.root.join(imported).with_file_name(""));
         } else {
+            let tool = self.for_calls();
+            let entry = Entry {
+                tool: &tool,
+                ..*self
+            };
             for skill in &mut file.skills {
                 match &mut skill.tools {
-                    Tools::Mcp(tools) => tools.server = self.mcp_server()?,
-                    Tools::Http(api) => api.server = self.remote(Some(&api.server.url))?,
+                    Tools::Mcp(tools) => tools.server = entry.mcp_server()?,
+                    Tools::Http(api) => api.server = entry.remote(Some(&api.server.url))?,
                 }
             }
         }

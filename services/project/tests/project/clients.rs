@@ -10,9 +10,9 @@ const VS_CODE: &str = r#"{
   "inputs": [{ "type": "promptString", "id": "api-key", "password": true }],
   "servers": {
     "Files": { "type": "stdio", "command": "npx", "args": ["-y", "files", "${workspaceFolder}/my data"] },
-    "search": { "type": "http", "url": "https://example.com/mcp", "headers": { "Authorization": "Bearer ${input:api-key}" } },
-    /* Not supported. */
-    "old": { "type": "sse", "url": "https://example.com/sse" },
+    "search": { "type": "sse", "url": "https://example.com/mcp", "headers": { "Authorization": "Bearer ${input:api-key}" } },
+    /* Not in use. */
+    "old": { "disabled": true, "url": "https://example.com/sse" },
     "tracker": { "command": "tracker", "args": ["--token", "0123456789abcdef"], "env": { "REGION": "${env:REGION}", "PORT": 80 } },
   }
 }
@@ -57,8 +57,8 @@ fn comments_variables_and_secrets_are_converted() {
           // Asked for at the first start.
           "inputs": [{ "type": "promptString", "id": "api-key", "password": true }],
           "servers": {
-            /* Not supported. */
-            "old": { "type": "sse", "url": "https://example.com/sse" },
+            /* Not in use. */
+            "old": { "disabled": true, "url": "https://example.com/sse" },
             "control-plane": {
               "command": "controlplane",
               "args": ["--context", "${workspaceFolder}/.control-plane/context.json", "mcp"],

@@ -6,7 +6,7 @@ use std::{
     sync::{Arc, Mutex, MutexGuard, PoisonError},
 };
 
-use aho_corasick::AhoCorasick;
+use aho_corasick::{AhoCorasick, AhoCorasickKind};
 use serde_json::Value;
 
 use crate::secret::{SecretError, Setting};
@@ -20,6 +20,10 @@ const SECRET_BYTES_MIN: usize = 6;
 /// The maximum number of secrets tracked. The least recently used is evicted first, which is typically a token that
 /// was replaced long ago.
 const SECRETS_MAX: usize = 64;
+
+/// The total length of the patterns up to which the fastest automaton is used. It needs about 500 bytes of memory for
+/// each byte of a pattern, which is too much for the long tokens of many users.
+const FAST_PATTERN_BYTES_MAX: usize = 512;
 
 /// The secrets that were sent to a server. Clones share the same set.
 #[derive(Clone, Default)]
@@ -97,7 +101,9 @@ impl Secrets {
         }
         let build = || {
             let patterns: BTreeSet<_> = secrets.iter().flat_map(|it| encodings::of(it)).collect();
-            Searcher(AhoCorasick::new(patterns).ok())
+            let bytes = patterns.iter().fold(0, |sum, it| sum + it.len());
+            let kind = (bytes > FAST_PATTERN_BYTES_MAX).then_some(AhoCorasickKind::ContiguousNFA);
+            Searcher(AhoCorasick::builder().kind(kind).build(patterns).ok())
         };
         Some(searcher.get_or_insert_with(build).clone())
     }

@@ -1,6 +1,6 @@
 //! OAuth 2.0 access tokens, obtained with the client credentials grant or a refresh token (RFC 6749).
 //!
-//! Interactive authorization is not supported. The operator must obtain the first refresh token.
+//! The operator supplies the first refresh token. Sign-in with a browser is in the crate `bridge`.
 
 mod endpoint;
 mod refresh;
@@ -173,7 +173,7 @@ impl Cache {
         let still_valid = self.token.as_mut().filter(|it| is_unexpired(it.expires_at));
         let result = match (issued, still_valid) {
             (Ok(IssuedToken { token, lifetime }), _) => {
-                let renew_after = lifetime.map(|it| it.saturating_sub(RENEWAL_MARGIN).max(it / 2));
+                let renew_after = lifetime.map(renewal_delay);
                 self.token = Some(CachedToken {
                     value: token.clone(),
                     renew_at: renew_after.and_then(|it| started.checked_add(it)),
@@ -196,6 +196,11 @@ impl Cache {
         self.last = Some(result.clone());
         result
     }
+}
+
+/// Returns how long a token with this lifetime is used before it is renewed.
+pub fn renewal_delay(lifetime: Duration) -> Duration {
+    lifetime.saturating_sub(RENEWAL_MARGIN).max(lifetime / 2)
 }
 
 fn is_unexpired(deadline: Option<Instant>) -> bool {

@@ -83,7 +83,8 @@ impl Proxies {
     }
 }
 
-fn is_loopback(url: &Url) -> bool {
+/// Returns whether a URL refers to this machine.
+pub fn is_loopback(url: &Url) -> bool {
     let host = url.host_str().unwrap_or_default();
     let is_local = |it: std::net::IpAddr| it.to_canonical().is_loopback() || it.is_unspecified();
     host == "localhost"

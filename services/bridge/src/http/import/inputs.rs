@@ -73,6 +73,7 @@ pub fn describe<'a>(
             "path" => builder.parameter(name, Place::Path, parameter)?,
             "body" => builder.swagger_body(parameter)?,
             _ if omitted.iter().any(|it| it == name) => {}
+            "query" | "header" if server.personal.key_name().is_some_and(is_named) => {}
             "query" if server.query.contains_key(name) => {}
             "query" => builder.parameter(name, Place::Query, parameter)?,
             "header" if is_named("idempotency-key") => {

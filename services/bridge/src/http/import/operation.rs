@@ -15,6 +15,9 @@ const METHODS: [&str; 8] = [
 const PREFIX_CHARS: usize = 55;
 const DIGEST_CHARS: usize = 8;
 
+/// Actions may have longer names, but existing policies refer to the shortened ones.
+const NAME_CHARS_MAX: usize = 64;
+
 pub struct Operation<'a> {
     /// The `operationId`, or a name derived from the method and path.
     pub id: String,
@@ -75,7 +78,8 @@ pub fn list(root: Node<'_>) -> (Vec<Operation<'_>>, Vec<SkippedTool>) {
 pub fn assign_names(operations: &[Operation<'_>]) -> Vec<Option<ActionName>> {
     let mut taken = HashSet::new();
     let name = |operation: &Operation<'_>| {
-        let plain = action_name(&operation.id).filter(|name| taken.insert(name.clone()));
+        let plain = action_name(&operation.id).filter(|name| name.as_str().len() <= NAME_CHARS_MAX);
+        let plain = plain.filter(|name| taken.insert(name.clone()));
         plain.or_else(|| {
             let start = truncate::chars(&operation.id, PREFIX_CHARS);
             let digest = Digest::of(operation.route().as_bytes()).to_string();

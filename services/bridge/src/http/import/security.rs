@@ -77,7 +77,13 @@ fn scheme(node: Node<'_>, scopes: &BTreeSet<&str>, url: &str) -> Scheme {
             let flows = ["clientCredentials", "authorizationCode", "password"];
             let flows = flows.iter().filter_map(|it| node.get("flows")?.get(it));
             let token_url = flows.chain([node]).find_map(|it| it.text("tokenUrl"));
+            let code_flow = node
+                .get("flows")
+                .and_then(|it| it.get("authorizationCode"))
+                .unwrap_or(node);
+            let endpoint = |name: &str| Some(servers::resolve_url(url, code_flow.text(name)?));
             Scheme::OAuth {
+                sign_in_urls: endpoint("authorizationUrl").zip(endpoint("tokenUrl")),
                 token_url: token_url.map(|it| servers::resolve_url(url, it)),
                 scopes: scopes.iter().map(|scope| (*scope).to_owned()).collect(),
             }

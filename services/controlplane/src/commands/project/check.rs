@@ -1,6 +1,7 @@
 //! `check`: shows what happens to the calls of each tool, and fails on a rule that cannot work.
 
 use client::failure::Failure;
+use contracts::ids::SkillKey;
 use local::up::project::{
     new_workspace,
     pinning::{self, Which, pin},
@@ -29,6 +30,9 @@ pub struct Args {
     /// Start no server, and fail if the lock file is out of date
     #[arg(long, conflicts_with = "update")]
     locked: bool,
+    /// Sign in to this tool again
+    #[arg(long, value_name = "TOOL", conflicts_with = "locked")]
+    sign_in: Option<SkillKey>,
 }
 
 pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
@@ -36,6 +40,9 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
     let notes = screen.with_notes_to_stderr();
     let file = &args.project.file;
     let mut project = Project::load(file)?;
+    if let Some(name) = &args.sign_in {
+        Box::pin(pinning::sign_in_again(&mut project, name, notes)).await?;
+    }
     if !args.locked {
         pin(
             &mut project,
@@ -69,6 +76,9 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
     }
     prepared::destinations(&project, false, Checked::Fields)?;
     let mut warnings = plan.warnings.clone();
+    if !args.locked {
+        warnings.extend(pinning::sign_in_warnings(&project).await);
+    }
     // Rules can be checked on a machine that lacks the secrets.
     let local = [
         prepared::servers(&project, &plan).err(),

@@ -5,14 +5,16 @@ mod files;
 mod installation;
 mod proposal;
 mod report;
+mod sign_in;
 
 use std::path::{Path, PathBuf};
 
 use bridge::{
-    file::{McpServer, McpTools, Process, SecretVariable, Setting, Tools},
+    file::{McpClient, McpServer, McpTools, Process, SecretVariable, Sessions, Setting, Tools},
     http::{self, import::ImportedApi},
     mcp,
     proposal::{Note, SkillIdentity, derive_key, keep_names, revise},
+    sign_in::{ServerKind, shared},
 };
 use client::failure::Failure;
 use contracts::ids::{SkillKey, SkillVersion};
@@ -21,7 +23,7 @@ use project::tools::discovery::skip_uninstallable;
 use skills::review;
 use terminal::session::GlobalArgs;
 
-use self::{credentials::parse_assignment, files::Files, report::Report};
+use self::{credentials::parse_assignment, files::Files, report::Report, sign_in::Context};
 use crate::output::policy_references;
 
 #[derive(Debug, clap::Subcommand)]
@@ -46,7 +48,7 @@ pub enum Command {
 
 #[derive(Debug, clap::Args)]
 pub struct CommonArgs {
-    /// Skill key [default: derived from the name of the server or document]
+    /// Skill key [default: from the source's name]
     #[arg(long, value_name = "KEY")]
     key: Option<SkillKey>,
     /// Skill version [default: the source's version or 1.0.0, incremented if it differs from an earlier import]
@@ -55,7 +57,7 @@ pub struct CommonArgs {
     /// The publisher that signs the skill
     #[arg(long, default_value = DEVELOPMENT)]
     publisher: String,
-    /// Output directory; edits to the files of an earlier import are preserved [default: .]
+    /// Output directory; earlier edits are preserved [default: .]
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
     /// Sign the skill with the context's key and install it
@@ -65,13 +67,12 @@ pub struct CommonArgs {
     credentials: credentials::Args,
 }
 
-#[derive(Debug, clap::Args)]
+#[derive(Debug, Clone, clap::Args)]
 pub struct Mcp {
-    /// Pass a secret from the bridge's environment to the server's process, and redact its value in results; may be
-    /// repeated
+    /// Pass this secret variable to the server, and redact it in results; may be repeated
     #[arg(long, value_name = "NAME", value_parser = parse_variable_name)]
     env: Vec<String>,
-    /// Set a nonsecret environment variable for the server's process, stored in the bridge file; may be repeated
+    /// Store a nonsecret variable for the server; may be repeated
     #[arg(long, value_name = "NAME=VALUE", value_parser = parse_assignment)]
     set_env: Vec<(String, String)>,
     /// How long the server may take to start and list its tools [default: 30]
@@ -80,7 +81,13 @@ pub struct Mcp {
     /// How long a tool call may take, up to 900
     #[arg(long, value_name = "SECONDS", value_parser = parse_timeout)]
     call_timeout: Option<u64>,
-    /// The server's URL, or the command that starts it, with its arguments
+    /// Whether callers get `separate` (default) or `shared` sessions
+    #[arg(long, value_name = "MODE", value_parser = parse_sessions)]
+    sessions: Option<Sessions>,
+    /// Let the server prompt the agent's model
+    #[arg(long)]
+    sampling: bool,
+    /// The server's URL or command
     #[arg(
         required = true,
         value_name = "URL|COMMAND",
@@ -90,7 +97,7 @@ pub struct Mcp {
     server: Vec<String>,
 }
 
-#[derive(Debug, clap::Args)]
+#[derive(Debug, Clone, clap::Args)]
 pub struct OpenApi {
     /// The document, in JSON or YAML
     document: PathBuf,
@@ -114,24 +121,24 @@ pub struct OpenApi {
     ref_root: Option<PathBuf>,
 }
 
+enum Source {
+    Mcp(Box<Mcp>),
+    OpenApi(Box<OpenApi>),
+}
+
 pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
-    let (common, described) = match command {
+    let (common, source) = match command {
         Command::Proposal(args) => return proposal::run(args, global).await,
-        Command::Mcp { common, source } => {
-            let described = describe_mcp(&common, source).await?;
-            (common, described)
-        }
-        Command::Openapi { common, source } => {
-            let described = describe_openapi(&common, *source)?;
-            (common, described)
-        }
+        Command::Mcp { common, source } => (common, Source::Mcp(Box::new(source))),
+        Command::Openapi { common, source } => (common, Source::OpenApi(source)),
     };
+    let described = Box::pin(describe(&common, &source, global)).await?;
     let names = common.names(&described)?;
     let mut found = described.discovered;
     let mut notes = described.notes;
     skip_uninstallable(&mut found, &names)?;
     let files = Files {
-        directory: common.out.as_deref().unwrap_or(Path::new("")),
+        directory: common.directory(),
         key: &names.key,
     };
     let previous = files.read()?;
@@ -194,7 +201,89 @@ pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
     Ok(())
 }
 
-async fn describe_mcp(common: &CommonArgs, source: Mcp) -> Result<ImportedApi, Failure> {
+/// Lists the source's tools, starting from the account and client settings of the previous import.
+async fn describe(
+    common: &CommonArgs,
+    source: &Source,
+    global: &GlobalArgs,
+) -> Result<ImportedApi, Failure> {
+    let context = Context {
+        key: common.key.as_ref(),
+        previous: None,
+        directory: common.directory(),
+        is_requested: common.credentials.sign_in,
+        screen: global.screen().with_notes_to_stderr(),
+    };
+    if let Some(key) = &common.key {
+        let previous = common.previous_tools(key)?;
+        let previous = previous.as_ref();
+        return source
+            .describe(
+                common,
+                Context {
+                    previous,
+                    ..context
+                },
+            )
+            .await;
+    }
+    // The source's name determines where the previous import is.
+    let described = source.describe(common, context).await?;
+    let previous = common.previous_tools(&common.names(&described)?.key)?;
+    let has_own_settings = |it: &Tools| {
+        it.is_personal()
+            || it
+                .remote()
+                .is_some_and(|it| it.sign_in.is_some() || it.stored_credential.is_some())
+            || mcp_client(Some(it)) != McpClient::for_new_import()
+    };
+    let Some(previous) = previous.filter(has_own_settings) else {
+        return Ok(described);
+    };
+    let stored = |it: &Tools| it.remote()?.stored_credential.clone();
+    let context = Context {
+        previous: Some(&previous),
+        is_requested: context.is_requested
+            && stored(&previous) != stored(&described.discovered.tools),
+        ..context
+    };
+    source.describe(common, context).await
+}
+
+impl Source {
+    async fn describe(
+        &self,
+        common: &CommonArgs,
+        context: Context<'_>,
+    ) -> Result<ImportedApi, Failure> {
+        match self {
+            Self::Mcp(source) => Box::pin(describe_mcp(common, Mcp::clone(source), context)).await,
+            Self::OpenApi(source) => {
+                let mut described =
+                    describe_openapi(common, OpenApi::clone(source), context.previous)?;
+                if let Tools::Http(api) = &mut described.discovered.tools {
+                    context
+                        .prepare(&mut api.server, ServerKind::HttpApi)
+                        .await?;
+                }
+                Ok(described)
+            }
+        }
+    }
+}
+
+fn mcp_client(previous: Option<&Tools>) -> McpClient {
+    match previous {
+        Some(Tools::Mcp(tools)) => tools.client,
+        Some(Tools::Http(_)) | None => McpClient::for_new_import(),
+    }
+}
+
+async fn describe_mcp(
+    common: &CommonArgs,
+    source: Mcp,
+    context: Context<'_>,
+) -> Result<ImportedApi, Failure> {
     let words = source.server;
     let mut notes: Vec<Note> = source
         .env
@@ -217,25 +306,52 @@ async fn describe_mcp(common: &CommonArgs, source: Mcp) -> Result<ImportedApi, F
             "`{option}` {problem}: see `--help`"
         )));
     }
-    let server = match words.as_slice() {
+    let access = common.credentials.access(&[], context.previous);
+    let mut server = match words.as_slice() {
         [url] if url.starts_with("https://") || url.starts_with("http://") => {
             notes.clear();
-            let configured = common.credentials.access(&[]).configure(url.clone(), &[]);
-            McpServer::Http(configured.map_err(Failure::Usage)?.server)
+            let mut remote = access
+                .configure(url.clone(), &[])
+                .map_err(Failure::Usage)?
+                .server;
+            context.prepare(&mut remote, ServerKind::Mcp).await?;
+            McpServer::Http(remote)
         }
-        _ => McpServer::Process(Process {
-            command: words,
-            directory: None,
-            environment: settings
-                .chain(source.env.into_iter().map(variable))
-                .collect(),
-        }),
+        _ if context.is_requested => {
+            return Err(Failure::Usage(
+                "`--sign-in` applies only to a URL: pass a command's secret with `--env`"
+                    .to_owned(),
+            ));
+        }
+        _ => {
+            let valid = access.personal.validate(true, None);
+            valid.map_err(|it| Failure::Usage(it.to_string()))?;
+            McpServer::Process(Process {
+                command: words,
+                directory: None,
+                environment: settings
+                    .chain(source.env.into_iter().map(variable))
+                    .collect(),
+                personal: access.personal,
+            })
+        }
     };
+    let mut client = mcp_client(context.previous);
+    client.sessions = source.sessions.unwrap_or(client.sessions);
+    client.sampling |= source.sampling;
     let timeouts = mcp::import::Timeouts {
         start_ms: source.start_timeout.map(|seconds| seconds * 1000),
         call_ms: source.call_timeout.map(|seconds| seconds * 1000),
     };
-    let offered = mcp::import::discover(server, timeouts).await;
+    let mut offered = mcp::import::discover_as(server.clone(), timeouts, client).await;
+    if let McpServer::Http(remote) = &mut server
+        && offered.is_err()
+        && remote.stored_credential.is_none()
+        && shared::is_required(remote).await
+    {
+        context.sign_in(remote, ServerKind::Mcp).await?;
+        offered = mcp::import::discover_as(server, timeouts, client).await;
+    }
     let mut offered = offered.map_err(|error| Failure::Unsuccessful(error.to_string()))?;
     notes.extend(set_working_directory(&mut offered.discovered.tools));
     Ok(ImportedApi {
@@ -286,6 +402,10 @@ fn parse_timeout(text: &str) -> Result<u64, contracts::duration::InvalidDuration
     contracts::duration::parse_seconds(text, 1..=compiler::draft::TIMEOUT_MS_MAX / 1000)
 }
 
+fn parse_sessions(text: &str) -> Result<Sessions, serde_json::Error> {
+    serde_json::from_value(text.into())
+}
+
 fn parse_variable_name(text: &str) -> Result<String, String> {
     if text.is_empty() || text.contains('=') {
         return Err(
@@ -296,14 +416,18 @@ fn parse_variable_name(text: &str) -> Result<String, String> {
     Ok(text.to_owned())
 }
 
-fn describe_openapi(common: &CommonArgs, source: OpenApi) -> Result<ImportedApi, Failure> {
+fn describe_openapi(
+    common: &CommonArgs,
+    source: OpenApi,
+    previous: Option<&Tools>,
+) -> Result<ImportedApi, Failure> {
     let options = http::import::Options {
         only: source.only,
         url: source.url,
         server_variables: source.server_variable.into_iter().collect(),
         omitted_parameters: source.omit_parameter,
         reference_root: source.ref_root,
-        access: common.credentials.access(&source.credential),
+        access: common.credentials.access(&source.credential, previous),
     };
     let document = source.document;
     http::import::read(&document, &options).map_err(|error| {
@@ -315,6 +439,17 @@ fn describe_openapi(common: &CommonArgs, source: OpenApi) -> Result<ImportedApi,
 }
 
 impl CommonArgs {
+    fn directory(&self) -> &Path {
+        self.out.as_deref().unwrap_or(Path::new(""))
+    }
+
+    fn previous_tools(&self, key: &SkillKey) -> Result<Option<Tools>, Failure> {
+        let directory = self.directory();
+        let bridge = Files { directory, key }.read_bridge()?;
+        let mut skills = bridge.into_iter().flat_map(|it| it.skills);
+        Ok(skills.find(|it| it.key == *key).map(|it| it.tools))
+    }
+
     fn names(&self, described: &ImportedApi) -> Result<SkillIdentity, Failure> {
         let key = match &self.key {
             Some(key) => key.clone(),

@@ -191,6 +191,23 @@ impl Connection {
         }))
     }
 
+    async fn list_mcp(&self, remote: &Remote) -> Result<DiscoveredActions, Problem> {
+        let server = McpServer::Http(remote.clone());
+        let error = match mcp::import::discover(server, mcp::import::Timeouts::default()).await {
+            Ok(imported) => return Ok(imported.discovered),
+            Err(error) => error,
+        };
+        if !bridge::sign_in::shared::is_required(remote).await {
+            return Err(invalid("url", error));
+        }
+        let message = format!(
+            "the server requires credentials. Enter a token or, to sign in with a browser, add `{}: {{ url: ADDRESS }}` \
+             under `tools` in `controlplane.yaml` and open the link that `controlplane up` prints",
+            self.name
+        );
+        Err(invalid("url", message))
+    }
+
     /// Returns the actions, and notes for the reviewer.
     async fn list(
         &self,
@@ -198,12 +215,7 @@ impl Connection {
         endpoint: &Endpoint,
     ) -> Result<(DiscoveredActions, Vec<String>), Problem> {
         let (field, document) = match (&self.document, &self.document_url) {
-            (None, None) => {
-                let server = McpServer::Http(server);
-                let imported = mcp::import::discover(server, mcp::import::Timeouts::default());
-                let imported = imported.await.map_err(|error| invalid("url", error))?;
-                return Ok((imported.discovered, Vec::new()));
-            }
+            (None, None) => return Ok((self.list_mcp(&server).await?, Vec::new())),
             (Some(text), None) => ("document", text.clone().into_bytes()),
             (None, Some(url)) => ("documentUrl", download(url, &server, endpoint).await?),
             (Some(_), Some(_)) => {

@@ -1,4 +1,4 @@
-//! Reads a yes or a no from the terminal, without blocking the supervision of the children.
+//! Reads an answer from the terminal, without blocking the supervision of the children.
 
 use std::{
     future::pending,
@@ -32,8 +32,19 @@ fn register() -> Option<AsyncFd<io::Stdin>> {
     unsafe { AsyncFd::register_with_interest(io::stdin(), Interest::READABLE) }.ok()
 }
 
-/// Never finishes without a terminal. Cancel-safe.
+/// Waits for a yes or a no. Cancel-safe.
 pub async fn read() -> bool {
+    loop {
+        match read_line().await.trim().to_lowercase().as_str() {
+            "y" | "yes" => return true,
+            "n" | "no" => return false,
+            _ => {}
+        }
+    }
+}
+
+/// Never finishes without a terminal. Cancel-safe.
+pub async fn read_line() -> String {
     let input = is_possible().then(register);
     while let Some(Some(input)) = &input
         && let Ok(mut readiness) = input.readable().await
@@ -47,11 +58,7 @@ pub async fn read() -> bool {
         if !matches!(io::stdin().read_line(&mut line), Ok(1..)) {
             break;
         }
-        match line.trim().to_lowercase().as_str() {
-            "y" | "yes" => return true,
-            "n" | "no" => return false,
-            _ => {}
-        }
+        return line;
     }
     pending().await
 }

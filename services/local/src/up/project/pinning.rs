@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
+use bridge::sign_in::shared;
 use client::failure::Failure;
 use contracts::ids::SkillKey;
 use project::{
@@ -11,6 +12,7 @@ use project::{
 };
 use terminal::screen::Screen;
 
+use super::sign_in::{Target, When};
 use crate::skill_project::{self, process::WorkerProcess};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -40,9 +42,7 @@ pub async fn pin(project: &mut Project, which: Which, screen: Screen) -> Result<
             describe_functions(&project.root.join(directory), screen).await?;
             continue;
         }
-        for note in Box::pin(project.pin(name)).await? {
-            screen.note("review", &note);
-        }
+        Box::pin(pin_server(project, name, When::IfNeeded, screen)).await?;
         is_written |= project.write_lock()?;
     }
     if is_written {
@@ -56,6 +56,118 @@ pub async fn pin(project: &mut Project, which: Which, screen: Screen) -> Result<
         );
     }
     Ok(())
+}
+
+/// Replaces the shared sign-in of a tool. Tools that are already pinned stay as they are.
+pub async fn sign_in_again(
+    project: &mut Project,
+    name: &SkillKey,
+    screen: Screen,
+) -> Result<(), Failure> {
+    let tool = project.file.tools.get(name);
+    if tool.is_none_or(|it| it.url.is_none() && it.openapi.is_none()) {
+        return Err(Failure::Usage(format!(
+            "the project has no tool `{name}` with `url` or `openapi`"
+        )));
+    }
+    if target(project, name)?.is_some_and(|it| !it.remote.may_sign_in()) {
+        return Err(Failure::Usage(format!(
+            "`{name}` already has a credential: remove it, or add `signIn: {{}}` to send both"
+        )));
+    }
+    if project.unpinned().any(|it| it.name == name) {
+        Box::pin(pin_server(project, name, When::Always, screen)).await?;
+    } else {
+        let target = target(project, name)?;
+        sign_in_if_wanted(target.as_ref(), When::Always, screen).await?;
+    }
+    if let Some(pinned) = project.lock.tools.get_mut(name) {
+        pinned.signs_in = true;
+    }
+    project.write_lock().map(drop)
+}
+
+/// Returns a warning for each tool whose shared sign-in has expired, or is missing on this machine.
+pub async fn sign_in_warnings(project: &Project) -> Vec<String> {
+    let mut warnings = Vec::new();
+    for name in project.file.tools.keys() {
+        // Invalid settings are reported with the project's other problems.
+        let target = target(project, name).ok().flatten();
+        let Some(target) = target
+            .filter(|it| it.remote.stored_credential.is_some() && it.remote.personal.is_off())
+        else {
+            continue;
+        };
+        match target.is_signed_in().await {
+            Ok(true) => {}
+            Ok(false) => warnings.push(format!("`{name}` cannot be called until you sign in: run `controlplane check --sign-in {name}`")),
+            Err(failure) => warnings.push(failure.to_string()),
+        }
+    }
+    warnings
+}
+
+async fn pin_server(
+    project: &mut Project,
+    name: &SkillKey,
+    when: When,
+    screen: Screen,
+) -> Result<(), Failure> {
+    let tool = project.file.tools.get(name);
+    let has_sign_in =
+        when == When::Always || tool.is_some_and(|it| it.sign_in.is_some() && it.personal.is_off());
+    let notes = if tool.is_some_and(|it| it.openapi.is_some()) {
+        // The document needs no credential, and may contain the address to sign in to.
+        let notes = Box::pin(project.pin(name, false)).await?;
+        if has_sign_in {
+            let target = target(project, name)?;
+            sign_in_if_wanted(target.as_ref(), when, screen).await?;
+        }
+        notes
+    } else {
+        let target = target(project, name)?;
+        let is_signed_in = sign_in_if_wanted(target.as_ref(), when, screen).await?;
+        let mut notes = Box::pin(project.pin(name, is_signed_in)).await;
+        if let Some(target) = &target
+            && notes.is_err()
+            && !is_signed_in
+            && shared::is_required(&target.remote).await
+        {
+            target.sign_in(when, screen).await?;
+            notes = Box::pin(project.pin(name, true)).await;
+        }
+        notes?
+    };
+    for note in notes {
+        screen.note("review", &note);
+    }
+    Ok(())
+}
+
+/// Signs in if the user or the settings request it. Returns whether they do.
+async fn sign_in_if_wanted(
+    target: Option<&Target>,
+    when: When,
+    screen: Screen,
+) -> Result<bool, Failure> {
+    match target.filter(|it| when == When::Always || it.remote.stored_credential.is_some()) {
+        Some(target) => target.sign_in(when, screen).await.map(|()| true),
+        None => Ok(false),
+    }
+}
+
+fn target(project: &Project, name: &SkillKey) -> Result<Option<Target>, Failure> {
+    let Some(entry) = project.entries().find(|it| it.name == name) else {
+        return Ok(None);
+    };
+    let server = entry
+        .sign_in_server()
+        .map_err(|it| project.source.failure(&[it]))?;
+    Ok(server.map(|(remote, kind)| Target {
+        name: name.to_string(),
+        remote,
+        kind,
+    }))
 }
 
 /// Returns the function projects whose code has changed since their manifest was written.

@@ -55,6 +55,13 @@ impl Watch {
         }
     }
 
+    /// Returns a watch that ignores the lock file, which this process writes while it pins tools.
+    pub fn without_lock(&self) -> Self {
+        let mut watch = self.clone();
+        watch.seen.remove(&lock_path(&self.file));
+        watch
+    }
+
     pub fn has_changed(&self) -> bool {
         self.scan() != self.seen
     }

@@ -6,21 +6,27 @@ use std::{
 };
 
 use bridge::{
-    file::Tls,
+    file::{Personal, Tls, Tools},
     proposal::{Access, OAuthClient},
 };
 
 #[derive(Debug, clap::Args)]
 #[group(skip)]
 pub struct Args {
+    /// Sign in with a browser
+    #[arg(long, conflicts_with_all = ["token_file", "refresh_token_file"])]
+    pub sign_in: bool,
+    /// Use each user's account: `oauth` (default), `header:NAME`, `query:NAME`, `env:NAME` or `off`
+    #[arg(long, value_name = "KIND", num_args = 0..=1, require_equals = true, default_missing_value = "oauth", value_parser = parse_personal)]
+    personal: Option<Personal>,
     /// A file with the server's token or API key, sent as the document specifies [default: as a
     /// bearer token]
     #[arg(long, value_name = "FILE")]
     token_file: Option<PathBuf>,
-    /// Send the contents of a file as a header; may be repeated
+    /// Send a file's contents as a header; may be repeated
     #[arg(long, value_name = "NAME=FILE", value_parser = parse_assignment)]
     secret_header: Vec<(String, String)>,
-    /// Send the contents of a file as a query parameter; may be repeated
+    /// Send a file's contents as a query parameter; may be repeated
     #[arg(long, value_name = "NAME=FILE", value_parser = parse_assignment)]
     secret_query: Vec<(String, String)>,
     /// Obtain access tokens with this OAuth client
@@ -35,16 +41,16 @@ pub struct Args {
     /// The OAuth token endpoint [default: from the document]
     #[arg(long, value_name = "URL", requires = "client_id")]
     token_url: Option<String>,
-    /// An OAuth scope to request; may be repeated [default: the scopes that the operations require]
+    /// An OAuth scope to request; may be repeated [default: the required scopes]
     #[arg(long, value_name = "SCOPE", requires = "client_id")]
     scope: Vec<String>,
-    /// A PEM file with the CA that issued the server's certificate
+    /// The server's CA certificate (PEM)
     #[arg(long, value_name = "FILE")]
     server_ca_file: Option<PathBuf>,
-    /// A PEM file with a client certificate for the server
+    /// A client certificate (PEM)
     #[arg(long, value_name = "FILE", requires = "client_key_file")]
     client_cert_file: Option<PathBuf>,
-    /// A PEM file with the private key of that certificate
+    /// That certificate's private key (PEM)
     #[arg(long, value_name = "FILE", requires = "client_cert_file")]
     client_key_file: Option<PathBuf>,
     /// Allow a private address, such as 127.0.0.1
@@ -53,9 +59,17 @@ pub struct Args {
 }
 
 impl Args {
-    /// Returns the access settings, including the secrets for named security schemes.
-    pub fn access(&self, credentials: &[(String, String)]) -> Access {
+    /// Returns the access settings, including the secrets for named security schemes. A personal tool stays personal
+    /// unless the options change that.
+    pub fn access(&self, credentials: &[(String, String)], previous: Option<&Tools>) -> Access {
         let file = |file: &Option<PathBuf>| file.as_deref().map(absolute);
+        let personal = self.personal.as_ref().or(previous.map(Tools::personal));
+        let was_signed_in = previous
+            .and_then(Tools::remote)
+            .is_some_and(|it| it.stored_credential.is_some());
+        let has_other_grant = self.token_file.is_some()
+            || self.token_url.is_some()
+            || self.refresh_token_file.is_some();
         Access {
             token_file: file(&self.token_file),
             credentials: files(credentials),
@@ -68,6 +82,8 @@ impl Args {
                 token_url: self.token_url.clone(),
                 scopes: self.scope.clone(),
             }),
+            signs_in: self.sign_in || (was_signed_in && !has_other_grant),
+            personal: personal.cloned().unwrap_or_default(),
             tls: Tls {
                 ca_file: file(&self.server_ca_file),
                 certificate_file: file(&self.client_cert_file),
@@ -75,6 +91,22 @@ impl Args {
             },
             allow_private: self.private,
         }
+    }
+}
+
+fn parse_personal(text: &str) -> Result<Personal, String> {
+    let (kind, name) = text.split_once(':').unwrap_or((text, ""));
+    let name = name.to_owned();
+    match (kind, name.is_empty()) {
+        ("oauth", true) => Ok(Personal::SignIn(true)),
+        ("off", true) => Ok(Personal::SignIn(false)),
+        ("header", false) => Ok(Personal::Header {
+            header: name,
+            prefix: None,
+        }),
+        ("query", false) => Ok(Personal::Query { query: name }),
+        ("env", false) => Ok(Personal::Variable { env: name }),
+        _ => Err("expected `oauth`, `header:NAME`, `query:NAME`, `env:NAME` or `off`".to_owned()),
     }
 }
 

@@ -35,11 +35,15 @@ impl Files<'_> {
         self.directory.join(format!("{}.import.json", self.key))
     }
 
+    pub fn read_bridge(&self) -> Result<Option<BridgeFile>, Failure> {
+        read(&self.bridge(), &BridgeFile::schema())
+    }
+
     /// Reads the files of the previous import. An invalid file stops the import, because
     /// overwriting it would lose its edits.
     pub fn read(&self) -> Result<PreviousImport, Failure> {
         let mut previous = PreviousImport {
-            bridge: read(&self.bridge(), &BridgeFile::schema())?,
+            bridge: self.read_bridge()?,
             proposed: read(&self.proposed(), &json!({}))?,
             ..PreviousImport::default()
         };

@@ -1,0 +1,75 @@
+//! The keys of the credential store. The file is read on each use, so that a new key applies to all bridges at once.
+
+use std::{fs, io::ErrorKind, path::PathBuf};
+
+use auth::{seal::Seal, secret::Secret};
+use contracts::canonical::Digest;
+
+use super::{StoreError, create_parent, file_error, random, sync_parent, write_durably};
+
+#[derive(Clone)]
+pub struct KeyFile {
+    pub path: PathBuf,
+    /// Whether a missing file is created. A provided one is not, because its volume may only be unmounted.
+    is_automatic: bool,
+}
+
+impl KeyFile {
+    pub fn automatic(path: PathBuf) -> Self {
+        Self {
+            path,
+            is_automatic: true,
+        }
+    }
+
+    pub fn provided(path: PathBuf) -> Self {
+        Self {
+            path,
+            is_automatic: false,
+        }
+    }
+
+    pub fn read(&self) -> Result<Option<Seal>, StoreError> {
+        let keys = self.text()?.map(|it| Seal::parse(&Secret::new(&it)));
+        keys.transpose()
+            .map_err(|_| StoreError::Key(self.path.clone()))
+    }
+
+    pub fn read_or_create(&self) -> Result<Seal, StoreError> {
+        if let Some(keys) = self.read()? {
+            return Ok(keys);
+        }
+        self.create()?;
+        self.read()?
+            .ok_or_else(|| StoreError::Key(self.path.clone()))
+    }
+
+    pub fn has_several(&self) -> Result<bool, StoreError> {
+        let text = self.text()?.unwrap_or_default();
+        Ok(text.lines().filter(|it| !it.trim().is_empty()).count() > 1)
+    }
+
+    fn text(&self) -> Result<Option<String>, StoreError> {
+        match fs::read_to_string(&self.path) {
+            Err(error) if self.is_automatic && error.kind() == ErrorKind::NotFound => Ok(None),
+            text => text.map(Some).map_err(file_error(&self.path)),
+        }
+    }
+
+    /// Unlike a rename, a link never replaces the key that another process has just created.
+    fn create(&self) -> Result<(), StoreError> {
+        let key = format!("{}\n", Digest::from_bytes(random()?));
+        let temporary = self
+            .path
+            .with_extension(Digest::from_bytes(random()?).to_string());
+        let linked = create_parent(&self.path)
+            .and_then(|()| write_durably(&temporary, &key))
+            .and_then(|()| fs::hard_link(&temporary, &self.path));
+        let removed = fs::remove_file(&temporary);
+        let created = match linked {
+            Err(error) if error.kind() != ErrorKind::AlreadyExists => Err(error),
+            Ok(()) | Err(_) => removed.and_then(|()| sync_parent(&self.path)),
+        };
+        created.map_err(file_error(&self.path))
+    }
+}
