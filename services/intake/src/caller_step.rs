@@ -23,7 +23,7 @@ use contracts::{
 use domain::{
     execution::{
         Execution, ExecutionState,
-        intake::{self, CallProgress, ReportedFailure},
+        intake::{self, CallProgress, ReportedFailure, Resumption},
     },
     record::{self, explanation::explain_execution},
 };
@@ -34,8 +34,12 @@ use self::{
     submission::{CallRequest, step_id},
 };
 use crate::{
-    call::Call, error_response::IntoProblem, execution::commit_on_existing, history::History,
-    outcome::Reader, repeat,
+    call::Call,
+    error_response::IntoProblem,
+    execution::{commit_on_existing, status},
+    history::History,
+    outcome::Reader,
+    repeat,
 };
 
 pub(crate) async fn authorize(
@@ -50,7 +54,14 @@ pub(crate) async fn authorize(
                 |state: &_, _| intake::check_requester(state, call.actor()).map(|()| Vec::new());
             (id, commit_on_existing(call, id, check).await?)
         } else {
-            let submitted = repeat::submit(call, &request.submission, None, request.join).await?;
+            let submitted = repeat::submit(
+                call,
+                &request.submission,
+                None,
+                request.join,
+                request.resumed,
+            )
+            .await?;
             (submitted.output.execution_id, submitted.history)
         };
         let mut authorization = Authorization {
@@ -101,7 +112,7 @@ impl Authorization<'_> {
                 CallProgress::Started(_) if self.needs_another_confirmation()? => {
                     return self.decline().await;
                 }
-                CallProgress::Started(due) if !self.is_held().await? => {
+                CallProgress::Started(due) if self.request.claims && !self.is_held().await? => {
                     return self.allow(due).map(Some);
                 }
                 CallProgress::Started(_) | CallProgress::Withdrawn => {
@@ -112,6 +123,12 @@ impl Authorization<'_> {
                     let reason = "this token has already been used for the call: use a new one for each call";
                     return Ok(Some(self.response(CallDecision::Denied, reason)));
                 }
+                CallProgress::Taken if self.is_own_attempt()? => {
+                    if self.state()?.is_finished() {
+                        return self.earlier_result().await.map(Some);
+                    }
+                    (&call.intake.long_waits, wait_until)
+                }
                 CallProgress::Taken
                     if !intake::is_joinable(
                         self.state()?,
@@ -120,6 +137,10 @@ impl Authorization<'_> {
                     ) =>
                 {
                     return Ok(None);
+                }
+                // Only a claim makes the executor record a hold, whose end the caller can then wait for.
+                CallProgress::Claimable if !self.request.claims && !self.is_held().await? => {
+                    return self.pending().await.map(Some);
                 }
                 CallProgress::Claimable
                     if Instant::now() >= work_until
@@ -156,9 +177,10 @@ impl Authorization<'_> {
         let call = self.call;
         let id = self.id;
         let token_hash = self.request.token_hash;
+        let call_digest = self.request.call_digest;
         let claim = |history: &History<Execution>, now| {
             intake::require_existing(history.state(), id)
-                .and_then(|state| intake::claim(state, token_hash, call.actor(), now))
+                .and_then(|state| intake::claim(state, token_hash, call_digest, call.actor(), now))
                 .map_err(IntoProblem::problem)
         };
         let known = std::mem::replace(&mut self.history, History::empty(&call.intake.host));
@@ -188,8 +210,10 @@ impl Authorization<'_> {
             state.is_some_and(|it| intake::is_joinable(it, Join::Always, call.intake.host.now()))
         };
         let was_joinable = is_joinable(&self.history);
+        let was_finished = status(&self.history).is_terminal();
         let changed = |history: &History<Execution>| {
             (progress_of(call, history, token_hash) != progress
+                || status(history).is_terminal() != was_finished
                 || is_joinable(history) != was_joinable)
                 .then_some(())
         };
@@ -205,6 +229,31 @@ impl Authorization<'_> {
 
     fn state(&self) -> Result<&ExecutionState, Problem> {
         intake::require_existing(self.history.state(), self.id).map_err(IntoProblem::problem)
+    }
+
+    /// Returns whether another request has started this same call, because its run was resumed twice.
+    fn is_own_attempt(&self) -> Result<bool, Problem> {
+        let state = self.state()?;
+        Ok(self
+            .request
+            .resumed
+            .is_some_and(|it| intake::resumption(state, it) == Resumption::Continue))
+    }
+
+    /// Returns the result that the call reported when it ran.
+    async fn earlier_result(&mut self) -> Result<AuthorizeOutput, Problem> {
+        let state = self.state()?;
+        let Some((planned, step)) =
+            intake::caller_step(state).filter(|(_, it)| it.output().is_some())
+        else {
+            return self.finish().await;
+        };
+        Ok(AuthorizeOutput {
+            inputs: state.effective_for(planned).inputs().ok(),
+            output: step.output().cloned(),
+            has_run: Some(true),
+            ..self.response(CallDecision::Completed, "it has already run")
+        })
     }
 
     /// Returns whether a hold covers the call, even if it was placed after the executor last checked.
@@ -238,9 +287,12 @@ impl Authorization<'_> {
             decision,
             inputs: None,
             report_by: None,
+            attempt: None,
             output: None,
             is_duplicate: None,
             is_held: None,
+            waiting_for: None,
+            has_run: None,
             confirm: None,
             hook: self.request.hook.clone(),
             reason: Some(reason.to_owned()).filter(|it| !it.is_empty()),
@@ -258,6 +310,7 @@ impl Authorization<'_> {
             confirm: confirmed.map(|_| true),
             inputs: Some(inputs.ok_or_else(crate::execution::missing_event_error)?),
             report_by: Some(due),
+            attempt: intake::caller_step(state).map(|(_, it)| it.attempts),
             ..self.response(CallDecision::Allowed, reason.map_or("", String::as_str))
         })
     }
@@ -277,13 +330,29 @@ impl Authorization<'_> {
         Ok(AuthorizeOutput {
             is_duplicate: is_duplicate.then_some(true),
             is_held: self.is_held().await?.then_some(true),
+            waiting_for: Some(
+                record::waiting::waiting_for(self.state()?)
+                    .into_iter()
+                    .collect(),
+            ),
             ..self.response(CallDecision::Pending, &reason)
         })
     }
 
-    /// Denies a call whose step has started.
+    /// Keeps a call whose step has started from running. One that can resume keeps its approval during a hold.
     async fn withdraw(&mut self) -> Result<AuthorizeOutput, Problem> {
         let reason = "the call was cancelled, put on hold or delayed just after it was allowed";
+        let will_return =
+            !self.request.claims || (self.request.call_digest.is_some() && self.is_held().await?);
+        if self.has_claimed && will_return {
+            let reason = "the call was put on hold just after it was allowed";
+            self.report_not_run(StepError::CallerInterrupted, reason)
+                .await?;
+            return Ok(AuthorizeOutput {
+                is_held: Some(true),
+                ..self.response(CallDecision::Pending, reason)
+            });
+        }
         if self.has_claimed {
             self.report_not_run(StepError::NotRun, reason).await?;
         }
@@ -294,7 +363,7 @@ impl Authorization<'_> {
         let failure = ReportedFailure {
             code: Some(error.as_str().to_owned()),
             message: Some(reason.to_owned()),
-            retryable: false,
+            retryable: error.is_retryable(),
             may_have_been_done: false,
         };
         self.history =
@@ -332,7 +401,9 @@ impl Authorization<'_> {
         let collect = |state: &_, now| {
             intake::report_caller(state, CallerState::Collected, self.call.actor(), now)
         };
-        commit_on_existing(self.call, id, collect).await?;
+        if self.request.claims {
+            commit_on_existing(self.call, id, collect).await?;
+        }
         Ok(output)
     }
 }

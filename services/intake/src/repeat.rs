@@ -6,6 +6,7 @@
 //! the same one.
 
 use contracts::{
+    canonical::Digest,
     ids::ExecutionId,
     operations::{
         execution::{CallerReportInput, CallerReportOutput},
@@ -20,7 +21,7 @@ use domain::{
     erasure::would_join,
     execution::{
         Execution, ExecutionState,
-        intake::{self, Submission},
+        intake::{self, Resumption, Submission},
     },
 };
 use journal::history::LoadError;
@@ -37,12 +38,17 @@ use crate::{
 /// request cannot join it.
 const ROUNDS_MAX: usize = 1000;
 
-/// Joins the execution of the latest identical request if allowed, and otherwise starts a new one.
+/// How many of the latest identical requests are searched for a resumed call. Each one costs a read of the log.
+const RESUMED_SEARCH_MAX: usize = 100;
+
+/// Joins the execution of the latest identical request if allowed, and otherwise starts a new one. A `resumed`
+/// in-process call continues its own execution instead, if it has one.
 pub(crate) async fn submit(
     call: &Call<'_>,
     submission: &Submission,
     trace_id: Option<&str>,
     join: Join,
+    resumed: Option<Digest>,
 ) -> Result<Submitted, Problem> {
     let workspace = &call.principal.workspace;
     let request = submission.join_digest();
@@ -68,6 +74,17 @@ pub(crate) async fn submit(
                 loaded => Some(loaded?),
             },
         };
+        // This follows the read above, so it cannot miss that another process has just run the same call.
+        if let Some(call_digest) = resumed {
+            let ids = (1..=latest)
+                .rev()
+                .take(RESUMED_SEARCH_MAX)
+                .map(id)
+                .collect();
+            if let Some(own) = find_resumed(call, ids, call_digest).await? {
+                return Ok(own);
+            }
+        }
         if let Some(history) = history {
             // The outcome of a corrupt execution is unknown, so return an error instead of running the request
             // again.
@@ -78,14 +95,7 @@ pub(crate) async fn submit(
                 call.actor().owns(state.requester()) && intake::is_joinable(state, join, now)
             };
             if state.as_ref().map_or(true, |it| is_joinable(it)) {
-                let mut output = intent::output(&history, id(latest))?;
-                output.joined = Some(true);
-                return Ok(Submitted {
-                    output,
-                    history,
-                    is_new: false,
-                    started_trace: None,
-                });
+                return joined(history, id(latest));
             }
             let own = state.ok().filter(|it| call.actor().owns(it.requester()));
             repeats = own.and_then(intake::repeated_call);
@@ -123,6 +133,42 @@ pub(crate) async fn submit(
         call.actor().id
     );
     Err(Problem::new(Code::RateLimited, detail))
+}
+
+fn joined(history: History<Execution>, id: ExecutionId) -> Result<Submitted, Problem> {
+    let mut output = intent::output(&history, id)?;
+    output.joined = Some(true);
+    Ok(Submitted {
+        output,
+        history,
+        is_new: false,
+        started_trace: None,
+    })
+}
+
+/// Returns the execution that a resumed call continues. `ids` are those of identical requests, newest first.
+async fn find_resumed(
+    call: &Call<'_>,
+    ids: Vec<ExecutionId>,
+    call_digest: Digest,
+) -> Result<Option<Submitted>, Problem> {
+    for id in ids {
+        let history: History<Execution> =
+            match call.intake.load_if_exists(&call.execution(id)).await {
+                Err(problem) if problem.code == Code::Erased => continue,
+                loaded => loaded?,
+            };
+        let own = history
+            .state()
+            .valid_state()
+            .filter(|it| call.actor().owns(it.requester()));
+        match own.map(|it| intake::resumption(it, call_digest)) {
+            Some(Resumption::Continue) => return joined(history, id).map(Some),
+            Some(Resumption::Resubmit) => break,
+            Some(Resumption::Unrelated) | None => {}
+        }
+    }
+    Ok(None)
 }
 
 /// Returns the call that a request repeats after an identical one was erased. A request that would have joined that

@@ -38,13 +38,22 @@ pub(crate) async fn report(call: &Call<'_>, input: ReportInput) -> Result<Report
         error: input.error,
         retryable: None,
     })?;
+    let may_have_been_done = input.may_have_been_done.unwrap_or(true);
     let result = result.map_err(|failure| ReportedFailure {
-        may_have_been_done: input.may_have_been_done.unwrap_or(true),
+        retryable: failure
+            .code
+            .as_ref()
+            .is_some_and(|code| intake::is_interruption(code, !may_have_been_done)),
+        may_have_been_done,
         ..failure
     });
     let mut history = store_report(call, id, token_hash, result).await?;
     // The task's next call can use the result only once the step has completed. The report is stored either way.
-    let finished = |history: &History<Execution>| status(history).is_terminal().then_some(Ok(()));
+    let finished = |history: &History<Execution>| {
+        let step = history.state().valid_state().and_then(intake::caller_step);
+        let is_interrupted = step.is_some_and(|(_, it)| intake::is_interrupted(it));
+        (is_interrupted || status(history).is_terminal()).then_some(Ok(()))
+    };
     let _ = call
         .outcome(&mut history, &call.execution(id), finished)
         .await;
@@ -75,6 +84,12 @@ pub(super) async fn store_report(
             // The response to the first report was lost.
             Err(Rejection::Finished(Status::Completed))
                 if step.was_reported && report.result.is_ok() =>
+            {
+                Ok(Vec::new())
+            }
+            Err(Rejection::StepNotInFlight(_))
+                if intake::is_interrupted(step)
+                    && report.result.as_ref().is_err_and(|it| it.retryable) =>
             {
                 Ok(Vec::new())
             }

@@ -17,7 +17,7 @@ use contracts::{
     manifest::ActionDefinition,
     operations::{
         call::{
-            AuthorizeInput, PROPOSAL_FIELD, Proposal, REPEAT_FIELD, TOKEN_CHARS_MAX,
+            AuthorizeInput, CALL_FIELD, PROPOSAL_FIELD, Proposal, REPEAT_FIELD, TOKEN_CHARS_MAX,
             TOKEN_CHARS_MIN,
         },
         intent::{CALL_STEP, CALLER_CHANNEL, Join, call_text},
@@ -36,6 +36,11 @@ pub(super) struct CallRequest {
     pub submission: Submission,
     pub join: Join,
     pub token_hash: Digest,
+    pub call_digest: Option<Digest>,
+    /// The same digest, if the call may have been requested before.
+    pub resumed: Option<Digest>,
+    /// Whether the caller will act on the decision, rather than only check it.
+    pub claims: bool,
     pub wait: Duration,
     /// The settings that every response repeats.
     pub hook: Option<HookSettings>,
@@ -52,6 +57,14 @@ impl CallRequest {
         }
         if let Some(confirmation) = &input.confirmation {
             check_confirmation(call, confirmation)?;
+        }
+        let call_digest = input.call_id.as_ref().map(|it| Digest::of(it.as_bytes()));
+        let resumes = input.resume == Some(true);
+        if resumes && call_digest.is_none() {
+            return invalid(
+                "/resume",
+                "requires `callId`: specify the ID of the paused call".to_owned(),
+            );
         }
         let wait = parse_wait(input.wait_ms)?;
         let catalogue = call.catalogue().await?;
@@ -88,7 +101,8 @@ impl CallRequest {
             .filter(|it| is_needed(it, input, action, &inputs));
         let proposal = proposal.map(|it| (PROPOSAL_FIELD.to_owned(), json!(it)));
         let repeat = (input.repeat == Some(true)).then(|| (REPEAT_FIELD.to_owned(), json!(true)));
-        let metadata: Map<_, _> = proposal.into_iter().chain(repeat).collect();
+        let identity = call_digest.map(|it| (CALL_FIELD.to_owned(), json!(it.to_string())));
+        let metadata: Map<_, _> = proposal.into_iter().chain(repeat).chain(identity).collect();
         Ok(Self {
             submission: Submission {
                 actor: call.actor().clone(),
@@ -111,6 +125,9 @@ impl CallRequest {
                 Join::Always
             },
             token_hash: Digest::of(input.token.as_bytes()),
+            call_digest,
+            resumed: if resumes { call_digest } else { None },
+            claims: input.claim != Some(false),
             wait,
             hook,
         })

@@ -11,6 +11,7 @@ use crate::{
     confirmation::Confirmation,
     events::intake::ReportedOutcome,
     ids::{ActionName, ExecutionId, SkillKey},
+    operations::execution::WaitingFor,
     plan::Status,
     position::Positions,
     time::Timestamp,
@@ -27,6 +28,9 @@ pub const PROPOSAL_FIELD: &str = "proposal";
 
 /// The field of an intent's `metadata` that is present if the call was authorized with `repeat`.
 pub const REPEAT_FIELD: &str = "repeat";
+
+/// The field of an intent's `metadata` that contains the digest of the `callId` that it was submitted for.
+pub const CALL_FIELD: &str = "callDigest";
 
 message! {
     /// `controlPlane.call.authorize`: Requests permission to run a tool in the caller's own process. The call becomes
@@ -59,18 +63,27 @@ message! {
         /// Offers the end user's confirmation instead of an approval. Requires a task token. It is used only if the
         /// response has `confirm`.
         confirmation: Confirmation,
+        /// An ID that stays the same when a paused run resumes, such as the model's tool call ID.
+        call_id: String,
+        /// Whether the call may have been requested before. It then continues the execution of its `callId`, and does
+        /// not run twice.
+        resume: bool,
+        /// If `false`, a call that could run stays `pending` and waits for its `caller`. Defaults to `true`.
+        claim: bool,
     }
 
     output AuthorizeOutput {
         execution_id: ExecutionId,
         decision: CallDecision,
     }, optional {
-        /// If `allowed`: the inputs to run the tool with. An approver may have corrected them.
+        /// If `allowed` or `hasRun`: the inputs to run the tool with. An approver may have corrected them.
         #[schemars(extend("x-pii" = true))]
         inputs: Value,
         /// If `allowed`: the time at which a missing report becomes an unknown outcome.
         report_by: Timestamp,
-        /// If `completed`: the output that an operator recorded.
+        /// If `allowed`: the number of this attempt. It exceeds 1 after an interruption or a retry.
+        attempt: u32,
+        /// If `completed`: the recorded output.
         #[schemars(extend("x-pii" = true))]
         output: Value,
         /// Why the tool must not run now, or needs the confirmation.
@@ -79,6 +92,10 @@ message! {
         is_duplicate: bool,
         /// If `pending`: present if a hold keeps the call from starting.
         is_held: bool,
+        /// If `pending`: what the execution is waiting for.
+        waiting_for: Vec<WaitingFor>,
+        /// If `completed`: present if this `callId` has already run and reported the output.
+        has_run: bool,
         /// If `allowed`: present if the tool may run only with the end user's confirmation. Without it, report the error
         /// `NOT_CONFIRMED`.
         confirm: bool,
@@ -111,7 +128,8 @@ message! {
         /// The output of a completed call.
         #[schemars(extend("x-pii" = true))]
         output: Value,
-        /// A stable error code for a failed call.
+        /// A stable error code for a failed call. After `CALLER_INTERRUPTED` without an effect, the call keeps its
+        /// approval and can be authorized again.
         error_code: String,
         /// A human-readable error message for a failed call.
         error: String,
@@ -139,6 +157,6 @@ pub enum CallDecision {
     Denied,
     /// Do not run the tool. An identical call may have taken effect, and an operator must resolve it.
     Unknown,
-    /// Do not run the tool. An operator has confirmed that an identical call took effect.
+    /// Do not run the tool. The call has already run, or an operator has confirmed that an identical one took effect.
     Completed,
 }

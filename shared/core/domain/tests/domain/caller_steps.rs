@@ -1,7 +1,9 @@
 //! Tests for steps that run in their caller: when a step starts, and what the holder of a token may do.
 
 use contracts::{bundle::Bundle, canonical::Digest, operations::intent::Join};
-use domain::execution::intake::{self, CLAIM_MS, CallProgress, Report, ReportedFailure};
+use domain::execution::intake::{
+    self, CLAIM_MS, CallProgress, Report, ReportedFailure, Resumption,
+};
 use serde_json::{Value, json};
 
 use super::kit::{
@@ -27,7 +29,7 @@ fn offered() -> World {
 
 fn claimed(mut world: World, token: &str) -> World {
     let (state, hash) = (world.execution(), Digest::of(token.as_bytes()));
-    let events = intake::claim(state, hash, state.requester(), world.time()).unwrap();
+    let events = intake::claim(state, hash, Some(hash), state.requester(), world.time()).unwrap();
     world.store_all(events);
     world
 }
@@ -82,6 +84,7 @@ fn only_the_requester_can_claim() {
         intake::claim(
             world.execution(),
             Digest::of(b"one"),
+            None,
             &actor("bob"),
             world.time()
         )
@@ -186,4 +189,56 @@ fn a_step_that_runs_in_its_caller_must_be_the_only_one() {
         .compile(&draft(&[local(), step("b")]))
         .unwrap_err();
     assert!(error.findings[0].message.contains("runs in its caller"));
+}
+
+fn resumption(world: &World, call: &str) -> Resumption {
+    intake::resumption(world.execution(), Digest::of(call.as_bytes()))
+}
+
+/// Returns an approved step that its caller has started and handed back.
+fn interrupted() -> World {
+    let approved = submitted()
+        .with_verdict("a", assist())
+        .started()
+        .after_approval("a", "bob");
+    let failure = ReportedFailure {
+        code: Some("CALLER_INTERRUPTED".to_owned()),
+        retryable: true,
+        ..reported_failure()
+    };
+    let world = reported(claimed(approved, "one").when_woken(1), Err(failure));
+    assert_eq!(progress(&world, "two"), CallProgress::Processing);
+    world.when_woken(1).then_idempotent()
+}
+
+#[test]
+fn an_interrupted_call_runs_again_under_its_approval_unless_it_is_held() {
+    let world = interrupted().when_timer_at(1, DAY - MINUTE).then_nothing();
+    assert_eq!(progress(&world, "one"), CallProgress::Used);
+    assert_eq!(resumption(&world, "one"), Resumption::Continue);
+    claimed(world, "two").when_woken(1).then(["a started #2"]);
+    claimed(interrupted().catalogue(|it| it.hold("all")), "two")
+        .when_woken(1)
+        .then(["held: a by all"]);
+}
+
+#[test]
+fn a_call_that_resumes_after_its_offer_expired_is_submitted_again() {
+    let world = interrupted()
+        .when_timer_at(1, DAY)
+        .then(["failed: DEADLINE_EXCEEDED"]);
+    assert_eq!(resumption(&world, "one"), Resumption::Resubmit);
+    assert!(!is_joinable(&world) && world.record().may_have_been_done.is_none());
+}
+
+#[test]
+fn a_resumed_call_keeps_its_execution_if_it_may_have_taken_effect() {
+    let completed = reported(running(), Ok(Value::Null)).when_woken(1);
+    let timed_out = running().when_timer_at(1, 30 * SECOND);
+    for world in [running(), completed, timed_out] {
+        assert_eq!(resumption(&world, "one"), Resumption::Continue);
+        assert_eq!(resumption(&world, "two"), Resumption::Unrelated);
+    }
+    let failed = reported(running(), Err(reported_failure()));
+    assert_eq!(resumption(&failed, "one"), Resumption::Resubmit);
 }

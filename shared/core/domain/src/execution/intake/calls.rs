@@ -2,9 +2,15 @@
 
 use contracts::{
     canonical::Digest,
-    events::{RULES_VERSION, executor::FailureCode, intake::StepClaimed},
+    events::{
+        RULES_VERSION,
+        executor::FailureCode,
+        intake::{ReportedOutcome, StepClaimed},
+    },
     facts::Actor,
+    operations::call::CALL_FIELD,
     plan::PlanStep,
+    step_error::StepError,
     time::Timestamp,
 };
 
@@ -36,6 +42,17 @@ pub enum CallProgress {
     /// The holder of this token has already run the step, or can no longer do so.
     Used,
     Finished,
+}
+
+/// What an execution means for a resumed call that has the same action and inputs.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Resumption {
+    /// The call has neither submitted nor run the execution.
+    Unrelated,
+    /// The execution has the call's result, or will have it.
+    Continue,
+    /// The call had no effect, and needs another execution: this one has expired, has failed or ran for another call.
+    Resubmit,
 }
 
 /// Returns the step of an execution that runs in its caller.
@@ -84,7 +101,13 @@ pub fn call_progress(known: &ExecutionState, token_hash: Digest, now: Timestamp)
 
 /// Claims an offered step. If the step is not claimable, nothing is appended, because its state may have changed since
 /// the caller saw the offer.
-pub fn claim(known: &ExecutionState, token_hash: Digest, by: &Actor, now: Timestamp) -> Decision {
+pub fn claim(
+    known: &ExecutionState,
+    token_hash: Digest,
+    call_digest: Option<Digest>,
+    by: &Actor,
+    now: Timestamp,
+) -> Decision {
     check_requester(known, by)?;
     if call_progress(known, token_hash, now) != CallProgress::Claimable {
         return Ok(Vec::new());
@@ -95,6 +118,7 @@ pub fn claim(known: &ExecutionState, token_hash: Digest, by: &Actor, now: Timest
         run_id,
         step_id: planned.id.clone(),
         token_hash,
+        call_digest,
         by: by.clone(),
         claimed_at: now,
         expires_at: now.plus_ms(CLAIM_MS),
@@ -103,12 +127,54 @@ pub fn claim(known: &ExecutionState, token_hash: Digest, by: &Actor, now: Timest
     Ok(event.into_iter().map(Into::into).collect())
 }
 
+pub fn resumption(known: &ExecutionState, call_digest: Digest) -> Resumption {
+    let step = caller_step(known).map(|(_, step)| step);
+    let has_started = step.is_some_and(|it| it.call_digest == Some(call_digest));
+    let submitted_for = known
+        .intent
+        .metadata
+        .as_ref()
+        .and_then(|it| it.get(CALL_FIELD)?.as_str());
+    if !has_started && submitted_for != Some(call_digest.to_string().as_str()) {
+        return Resumption::Unrelated;
+    }
+    let has_failed = |step: &Step| {
+        step.was_reported
+            && step
+                .last_report()
+                .is_some_and(|it| it.outcome == ReportedOutcome::Failed)
+    };
+    let continues = if step.is_some_and(|it| it.may_have_taken_effect() && !has_failed(it)) {
+        has_started
+    } else {
+        !is_settled_with_caller(known)
+    };
+    if continues {
+        Resumption::Continue
+    } else {
+        Resumption::Resubmit
+    }
+}
+
+/// Returns whether a failure only hands the step back, for its caller to run it again under the same approval.
+pub fn is_interruption(code: &str, retryable: bool) -> bool {
+    retryable && code == StepError::CallerInterrupted.as_str()
+}
+
+/// Returns whether the last attempt of a step ended with an interruption.
+pub fn is_interrupted(step: &Step) -> bool {
+    step.failure.as_ref().is_some_and(|it| {
+        it.attempt == step.attempts && is_interruption(&it.error_code, it.retryable)
+    })
+}
+
 /// Returns whether a call has no result left for its caller: the caller reported a known outcome, or never ran the
 /// step before its offer expired.
 pub(super) fn is_settled_with_caller(known: &ExecutionState) -> bool {
     let has_expired = known
         .stop_with_code(FailureCode::DeadlineExceeded)
         .is_some();
-    caller_step(known)
-        .is_some_and(|(_, step)| step.was_reported || (has_expired && step.attempts == 0))
+    caller_step(known).is_some_and(|(_, step)| {
+        step.was_reported || (has_expired && (step.attempts == 0 || is_interrupted(step)))
+    })
 }

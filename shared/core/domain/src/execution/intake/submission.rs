@@ -6,7 +6,10 @@ use contracts::{
     events::{RULES_VERSION, intake::IntentReceived},
     facts::Actor,
     ids::{EventId, ExecutionId, IntentId, WorkspaceId, uuid_v5},
-    operations::{call::PROPOSAL_FIELD, intent::CALLER_CHANNEL},
+    operations::{
+        call::{CALL_FIELD, PROPOSAL_FIELD},
+        intent::CALLER_CHANNEL,
+    },
     plan::{Mode, Start},
     schedule::Occurrence,
     task::RepeatedCall,
@@ -67,14 +70,16 @@ impl Submission {
 
     /// Returns the digest used to recognize identical requests, which share one execution. If there is a draft, the
     /// text is excluded: it is only a description, which a model may reword when it repeats a request. So is
-    /// the proposal of an in-process call, which depends on the caller's other tools and on what is installed.
+    /// the proposal of an in-process call, which depends on the caller's other tools and on what is installed, and
+    /// its call ID.
     pub fn join_digest(&self) -> Digest {
         if self.channel_key.as_deref() == Some(CALLER_CHANNEL)
             && let Some(metadata) = &self.metadata
-            && metadata.contains_key(PROPOSAL_FIELD)
+            && (metadata.contains_key(PROPOSAL_FIELD) || metadata.contains_key(CALL_FIELD))
         {
             let mut others = metadata.clone();
             others.remove(PROPOSAL_FIELD);
+            others.remove(CALL_FIELD);
             let call = Self {
                 metadata: (!others.is_empty()).then_some(others),
                 ..self.clone()

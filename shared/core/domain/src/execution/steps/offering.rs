@@ -15,7 +15,7 @@ use crate::{
     execution::{
         attempt_outcome::WORKER_WAIT_MS,
         context::{Context, StopReason},
-        intake::{CLAIM_MS, JOIN_WINDOW_MS},
+        intake::{CLAIM_MS, JOIN_WINDOW_MS, is_interrupted},
         state::{ExecutionState, Run},
         step::Step,
     },
@@ -40,8 +40,10 @@ pub(super) fn wait_for_caller(
         // The caller has missed its turn, so the next execution in the queue gets the slot.
         Some(offer) => (offer.offered.expires_at, None),
         None => {
-            // An approval can arrive long after the agent has stopped waiting.
-            let wait_ms = if state.block.is_some() {
+            // An approval can arrive long after the agent has stopped waiting. An interrupted call must not lose
+            // its use of a declared step or a standing approval while the user responds.
+            let keeps_use = is_interrupted(state) && state.relies_on_task();
+            let wait_ms = if state.block.is_some() || keeps_use {
                 JOIN_WINDOW_MS
             } else {
                 WORKER_WAIT_MS
