@@ -11,7 +11,6 @@ Installs pinned frameworks in a temporary folder, and stops only what it started
 
 import json
 import shutil
-import subprocess
 import sys
 import tempfile
 import threading
@@ -26,6 +25,8 @@ sys.path.append(str(Path(__file__).resolve().parent / "frameworks"))
 
 import local_tools
 import model
+import paused_runs
+from agent_process import Agent, answer_of
 from approver import Approver
 from harness import Failed, expect, node, run_parts
 from sandbox import Sandbox
@@ -88,35 +89,6 @@ class Case:
 CASES = [Case(verdict, output_schema) for verdict in Verdict for output_schema in (True, False)]
 
 
-class Agent:
-    """A framework's process. `python_agent.py` describes its line protocol."""
-
-    def __init__(self, check: Check, framework: str) -> None:
-        self.log = check.root / f"{framework}.log"
-        with self.log.open("wb") as log:
-            self.process = subprocess.Popen(
-                FRAMEWORKS[framework], cwd=check.root, env=check.env, start_new_session=True,
-                stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log,
-            )  # fmt: skip
-        check.processes.started.append(self.process)
-        self.reader = ThreadPoolExecutor(1)
-        self.ready = self.reader.submit(self.read)
-
-    def run(self, prompt: str) -> Future[str]:
-        assert self.process.stdin
-        self.process.stdin.write(json.dumps(prompt).encode() + b"\n")
-        self.process.stdin.flush()
-        return self.reader.submit(self.read)
-
-    def read(self) -> str:
-        assert self.process.stdout
-        line = self.process.stdout.readline()
-        expect(line, "the agent exited", self.log.read_text())
-        response = json.loads(line)
-        expect("answer" in response, "the framework raised an exception", response.get("exception", ""))
-        return str(response["answer"])
-
-
 class FrameworkCheck(Check):
     def __init__(self, binaries: Path, root: Path, approve_after_s: float) -> None:
         super().__init__(binaries, root)
@@ -149,7 +121,8 @@ class FrameworkCheck(Check):
 
     def activate_policy(self) -> None:
         self.run("controlplane", "policy", "default", "--write", "policy")
-        shutil.copy(OWN / "forbidden.cedar", self.root / "policy")
+        for rules in OWN.glob("*.cedar"):
+            shutil.copy(rules, self.root / "policy")
         self.run("controlplane", "policy", "activate", "policy")
 
     def list_tools(self) -> None:
@@ -163,7 +136,7 @@ class FrameworkCheck(Check):
             self.notices.setdefault(execution, []).append(text)
 
     def run_agents(self) -> None:
-        agents = {framework: Agent(self, framework) for framework in FRAMEWORKS}
+        agents = {framework: Agent(self, framework, command) for framework, command in FRAMEWORKS.items()}
         for agent in agents.values():
             agent.ready.result(WITHIN_S)
         failures = []
@@ -229,11 +202,6 @@ class FrameworkCheck(Check):
         expect(edits == int(case.verdict == Verdict.APPROVED), f"the call made {edits} changes")
 
 
-def answer_of(run: Future[str]) -> str:
-    expect(wait([run], WITHIN_S).done, f"the run did not end within {WITHIN_S} s")
-    return run.result()
-
-
 def main() -> int:
     parser = options(__doc__)
     parser.add_argument("--approve-after", type=float, default=0, metavar="SECONDS",
@@ -251,6 +219,7 @@ def main() -> int:
             ("the TypeScript SDKs accept the tool list", check.list_tools),
             ("every framework completes allowed, approved and denied calls", check.run_agents),
             ("the built-in tools convert to OpenAI's strict mode", check.convert_schemas),
+            ("every framework pauses a run, and resumes it in a new process", lambda: paused_runs.run(check)),
             ("every framework governs a tool in its own process", lambda: local_tools.run(check)),
         ]
         return 0 if run_parts(parts, check.processes) else 1

@@ -36,6 +36,11 @@ export interface Ticket {
     stepId: string;
     token: string;
 }
+/** A call that has paused its run. Approvers vote at `url`. */
+export interface PendingCall {
+    executionId: string;
+    url: string;
+}
 type Input<Name extends keyof Operations> = Operations[Name]['input'];
 type Output<Name extends keyof Operations> = Operations[Name]['output'];
 type Options = {
@@ -52,6 +57,10 @@ export declare class ControlPlane {
     submit(text: string, intent?: Intent): Promise<string>;
     /** Waits for an execution to finish. Throws `ExecutionFailed` if it does not complete successfully. */
     wait(executionId: string, { timeoutMs, signal }?: Waiting): Promise<Outcome>;
+    /** Waits until each call of a paused run can run, or has ended. */
+    waitToResume(calls: readonly {
+        executionId: string;
+    }[], { timeoutMs, signal }?: Waiting): Promise<void>;
     /** Returns the installed actions as tool definitions for a language model. */
     tools(filter?: {
         text?: string;

@@ -62,6 +62,26 @@ export class ControlPlane {
             throw new StillRunning(executionId, execution.waitingFor ?? []);
         }
     }
+    /** Waits until each call of a paused run can run, or has ended. */
+    async waitToResume(calls, { timeoutMs, signal } = {}) {
+        const timeout = timeoutMs === undefined ? undefined : AbortSignal.timeout(timeoutMs);
+        const stop = either(signal, timeout);
+        for (const { executionId } of calls) {
+            let atLeast;
+            while (true) {
+                const { execution, position } = await this.ask('execution.get', { executionId, atLeast }, { signal });
+                const { status, waitingFor = [] } = execution;
+                if (ENDED.has(status) || waitingFor.includes('caller'))
+                    break;
+                try {
+                    atLeast = await this.#follow(executionId, position, stop, 'next event');
+                }
+                catch (error) {
+                    throw timeout?.aborted && !signal?.aborted ? new StillRunning(executionId, waitingFor) : error;
+                }
+            }
+        }
+    }
     /** Returns the installed actions as tool definitions for a language model. */
     async tools(filter = {}) {
         const actions = await this.#all('action.list', { text: filter.text, skillKey: filter.skill });
@@ -133,8 +153,8 @@ export class ControlPlane {
         } while (cursor !== undefined);
         return items;
     }
-    /** Reads an execution's feed to the end and returns the last position. */
-    async #follow(executionId, begin, stop) {
+    /** Reads an execution's feed and returns the last position. */
+    async #follow(executionId, begin, stop, until = 'end') {
         const feed = new Feed(begin);
         while (true) {
             const before = feed.position;
@@ -151,6 +171,10 @@ export class ControlPlane {
                 for (let part = await reader?.read(); part?.value; part = await reader?.read()) {
                     feed.take(part.value);
                     silence.restart();
+                    if (until === 'next event' && feed.position !== begin) {
+                        await reader?.cancel();
+                        return feed.position;
+                    }
                 }
             }
             catch (error) {

@@ -2,3 +2,4 @@
 export * from './client.js';
 export * from './errors.js';
 export * from './local.js';
+export { pendingCalls, resume } from './pausing.js';

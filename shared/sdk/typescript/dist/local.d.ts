@@ -9,12 +9,15 @@ export interface LocalTool {
     /** A Zod 4 schema or another Standard JSON Schema, the result of `jsonSchema()`, or a plain JSON Schema. */
     inputSchema: unknown;
     outputSchema?: unknown;
+    needsApproval?: unknown;
     execute?: ((...parameters: never[]) => unknown) | undefined;
     toModelOutput?: ((...parameters: never[]) => unknown) | undefined;
 }
 export interface GovernOptions {
     /** How long a call waits for approval. Defaults to two minutes. */
     waitMs?: number;
+    /** Whether a call that waits for an approver or a hold pauses its run instead. Requires version 6 of the AI SDK. */
+    pause?: boolean;
     /**
      * Whether a call that is not allowed throws `NotAllowed`, instead of returning a message for the model. A tool with
      * an `outputSchema` always throws it, because applications render its results without checking them.
@@ -32,5 +35,5 @@ export declare class NotAllowed extends ControlPlaneError {
  * Returns tools that run only if policy allows it. Each becomes the action of `skillKey` with the same name, and
  * receives a copy of its input, so that the input cannot change after the request.
  */
-export declare function govern<Tools extends Record<string, LocalTool>>(plane: ControlPlane, skillKey: string, tools: Tools, { waitMs, throws, hadNoEffect }?: GovernOptions): Tools;
+export declare function govern<Tools extends Record<string, LocalTool>>(plane: ControlPlane, skillKey: string, tools: Tools, { waitMs, pause, throws, hadNoEffect }?: GovernOptions): Tools;
 export {};

@@ -2,7 +2,9 @@
 import { ControlPlaneError, Refused } from './errors.js';
 import { parseExact, stringifyExact } from './json.js';
 import { CORRECTED, modelOutput, NOT_RUN, NOT_RUN_AGAIN } from './model-output.js';
+import { approvalCheck, isLongWait, isResumed } from './pausing.js';
 import { hexadecimal } from './tools.js';
+import { isStreaming, withUpdates } from './updates.js';
 import { isEqual, isStream, isThenable, isUnfinished, snapshot, warnIfOmitted, } from './values.js';
 const WAIT_MS_MAX = 15_000;
 /** The longest wait of one request if the call can be aborted. */
@@ -20,17 +22,26 @@ export class NotAllowed extends ControlPlaneError {
  * Returns tools that run only if policy allows it. Each becomes the action of `skillKey` with the same name, and
  * receives a copy of its input, so that the input cannot change after the request.
  */
-export function govern(plane, skillKey, tools, { waitMs = 120_000, throws = false, hadNoEffect } = {}) {
+export function govern(plane, skillKey, tools, { waitMs = 120_000, pause = false, throws = false, hadNoEffect } = {}) {
     const governed = Object.entries(tools).map(([action, tool]) => {
         if (!tool.execute)
             throw new TypeError(`the tool \`${action}\` has no \`execute\` function to govern`);
         const run = tool.execute.bind(tool);
-        const execute = async (input, options) => {
-            const token = hexadecimal(crypto.getRandomValues(new Uint8Array(32)));
+        const requestOf = async ({ json }, options) => {
+            const inputs = json;
+            const identity = pause && options?.toolCallId ? { callId: options.toolCallId, resume: isResumed(options) } : {};
+            return { skillKey, action, inputs, token: newToken(), proposal: await proposalOf(tools), ...identity };
+        };
+        const call = async (input, options, emit) => {
             const requested = snapshot(input ?? {});
-            const inputs = requested.json;
-            const request = { skillKey, action, inputs, token, proposal: await proposalOf(tools) };
-            const response = await authorize(plane, request, waitMs, options?.abortSignal);
+            const request = await requestOf(requested, options);
+            const { inputs } = request;
+            const { response, token } = await decide(plane, request, waitMs, options?.abortSignal);
+            const returned = (result) => throws || isEqual(inputs, response.inputs)
+                ? result
+                : { note: CORRECTED, arguments: response.inputs, result };
+            if (response.hasRun)
+                return returned(response.output);
             if (response.decision === 'completed') {
                 warnIfOmitted(`execution ${response.executionId}`, response.output);
                 const note = `${NOT_RUN_AGAIN}${response.reason}.`;
@@ -48,7 +59,7 @@ export function govern(plane, skillKey, tools, { waitMs = 120_000, throws = fals
             try {
                 const allowed = await allowedInput(tool, requested, response.inputs);
                 hasStarted = true;
-                output = await finalOutput(run(allowed, options));
+                output = await finalOutput(run(allowed, options), emit);
             }
             catch (error) {
                 const message = messageOf(error);
@@ -62,14 +73,35 @@ export function govern(plane, skillKey, tools, { waitMs = 120_000, throws = fals
                 throw error;
             }
             await report(plane, { ...ticket, ...outcomeOf(output) });
-            if (throws || isEqual(inputs, response.inputs))
-                return output;
-            return { note: CORRECTED, arguments: response.inputs, result: output };
+            return returned(output);
         };
+        const execute = (input, options) => isStreaming(tool.execute) ? withUpdates((emit) => call(input, options, emit)) : call(input, options);
+        const check = async (input, options) => plane.ask('call.authorize', { ...(await requestOf(snapshot(input ?? {}), options)), claim: false });
+        const pausing = pause ? { needsApproval: approvalCheck({ plane, check, own: tool.needsApproval }) } : {};
         const toModelOutput = modelOutput(tool.toModelOutput?.bind(tool));
-        return [action, { ...tool, execute, toModelOutput }];
+        return [action, { ...tool, execute, toModelOutput, ...pausing }];
     });
     return Object.fromEntries(governed);
+}
+function newToken() {
+    return hexadecimal(crypto.getRandomValues(new Uint8Array(32)));
+}
+/** Returns the decision on a call, and its token. A call of a run that pauses never ends as `pending`. */
+async function decide(plane, first, waitMs, signal) {
+    const pauses = first.callId !== undefined;
+    let request = first;
+    while (true) {
+        const response = await authorize(plane, request, pauses ? 0 : waitMs, signal);
+        if (!pauses || response.decision !== 'pending')
+            return { response, token: request.token };
+        const { executionId } = response;
+        if (isLongWait(response)) {
+            console.warn(`the run can no longer pause, so it waits for ${plane.consoleUrl(executionId)}`);
+        }
+        await plane.waitToResume([response], { signal });
+        // A hold can withdraw a call that has started, which uses up its token.
+        request = { ...request, executionId, token: response.isHeld ? newToken() : request.token };
+    }
 }
 async function authorize(plane, request, waitMs, signal) {
     const until = Date.now() + waitMs;
@@ -82,7 +114,9 @@ async function authorize(plane, request, waitMs, signal) {
         const { executionId, decision } = response;
         if (decision === 'allowed' && signal?.aborted) {
             const error = 'the agent was aborted just before the call was allowed';
-            const failure = { outcome: 'failed', errorCode: 'NOT_RUN', error, mayHaveBeenDone: false };
+            // A run that can resume keeps its approval.
+            const errorCode = request.callId === undefined ? 'NOT_RUN' : 'CALLER_INTERRUPTED';
+            const failure = { outcome: 'failed', errorCode, error, mayHaveBeenDone: false };
             await report(plane, { executionId, token: request.token, ...failure });
             throw signal.reason;
         }
@@ -147,7 +181,7 @@ async function allowedInput(tool, requested, allowed) {
  * Runs a tool to its end, so that its report covers everything that it did. The last item of an asynchronous stream is
  * its output, as in the AI SDK.
  */
-async function finalOutput(result) {
+async function finalOutput(result, emit) {
     const settled = isThenable(result) && !isStream(result) ? await result : result;
     if (!isStream(settled))
         return settled;
@@ -155,7 +189,7 @@ async function finalOutput(result) {
         return [...settled];
     let last;
     for await (last of settled)
-        ;
+        await emit?.(last);
     return last;
 }
 /** Never throws, because the tool has already run. */

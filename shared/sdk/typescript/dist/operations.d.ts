@@ -794,6 +794,9 @@ export interface Proposal {
  * step plan. Run the tool only if the decision is `allowed`, and then send `call.report`.
  */
 export interface CallAuthorizeInput {
+    callId?: string;
+    claim?: boolean;
+    resume?: boolean;
     action: string;
     /**
      * Offers the end user's confirmation instead of an approval. Requires a task token. It is used only if the response
@@ -838,6 +841,8 @@ export interface HookSettings {
     offlineInspection?: boolean;
 }
 export interface CallAuthorizeOutput {
+    hasRun?: boolean;
+    waitingFor?: WaitingFor[];
     /**
      * If `allowed`: present if the tool may run only with the end user's confirmation. Without it, report the error
      * `NOT_CONFIRMED`.

@@ -55,6 +55,12 @@ export interface Ticket {
   token: string;
 }
 
+/** A call that has paused its run. Approvers vote at `url`. */
+export interface PendingCall {
+  executionId: string;
+  url: string;
+}
+
 interface Me {
   id: string;
   workspace: string;
@@ -119,6 +125,28 @@ export class ControlPlane {
       if (!timeout?.aborted || signal?.aborted || error instanceof ExecutionFailed) throw error;
       const { execution } = await this.ask('execution.get', { executionId });
       throw new StillRunning(executionId, execution.waitingFor ?? []);
+    }
+  }
+
+  /** Waits until each call of a paused run can run, or has ended. */
+  async waitToResume(
+    calls: readonly { executionId: string }[],
+    { timeoutMs, signal }: Waiting = {},
+  ): Promise<void> {
+    const timeout = timeoutMs === undefined ? undefined : AbortSignal.timeout(timeoutMs);
+    const stop = either(signal, timeout);
+    for (const { executionId } of calls) {
+      let atLeast: string | undefined;
+      while (true) {
+        const { execution, position } = await this.ask('execution.get', { executionId, atLeast }, { signal });
+        const { status, waitingFor = [] } = execution;
+        if (ENDED.has(status) || waitingFor.includes('caller')) break;
+        try {
+          atLeast = await this.#follow(executionId, position, stop, 'next event');
+        } catch (error) {
+          throw timeout?.aborted && !signal?.aborted ? new StillRunning(executionId, waitingFor) : error;
+        }
+      }
     }
   }
 
@@ -211,11 +239,12 @@ export class ControlPlane {
     return items as Output<Name>['items'];
   }
 
-  /** Reads an execution's feed to the end and returns the last position. */
+  /** Reads an execution's feed and returns the last position. */
   async #follow(
     executionId: string,
     begin: string | undefined,
     stop: AbortSignal | undefined,
+    until: 'end' | 'next event' = 'end',
   ): Promise<string | undefined> {
     const feed = new Feed(begin);
     while (true) {
@@ -232,6 +261,10 @@ export class ControlPlane {
         for (let part = await reader?.read(); part?.value; part = await reader?.read()) {
           feed.take(part.value);
           silence.restart();
+          if (until === 'next event' && feed.position !== begin) {
+            await reader?.cancel();
+            return feed.position;
+          }
         }
       } catch (error) {
         // An interrupted feed resumes on a new connection.

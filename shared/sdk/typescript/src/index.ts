@@ -6,4 +6,5 @@ export * from './client.js';
 export * from './errors.js';
 export * from './local.js';
 export type * from './operations.js';
+export { pendingCalls, resume } from './pausing.js';
 export type { Tool } from './tools.js';

@@ -5,7 +5,9 @@ import { ControlPlaneError, Refused } from './errors.js';
 import { parseExact, stringifyExact } from './json.js';
 import { CORRECTED, modelOutput, NOT_RUN, NOT_RUN_AGAIN, type ToModelOutput } from './model-output.js';
 import type { Operations } from './operations.js';
+import { approvalCheck, type CallOptions, isLongWait, isResumed } from './pausing.js';
 import { hexadecimal } from './tools.js';
+import { type Emit, isStreaming, withUpdates } from './updates.js';
 import {
   isEqual,
   isStream,
@@ -24,7 +26,7 @@ const ERROR_CHARS_MAX = 1000;
 type Request = Operations['call.authorize']['input'];
 type Response = Operations['call.authorize']['output'];
 type Report = Operations['call.report']['input'];
-type Execute = (input: unknown, options?: { abortSignal?: AbortSignal }) => unknown;
+type Execute = (input: unknown, options?: CallOptions) => unknown;
 
 /** A tool in the format of the Vercel AI SDK. */
 export interface LocalTool {
@@ -32,6 +34,7 @@ export interface LocalTool {
   /** A Zod 4 schema or another Standard JSON Schema, the result of `jsonSchema()`, or a plain JSON Schema. */
   inputSchema: unknown;
   outputSchema?: unknown;
+  needsApproval?: unknown;
   execute?: ((...parameters: never[]) => unknown) | undefined;
   toModelOutput?: ((...parameters: never[]) => unknown) | undefined;
 }
@@ -39,6 +42,8 @@ export interface LocalTool {
 export interface GovernOptions {
   /** How long a call waits for approval. Defaults to two minutes. */
   waitMs?: number;
+  /** Whether a call that waits for an approver or a hold pauses its run instead. Requires version 6 of the AI SDK. */
+  pause?: boolean;
   /**
    * Whether a call that is not allowed throws `NotAllowed`, instead of returning a message for the model. A tool with
    * an `outputSchema` always throws it, because applications render its results without checking them.
@@ -66,17 +71,27 @@ export function govern<Tools extends Record<string, LocalTool>>(
   plane: ControlPlane,
   skillKey: string,
   tools: Tools,
-  { waitMs = 120_000, throws = false, hadNoEffect }: GovernOptions = {},
+  { waitMs = 120_000, pause = false, throws = false, hadNoEffect }: GovernOptions = {},
 ): Tools {
   const governed = Object.entries(tools).map(([action, tool]) => {
     if (!tool.execute) throw new TypeError(`the tool \`${action}\` has no \`execute\` function to govern`);
     const run = tool.execute.bind(tool) as Execute;
-    const execute: Execute = async (input, options) => {
-      const token = hexadecimal(crypto.getRandomValues(new Uint8Array(32)));
+    const requestOf = async ({ json }: Snapshot, options?: CallOptions): Promise<Request> => {
+      const inputs = json as Request['inputs'];
+      const identity =
+        pause && options?.toolCallId ? { callId: options.toolCallId, resume: isResumed(options) } : {};
+      return { skillKey, action, inputs, token: newToken(), proposal: await proposalOf(tools), ...identity };
+    };
+    const call = async (input: unknown, options?: CallOptions, emit?: Emit) => {
       const requested = snapshot(input ?? {});
-      const inputs = requested.json as Request['inputs'];
-      const request = { skillKey, action, inputs, token, proposal: await proposalOf(tools) };
-      const response = await authorize(plane, request, waitMs, options?.abortSignal);
+      const request = await requestOf(requested, options);
+      const { inputs } = request;
+      const { response, token } = await decide(plane, request, waitMs, options?.abortSignal);
+      const returned = (result: unknown) =>
+        throws || isEqual(inputs, response.inputs)
+          ? result
+          : { note: CORRECTED, arguments: response.inputs, result };
+      if (response.hasRun) return returned(response.output);
       if (response.decision === 'completed') {
         warnIfOmitted(`execution ${response.executionId}`, response.output);
         const note = `${NOT_RUN_AGAIN}${response.reason}.`;
@@ -93,7 +108,7 @@ export function govern<Tools extends Record<string, LocalTool>>(
       try {
         const allowed = await allowedInput(tool, requested, response.inputs);
         hasStarted = true;
-        output = await finalOutput(run(allowed, options));
+        output = await finalOutput(run(allowed, options), emit);
       } catch (error) {
         const message = messageOf(error);
         const mayHaveBeenDone = hasStarted && !hadNoEffect?.(error);
@@ -106,13 +121,38 @@ export function govern<Tools extends Record<string, LocalTool>>(
         throw error;
       }
       await report(plane, { ...ticket, ...outcomeOf(output) });
-      if (throws || isEqual(inputs, response.inputs)) return output;
-      return { note: CORRECTED, arguments: response.inputs, result: output };
+      return returned(output);
     };
+    const execute: Execute = (input, options) =>
+      isStreaming(tool.execute) ? withUpdates((emit) => call(input, options, emit)) : call(input, options);
+    const check = async (input: unknown, options: CallOptions) =>
+      plane.ask('call.authorize', { ...(await requestOf(snapshot(input ?? {}), options)), claim: false });
+    const pausing = pause ? { needsApproval: approvalCheck({ plane, check, own: tool.needsApproval }) } : {};
     const toModelOutput = modelOutput(tool.toModelOutput?.bind(tool) as ToModelOutput | undefined);
-    return [action, { ...tool, execute, toModelOutput }];
+    return [action, { ...tool, execute, toModelOutput, ...pausing }];
   });
   return Object.fromEntries(governed);
+}
+
+function newToken(): string {
+  return hexadecimal(crypto.getRandomValues(new Uint8Array(32)));
+}
+
+/** Returns the decision on a call, and its token. A call of a run that pauses never ends as `pending`. */
+async function decide(plane: ControlPlane, first: Request, waitMs: number, signal?: AbortSignal) {
+  const pauses = first.callId !== undefined;
+  let request = first;
+  while (true) {
+    const response = await authorize(plane, request, pauses ? 0 : waitMs, signal);
+    if (!pauses || response.decision !== 'pending') return { response, token: request.token };
+    const { executionId } = response;
+    if (isLongWait(response)) {
+      console.warn(`the run can no longer pause, so it waits for ${plane.consoleUrl(executionId)}`);
+    }
+    await plane.waitToResume([response], { signal });
+    // A hold can withdraw a call that has started, which uses up its token.
+    request = { ...request, executionId, token: response.isHeld ? newToken() : request.token };
+  }
 }
 
 async function authorize(plane: ControlPlane, request: Request, waitMs: number, signal?: AbortSignal) {
@@ -126,7 +166,9 @@ async function authorize(plane: ControlPlane, request: Request, waitMs: number, 
     const { executionId, decision } = response;
     if (decision === 'allowed' && signal?.aborted) {
       const error = 'the agent was aborted just before the call was allowed';
-      const failure = { outcome: 'failed', errorCode: 'NOT_RUN', error, mayHaveBeenDone: false } as const;
+      // A run that can resume keeps its approval.
+      const errorCode = request.callId === undefined ? 'NOT_RUN' : 'CALLER_INTERRUPTED';
+      const failure = { outcome: 'failed', errorCode, error, mayHaveBeenDone: false } as const;
       await report(plane, { executionId, token: request.token, ...failure });
       throw signal.reason;
     }
@@ -203,12 +245,12 @@ async function allowedInput(tool: LocalTool, requested: Snapshot, allowed: unkno
  * Runs a tool to its end, so that its report covers everything that it did. The last item of an asynchronous stream is
  * its output, as in the AI SDK.
  */
-async function finalOutput(result: unknown): Promise<unknown> {
+async function finalOutput(result: unknown, emit?: Emit): Promise<unknown> {
   const settled = isThenable(result) && !isStream(result) ? await result : result;
   if (!isStream(settled)) return settled;
   if (!(Symbol.asyncIterator in settled)) return [...settled];
   let last: unknown;
-  for await (last of settled);
+  for await (last of settled) await emit?.(last);
   return last;
 }
 

@@ -5,8 +5,8 @@ import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { setTimeout } from 'node:timers/promises';
-import { ControlPlane, govern, NotAllowed } from '@control-plane/client';
-import { convertToModelMessages, generateText, tool } from 'ai';
+import { ControlPlane, govern, NotAllowed, pendingCalls, resume } from '@control-plane/client';
+import { convertToModelMessages, generateText, simulateReadableStream, streamText, tool } from 'ai';
 import { MockLanguageModelV3 } from 'ai/test';
 import { z } from 'zod';
 
@@ -189,6 +189,47 @@ async function neverReadsAsSuccess(): Promise<void> {
   assert.equal(value, 'An approver changed the arguments to {"text":"bye"}. The result: Sent message bye');
 }
 
+function streamedCall(tools: Parameters<typeof streamText>[0]['tools'], toolName: string) {
+  const call = { type: 'tool-call', toolCallId: crypto.randomUUID(), toolName, input: '{}' } as const;
+  const usage = {
+    inputTokens: { total: 1, noCache: 1, cacheRead: 0, cacheWrite: 0 },
+    outputTokens: { total: 1, text: 1, reasoning: 0 },
+  };
+  const finish = { type: 'finish', finishReason: { unified: 'tool-calls', raw: undefined }, usage } as const;
+  const model = new MockLanguageModelV3({ doStream: { stream: simulateReadableStream({ chunks: [call, finish] }) } });
+  return streamText({ model, tools, prompt: 'Upload it' });
+}
+
+async function keepsUpdatesAndOwnApprovals(): Promise<void> {
+  let onUpdate = () => {};
+  const wasShown = new Promise<void>((resolve) => {
+    onUpdate = resolve;
+  });
+  const upload = tool({
+    inputSchema: z.object({}),
+    async *execute() {
+      yield 'half';
+      await wasShown;
+      yield 'done';
+    },
+  });
+  const tools = govern(plane, 'uploads', { upload, asking: { ...upload, needsApproval: true } }, { pause: true });
+  install((await streamedCall(tools, 'upload').toolResults)[0]?.output, 'write', tools);
+  const outputs: unknown[] = [];
+  for await (const part of streamedCall(tools, 'upload').fullStream) {
+    if (part.type !== 'tool-result') continue;
+    outputs.push(part.preliminary ? `${part.output}…` : part.output);
+    onUpdate();
+  }
+  assert.deepEqual(outputs, ['half…', 'done…', 'done']);
+
+  const { messages } = await streamedCall(tools, 'asking').response;
+  assert.match(JSON.stringify(messages), /tool-approval-request/);
+  assert.deepEqual(await pendingCalls(tools, messages), []);
+  assert.deepEqual(await resume(tools, messages), messages);
+}
+
 await showsTheWholeInput();
 await recordsRealOutcomes();
 await neverReadsAsSuccess();
+await keepsUpdatesAndOwnApprovals();

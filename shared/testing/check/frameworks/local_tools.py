@@ -25,7 +25,10 @@ CALLERS = {
     "TypeScript": ["node", "typescript/local-caller.js"],
 }
 GUARANTEES = [
-    *([sys.executable, str(Path(__file__).with_name(f"local_{it}.py"))] for it in ("arguments", "outcomes", "results")),
+    *(
+        [sys.executable, str(Path(__file__).with_name(f"local_{it}.py"))]
+        for it in ("arguments", "outcomes", "results", "interruptions")
+    ),
     ["node", "typescript/local-guarantees.js"],
 ]
 

@@ -13,6 +13,8 @@ from typing import Any
 
 WAIT = "wait_for_result"
 WAITS_MAX = 5
+# A request that starts with this line has all of its calls made in one response.
+PARALLEL = "At the same time:"
 CALL = re.compile(r"^Call (\S+) with (.*)$", re.MULTILINE)
 EXECUTION = re.compile(r"executionId\W+([\w-]{20,})")
 
@@ -36,16 +38,19 @@ def respond(messages: list[Message]) -> Message:
     if execution := pending_execution(latest):
         if sum(pending_execution(result) == execution for result in results) > WAITS_MAX:
             return {"role": "assistant", "content": latest}
-        return tool_call(WAIT, json.dumps({"executionId": execution}))
+        return tool_calls([(WAIT, json.dumps({"executionId": execution}))])
     finished = [result for result in results if not pending_execution(result)]
     if remaining := CALL.findall(request)[len(finished) :]:
-        return tool_call(*remaining[0])
+        return tool_calls(remaining if request.startswith(PARALLEL) else remaining[:1])
     return {"role": "assistant", "content": "\n".join(finished)}
 
 
-def tool_call(name: str, arguments: str) -> Message:
-    call = {"id": f"call_{uuid.uuid4().hex}", "type": "function", "function": {"name": name, "arguments": arguments}}
-    return {"role": "assistant", "content": None, "tool_calls": [call]}
+def tool_calls(requested: list[tuple[str, str]]) -> Message:
+    calls = [
+        {"id": f"call_{uuid.uuid4().hex}", "type": "function", "function": {"name": name, "arguments": arguments}}
+        for name, arguments in requested
+    ]
+    return {"role": "assistant", "content": None, "tool_calls": calls}
 
 
 def serve(on_result: Callable[[str], None]) -> ThreadingHTTPServer:

@@ -3,6 +3,7 @@
 from .client import AsyncControlPlane, ControlPlane
 from .errors import ControlPlaneError, ExecutionFailed, Refused, StillRunning, Unreachable
 from .flows import Outcome, Ticket
+from .pausing import PendingCall, pending_calls
 from .tools import Tool
 
 __all__ = [
@@ -11,9 +12,11 @@ __all__ = [
     "ControlPlaneError",
     "ExecutionFailed",
     "Outcome",
+    "PendingCall",
     "Refused",
     "StillRunning",
     "Ticket",
     "Tool",
     "Unreachable",
+    "pending_calls",
 ]

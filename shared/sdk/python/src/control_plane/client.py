@@ -2,7 +2,7 @@
 
 import asyncio
 import time
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from types import TracebackType
 from typing import Any, Self, TypeVar
 
@@ -11,6 +11,7 @@ import httpx
 from .errors import Unreachable
 from .flows import Answer, Flow, Flows, Outcome, Request, Ticket
 from .operations import ApprovalSummary, Asks, AsksAsync, Mode
+from .pausing import PendingCall
 from .tools import Tool
 
 T = TypeVar("T")
@@ -55,6 +56,10 @@ class ControlPlane(Asks):
         """Waits for an execution to finish. Raises `ExecutionFailed`, or `StillRunning` after `timeout` seconds."""
         return self._run(self._flows.wait(execution_id, timeout))
 
+    def wait_to_resume(self, calls: Iterable[PendingCall], *, timeout: float | None = None) -> None:
+        """Waits until each call of a paused run can run, or has ended. Raises `StillRunning` after `timeout`."""
+        self._run(self._flows.wait_to_resume(calls, timeout))
+
     def tools(self, text: str | None = None, *, skill: str | None = None) -> list[Tool]:
         """Returns the installed actions as tool definitions for a language model."""
         return self._run(self._flows.tools(text, skill))
@@ -67,9 +72,13 @@ class ControlPlane(Asks):
         text: str | None = None,
         timeout: float | None = None,
         idempotency_key: str | None = None,
+        pause: bool = False,
     ) -> Any:
-        """Runs a model's tool call through the control plane and returns the output."""
-        return self._run(self._flows.call(tool, arguments, text, timeout, idempotency_key))
+        """Runs a model's tool call through the control plane and returns the output.
+
+        With `pause`, a call that waits for an approver or a hold pauses its LangGraph or Pydantic AI run.
+        """
+        return self._run(self._flows.call(tool, arguments, text, timeout, idempotency_key, pause))
 
     def approvals(self, *, everyones: bool = False) -> list[ApprovalSummary]:
         """Lists the approvals pending the caller's vote, or all pending approvals if `everyones` is true."""
@@ -159,6 +168,9 @@ class AsyncControlPlane(AsksAsync):
     async def wait(self, execution_id: str, *, timeout: float | None = None) -> Outcome:
         return await self._run(self._flows.wait(execution_id, timeout))
 
+    async def wait_to_resume(self, calls: Iterable[PendingCall], *, timeout: float | None = None) -> None:
+        await self._run(self._flows.wait_to_resume(calls, timeout))
+
     async def tools(self, text: str | None = None, *, skill: str | None = None) -> list[Tool]:
         return await self._run(self._flows.tools(text, skill))
 
@@ -170,8 +182,9 @@ class AsyncControlPlane(AsksAsync):
         text: str | None = None,
         timeout: float | None = None,
         idempotency_key: str | None = None,
+        pause: bool = False,
     ) -> Any:
-        return await self._run(self._flows.call(tool, arguments, text, timeout, idempotency_key))
+        return await self._run(self._flows.call(tool, arguments, text, timeout, idempotency_key, pause))
 
     async def approvals(self, *, everyones: bool = False) -> list[ApprovalSummary]:
         return await self._run(self._flows.approvals(everyones))

@@ -10,12 +10,13 @@ import os
 import random
 import time
 import uuid
-from collections.abc import Callable, Generator, Mapping
+from collections.abc import Callable, Generator, Iterable, Mapping
 from dataclasses import dataclass
 from typing import Any, Literal, TypeAlias, TypedDict, TypeVar
 
 from .errors import ControlPlaneError, ExecutionFailed, Refused, StillRunning, Unreachable
 from .operations import ApprovalSummary, ExecutionRecord, Mode
+from .pausing import PendingCall, current_run, is_long_wait
 from .tools import Tool, arguments_of, as_data, tools, uses_of
 
 T = TypeVar("T")
@@ -160,7 +161,32 @@ class Flows:
                 log.warning("step %s of execution %s %s", step["id"], execution_id, WITHOUT_OUTPUT)
         return Outcome(execution, outputs)
 
-    def _follow(self, execution_id: str, feed: Feed, until: float | None) -> Flow[bool]:
+    def pending_call(self, execution_id: str) -> PendingCall:
+        return {"executionId": execution_id, "url": f"{self.url}/executions/{execution_id}"}
+
+    def wait_to_resume(self, calls: Iterable[PendingCall], timeout: float | None) -> Flow[None]:
+        until = None if timeout is None else time.monotonic() + timeout
+        for call in calls:
+            yield from self._wait_until(call["executionId"], lambda it: "caller" in it.get("waitingFor", ()), until)
+
+    def _wait_until(self, execution_id: str, condition: Callable[[Any], bool], until: float | None) -> Flow[bool]:
+        """Checks a condition after each event of an execution. Returns False if the execution finishes first."""
+        query = {"executionId": execution_id}
+        while True:
+            found = yield from self.ask("execution.get", query)
+            execution = found["execution"]
+            if execution["status"] in ENDED:
+                return False
+            if condition(execution):
+                return True
+            if until is not None and time.monotonic() >= until:
+                raise StillRunning(execution_id, execution.get("waitingFor", []))
+            feed = Feed(found.get("position"))
+            yield from self._follow(execution_id, feed, until, stops_at_event=True)
+            if feed.position:
+                query["atLeast"] = feed.position
+
+    def _follow(self, execution_id: str, feed: Feed, until: float | None, stops_at_event: bool = False) -> Flow[bool]:
         """Reads the feed on one connection. Returns False once the execution has finished and all events are read."""
         silence = FEED_SILENCE_S
         if until is not None:
@@ -168,6 +194,8 @@ class Flows:
 
         def take(part: bytes) -> bool:
             feed.take(part)
+            if stops_at_event and feed.position != began:
+                return False
             # The next read could overrun the deadline. If so, reconnect with a shorter read timeout.
             return until is None or until - time.monotonic() > 0.9 * silence
 
@@ -201,6 +229,7 @@ class Flows:
         text: str | None,
         timeout: float | None,
         idempotency_key: str | None,
+        pause: bool = False,
     ) -> Flow[Any]:
         uses = tool.uses if isinstance(tool, Tool) else tool
         if "/" not in uses:
@@ -208,7 +237,15 @@ class Flows:
         draft = {"steps": [{"id": "call", "uses": uses, "with": as_data(arguments_of(uses, arguments))}]}
         began, wait_s = time.monotonic(), SUBMIT_WAIT_S if timeout is None else min(max(timeout, 0), SUBMIT_WAIT_S)
         intent = {"text": text or f"Call {uses}", "draft": draft, "waitMs": int(wait_s * 1000)}
-        submitted = yield from self._submit(intent, idempotency_key)
+        run = current_run(draft) if pause else None
+        if pause and run is None:
+            message = "`pause` requires a Pydantic AI tool, or a LangGraph graph with a checkpointer"
+            raise ControlPlaneError("NOT_CONFIGURED", message)
+        submitted = yield from self._submit(intent, idempotency_key or (run.call_id if run else None))
+        if run and "result" not in submitted:
+            until = None if timeout is None else began + timeout
+            if (yield from self._wait_until(submitted["executionId"], is_long_wait, until)):
+                run.pause(self.pending_call(submitted["executionId"]))
         left = None if timeout is None else timeout - (time.monotonic() - began)
         return (yield from self.wait(submitted["executionId"], left, submitted.get("result"))).outputs.get("call")
 

@@ -11,6 +11,7 @@ from collections.abc import Collection
 from types import FrameType
 from typing import Any
 
+from .pausing import Run, current_run, loaded, pydantic_context
 from .results import output_of
 
 
@@ -25,6 +26,16 @@ class Caller:
             self._langchain_tool = frame.f_locals.get("self")
         self._has_artifact = getattr(self._langchain_tool, "response_format", None) == "content_and_artifact"
 
+    def run(self, request: Any) -> Run | None:
+        """Returns the run that a call can pause."""
+        return current_run(request, self._langchain_tool is not None)
+
+    def restored(self, output: Any) -> Any:
+        """Returns a recorded result in the form that the framework requires."""
+        if self._has_artifact and isinstance(output, list | tuple):
+            return tuple(output)
+        return self.note(output)
+
     def failure(self, message: str) -> Any:
         """Returns or raises what the framework records as a failed call, without ending the run."""
         if self._langchain_tool is not None:
@@ -34,9 +45,8 @@ class Caller:
                 name = self._langchain_tool.name
                 return self.note(tool_message(message, tool_call_id=call_id, name=name, status="error"))
             return self.note(message)
-        current_run = getattr(sys.modules.get("pydantic_ai._run_context"), "get_current_run_context", None)
-        tool_failed = getattr(sys.modules.get("pydantic_ai.exceptions"), "ToolFailed", None)
-        if current_run and tool_failed and getattr(current_run(), "tool_name", None) in self._names:
+        tool_failed = loaded("pydantic_ai.exceptions", "ToolFailed")
+        if tool_failed and getattr(pydantic_context(), "tool_name", None) in self._names:
             raise tool_failed(message)
         return message
 

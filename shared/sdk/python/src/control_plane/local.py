@@ -22,6 +22,8 @@ __all__ = ["LocalTools", "NotAllowed"]
 F = TypeVar("F", bound=Callable[..., Any])
 
 COROUTINE_WAIT_S = 120.0
+# The attribute that marks a governed function. `functools.wraps` copies it to decorators.
+MARK = "_control_plane_governed"
 
 
 class LocalTools:
@@ -33,6 +35,9 @@ class LocalTools:
 
     A call waits up to `wait` seconds for approval. The default is 120 for a coroutine function, and 0 for a plain one:
     frameworks run that in a thread, which would keep waiting and then run it even if the agent was cancelled.
+
+    With `pause`, a call that waits for an approver or a hold pauses its LangGraph or Pydantic AI run instead. For
+    OpenAI Agents, use `control_plane.openai_agents.function_tool`.
     """
 
     def __init__(
@@ -44,7 +49,9 @@ class LocalTools:
         wait: float | None = None,
         raises: bool = False,
         no_effect: tuple[type[Exception], ...] = (),
+        pause: bool = False,
     ) -> None:
+        self._pause = pause
         self._no_effect = no_effect
         self._skill, self._url, self._own_token, self._wait, self._raises = skill, url, token, wait, raises
         self._task_token = ContextVar[str | None]("task_token", default=None)
@@ -94,6 +101,7 @@ class LocalTools:
 
         wrapper = governed_async if inspect.iscoroutinefunction(target) else governed
         wrapper.__name__ = own_name
+        setattr(wrapper, MARK, True)
         return cast(F, wrapper)
 
     @functools.cached_property
@@ -106,4 +114,8 @@ class LocalTools:
         if not token:
             raise ControlPlaneError("NOT_CONFIGURED", "no token: use `task()`, `token` or CONTROL_PLANE_TOKEN")
         proposal = {"actions": {name: it.local_proposal for name, it in self._signatures.items()}}
-        return Settings(self._skill, self._url, token, self._http, proposal, self._raises, self._no_effect)
+        return Settings(self._skill, self._url, token, self._http, proposal, self._raises, self._no_effect, self._pause)
+
+
+def is_governed(function: Callable[..., Any]) -> bool:
+    return hasattr(function.func if isinstance(function, functools.partial) else function, MARK)

@@ -21,11 +21,16 @@ from .errors import ControlPlaneError, Refused
 from .flows import WITHOUT_OUTPUT, Flow, Flows
 from .frameworks import Caller
 from .masking import Masking
+from .pausing import GraphRun, Run, Stopped, adapted_run, is_interruption, is_long_wait, loaded
 from .results import find_unfinished, is_async_stream, is_stream, output_of
 from .signature import Signature
 from .values import is_same
 
 WAIT_MS_MAX = 15_000
+# A call that waits for an identical one can begin to need an approval meanwhile, and must then pause promptly.
+PAUSABLE_WAIT_MS = 1000
+# The error code after which a call keeps its approval.
+INTERRUPTED = "CALLER_INTERRUPTED"
 ERROR_CHARS_MAX = 1000
 
 log = logging.getLogger("control_plane.local")
@@ -53,6 +58,7 @@ class Settings:
     proposal: dict[str, Any]
     raises: bool
     no_effect: tuple[type[Exception], ...]
+    pause: bool
 
 
 class LocalCall:
@@ -69,10 +75,13 @@ class LocalCall:
         self._inputs = signature.describe(arguments.arguments)
         self._masking = Masking(signature.proposal["input"])
         self._masking.inputs(self._inputs)
-        self._request = {"skillKey": settings.skill, "action": action, "inputs": self._inputs}
+        self._request: dict[str, Any] = {"skillKey": settings.skill, "action": action, "inputs": self._inputs}
         self._ticket = {"token": secrets.token_hex(32)}
         # The note about an approver's correction.
         self._correction: str | None = None
+        self._run = self._find_run()
+        if run := self._run:
+            self._request |= {"callId": run.call_id, "resume": run.is_resumed, "claim": not run.is_check}
 
     def run(self, function: Callable[..., Any], wait: float) -> Any:
         try:
@@ -119,27 +128,65 @@ class LocalCall:
             raise
         return await self._settle(lambda: function(*self._arguments.args, **self._arguments.kwargs))
 
+    def _find_run(self) -> Run | None:
+        adapted = adapted_run.get()
+        if adapted is None:
+            return self._caller.run(self._request) if self._settings.pause else None
+        # A call from inside the adapted tool cannot pause, because that tool has started.
+        if adapted.client:
+            return None
+        adapted.client = (self._settings.url, self._settings.token)
+        return adapted
+
     def _authorize(self, flows: Flows, wait: float) -> Flow[Any]:
-        """Waits for a decision."""
+        """Waits for a decision, or until the run should pause."""
+        run = self._run
         until = time.monotonic() + wait
+        wait_ms_max = 0 if run else WAIT_MS_MAX
         while True:
-            wait_ms = int(min(max(until - time.monotonic(), 0) * 1000, WAIT_MS_MAX))
+            wait_ms = int(min(max(until - time.monotonic(), 0) * 1000, wait_ms_max))
             request = {**self._request, **self._ticket, "proposal": self._settings.proposal, "waitMs": wait_ms}
             response = yield from flows.ask("call.authorize", request)
             self._ticket["executionId"] = response["executionId"]
+            if isinstance(run, GraphRun) and response.get("attempt") == 1:
+                run.discard_answer()
             if response["decision"] != "pending" or time.monotonic() >= until:
                 return response
+            if run:
+                if run.is_check or is_long_wait(response):
+                    return response
+                wait_ms_max = PAUSABLE_WAIT_MS
+
+    def _pause_if_pending(self, response: dict[str, Any]) -> None:
+        if self._run and self._run.is_check and not is_long_wait(response):
+            raise Stopped
+        if response["decision"] != "pending":
+            return
+        if self._run:
+            self._run.pause(self._plane._flows.pending_call(response["executionId"]))
+        if self._settings.pause:
+            log.warning(
+                "execution %s cannot pause its run: LangGraph requires a checkpointer, and OpenAI Agents requires "
+                "`control_plane.openai_agents.function_tool`",
+                response["executionId"],
+            )
 
     def _abandon(self) -> None:
         """Ends a call that was interrupted during a request, which may have allowed it."""
         with contextlib.suppress(ControlPlaneError):
             if self._impatient._run(self._authorize(self._impatient._flows, 0))["decision"] == "allowed":
                 error = "the agent was cancelled just before the call was allowed"
-                failure = {"outcome": "failed", "errorCode": "NOT_RUN", "error": error, "mayHaveBeenDone": False}
+                code = INTERRUPTED if self._run else "NOT_RUN"
+                failure = {"outcome": "failed", "errorCode": code, "error": error, "mayHaveBeenDone": False}
                 self._report(failure, self._impatient)
 
     def _substitute(self, response: dict[str, Any]) -> Any:
         """Returns or raises the result of a call that must not run."""
+        self._pause_if_pending(response)
+        if response.get("hasRun"):
+            self._correct(response["inputs"])
+            result = self._caller.restored(self._signature.parse_result(response.get("output")))
+            return self._returned(result, None, iter)
         reason = self._masking.text(response["reason"])
         if response["decision"] == "completed":
             output = response.get("output")
@@ -151,7 +198,7 @@ class LocalCall:
         if response.get("isDuplicate"):
             message += " Do not repeat it, unless the user wants it done twice."
         elif response["decision"] == "pending":
-            link = f"{self._plane._flows.url}/executions/{response['executionId']}"
+            link = self._plane._flows.pending_call(response["executionId"])["url"]
             message += f" Give the user this link: {link} Repeat the call later with the same arguments."
         if self._settings.raises:
             raise NotAllowed(response["decision"], response["executionId"], message)
@@ -245,6 +292,12 @@ class LocalCall:
         if self._correction and isinstance(error, Exception):
             _append_note(error, self._correction)
         code = type(error).__name__
+        if is_unknown and is_interruption(error):
+            # The message is omitted, because it can contain a question for the user.
+            message = f"the tool raised `{code}`, and its framework can call it again"
+            return {"outcome": "failed", "errorCode": INTERRUPTED, "error": message, "mayHaveBeenDone": False}
+        if is_unknown and isinstance(error, loaded("pydantic_ai.exceptions", "CallDeferred") or ()):
+            return {"outcome": "completed", "output": "the tool deferred its result to the application"}
         return {"outcome": "failed", "errorCode": code, "error": message or code, "mayHaveBeenDone": is_unknown}
 
     def _report(self, outcome: dict[str, Any], plane: ControlPlane) -> None:

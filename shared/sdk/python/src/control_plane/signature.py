@@ -3,10 +3,12 @@
 import copy
 import functools
 import inspect
+import json
 from collections.abc import Awaitable, Callable, Collection, Coroutine, Mapping
+from types import GenericAlias
 from typing import Any, get_origin, get_type_hints
 
-from pydantic import ConfigDict, Field, create_model
+from pydantic import ConfigDict, Field, PydanticUserError, TypeAdapter, ValidationError, create_model
 
 from .masking import Masking
 from .values import UnsupportedValue, describe
@@ -25,6 +27,7 @@ class Signature:
             raise TypeError(f"`{function.__name__}` is a generator, which would run after its result was reported")
         self._signature = inspect.signature(function)
         hints = get_type_hints(function, include_extras=True)
+        self._result_hint = hints.get("return", Any)
         returned = get_origin(hints.get("return")) or hints.get("return")
         wraps_coroutine = inspect.iscoroutinefunction(inspect.unwrap(function, stop=inspect.iscoroutinefunction))
         self.may_return_awaitable = wraps_coroutine or returned in (Awaitable, Coroutine)
@@ -86,6 +89,16 @@ class Signature:
 
     def parse(self, inputs: dict[str, Any]) -> dict[str, Any]:
         return dict(zip(self._hints, dict(self._model.model_validate(inputs)).values(), strict=True))
+
+    def parse_result(self, output: Any) -> Any:
+        """Converts a recorded output to the function's return type. It stays JSON if that is not possible."""
+        try:
+            # The tuple lets the setting for bytes apply to any type. It must match `output_of`.
+            hint = GenericAlias(tuple, (self._result_hint,))
+            adapter: TypeAdapter[Any] = TypeAdapter(hint, config=ConfigDict(val_json_bytes="base64"))
+            return adapter.validate_json(json.dumps([output]))[0]
+        except (ValidationError, PydanticUserError):
+            return output
 
 
 def _is_context(hint: Any) -> bool:

@@ -1,0 +1,41 @@
+/** Passes the updates of a streaming tool on to its framework. */
+
+export type Emit = (update: unknown) => Promise<void>;
+
+/** The AI SDK must know whether a tool streams before the call is allowed, so only its declaration can show that. */
+export function isStreaming(execute: unknown): boolean {
+  return Object(execute)[Symbol.toStringTag] === 'AsyncGeneratorFunction';
+}
+
+/**
+ * Starts a call. Awaiting the result gives its output, and iterating gives its updates, of which the last is the output.
+ * If the reader stops early, the call still runs to its end and is reported.
+ */
+export function withUpdates(
+  call: (emit: Emit) => Promise<unknown>,
+): Promise<unknown> & AsyncIterable<unknown> {
+  const { readable, writable } = new TransformStream<unknown, unknown>();
+  const writer = writable.getWriter();
+  // Writing fails only after the reader has stopped.
+  const ignore = () => {};
+  const output = call(async (update) => {
+    if (readable.locked) await writer.write(update).catch(ignore);
+  });
+
+  async function* updates() {
+    const reader = readable.getReader();
+    output.finally(() => writer.close()).catch(ignore);
+    try {
+      let last: unknown;
+      for (let next = await reader.read(); !next.done; next = await reader.read()) {
+        last = next.value;
+        yield last;
+      }
+      const result = await output;
+      if (result !== last) yield result;
+    } finally {
+      await reader.cancel();
+    }
+  }
+  return Object.assign(output, { [Symbol.asyncIterator]: updates });
+}
