@@ -199,6 +199,7 @@ async fn usable_actions(api: &Api, id: ExecutionId) -> Result<Vec<ActionSummary>
     static LISTING: tokio::sync::Mutex<()> = tokio::sync::Mutex::const_new(());
     let _turn = LISTING.lock().await;
     let mut input = action::ListInput {
+        omit_denied: None,
         for_execution: Some(id),
         limit: Some(LIMIT_MAX),
         text: None,

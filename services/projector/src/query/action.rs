@@ -17,9 +17,9 @@ use contracts::{
 };
 use domain::catalogue::Catalogue;
 use futures::future::join_all;
-use policy::usable::ActionFilter;
+use policy::{offered::Offer, usable::ActionFilter};
 
-use super::{Findings, cursor::ListId};
+use super::{Findings, cursor::ListId, policy::engines::Bundle};
 use crate::{log, ownership, query_context::Api};
 
 /// An action of an installed skill.
@@ -51,11 +51,19 @@ pub async fn list(
         Some(id) => Some(usable_actions(api, principal, id, Arc::clone(&catalogue)).await?),
         None => None,
     };
+    let denied = if input.omit_denied == Some(true) {
+        denied_actions(api, principal, Arc::clone(&catalogue)).await?
+    } else {
+        BTreeMap::new()
+    };
     let _permit = api.limiter.acquire(principal).await?;
     let text = input.text.map(|text| text.to_lowercase());
     let matches_filter = |available: &AvailableAction<'_>| {
         let key = &available.skill.pin.key;
         input.skill_key.as_ref().is_none_or(|wanted| wanted == key)
+            && !denied
+                .get(key)
+                .is_some_and(|it| it.contains(available.name))
             && usable
                 .as_ref()
                 .is_none_or(|it| it.contains(&available.qualified_name()))
@@ -99,6 +107,47 @@ pub async fn list(
     })
 }
 
+/// Returns the actions of each skill that policy always denies to the caller over MCP.
+async fn denied_actions(
+    api: &Api,
+    principal: &Principal,
+    catalogue: Arc<Catalogue>,
+) -> Result<BTreeMap<SkillKey, Arc<BTreeSet<ActionName>>>, Problem> {
+    let bundle = active_bundle(api, principal, &catalogue).await?;
+    let permit = api.limiter.acquire(principal).await?;
+    let workspace = principal.workspace.clone();
+    let caller = principal.actor.clone();
+    let evaluation = api.engines.evaluate(permit, bundle, move |engine| {
+        let offer = engine.map(|engine| Offer {
+            engine,
+            catalogue: &catalogue,
+            workspace: &workspace,
+            caller: &caller,
+        });
+        let denied = |skill: &InstalledSkill| match &offer {
+            Some(offer) => offer.denied_actions(skill),
+            None => Arc::new(skill.metadata.actions.keys().cloned().collect()),
+        };
+        current_skills(&catalogue, &workspace)
+            .map(|it| (it.pin.key.clone(), denied(it)))
+            .collect()
+    });
+    evaluation.await
+}
+
+async fn active_bundle(
+    api: &Api,
+    principal: &Principal,
+    catalogue: &Catalogue,
+) -> Result<Option<Bundle>, Problem> {
+    let Some(hash) = catalogue.policy_version(&principal.workspace) else {
+        return Ok(None);
+    };
+    super::policy::bundle(api, principal, hash, catalogue.sequence())
+        .await
+        .map(Some)
+}
+
 /// Returns the names of the actions that a draft for the execution can use.
 async fn usable_actions(
     api: &Api,
@@ -126,12 +175,7 @@ async fn usable_actions(
     let workspace = principal.workspace.clone();
     let drafter = principal.actor.clone();
     let now = api.host.now();
-    let bundle = match catalogue.policy_version(&workspace) {
-        Some(hash) => {
-            Some(super::policy::bundle(api, principal, hash, catalogue.sequence()).await?)
-        }
-        None => None,
-    };
+    let bundle = active_bundle(api, principal, &catalogue).await?;
     let evaluation = api.engines.evaluate(permit, bundle, move |engine| {
         let Some(engine) = engine else {
             return BTreeSet::new();
@@ -168,12 +212,7 @@ fn available_actions<'c>(
     catalogue: &'c Catalogue,
     workspace: &'c WorkspaceId,
 ) -> Vec<AvailableAction<'c>> {
-    let usable = catalogue.available_skills(workspace);
-    let keys: BTreeSet<&SkillKey> = usable.map(|skill| &skill.pin.key).collect();
-    let skills = keys
-        .into_iter()
-        .filter_map(|key| catalogue.resolve(workspace, key, None));
-    let actions = skills.flat_map(|skill| {
+    let actions = current_skills(catalogue, workspace).flat_map(|skill| {
         let actions = skill.metadata.actions.iter();
         actions.map(move |(name, action)| AvailableAction {
             skill,
@@ -182,6 +221,17 @@ fn available_actions<'c>(
         })
     });
     actions.collect()
+}
+
+/// Returns the version of each skill that a plan uses by default.
+fn current_skills<'c>(
+    catalogue: &'c Catalogue,
+    workspace: &'c WorkspaceId,
+) -> impl Iterator<Item = &'c InstalledSkill> {
+    let usable = catalogue.available_skills(workspace);
+    let keys: BTreeSet<&SkillKey> = usable.map(|skill| &skill.pin.key).collect();
+    keys.into_iter()
+        .filter_map(|key| catalogue.resolve(workspace, key, None))
 }
 
 /// Checks whether a worker is connected for each entry point. Each entry point is queried only once.

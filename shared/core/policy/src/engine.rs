@@ -18,6 +18,7 @@ use crate::{
     cedar_values::RequestBuildError,
     dependencies::InputFact,
     limits::context::BundleFacts,
+    offered::{OfferCache, condition::LazyCondition},
     overlay::Overlay,
     request::{CedarAction, InputContext, PreparedRequest, Principal, Vocabulary},
     slices::Slices,
@@ -53,6 +54,7 @@ pub struct Engine {
     pub(crate) uses_targets: bool,
     pub(crate) tasks: TaskSettings,
     pub(crate) verdict_cache: VerdictCache,
+    pub(crate) offer_cache: OfferCache,
 }
 
 /// A policy's metadata.
@@ -64,6 +66,7 @@ pub(crate) struct LoadedPolicy {
     pub effect: Effect,
     pub annotations: Annotations,
     pub reads: BTreeSet<InputFact>,
+    pub condition: LazyCondition,
 }
 
 /// The combined result of the Cedar policies for a step, before the risk tier and execution mode are applied.
@@ -118,7 +121,7 @@ pub(crate) struct AuthorizationResult {
     /// matching `forbid` policies.
     pub deciding: BTreeSet<String>,
     /// Policies that failed to evaluate. Cedar skips them, so a failing `forbid` would otherwise fail open.
-    failed: BTreeMap<String, String>,
+    pub failed: BTreeMap<String, String>,
 }
 
 impl Engine {

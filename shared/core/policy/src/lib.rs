@@ -20,7 +20,7 @@
 //! * [`approval`], [`tier`]: a step's required approvers and risk tier
 //! * [`mod@explain`]: the explanation of a verdict; [`causes`]: its deciding policy, for statistics
 //! * [`verifier`]: the verifier's decisions, for the service and for replay
-//! * [`usable`]: the actions that a requester may use at all
+//! * [`usable`]: the actions that a draft may use; [`offered`]: those that an MCP client is offered
 //! * [`defaults`]: the default bundle and schema
 
 pub mod amount;
@@ -43,6 +43,7 @@ pub mod input_schema;
 pub mod limits;
 mod load;
 mod nesting;
+pub mod offered;
 pub mod overlay;
 mod probe;
 pub mod reason_text;

@@ -21,6 +21,7 @@ use crate::{
     exemptions,
     limits::{check, window},
     nesting,
+    offered::{OfferCache, condition::LazyCondition},
     overlay::{self, Overlay},
     probe::{incompatible_schema, probe},
     request::{CedarAction, Vocabulary},
@@ -450,6 +451,7 @@ fn assemble(
         }),
         tasks: bundle.tasks.clone(),
         verdict_cache: VerdictCache::default(),
+        offer_cache: OfferCache::default(),
         autonomous,
         assisted,
         reclassifying,
@@ -469,6 +471,7 @@ fn assemble(
                     effect: found.policy.effect(),
                     annotations: found.annotations,
                     reads,
+                    condition: LazyCondition::default(),
                 };
                 (found.id, policy)
             })

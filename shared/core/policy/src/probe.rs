@@ -177,6 +177,7 @@ pub(crate) fn sample(
             task: None,
             via: None,
             name_since: None,
+            client: None,
             kind,
             id: "probe".parse()?,
             grants: some("probe"),

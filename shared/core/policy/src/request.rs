@@ -55,6 +55,7 @@ pub struct PreparedRequest {
 #[derive(Clone)]
 pub struct Principal<'a> {
     actor: &'a Actor,
+    kind: ActorType,
     grants: BTreeSet<String>,
 }
 
@@ -62,14 +63,24 @@ impl<'a> Principal<'a> {
     pub fn of(actor: &'a Actor) -> Self {
         Self {
             actor,
+            kind: actor.kind,
             grants: actor.grants.clone(),
         }
+    }
+
+    /// Returns the user that this principal acts for, if it is a signed-in client. Policy must allow both.
+    pub fn signed_in_user(&self) -> Option<Self> {
+        self.actor.client.is_some().then(|| Self {
+            kind: ActorType::User,
+            ..self.clone()
+        })
     }
 
     /// Returns the requester, without the grants that it has lost.
     pub fn requester(facts: &'a Facts, step: &StepFacts) -> Self {
         Self {
             actor: &facts.actor,
+            kind: facts.actor.kind,
             grants: &facts.actor.grants - &step.lost_grants,
         }
     }
@@ -152,17 +163,7 @@ impl Vocabulary {
         thresholds: &BTreeMap<String, i64>,
         schema: Option<&Schema>,
     ) -> Result<PreparedRequest, RequestBuildError> {
-        let (principal, requester) = self.principal(&principal)?;
-        let (resource, skill_action) = self.skill_action(step)?;
-        let skill = Entity::with_uid(uid(&self.skill, step.uses.key.as_str()));
-        // When Cedar is given a schema, it adds the action entities itself. Add them here only if there is no
-        // schema.
-        let mut entities = vec![requester, skill_action, skill];
-        if schema.is_none() {
-            entities.extend(self.actions.iter().cloned());
-        }
-        let entities = Entities::from_entities(entities, schema)
-            .map_err(|error| RequestBuildError::new(&error))?;
+        let prepared = self.prepare_entities(&principal, step, schema)?;
         let thresholds = thresholds
             .iter()
             .map(|(name, value)| (name.clone(), Value::new_long(*value)));
@@ -186,10 +187,34 @@ impl Vocabulary {
         }
         settled.extend(bundle_facts.attributes()?);
         Ok(PreparedRequest {
+            fixed_context: settled,
+            ..prepared
+        })
+    }
+
+    /// Like [`Self::prepare`], with an empty context.
+    pub fn prepare_entities(
+        &self,
+        principal: &Principal<'_>,
+        step: &StepFacts,
+        schema: Option<&Schema>,
+    ) -> Result<PreparedRequest, RequestBuildError> {
+        let (principal, requester) = self.principal(principal)?;
+        let (resource, skill_action) = self.skill_action(step)?;
+        let skill = Entity::with_uid(uid(&self.skill, step.uses.key.as_str()));
+        // When Cedar is given a schema, it adds the action entities itself. Add them here only if there is no
+        // schema.
+        let mut entities = vec![requester, skill_action, skill];
+        if schema.is_none() {
+            entities.extend(self.actions.iter().cloned());
+        }
+        let entities = Entities::from_entities(entities, schema)
+            .map_err(|error| RequestBuildError::new(&error))?;
+        Ok(PreparedRequest {
             principal,
             resource,
             entities,
-            fixed_context: settled,
+            fixed_context: Vec::new(),
         })
     }
 
@@ -228,8 +253,12 @@ impl Vocabulary {
         &self,
         principal: &Principal<'_>,
     ) -> Result<(EntityUid, Entity), RequestBuildError> {
-        let Principal { actor, grants } = principal;
-        let kind = match actor.kind {
+        let Principal {
+            actor,
+            kind,
+            grants,
+        } = principal;
+        let kind = match kind {
             ActorType::User => &self.user,
             ActorType::Service => &self.service,
             ActorType::Agent => &self.agent,

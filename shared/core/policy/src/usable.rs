@@ -43,25 +43,7 @@ impl ActionFilter<'_> {
             drafter,
             now,
         } = *self;
-        let planned = PlanStep {
-            batch: None,
-            item: None,
-            poll: None,
-            continues_on_failure: false,
-            id: "candidate".parse().ok()?,
-            uses: skill.clone(),
-            action: action.clone(),
-            // A binding makes all inputs unknown.
-            with: json!({ "$from": "/steps/earlier/output" }),
-            needs: Vec::new(),
-            after: Vec::new(),
-            when: None,
-            undoes: None,
-            retry: RetryPolicy::default(),
-            timeout_ms: 0,
-            ask_before_repeat: false,
-            runs_in_caller: false,
-        };
+        let planned = candidate_step(skill, action)?;
         let plan = Plan {
             steps: vec![planned.clone()],
         };
@@ -91,4 +73,27 @@ impl ActionFilter<'_> {
             !(is_in_task && reads_task) || deciding.any(|it| !it.reads.contains(&InputFact::Task));
         Some(verdict.verdict != Verdict::Blocked || !is_conclusive)
     }
+}
+
+/// Returns a step that calls an action with unknown inputs.
+pub(crate) fn candidate_step(skill: &Pin, action: &ActionName) -> Option<PlanStep> {
+    Some(PlanStep {
+        batch: None,
+        item: None,
+        poll: None,
+        continues_on_failure: false,
+        id: "candidate".parse().ok()?,
+        uses: skill.clone(),
+        action: action.clone(),
+        // A binding makes all inputs unknown.
+        with: json!({ "$from": "/steps/earlier/output" }),
+        needs: Vec::new(),
+        after: Vec::new(),
+        when: None,
+        undoes: None,
+        retry: RetryPolicy::default(),
+        timeout_ms: 0,
+        ask_before_repeat: false,
+        runs_in_caller: false,
+    })
 }

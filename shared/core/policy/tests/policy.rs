@@ -37,6 +37,8 @@ mod labels_and_trust;
 mod limits;
 #[path = "policy/measured.rs"]
 mod measured;
+#[path = "policy/offered.rs"]
+mod offered;
 #[path = "policy/released.rs"]
 mod released;
 #[path = "policy/shell.rs"]

@@ -34,6 +34,7 @@ pub struct Args {
 pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
     let session = global.session("submitter")?;
     let mut input = ListInput {
+        omit_denied: None,
         for_execution: None,
         text: args.text,
         skill_key: args.skill,

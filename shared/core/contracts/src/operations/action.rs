@@ -23,6 +23,8 @@ message! {
         /// Lists only the actions that a draft for this execution can use. It omits those that run in their caller, and
         /// those that policy denies to its requester for all inputs. The caller must be allowed to read the execution.
         for_execution: ExecutionId,
+        /// Omits the actions that policy denies to the caller over MCP, whatever the inputs, time and task state.
+        omit_denied: bool,
         #[schemars(extend("minimum" = 1, "maximum" = LIMIT_MAX))]
         limit: u32,
         /// The `nextCursor` from the previous response. Use the same filters.

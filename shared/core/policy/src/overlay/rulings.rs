@@ -34,6 +34,8 @@ impl Engine {
         step: &StepFacts,
         provisional: bool,
     ) -> Result<Ruling, RequestBuildError> {
+        let with_user = with_signed_in_user(facts, step);
+        let step = with_user.as_ref().unwrap_or(step);
         let readings = step
             .bundle_inputs
             .iter()
@@ -70,7 +72,7 @@ impl Engine {
         Ok(ruling)
     }
 
-    /// Like [`Self::evaluate_policies`], for the requester and for the principal that drafted the plan.
+    /// Like [`Self::evaluate_policies`], for the requester, its signed-in user and the principal that drafted the plan.
     fn evaluate_principals(
         &self,
         facts: &Facts,
@@ -80,7 +82,12 @@ impl Engine {
     ) -> Result<Ruling, RequestBuildError> {
         let evaluate =
             |principal| self.evaluate_reclassified((facts, principal), moved, step, provisional);
-        let first = evaluate(Principal::requester(facts, step.0))?;
+        let requester = Principal::requester(facts, step.0);
+        let user = requester.signed_in_user();
+        let mut first = evaluate(requester)?;
+        if let Some(user) = user {
+            first = strictest(vec![first, evaluate(user)?]);
+        }
         let Some(drafter) = step.0.drafter.as_deref() else {
             return Ok(first);
         };
@@ -158,6 +165,14 @@ impl Engine {
         ruling.constraining.extend(reading.map(str::to_owned));
         ruling.is_mixed = true;
     }
+}
+
+/// Makes a signed-in client's user the end user that policies see. Returns `None` for other requesters.
+fn with_signed_in_user(facts: &Facts, step: &StepFacts) -> Option<StepFacts> {
+    facts.actor.client.as_ref()?;
+    let mut step = step.clone();
+    step.task.as_mut()?.end_user = Some(facts.actor.id.to_string());
+    Some(step)
 }
 
 fn fact(name: &str) -> BTreeSet<InputFact> {

@@ -19,6 +19,7 @@ pub async fn check(setup: &Setup) -> Vec<Finding> {
     let mut skills = Skills::new();
     let mut changed = Vec::new();
     let mut input = ListInput {
+        omit_denied: None,
         for_execution: None,
         text: None,
         skill_key: None,
