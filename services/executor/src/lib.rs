@@ -10,11 +10,14 @@
 //! * [`held`], [`calls`]: the driver's unacknowledged deliveries and its in-flight attempts
 //! * [`lifting`]: resumes executions when a hold is lifted
 //! * [`voters`]: wakes executions whose votes may have lapsed
+//! * [`connections`]: wakes executions that wait for a user's account, and deletes revoked credentials
 //! * [`slots`]: enforces concurrency limits
 //! * [`turns`]: pauses that let other processes write
 //! * [`dispatch`]: one attempt, from its stored start event to its outcome
 
+mod call_attributes;
 mod calls;
+mod connections;
 mod dispatch;
 mod driver;
 mod fleet;

@@ -101,6 +101,7 @@ impl TokenClient {
         Api {
             client: self,
             nats: None,
+            trace: Vec::new(),
             principal,
             workspace,
         }
@@ -150,6 +151,8 @@ pub enum ApiTransport {
 pub struct Api {
     client: TokenClient,
     nats: Option<Nats>,
+    /// The W3C trace headers that each operation carries.
+    trace: Vec<(&'static str, String)>,
     pub principal: PrincipalId,
     pub workspace: WorkspaceId,
 }
@@ -180,6 +183,7 @@ impl Api {
         Ok(Self {
             client: Self::token_client(context, &identity.token)?,
             nats,
+            trace: Vec::new(),
             principal: identity.id.clone(),
             workspace: context.workspace.clone(),
         })
@@ -203,8 +207,20 @@ impl Api {
         Self {
             client: self.client.with_token(token),
             nats: None,
+            trace: Vec::new(),
             principal: agent,
             workspace: self.workspace.clone(),
+        }
+    }
+
+    /// Returns a client whose operations continue a trace. Both values must be well-formed.
+    #[must_use]
+    pub fn in_trace(&self, traceparent: String, tracestate: Option<String>) -> Self {
+        let mut trace = vec![("traceparent", traceparent)];
+        trace.extend(tracestate.map(|it| ("tracestate", it)));
+        Self {
+            trace,
+            ..self.clone()
         }
     }
 
@@ -231,8 +247,10 @@ impl Api {
         let entry = operation.entry();
         let name = entry.key.trim_start_matches("controlPlane.");
         let input = decimal::untag_bytes(serde_json::to_vec(input).map_err(anyhow::Error::new)?);
+        let mut headers = self.trace.clone();
+        headers.extend(key.map(|it| ("Idempotency-Key", it.to_owned())));
         if let Some(nats) = &self.nats {
-            return parse_output(name, &nats.call(name, input, key).await?);
+            return parse_output(name, &nats.call(name, input, headers).await?);
         }
         let base = match entry.kind {
             Kind::Command => &self.client.commands_url,
@@ -241,8 +259,8 @@ impl Api {
         let url = format!("{base}/v1/{name}");
         let mut request = self.client.http.post(&url).timeout(REQUEST_TIMEOUT);
         request = request.header(header::CONTENT_TYPE, "application/json");
-        if let Some(key) = key {
-            request = request.header("Idempotency-Key", key);
+        for (name, value) in headers {
+            request = request.header(name, value);
         }
         let response = self.client.send(&url, request.body(input)).await?;
         let body = response.bytes().await;

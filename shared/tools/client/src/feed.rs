@@ -78,7 +78,7 @@ impl CloudEvent {
 #[derive(Debug, Clone)]
 pub enum Item {
     Event(CloudEvent),
-    /// Sent only by feeds created with [`Feed::with_progress`].
+    /// Sent only by feeds created with [`Feed::with_progress`] or [`Feed::with_updates`].
     Progress(StepProgress),
 }
 
@@ -123,6 +123,12 @@ impl<'a> Feed<'a> {
     pub fn with_progress(api: &'a Api, execution: ExecutionId) -> Self {
         let path = format!("/v1/executions/{execution}/events?progress=true");
         Self::with_path(api, path, Some(RECONNECTS_MAX))
+    }
+
+    /// Returns the feed of an execution that subscribed to a resource. It stays open after the execution has finished.
+    pub fn with_updates(api: &'a Api, execution: ExecutionId) -> Self {
+        let path = format!("/v1/executions/{execution}/events?progress=true&updates=true");
+        Self::with_path(api, path, None)
     }
 
     /// Returns a feed that never ends and always reconnects. If `report_disconnects` is set, it reports disconnects

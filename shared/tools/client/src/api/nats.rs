@@ -50,16 +50,14 @@ impl Nats {
         &self,
         operation: &str,
         input: Vec<u8>,
-        key: Option<&str>,
+        headers: Vec<(&'static str, String)>,
     ) -> Result<Vec<u8>, Failure> {
-        let headers = key.map(|key| ("Idempotency-Key".to_owned(), key.to_owned()));
+        let headers = headers
+            .into_iter()
+            .map(|(name, value)| (name.to_owned(), value))
+            .collect();
         let caller = self.caller.get_or_try_init(|| self.connect()).await?;
-        let request = caller.call(
-            operation,
-            headers.into_iter().collect(),
-            input.into(),
-            REQUEST_TIMEOUT,
-        );
+        let request = caller.call(operation, headers, input.into(), REQUEST_TIMEOUT);
         let response = request.await.map_err(|error| self.request_error(error))?;
         let status = response.header(STATUS);
         match status.and_then(|status| status.parse().ok()).unwrap_or(500) {
