@@ -6,12 +6,12 @@
 
 mod activity;
 mod feed;
+mod follow;
 
-use std::{pin::pin, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
-use client::{api::Api, failure::Failure, feed::Item};
+use client::{api::Api, failure::Failure};
 use contracts::{
-    event::EventName,
     events::intake::CallerState,
     ids::ExecutionId,
     manifest::Effect,
@@ -22,24 +22,15 @@ use contracts::{
     },
     plan::Mode,
     position::Positions,
-    progress::StepProgress,
     registry::OperationName,
 };
 use domain::execution::intake::{SubmissionEndpoint, keyed_id};
-use futures::{Stream, StreamExt as _};
-use rmcp::{
-    ErrorData, RoleServer,
-    model::{ProgressNotificationParam, ProtocolVersion},
-    service::RequestContext,
-};
+use rmcp::{ErrorData, RoleServer, model::ProtocolVersion, service::RequestContext};
 use serde_json::{Map, Value, json};
-use tokio::time::{Instant, sleep_until, timeout};
+use tokio::time::{Instant, timeout};
 use tokio_util::sync::CancellationToken;
 
-use self::{
-    activity::{Activity, activity},
-    feed::{FeedItem, feed_items},
-};
+use self::follow::Follower;
 use crate::{
     call_id::{call_key, take_call_id},
     catalogue::protocol_error,
@@ -47,18 +38,12 @@ use crate::{
     requests::{self, Requests, SessionKey},
     result::{self, Replay},
     staleness,
+    view::View,
 };
 
 /// How long a call waits for an approver, a hold or a worker. Some clients time out after five seconds.
 pub const WAIT_S_DEFAULT: u64 = 3;
 pub const WAIT_S_MAX: u64 = 3600;
-
-/// How long a call waits for the services, or for a running plan. Most clients time out after a minute.
-const WORK_WAIT: Duration = Duration::from_secs(45);
-
-/// How long the result of a finished execution is delayed for progress that is still in its feed. This time elapses only
-/// if the feed is unavailable.
-const FEED_CATCH_UP: Duration = Duration::from_secs(3);
 
 /// How long a submission waits for its result, before the call follows the execution's feed instead. A cancellation
 /// takes effect only after this wait.
@@ -74,6 +59,7 @@ const ERASED: &str = "has ended, but was erased, so its outcome is no longer ava
 /// An MCP request and its caller.
 pub struct Request {
     pub api: Api,
+    pub view: View,
     pub context: RequestContext<RoleServer>,
     /// `None` if the transport cannot match a cancellation to its request.
     pub session: Option<SessionKey>,
@@ -83,7 +69,7 @@ pub struct Request {
     pub console_url: String,
     pub received: Instant,
     pub wait: Duration,
-    /// `None` if the request cannot ask the end user.
+    /// `None` if the request cannot carry questions.
     pub questions: Option<Delivery>,
     /// The execution whose questions this request answers. The request then submits nothing.
     pub resumed: Option<ExecutionId>,
@@ -112,7 +98,7 @@ pub enum Deduplication {
 pub enum WaitPolicy {
     /// Wait for as long as the tool runs, as a direct call to the tool would.
     Tool,
-    /// Wait up to [`WORK_WAIT`].
+    /// Wait for a little less than most clients do.
     Plan,
     /// Wait only for `Request::wait`, the same time as for an approval.
     Brief,
@@ -232,9 +218,8 @@ impl Request {
             Deduplication::Join(join) => (Some(*join), None),
             Deduplication::Keyed(key) => (None, Some(key.as_str())),
         };
-        // Only the feed carries progress reports.
-        let may_wait = intent.wait_policy != WaitPolicy::Brief
-            && self.context.meta.get_progress_token().is_none();
+        // Only the feed carries progress and log messages.
+        let may_wait = intent.wait_policy != WaitPolicy::Brief && !self.wants_reports();
         let mut body = json!({
             "workspaceId": self.api.workspace, "text": intent.text, "channelKey": contracts::operations::intent::MCP_CHANNEL,
             "mode": intent.mode, "join": join, "waitMs": may_wait.then_some(SUBMIT_WAIT_MS),
@@ -312,13 +297,8 @@ impl Request {
         }
         let followed = async {
             let stop = self.server_stop.clone().unwrap_or_default();
-            let followed = stop.run_until_cancelled(Box::pin(async {
-                let mut output = self.follow(id, policy, started_execution).await?;
-                while self.ask(&output).await? {
-                    output = self.follow(id, policy, false).await?;
-                }
-                Ok(output)
-            }));
+            let follower = Follower::new(self, id, policy, started_execution);
+            let followed = stop.run_until_cancelled(Box::pin(follower.run()));
             followed.await.unwrap_or_else(|| {
                 let message = format!(
                     "the server is shutting down, and execution {id} may still be running. Call \
@@ -382,7 +362,7 @@ impl Request {
             execution_id,
             include_payloads: Some(with_payloads),
             reveal_secrets: None,
-            include_summaries: self.questions.map(|_| true),
+            include_summaries: self.can_confirm().then_some(true),
             at_least,
         };
         let output = self.api.call(OperationName::ExecutionGet, &input).await;
@@ -414,6 +394,10 @@ Failure::Rejected(rejection) if rejection.status == 401 => {
         })
     }
 
+    fn wants_reports(&self) -> bool {
+        self.context.meta.get_progress_token().is_some() || self.log_level().is_some()
+    }
+
     pub fn supports_tasks(&self) -> bool {
         let client = self.context.client_capabilities();
         client.is_some_and(|client| client.supports_tasks())
@@ -431,80 +415,6 @@ Failure::Rejected(rejection) if rejection.status == 401 => {
         actor.is_some_and(|actor| *actor.acting_principal() == self.api.principal)
     }
 
-    async fn follow(
-        &self,
-        id: ExecutionId,
-        policy: WaitPolicy,
-        started_execution: bool,
-    ) -> Result<GetOutput, ErrorData> {
-        let wait_until = self.received + self.wait;
-        let work_until = wait_until.max(self.received + WORK_WAIT);
-        let mut check_at = wait_until;
-        let mut items = pin!(feed_items(&self.api, id));
-        let mut position = None;
-        let mut events = 0_u32;
-        let mut reported = f64::NEG_INFINITY;
-        loop {
-            let item = tokio::select! {
-                item = items.next() => item.flatten(),
-                () = sleep_until(check_at) => None,
-            };
-            let is_end = matches!(&item, Some((Item::Event(event), _)) if event.is_terminal());
-            match item {
-                Some((Item::Progress(progress), _)) => {
-                    if policy != WaitPolicy::Plan {
-                        self.forward_progress(progress, &mut reported).await;
-                    }
-                    continue;
-                }
-                Some((Item::Event(event), reached)) => {
-                    position = reached;
-                    if policy == WaitPolicy::Plan {
-                        events += 1;
-                        let name = event.name().to_owned();
-                        self.notify_progress(f64::from(events), None, Some(name))
-                            .await;
-                    }
-                    let is_blocked = event.event_name() == Some(EventName::StepBlocked);
-                    if is_blocked && started_execution && self.supports_tasks() {
-                        return self.get(id, position).await;
-                    }
-                    let may_ask = is_blocked && self.questions.is_some();
-                    if !is_end && !may_ask && Instant::now() < wait_until {
-                        continue;
-                    }
-                }
-                None => {}
-            }
-            // Payloads can be megabytes in size, and only the final result needs them.
-            let output = self.query(id, position.clone(), is_end).await?;
-            let now = Instant::now();
-            check_at = match activity(&output) {
-                Activity::Finished if is_end => return Ok(output),
-                Activity::Finished => {
-                    // The query has overtaken the feed, and no progress can follow the response.
-                    let wants_progress = self.context.meta.get_progress_token().is_some();
-                    if wants_progress && policy != WaitPolicy::Plan {
-                        let remaining = self.forward_remaining_progress(items, reported);
-                        let _ = timeout(FEED_CATCH_UP, remaining).await;
-                    }
-                    return self.get(id, position).await;
-                }
-                _ if self.has_question(&output) => return Ok(output),
-                _ if now < wait_until => wait_until,
-                Activity::ToolRunning if policy == WaitPolicy::Tool => now + WORK_WAIT,
-                Activity::ToolRunning | Activity::Processing
-                    if policy != WaitPolicy::Brief && now < work_until =>
-                {
-                    work_until
-                }
-                Activity::ToolRunning | Activity::Processing | Activity::Delayed => {
-                    return Ok(output);
-                }
-            };
-        }
-    }
-
     /// Handles a request whose caller cancelled it or disconnected.
     async fn abandon(&self, id: ExecutionId, started_execution: bool) {
         // Over stdio, `Requests::cancel` and `Requests::close` handle this, so there is nothing to do here.
@@ -520,41 +430,6 @@ Failure::Rejected(rejection) if rejection.status == 401 => {
             requests::log_failure(requests::cancel(&self.api, id, reason).await);
         } else {
             requests::report(&self.api, id, CallerState::Disconnected).await;
-        }
-    }
-
-    async fn forward_remaining_progress(
-        &self,
-        mut items: impl Stream<Item = FeedItem> + Unpin,
-        mut reported: f64,
-    ) {
-        while let Some((item, _)) = items.next().await.flatten() {
-            match item {
-                Item::Progress(progress) => self.forward_progress(progress, &mut reported).await,
-                Item::Event(event) if event.is_terminal() => return,
-                Item::Event(_) => {}
-            }
-        }
-    }
-
-    async fn forward_progress(&self, progress: StepProgress, reported: &mut f64) {
-        // A retried step restarts its progress, but the reported value must only increase.
-        let done = progress.progress.as_f64().unwrap_or_default();
-        if done <= *reported {
-            return;
-        }
-        *reported = done;
-        let total = progress.total.and_then(|total| total.as_f64());
-        self.notify_progress(done, total, progress.message).await;
-    }
-
-    async fn notify_progress(&self, done: f64, total: Option<f64>, message: Option<String>) {
-        if let Some(token) = self.context.meta.get_progress_token() {
-            let mut progress = ProgressNotificationParam::new(token, done);
-            progress.total = total;
-            progress.message = message;
-            // Progress notifications are best effort: a failure must not prevent the response.
-            let _ = self.context.peer.notify_progress(progress).await;
         }
     }
 }

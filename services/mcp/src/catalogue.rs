@@ -13,6 +13,8 @@ use contracts::{
 };
 use rmcp::ErrorData;
 
+use crate::view::View;
+
 /// The maximum number of actions per page.
 const PAGE_SIZE: u32 = 200;
 
@@ -28,25 +30,59 @@ const DIGEST_DIGITS: usize = 8;
 /// The separator between the skill and the action in a tool name.
 const SEPARATOR: &str = "__";
 
+/// A set of actions to list.
+pub(crate) struct Selection {
+    skill: Option<SkillKey>,
+    omits_denied: bool,
+    label: Option<&'static str>,
+}
+
+impl Selection {
+    /// Selects the actions that a request can name. Policy records its denial of those that are not offered.
+    pub const fn installed(skill: Option<SkillKey>) -> Self {
+        Self {
+            skill,
+            omits_denied: false,
+            label: None,
+        }
+    }
+
+    /// Selects the actions that policy could allow the caller.
+    pub fn offered(skill: Option<SkillKey>) -> Self {
+        Self {
+            omits_denied: true,
+            ..Self::installed(skill)
+        }
+    }
+
+    /// Keeps only the actions that were imported from MCP servers.
+    pub fn imported(self) -> Self {
+        Self {
+            label: Some(MCP),
+            ..self
+        }
+    }
+}
+
 /// Fetches one page of actions, for one skill or for all skills.
 pub async fn page(
     api: &Api,
     skill_key: Option<SkillKey>,
     cursor: Option<String>,
 ) -> Result<ListOutput, ErrorData> {
-    query(api, None, skill_key, cursor).await
+    query(api, &Selection::installed(skill_key), cursor).await
 }
 
-async fn query(
+pub(crate) async fn query(
     api: &Api,
-    text: Option<&str>,
-    skill_key: Option<SkillKey>,
+    selection: &Selection,
     cursor: Option<String>,
 ) -> Result<ListOutput, ErrorData> {
     let input = ListInput {
+        omit_denied: selection.omits_denied.then_some(true),
         for_execution: None,
-        text: text.map(str::to_owned),
-        skill_key,
+        text: selection.label.map(str::to_owned),
+        skill_key: selection.skill.clone(),
         limit: Some(PAGE_SIZE),
         cursor,
         at_least: None,
@@ -56,13 +92,13 @@ async fn query(
 }
 
 /// Finds the action with this tool name.
-pub async fn find(api: &Api, name: &str) -> Result<Option<ActionSummary>, ErrorData> {
-    let skill = extract_skill(name);
+pub async fn find(api: &Api, view: &View, name: &str) -> Result<Option<ActionSummary>, ErrorData> {
+    let skill = view.skill_of(name);
     let mut cursor = None;
     loop {
         let page = page(api, skill.clone(), cursor).await?;
         let mut items = page.items.into_iter();
-        let found = items.find(|item| action_tool_name(item) == name);
+        let found = items.find(|item| view.tool_name(item) == name);
         if found.is_some() || page.next_cursor.is_none() {
             return Ok(found);
         }
@@ -70,51 +106,61 @@ pub async fn find(api: &Api, name: &str) -> Result<Option<ActionSummary>, ErrorD
     }
 }
 
-pub async fn unknown_tool(api: &Api, name: &str) -> ErrorData {
-    let advice = unknown_tool_advice(api, name).await;
+pub async fn unknown_tool(api: &Api, view: &View, name: &str) -> ErrorData {
+    let advice = unknown_tool_advice(api, view, name).await;
     ErrorData::invalid_params(format!("unknown tool `{name}`: {advice}"), None)
 }
 
 /// Returns advice for an unknown tool name: a similar name from the first page of its skill's actions, if there is one.
-pub async fn unknown_tool_advice(api: &Api, name: &str) -> String {
+pub async fn unknown_tool_advice(api: &Api, view: &View, name: &str) -> String {
     let is_plausible = name.len() <= NAME_BYTES_MAX;
     let actions = if is_plausible {
-        page(api, extract_skill(name), None).await.ok()
+        query(api, &Selection::offered(view.skill_of(name)), None)
+            .await
+            .ok()
     } else {
         None
     };
     let names = actions
         .iter()
         .flat_map(|it| &it.items)
-        .map(action_tool_name);
+        .map(|it| view.tool_name(it));
+    let verb = if view.is_search { "search" } else { "list" };
     match names.map(|it| (edit_distance(&it, name), it)).min() {
-        Some((1 | 2, similar)) => format!("did you mean `{similar}`? If not, list the tools again"),
-        Some(_) | None => "list the tools again".to_owned(),
+        Some((1 | 2, similar)) => {
+            format!("did you mean `{similar}`? If not, {verb} the tools again")
+        }
+        Some(_) | None => format!("{verb} the tools again"),
     }
 }
 
-/// The actions and instructions imported from MCP servers.
+/// All actions of a selection.
 #[derive(Default)]
-pub struct McpImports {
+pub(crate) struct Listing {
     pub actions: Vec<ActionSummary>,
     /// The servers' instructions, by skill. Servers without instructions are omitted.
     pub instructions: BTreeMap<SkillKey, String>,
 }
 
-pub async fn fetch_mcp_imports(api: &Api) -> Result<McpImports, ErrorData> {
-    let mut imports = McpImports::default();
+pub(crate) async fn fetch(api: &Api, selection: &Selection) -> Result<Listing, ErrorData> {
+    let mut listing = Listing::default();
     let mut cursor = None;
     loop {
-        let page = query(api, Some(MCP), None, cursor).await?;
+        let page = query(api, selection, cursor).await?;
         let mut descriptions = page.skill_descriptions.unwrap_or_default();
-        for action in page.items.into_iter().filter(|it| it.labels.contains(MCP)) {
+        let has_label = |it: &ActionSummary| {
+            selection
+                .label
+                .is_none_or(|label| it.labels.contains(label))
+        };
+        for action in page.items.into_iter().filter(has_label) {
             let instructions = descriptions.remove_entry(&action.skill_key);
-            imports.instructions.extend(instructions);
-            imports.actions.push(action);
+            listing.instructions.extend(instructions);
+            listing.actions.push(action);
         }
         cursor = page.next_cursor;
         if cursor.is_none() {
-            return Ok(imports);
+            return Ok(listing);
         }
     }
 }

@@ -10,8 +10,8 @@ use client::{api::Api, failure::Failure, feed::Feed};
 use contracts::registry::OperationName;
 use serde_json::{Value, json};
 
-/// The feed of events that change the set of installed actions.
-pub const SKILL_CHANGES: &str = "/v1/events?type=skill.installed,skill.disabled";
+/// The feed of events that change the set of offered actions.
+pub const LIST_CHANGES: &str = "/v1/events?type=skill.installed,skill.disabled,policy.activated";
 
 const RECONNECT_AFTER: Duration = Duration::from_millis(500);
 
@@ -46,12 +46,12 @@ impl Connection {
         is_down
     }
 
-    /// Calls `announce` whenever the installed actions may have changed. Returns if the caller may not follow them.
+    /// Calls `announce` whenever the offered actions may have changed. Returns if the caller may not follow them.
     pub async fn follow_changes<F: Future<Output = ()>>(&self, announce: impl Fn() -> F) {
         loop {
             let followed = async {
                 let api = self.api()?;
-                let mut changes = Feed::until_disconnected(&api, SKILL_CHANGES.to_owned());
+                let mut changes = Feed::until_disconnected(&api, LIST_CHANGES.to_owned());
                 changes.connect().await?;
                 if self.has_missed_changes.swap(false, Ordering::Relaxed) {
                     announce().await;

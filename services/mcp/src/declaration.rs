@@ -13,7 +13,7 @@ use rmcp::{
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
 
-use crate::{catalogue, plans, result};
+use crate::{catalogue, plans, result, view::View};
 
 pub const TOOL: &str = "declare_steps";
 
@@ -52,7 +52,11 @@ pub fn tool() -> Tool {
 }
 
 /// Declares the steps. A rejection is an error result, which a model can read.
-pub async fn call(api: &Api, arguments: Map<String, Value>) -> Result<CallToolResult, ErrorData> {
+pub async fn call(
+    api: &Api,
+    view: &View,
+    arguments: Map<String, Value>,
+) -> Result<CallToolResult, ErrorData> {
     let declared = match serde_json::from_value(Value::Object(arguments)) {
         Ok(Arguments { steps }) if steps.len() <= DECLARED_MAX => steps,
         Ok(_) => {
@@ -64,8 +68,8 @@ pub async fn call(api: &Api, arguments: Map<String, Value>) -> Result<CallToolRe
     };
     let mut steps = Vec::new();
     for Step { tool, times } in declared {
-        let Some(action) = catalogue::find(api, &tool).await? else {
-            let advice = catalogue::unknown_tool_advice(api, &tool).await;
+        let Some(action) = catalogue::find(api, view, &tool).await? else {
+            let advice = catalogue::unknown_tool_advice(api, view, &tool).await;
             return Ok(result::error(format!("unknown tool `{tool}`: {advice}")));
         };
         steps.push(DeclaredStep {

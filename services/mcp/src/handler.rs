@@ -2,34 +2,40 @@
 
 use std::{fmt::Write as _, sync::Arc, time::Duration};
 
-use client::{api::Api, feed::Feed};
+use client::api::Api;
 use rmcp::{
     ErrorData, RoleServer, ServerHandler,
     model::{
         CallToolRequestParams, CallToolResponse, CancelTaskParams, CancelledNotificationParam,
-        CustomRequest, CustomResult, DetailedTask, DiscoverResult, ErrorCode,
-        GetPromptRequestParams, GetPromptResponse, GetTaskParams, GetTaskResult, Implementation,
-        InitializeRequestParams, InitializeResult, ListPromptsResult, ListResourceTemplatesResult,
-        ListResourcesResult, ListToolsResult, PaginatedRequestParams, ReadResourceRequestParams,
-        ReadResourceResponse, ServerCapabilities, ServerConfig, SubscriptionFilter, TaskPayload,
+        CompleteRequestParams, CompleteResult, CustomRequest, CustomResult, DiscoverResult,
+        ErrorCode, GetPromptRequestParams, GetPromptResponse, GetTaskParams, GetTaskResult,
+        Implementation, InitializeRequestParams, InitializeResult, ListPromptsResult,
+        ListResourceTemplatesResult, ListResourcesResult, ListToolsResult, PaginatedRequestParams,
+        ReadResourceRequestParams, ReadResourceResponse, ServerCapabilities, ServerConfig,
+        SubscribeRequestParams, SubscriptionFilter, UnsubscribeRequestParams, UpdateTaskParams,
     },
     service::{NotificationContext, RequestContext, SubscriptionContext},
 };
-use serde_json::{Map, Value};
-use tokio::time::Instant;
+use serde_json::{Map, Value, json};
+use tokio::{sync::watch, time::Instant};
 use tokio_util::sync::CancellationToken;
 
 use crate::{
     call::Request,
     call_id::{check_call_id_spelling, may_have_call_id},
-    catalogue::{self, protocol_error},
-    connection::{Connection, SKILL_CHANGES},
-    declaration, plans,
+    catalogue::{self, Selection, protocol_error},
+    connection::Connection,
+    declaration,
+    logging::Level,
+    notices::Notices,
+    plans,
     requests::{self, Requests, SessionKey},
-    resources,
-    result::{self, Response},
+    resources, result, search,
+    sessions::Session,
+    subscriptions, tasks,
     tool_cache::ToolCache,
-    tools,
+    tools, trace,
+    view::View,
 };
 
 /// The instructions that a model receives before it calls any tool.
@@ -53,7 +59,7 @@ pub struct AgentServer {
 #[derive(Clone)]
 pub enum Transport {
     /// A single session with a single identity.
-    Stdio(Arc<Connection>),
+    Stdio(Arc<Connection>, View),
     /// Each request has an [`HttpCaller`].
     Http {
         stop: CancellationToken,
@@ -68,22 +74,24 @@ pub struct HttpCaller {
     pub api: Api,
     pub session: Option<SessionKey>,
     pub wait: Option<Duration>,
+    pub view: View,
 }
 
 impl AgentServer {
     fn request(&self, context: RequestContext<RoleServer>) -> Result<Request, ErrorData> {
         let (caller, console_url, server_stop) = match &self.transport {
-            Transport::Stdio(connection) => {
+            Transport::Stdio(connection, view) => {
                 let api = connection
                     .api()
                     .map_err(|failure| protocol_error(&failure))?;
                 let console_url = api.console_url("");
-                let session = Some(SessionKey::new(&api, ""));
+                let session = Some(SessionKey::stdio());
                 (
                     HttpCaller {
                         api,
                         session,
                         wait: None,
+                        view: view.clone(),
                     },
                     console_url,
                     None,
@@ -101,9 +109,15 @@ impl AgentServer {
                 )
             }
         };
-        let HttpCaller { api, session, wait } = caller;
-        Ok(Request {
+        let HttpCaller {
             api,
+            session,
+            wait,
+            view,
+        } = caller;
+        Ok(Request {
+            api: trace::continued(api, &context),
+            view,
             context,
             session,
             requests: Arc::clone(&self.requests),
@@ -118,7 +132,7 @@ impl AgentServer {
 
     async fn is_down(&self) -> bool {
         match &self.transport {
-            Transport::Stdio(connection) => connection.is_down().await,
+            Transport::Stdio(connection, _) => connection.is_down().await,
             Transport::Http { .. } => false,
         }
     }
@@ -140,27 +154,27 @@ impl AgentServer {
         name: &str,
         arguments: Map<String, Value>,
     ) -> Result<CallToolResponse, ErrorData> {
-        let api = &request.api;
+        let Request { api, view, .. } = request;
         // The meaning of `_callId` and its variants depends on the current schema.
         let cached = if may_have_call_id(&arguments) {
             None
         } else {
-            self.tools.get(api, name)
+            self.tools.get(api, view, name)
         };
         let found = match cached.clone() {
-            None => self.tools.refresh(api, name).await?,
+            None => self.tools.refresh(api, view, name).await?,
             cached => cached,
         };
         let Some(mut tool) = found else {
-            return Err(catalogue::unknown_tool(api, name).await);
+            return Err(catalogue::unknown_tool(api, view, name).await);
         };
         check_call_id_spelling(&arguments, &tool.action.input)?;
         let outcome = request.call_action(&tool.action, arguments).await?;
         if cached.is_some() && !tool.was_used_for(&outcome) {
-            match self.tools.refresh(api, name).await {
+            match self.tools.refresh(api, view, name).await {
                 Ok(Some(current)) => tool = current,
                 Ok(None) if outcome.has_no_plan() => {
-                    return Err(catalogue::unknown_tool(api, name).await);
+                    return Err(catalogue::unknown_tool(api, view, name).await);
                 }
                 // The call may have had an effect, so its outcome must be returned.
                 Ok(None) | Err(_) => {}
@@ -169,17 +183,53 @@ impl AgentServer {
         plans::respond(request, outcome, tool.has_output_schema)
     }
 
-    /// Returns this server's instructions, followed by those of the imported MCP servers. If the control plane is
-    /// unavailable, returns only this server's instructions.
-    async fn instructions(&self, context: RequestContext<RoleServer>) -> String {
-        let imports = async {
-            catalogue::fetch_mcp_imports(&self.request(context).ok()?.api)
-                .await
-                .ok()
+    /// Returns the state of the request's session. Over stdio, it is available while the control plane is not.
+    fn session(&self, context: RequestContext<RoleServer>) -> Result<Arc<Session>, ErrorData> {
+        let key = match self.transport {
+            Transport::Stdio(..) => Some(SessionKey::stdio()),
+            Transport::Http { .. } => self.request(context)?.session,
+        };
+        let message = "this request needs the `Mcp-Session-Id` that `initialize` returned";
+        let key = key.ok_or_else(|| ErrorData::invalid_request(message, None))?;
+        Ok(self.requests.sessions.find_or_add(&key))
+    }
+
+    /// Rejects a mistyped skill in a URL. Over stdio, it only warns, because `up` may still be installing the skill.
+    async fn check_skill(&self, request: &Request) -> Result<(), ErrorData> {
+        if let Some(skill) = &request.view.skill
+            && let Ok(page) = catalogue::page(&request.api, Some(skill.clone()), None).await
+            && page.items.is_empty()
+        {
+            let message =
+                format!("unknown skill `{skill}`: use a key from `controlplane skill list`");
+            match self.transport {
+                Transport::Stdio(..) => eprintln!("{message}"),
+                Transport::Http { .. } => return Err(ErrorData::invalid_params(message, None)),
+            }
         }
-        .await;
+        Ok(())
+    }
+
+    /// Returns this server's instructions, followed by those of the offered MCP servers, as far as they are available. The
+    /// view of one skill has only that server's.
+    async fn instructions(
+        &self,
+        context: RequestContext<RoleServer>,
+    ) -> Result<Option<String>, ErrorData> {
         let mut all = INSTRUCTIONS.to_owned();
-        for (skill, instructions) in imports.unwrap_or_default().instructions {
+        let Ok(request) = self.request(context) else {
+            return Ok(Some(all));
+        };
+        self.check_skill(&request).await?;
+        let selection = Selection::offered(request.view.skill.clone()).imported();
+        let mut servers = catalogue::fetch(&request.api, &selection)
+            .await
+            .unwrap_or_default()
+            .instructions;
+        if let Some(skill) = &request.view.skill {
+            return Ok(servers.remove(skill));
+        }
+        for (skill, instructions) in servers {
             let prefix = catalogue::qualify_name(&skill, "x");
             let prefix = prefix.split_inclusive("__").next().unwrap_or_default();
             let _ = write!(
@@ -187,26 +237,30 @@ impl AgentServer {
                 "\n\nInstructions for the tools whose names begin with `{prefix}`:\n\n{instructions}"
             );
         }
-        all
+        Ok(Some(all))
     }
 }
 
-fn capabilities(announces_changes: bool) -> ServerCapabilities {
-    let builder = ServerCapabilities::builder().enable_tools();
-    let builder = builder.enable_prompts().enable_resources().enable_tasks();
-    if announces_changes {
-        let builder = builder.enable_tool_list_changed();
-        let builder = builder.enable_prompts_list_changed();
-        builder.enable_resources_list_changed().build()
-    } else {
-        builder.build()
-    }
+fn capabilities() -> ServerCapabilities {
+    let mut capabilities = ServerCapabilities::builder()
+        .enable_tools()
+        .enable_prompts()
+        .enable_resources()
+        .enable_tasks()
+        .enable_tool_list_changed()
+        .enable_prompts_list_changed()
+        .enable_resources_list_changed()
+        .enable_resources_subscribe()
+        .build();
+    capabilities.completions = Some(Map::new());
+    capabilities.logging = Some(Map::new());
+    capabilities
 }
 
 impl ServerHandler for AgentServer {
     fn get_info(&self) -> ServerConfig {
         let name = Implementation::new("control-plane", env!("CARGO_PKG_VERSION"));
-        ServerConfig::new(capabilities(true)).with_server_info(name)
+        ServerConfig::new(capabilities()).with_server_info(name)
     }
 
     async fn initialize(
@@ -216,69 +270,112 @@ impl ServerHandler for AgentServer {
     ) -> Result<InitializeResult, ErrorData> {
         context.peer.set_peer_info(params.clone());
         let mut info = self.negotiate_initialize(&params)?;
-        // Announce list changes only over stdio. Over HTTP, notifications can be sent only through
-        // `subscriptions/listen`.
-        info.capabilities = capabilities(matches!(self.transport, Transport::Stdio(_)));
-        Ok(info.with_instructions(self.instructions(context).await))
+        info.instructions = self.instructions(context).await?;
+        Ok(info)
     }
 
     async fn discover(
         &self,
         context: RequestContext<RoleServer>,
     ) -> Result<DiscoverResult, ErrorData> {
-        let instructions = self.instructions(context).await;
-        let info = self.get_info().with_instructions(instructions);
+        let mut info = self.get_info();
+        info.instructions = self.instructions(context).await?;
         let versions = self.supported_protocol_versions().into_owned();
         Ok(DiscoverResult::from_server_info(versions, info))
     }
 
     async fn on_initialized(&self, context: NotificationContext<RoleServer>) {
-        let Transport::Stdio(connection) = self.transport.clone() else {
+        let Transport::Stdio(connection, _) = self.transport.clone() else {
             return;
         };
+        let session = self.requests.sessions.find_or_add(&SessionKey::stdio());
+        let mut notices = Notices::of_connection(connection, session.subscriptions.subscribe());
         tokio::spawn(async move {
-            let announce = || async {
-                // Sending fails only after the client disconnects, which also ends the process.
-                let _ = context.peer.notify_tool_list_changed().await;
-                let _ = context.peer.notify_prompt_list_changed().await;
-                let _ = context.peer.notify_resource_list_changed().await;
-            };
-            connection.follow_changes(announce).await;
+            while let Ok(notifications) = notices.next().await {
+                for notification in notifications {
+                    // Sending fails only after the client disconnects, which also ends the process.
+                    let _ = context.peer.send_notification(notification).await;
+                }
+            }
         });
     }
 
-    fn accepted_subscription_filter(&self, _: &SubscriptionFilter) -> Option<SubscriptionFilter> {
-        let filter = SubscriptionFilter::builder().tools_list_changed();
-        Some(
-            filter
-                .prompts_list_changed()
-                .resources_list_changed()
-                .build(),
-        )
+    fn accepted_subscription_filter(
+        &self,
+        requested: &SubscriptionFilter,
+    ) -> Option<SubscriptionFilter> {
+        Some(requested.clone())
     }
 
     async fn listen(&self, context: SubscriptionContext) -> Result<(), ErrorData> {
-        let announce = || async {
-            // Ignore errors: the sink rejects notifications that the client did not subscribe to.
-            let _ = context.sink().notify_tool_list_changed().await;
-            let _ = context.sink().notify_prompt_list_changed().await;
-            let _ = context.sink().notify_resource_list_changed().await;
+        let request = || self.request(context.request_context().clone());
+        let leases = watch::Sender::default();
+        let mut notices = match &self.transport {
+            Transport::Stdio(connection, _) => {
+                Notices::of_connection(Arc::clone(connection), leases.subscribe())
+            }
+            Transport::Http { .. } => Notices::of_token(request()?.api, leases.subscribe())
+                .await
+                .map_err(|it| protocol_error(&it))?,
         };
-        if let Transport::Stdio(connection) = &self.transport {
-            tokio::select! {
+        for uri in context.accepted().resource_subscriptions.iter().flatten() {
+            subscriptions::subscribe(&request()?, uri, &leases).await?;
+            // The client already has its acknowledgment, and the resource may have changed since.
+            let _ = context.sink().notify_resource_updated(uri.clone()).await;
+        }
+        loop {
+            let notifications = tokio::select! {
                 () = context.cancelled() => return Ok(()),
-                () = connection.follow_changes(announce) => {}
+                next = notices.next() => next.map_err(|failure| protocol_error(&failure))?,
+            };
+            for notification in notifications {
+                // Ignore errors: the sink rejects notifications that the client did not subscribe to.
+                let _ = context.sink().send(notification).await;
             }
         }
-        let api = self.request(context.request_context().clone())?.api;
-        let mut changes = Feed::endless(&api, SKILL_CHANGES.to_owned(), false);
-        loop {
-            tokio::select! {
-                () = context.cancelled() => return Ok(()),
-                change = changes.next() => change.map_err(|failure| protocol_error(&failure))?,
-            };
-            announce().await;
-        }
+    }
+
+    async fn subscribe(
+        &self,
+        params: SubscribeRequestParams,
+        context: RequestContext<RoleServer>,
+    ) -> Result<(), ErrorData> {
+        let session = self.session(context.clone())?;
+        subscriptions::subscribe(&self.request(context)?, &params.uri, &session.subscriptions).await
+    }
+
+    async fn unsubscribe(
+        &self,
+        params: UnsubscribeRequestParams,
+        context: RequestContext<RoleServer>,
+    ) -> Result<(), ErrorData> {
+        let session = self.session(context)?;
+        session
+            .subscriptions
+            .send_if_modified(|it| it.remove(&params.uri).is_some());
+        Ok(())
+    }
+
+    #[expect(
+        deprecated,
+        reason = "clients before protocol version 2026-07-28 use it"
+    )]
+    async fn set_level(
+        &self,
+        params: rmcp::model::SetLevelRequestParams,
+        context: RequestContext<RoleServer>,
+    ) -> Result<(), ErrorData> {
+        let level = json!(params.level).as_str().and_then(Level::parse);
+        self.session(context)?.set_log_level(level);
+        Ok(())
+    }
+
+    async fn complete(
+        &self,
+        params: CompleteRequestParams,
+        context: RequestContext<RoleServer>,
+    ) -> Result<CompleteResult, ErrorData> {
+        resources::complete(&self.request(context)?, params).await
     }
 
     async fn on_cancelled(
@@ -286,10 +383,10 @@ impl ServerHandler for AgentServer {
         params: CancelledNotificationParam,
         _: NotificationContext<RoleServer>,
     ) {
-        if let Transport::Stdio(connection) = &self.transport
+        if let Transport::Stdio(connection, _) = &self.transport
             && let Ok(api) = connection.api()
         {
-            let session = SessionKey::new(&api, "");
+            let session = SessionKey::stdio();
             self.requests.cancel(&api, session, params).await;
         }
     }
@@ -322,7 +419,8 @@ impl ServerHandler for AgentServer {
     ) -> Result<ListToolsResult, ErrorData> {
         let cursor = page.and_then(|page| page.cursor);
         self.list(Box::pin(async {
-            tools::list(&self.request(context)?.api, cursor).await
+            let request = self.request(context)?;
+            tools::list(&request.api, &request.view, cursor).await
         }))
         .await
     }
@@ -336,14 +434,25 @@ impl ServerHandler for AgentServer {
             Err(_) if self.is_down().await => return Ok(result::error(NOT_RUNNING).into()),
             request => request?,
         };
-        Box::pin(request.accept_answers(&params)).await?;
-        let name = params.name;
-        let arguments = params.arguments.unwrap_or_default();
-        if plans::is_built_in(&name) {
+        request
+            .accept_answers(params.request_state.as_deref(), params.input_responses)
+            .await?;
+        let mut name = params.name.into_owned();
+        let mut arguments = params.arguments.unwrap_or_default();
+        if request.view.is_search && name == search::CALL {
+            (name, arguments) = match search::unwrap_call(arguments) {
+                Ok(call) => call,
+                Err(message) => return Ok(result::error(message).into()),
+            };
+        }
+        if request.view.is_search && name == search::SEARCH {
+            return search::search(&request, &arguments).await.map(Into::into);
+        }
+        if plans::is_built_in(&request.view, &name) {
             return plans::call(request, &name, arguments).await;
         }
         if name == declaration::TOOL && request.api.is_in_task() {
-            return declaration::call(&request.api, arguments)
+            return declaration::call(&request.api, &request.view, arguments)
                 .await
                 .map(Into::into);
         }
@@ -356,18 +465,24 @@ impl ServerHandler for AgentServer {
         context: RequestContext<RoleServer>,
     ) -> Result<ListPromptsResult, ErrorData> {
         self.list(Box::pin(async {
-            resources::list_prompts(&self.request(context)?.api).await
+            resources::list_prompts(&self.request(context)?).await
         }))
         .await
     }
 
     async fn get_prompt(
         &self,
-        params: GetPromptRequestParams,
+        mut params: GetPromptRequestParams,
         context: RequestContext<RoleServer>,
     ) -> Result<GetPromptResponse, ErrorData> {
-        let prompt = resources::get_prompt(&self.request(context)?, params).await;
-        prompt.map(Into::into)
+        let mut request = self.request(context)?;
+        request
+            .accept_answers(
+                params.request_state.as_deref(),
+                params.input_responses.take(),
+            )
+            .await?;
+        resources::get_prompt(&request, params).await
     }
 
     async fn list_resources(
@@ -387,7 +502,7 @@ impl ServerHandler for AgentServer {
         context: RequestContext<RoleServer>,
     ) -> Result<ListResourceTemplatesResult, ErrorData> {
         self.list(Box::pin(async {
-            resources::list_templates(&self.request(context)?.api).await
+            resources::list_templates(&self.request(context)?).await
         }))
         .await
     }
@@ -397,8 +512,11 @@ impl ServerHandler for AgentServer {
         params: ReadResourceRequestParams,
         context: RequestContext<RoleServer>,
     ) -> Result<ReadResourceResponse, ErrorData> {
-        let resource = resources::read_resource(&self.request(context)?, &params.uri).await;
-        resource.map(Into::into)
+        let mut request = self.request(context)?;
+        request
+            .accept_answers(params.request_state.as_deref(), params.input_responses)
+            .await?;
+        resources::read_resource(&request, &params.uri).await
     }
 
     async fn get_task(
@@ -406,26 +524,15 @@ impl ServerHandler for AgentServer {
         params: GetTaskParams,
         context: RequestContext<RoleServer>,
     ) -> Result<GetTaskResult, ErrorData> {
-        let request = self.request(context)?;
-        let id = plans::parse_execution_id(&params.task_id)?;
-        let output = request.get(id, None).await?;
-        request.record_collection(&output).await;
-        let response = Response::by_id(&output, &request.console_url);
-        let failure = output.execution.failure.as_ref();
-        let payload = if !output.execution.status.is_terminal() {
-            TaskPayload::Working
-        } else if failure.is_some_and(|failure| failure.code == "CANCELLED") {
-            TaskPayload::Cancelled
-        } else {
-            let result = response.tool_result();
-            let result = result.unwrap_or_else(|error| result::error(error.message));
-            match serde_json::to_value(result) {
-                Ok(Value::Object(result)) => TaskPayload::Completed { result },
-                Ok(_) | Err(_) => return Err(ErrorData::internal_error("invalid result", None)),
-            }
-        };
-        let task = DetailedTask::new(result::task(&output), payload);
-        Ok(GetTaskResult::new(task))
+        Box::pin(tasks::get(self.request(context)?, &params.task_id)).await
+    }
+
+    async fn update_task(
+        &self,
+        params: UpdateTaskParams,
+        context: RequestContext<RoleServer>,
+    ) -> Result<(), ErrorData> {
+        Box::pin(tasks::update(self.request(context)?, params)).await
     }
 
     async fn cancel_task(

@@ -1,28 +1,21 @@
 //! The MCP server's HTTP endpoint. Each request carries its own bearer token, which the API checks, and no result
-//! depends on an earlier request. The session ID only matches a cancellation to its call, and records
-//! whether the client can show questions.
+//! depends on an earlier request. The session ID only matches a cancellation to its call, records which questions the
+//! client can answer, and selects its notifications.
+
+mod stream;
 
 use std::{net::SocketAddr, path::PathBuf, sync::Arc, time::Duration};
 
 use anyhow::Context as _;
 use axum::{
-    Json, Router,
+    Extension, RequestPartsExt as _, Router,
     body::{Body, to_bytes},
-    extract::{Query, Request, State},
-    http::{
-        HeaderMap, HeaderValue, Method, StatusCode,
-        header::{AUTHORIZATION, CONTENT_LENGTH, WWW_AUTHENTICATE},
-    },
+    extract::{Path, Query, Request, State},
+    http::{HeaderValue, Method, StatusCode, header::CONTENT_LENGTH, request::Parts},
     middleware::{self, Next},
     response::{IntoResponse as _, Response},
-    routing::get,
 };
-use client::{
-    api::{Api, TokenClient},
-    failure::Failure,
-    secrets::random_secret,
-};
-use contracts::canonical::Digest;
+use client::{api::Api, failure::Failure, secrets::random_secret};
 use edge::{
     http::{
         server::{self, ConnectionLimits},
@@ -42,20 +35,18 @@ use terminal::screen::Screen;
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 
+use self::stream::Streams;
 use crate::{
+    abilities,
+    authorization::{self, Authorization, Bearer, address::PATH},
     call::{WAIT_S_DEFAULT, WAIT_S_MAX},
     elicitation::http as questions,
     handler::{AgentServer, HttpCaller, Transport},
     identities::Identities,
     numbers::REQUEST_BYTES_MAX,
     requests::{Requests, SessionKey},
+    view::View,
 };
-
-/// The URL path of the endpoint.
-pub const PATH: &str = "/mcp";
-
-/// The path of the metadata that tells clients which identity provider issues tokens for this server (RFC 9728).
-pub const METADATA_PATH: &str = "/.well-known/oauth-protected-resource";
 
 pub(crate) const SESSION_ID: &str = "mcp-session-id";
 
@@ -68,36 +59,22 @@ const SHUTDOWN_GRACE: Duration = Duration::from_millis(500);
 /// The HTTP endpoint, which turns each request's token into an API client.
 #[derive(Clone)]
 pub struct McpEndpoint {
-    /// A client without a token. Each request supplies its own.
-    client: TokenClient,
-    /// The public URL that agents use.
-    url: String,
-    identity_providers: Arc<[String]>,
+    authorization: Authorization,
+    streams: Arc<Streams>,
     wait: Duration,
     requests: Arc<Requests>,
     identities: Arc<Identities>,
 }
 
 impl McpEndpoint {
-    pub fn new(
-        token_client: TokenClient,
-        public_url: &str,
-        identity_providers: Vec<String>,
-    ) -> Result<Self, Failure> {
-        let is_url = |url: &str| url.starts_with("https://") || url.starts_with("http://");
-        if !is_url(public_url) {
-            return Err(Failure::Usage(format!(
-                "invalid URL `{public_url}`: it must start with `https://` or `http://`"
-            )));
-        }
-        Ok(Self {
-            client: token_client,
-            url: public_url.trim_end_matches('/').to_owned(),
-            identity_providers: identity_providers.into(),
+    pub fn new(authorization: Authorization) -> Self {
+        Self {
+            authorization,
+            streams: Arc::default(),
             wait: Duration::from_secs(WAIT_S_DEFAULT),
             requests: Arc::default(),
             identities: Arc::default(),
-        })
+        }
     }
 
     /// Sets how long a call waits for approval. The `wait` parameter in a request's URL overrides it.
@@ -111,7 +88,7 @@ impl McpEndpoint {
         let agents = AgentServer {
             transport: Transport::Http {
                 stop: stop.clone(),
-                console_url: self.url.clone(),
+                console_url: self.authorization.url().to_owned(),
             },
             wait: self.wait,
             requests: Arc::clone(&self.requests),
@@ -119,8 +96,10 @@ impl McpEndpoint {
         };
         let closed = CancellationToken::new();
         let close = closed.clone();
+        let end_streams = self.streams.stop.clone();
         tokio::spawn(async move {
             stop.cancelled().await;
+            end_streams.cancel();
             tokio::time::sleep(SHUTDOWN_GRACE).await;
             close.cancel();
         });
@@ -132,67 +111,36 @@ impl McpEndpoint {
             // Validate `Origin`, so that pages from other origins are rejected whichever host name they use to
             // reach this server. Do not validate `Host`, which differs behind an ingress. The bearer token
             // controls access.
-            .with_allowed_origins(self.origins())
+            .with_allowed_origins(self.authorization.origins())
             .enforce_origin_validation()
             .disable_allowed_hosts();
         let sessions = Arc::new(NeverSessionManager::default());
         let service = StreamableHttpService::new(move || Ok(agents.clone()), sessions, config);
-        Router::new()
-            .route_service(PATH, service)
-            .layer(middleware::from_fn(super::numbers::convert))
-            .layer(middleware::from_fn_with_state(self.clone(), authenticate))
-            .route(METADATA_PATH, get(resource_metadata))
-            .route(&format!("{METADATA_PATH}{PATH}"), get(resource_metadata))
-            .with_state(self)
-    }
-
-    /// Returns the allowed origins: the public URL and, if it is local, every loopback name.
-    fn origins(&self) -> Vec<String> {
-        let is_local = ["http://127.0.0.1", "http://[::1]", "http://localhost"];
-        let is_local = is_local.iter().any(|local| self.url.starts_with(local));
-        let mut origins = Vec::new();
-        if is_local {
-            let local = ["http://127.0.0.1:*", "http://[::1]:*", "http://localhost:*"];
-            origins.extend(local.map(str::to_owned));
+        let mut routes = Router::new();
+        for suffix in ["", "/", "/{skill}", "/{skill}/"] {
+            routes = routes.route_service(&format!("{PATH}{suffix}"), service.clone());
         }
-        origins.push(self.url.clone());
-        origins
-    }
-
-    /// Returns an authentication challenge, which points clients to the identity providers if any are configured.
-    fn challenge(&self, message: &str) -> Response {
-        let challenge = if self.identity_providers.is_empty() {
-            "Bearer".to_owned()
-        } else {
-            format!(
-                "Bearer resource_metadata=\"{}{METADATA_PATH}{PATH}\"",
-                self.url
-            )
-        };
-        let mut headers = HeaderMap::new();
-        if let Ok(challenge) = HeaderValue::from_str(&challenge) {
-            headers.insert(WWW_AUTHENTICATE, challenge);
-        }
-        (StatusCode::UNAUTHORIZED, headers, message.to_owned()).into_response()
+        let routes = routes
+            .route_layer(middleware::from_fn_with_state(
+                Arc::clone(&self.requests),
+                questions::relay,
+            ))
+            .route_layer(middleware::from_fn(super::numbers::convert))
+            .route_layer(middleware::from_fn_with_state(self.clone(), authenticate));
+        self.authorization.protect(routes)
     }
 }
 
 /// Authenticates a request by checking its token with the API.
 async fn authenticate(
     State(endpoint): State<McpEndpoint>,
+    Extension(Bearer {
+        client,
+        digest: token,
+    }): Extension<Bearer>,
     request: Request,
     next: Next,
 ) -> Response {
-    let header = request.headers().get(AUTHORIZATION);
-    let header = header.and_then(|value| value.to_str().ok());
-    let Some((scheme, token)) = header.and_then(|value| value.split_once(' ')) else {
-        return endpoint.challenge("send a token in `Authorization: Bearer …`");
-    };
-    if !scheme.eq_ignore_ascii_case("bearer") {
-        return endpoint.challenge("send a token in `Authorization: Bearer …`");
-    }
-    let client = endpoint.client.with_token(token.trim());
-    let token = Digest::of(token.as_bytes());
     let check_token = || endpoint.identities.refresh(&client, token);
     let handled = async {
         let mut api = match endpoint.identities.get(&client, token) {
@@ -217,19 +165,52 @@ async fn authenticate(
     };
     match handled.await {
         Ok(response) => response,
-        Err(Failure::Rejected(rejection)) if rejection.status == 401 => {
-            endpoint.challenge("the token is invalid or has expired, or its task has ended")
-        }
-        Err(failure) => {
-            let status = StatusCode::SERVICE_UNAVAILABLE;
-            (status, format!("cannot query the control plane: {failure}")).into_response()
-        }
+        Err(failure) => authorization::rejection(&failure),
     }
 }
 
 #[derive(Deserialize)]
 struct Parameters {
-    wait: Option<u64>,
+    wait: Option<String>,
+    search: Option<String>,
+}
+
+/// Reads a caller's session, and the settings in its URL.
+async fn read_caller(api: Api, request: &mut Parts) -> Result<HttpCaller, String> {
+    let Query(Parameters { wait, search }) =
+        Query::try_from_uri(&request.uri).map_err(|it| it.body_text())?;
+    let wait = match wait.map(|it| it.parse::<u64>()) {
+        None => None,
+        Some(Ok(seconds)) if seconds <= WAIT_S_MAX => Some(Duration::from_secs(seconds)),
+        Some(_) => {
+            return Err(format!(
+                "invalid `wait` in the URL: use 0 to {WAIT_S_MAX} seconds"
+            ));
+        }
+    };
+    let is_search = match search.as_deref() {
+        None | Some("false") => false,
+        Some("" | "true") => true,
+        Some(_) => return Err("invalid `search` in the URL: use `true` or `false`".to_owned()),
+    };
+    let skill = request
+        .extract::<Option<Path<String>>>()
+        .await
+        .map_err(|it| it.body_text())?;
+    let skill = skill
+        .map(|Path(key)| key.parse())
+        .transpose()
+        .map_err(|error| format!("invalid skill in the URL: {error}"))?;
+    let session = request
+        .headers
+        .get(SESSION_ID)
+        .and_then(|it| it.to_str().ok());
+    Ok(HttpCaller {
+        session: session.map(|id| SessionKey::new(&api, id)),
+        api,
+        wait,
+        view: View { skill, is_search },
+    })
 }
 
 /// The fields of a JSON-RPC message that are needed for session handling.
@@ -238,10 +219,6 @@ struct ControlMessage {
     /// Empty in a response.
     #[serde(default)]
     method: String,
-    #[serde(default)]
-    id: Value,
-    #[serde(default)]
-    result: Value,
     #[serde(default)]
     params: Value,
 }
@@ -268,48 +245,38 @@ async fn handle_session(
     (request, control): (Request, Option<ControlMessage>),
     next: Next,
 ) -> Response {
-    let wait = match Query::<Parameters>::try_from_uri(request.uri()) {
-        Ok(Query(Parameters { wait })) if wait.is_none_or(|wait| wait <= WAIT_S_MAX) => wait,
-        Ok(_) | Err(_) => {
-            let message = format!("invalid `wait` in the URL: use 0 to {WAIT_S_MAX} seconds");
-            return (StatusCode::BAD_REQUEST, message).into_response();
-        }
-    };
     let (mut parts, body) = request.into_parts();
-    let header = |name: &str| parts.headers.get(name)?.to_str().ok();
-    let session = header(SESSION_ID).map(|id| SessionKey::new(&api, id));
+    let caller = match read_caller(api.clone(), &mut parts).await {
+        Ok(caller) => caller,
+        Err(message) => return (StatusCode::BAD_REQUEST, message).into_response(),
+    };
+    let session = caller.session.clone();
+    let is_stream = parts.method == Method::GET;
     if parts.method == Method::DELETE
         && let Some(session) = &session
     {
         endpoint.requests.close(&api, session).await;
         return StatusCode::NO_CONTENT.into_response();
     }
-    let may_ask = api.is_in_task() && questions::session_shows_forms(&parts);
-    if let Some(reply) = control
-        .as_ref()
-        .filter(|it| may_ask && it.method.is_empty())
-        && questions::receive(&endpoint.requests.asked, &api, &reply.id, &reply.result).await
-    {
-        return StatusCode::ACCEPTED.into_response();
-    }
-    parts.extensions.insert(HttpCaller {
-        api: api.clone(),
-        session: session.clone(),
-        wait: wait.map(Duration::from_secs),
-    });
+    parts.extensions.insert(caller);
     let mut response = next.run(Request::from_parts(parts, body)).await;
+    // `rmcp` has checked the origin, and has no stream of its own without session state.
+    if is_stream
+        && response.status() == StatusCode::METHOD_NOT_ALLOWED
+        && let Some(session) = &session
+    {
+        let session = endpoint.requests.sessions.find_or_add(session);
+        return endpoint.streams.open(api, session).await;
+    }
     if !response.status().is_success() {
         return response;
     }
-    if may_ask {
-        response = questions::identify_questions(response);
-    }
-    let Some(ControlMessage { method, params, .. }) = control else {
+    let Some(ControlMessage { method, params }) = control else {
         return response;
     };
     if method == "initialize"
         && let Ok(id) =
-            HeaderValue::from_str(&(random_secret() + questions::session_suffix(&params)))
+            HeaderValue::from_str(&(random_secret() + abilities::session_suffix(&params).as_str()))
     {
         response.headers_mut().insert(SESSION_ID, id);
     } else if method == "notifications/cancelled"
@@ -322,14 +289,6 @@ async fn handle_session(
         let _ = cancel.await;
     }
     response
-}
-
-async fn resource_metadata(State(endpoint): State<McpEndpoint>) -> Json<Value> {
-    Json(json!({
-        "resource": format!("{}{PATH}", endpoint.url),
-        "authorization_servers": *endpoint.identity_providers,
-        "bearer_methods_supported": ["header"],
-    }))
 }
 
 /// The listener settings of the endpoint.

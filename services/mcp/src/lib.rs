@@ -6,9 +6,12 @@
 //!   tools
 //! * [`call`]: runs a call from intent to outcome; [`result`]: builds the response
 //! * [`staleness`]: detects replayed results that later changes have made stale
-//! * [`plans`], `declaration`: the built-in tools
-//! * [`elicitation`]: asks the end user to confirm a waiting call
-//! * [`resources`]: resources and prompts of imported MCP servers
+//! * [`view`]: all skills or one, listed or searched
+//! * [`plans`], `declaration`, `search`: the built-in tools; `tasks`: pending calls as MCP tasks
+//! * [`elicitation`]: puts questions to the client; `abilities`: which ones it can answer
+//! * [`resources`]: resources, prompts and completions of imported MCP servers; `subscriptions`: updates of resources
+//! * `notices`: notifications outside a call; `logging`: a tool's log messages; `sessions`: what a client opted into
+//! * `trace`: the caller's trace context; [`authorization`]: how clients sign in
 //! * [`requests`]: cancelled requests and closed sessions
 //! * [`http`]: the HTTP endpoint, where each caller has its own token; [`stdio`]: a single local client;
 //!   [`connection`]: finds its control plane
@@ -16,6 +19,8 @@
 //! Results do not depend on in-memory state, so any replica can serve any request. By design, there is no tool for
 //! voting: an agent never approves.
 
+mod abilities;
+pub mod authorization;
 pub mod call;
 mod call_id;
 pub mod catalogue;
@@ -25,13 +30,21 @@ pub mod elicitation;
 pub mod handler;
 pub mod http;
 mod identities;
+mod logging;
+mod notices;
 pub mod numbers;
 mod plans;
 pub mod requests;
 pub mod resources;
 pub mod result;
 pub mod schema;
+mod search;
+mod sessions;
 pub mod staleness;
 pub mod stdio;
+mod subscriptions;
+mod tasks;
 mod tool_cache;
 mod tools;
+mod trace;
+pub mod view;

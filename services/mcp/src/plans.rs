@@ -19,6 +19,7 @@ use crate::{
     call_id::{CALL_ID, idempotency_key, take_call_id},
     catalogue, requests,
     result::{self, Response},
+    view::View,
 };
 
 const SUBMIT: &str = "submit_plan";
@@ -104,8 +105,10 @@ pub fn schema(properties: &Value, required: &[&str]) -> Arc<Arguments> {
     Arc::new(schema.as_object().cloned().unwrap_or_default())
 }
 
-pub fn is_built_in(name: &str) -> bool {
-    [SUBMIT, PREVIEW, GET, WAIT, CANCEL].contains(&name)
+/// The view of one skill has only the tools that a pending call needs.
+pub fn is_built_in(view: &View, name: &str) -> bool {
+    [WAIT, CANCEL].contains(&name)
+        || (view.skill.is_none() && [SUBMIT, PREVIEW, GET].contains(&name))
 }
 
 /// Calls a built-in tool. Invalid arguments produce an error result, which a model can read and correct.
@@ -152,8 +155,12 @@ pub fn respond(
     if let Some(questions) = request.input_required(&output) {
         return Ok(questions.into());
     }
-    if !output.execution.status.is_terminal() && request.supports_tasks() {
-        let task = CreateTaskResult::new(result::task(&output));
+    // A client polls a task without telling the model, so nobody would see the link to connect an account.
+    if !output.execution.status.is_terminal()
+        && request.supports_tasks()
+        && !result::awaits_connection(&output)
+    {
+        let task = CreateTaskResult::new(Response::by_id(&output, &request.console_url).task());
         return Ok(CallToolResponse::Task(task));
     }
     let response = Response {
@@ -162,7 +169,7 @@ pub fn respond(
         replay,
         has_output_schema,
     };
-    response.tool_result().map(Into::into)
+    request.tool_result(&response).map(Into::into)
 }
 
 async fn submit(
@@ -220,8 +227,9 @@ async fn resolve_tool_names(request: &Request, draft: &mut Value) -> Result<(), 
             if let Some(Value::String(uses)) = step.pointer_mut(pointer)
                 && !uses.contains('/')
             {
-                let Some(action) = catalogue::find(&request.api, uses).await? else {
-                    let advice = catalogue::unknown_tool_advice(&request.api, uses).await;
+                let Some(action) = catalogue::find(&request.api, &request.view, uses).await? else {
+                    let advice =
+                        catalogue::unknown_tool_advice(&request.api, &request.view, uses).await;
                     return Err(invalid_params(format!(
                         "unknown tool `{uses}` in `uses`: {advice}"
                     )));
@@ -289,8 +297,8 @@ async fn wait(mut request: Request, arguments: &Arguments) -> Result<CallToolRes
         return Ok(questions.into());
     }
     request.record_collection(&output).await;
-    Response::by_id(&output, &request.console_url)
-        .tool_result()
+    request
+        .tool_result(&Response::by_id(&output, &request.console_url))
         .map(Into::into)
 }
 

@@ -1,7 +1,7 @@
 //! Tracks the unfinished calls of each session, so that their executions can be cancelled or marked as disconnected
 //! when a request is cancelled or the session closes.
 //!
-//! This is the server's only in-memory state. If it is lost, or another replica receives the cancellation, the
+//! If this state is lost, or another replica receives the cancellation, the
 //! execution continues as if the caller had disconnected.
 
 use std::{
@@ -21,7 +21,10 @@ use contracts::{
 use futures::future::join_all;
 use rmcp::model::{CancelledNotificationParam, RequestId};
 
-use crate::elicitation::Asked;
+use crate::{
+    elicitation::{Asked, tool::RejectedAnswers},
+    sessions::Sessions,
+};
 
 /// The maximum number of tracked calls. The oldest is evicted first.
 const ENTRIES_MAX: usize = 4096;
@@ -34,6 +37,11 @@ const REASON_CHARS_MAX: usize = 200;
 pub struct SessionKey(Digest);
 
 impl SessionKey {
+    /// Returns the key of a stdio server's only session.
+    pub fn stdio() -> Self {
+        Self(Digest::of(b"stdio"))
+    }
+
     pub fn new(api: &Api, session_id: &str) -> Self {
         let parts = [api.workspace.as_str(), api.principal.as_str(), session_id];
         Self(Digest::of_parts(parts.map(str::as_bytes)))
@@ -44,6 +52,8 @@ impl SessionKey {
 pub struct Requests {
     entries: Mutex<VecDeque<Entry>>,
     pub asked: Asked,
+    pub(crate) rejected_answers: RejectedAnswers,
+    pub(crate) sessions: Sessions,
 }
 
 struct Entry {
@@ -125,6 +135,7 @@ impl Requests {
 
     /// Reports the caller as disconnected for each unfinished execution of a session.
     pub async fn close(&self, api: &Api, session: &SessionKey) {
+        self.sessions.close(session);
         let mut executions = Vec::new();
         self.entries().retain(|entry| {
             if entry.session == *session {

@@ -16,7 +16,7 @@ use contracts::{
 };
 use rmcp::{
     ErrorData,
-    model::{CallToolResult, ContentBlock, Task, TaskStatus},
+    model::{CallToolResult, ContentBlock},
 };
 use serde_json::{Map, Value, json};
 
@@ -27,9 +27,6 @@ const ARGUMENTS: &str = "/steps/0/with";
 
 /// The field of a result's `_meta` that describes its execution.
 const EXECUTION: &str = "control-plane/execution";
-
-/// The interval at which a client polls a task.
-const POLL_MS: u64 = 2_000;
 
 /// The maximum length of the corrected arguments quoted in a result.
 const CORRECTION_CHARS_MAX: usize = 4000;
@@ -255,6 +252,11 @@ result.structured_content = None;
     }
 
     fn link(&self) -> String {
+        if let Some(url) = self.connect_url() {
+            return format!(
+                "Show the user this link now, so that they can connect their account: {url}"
+            );
+        }
         match self.approval_url() {
             Some(url) => format!("Approval link: {url}"),
             None => format!("Status link: {}", self.url()),
@@ -264,6 +266,13 @@ result.structured_content = None;
     fn url(&self) -> String {
         let id = self.output.execution.execution_id;
         format!("{}/executions/{id}", self.console_url)
+    }
+
+    /// Returns the page on which the user connects the account that the call waits for.
+    pub(crate) fn connect_url(&self) -> Option<String> {
+        let id = self.output.execution.execution_id;
+        awaits_connection(self.output)
+            .then(|| format!("{}/accounts?execution={id}", self.console_url))
     }
 
     fn approval_url(&self) -> Option<String> {
@@ -285,6 +294,9 @@ result.structured_content = None;
         }
         if let Some(url) = self.approval_url() {
             meta.insert("approvalUrl".to_owned(), json!(url));
+        }
+        if let Some(url) = self.connect_url() {
+            meta.insert("connectUrl".to_owned(), json!(url));
         }
         Value::Object(meta)
     }
@@ -389,31 +401,20 @@ pub fn reasons(output: &GetOutput) -> impl Iterator<Item = &Explained> {
     output.explanation.iter().flatten()
 }
 
+pub(crate) fn awaits_connection(output: &GetOutput) -> bool {
+    reasons(output).any(|it| it.kind == Standing::Connection)
+}
+
 pub fn error(message: impl Into<String>) -> CallToolResult {
     CallToolResult::error(vec![ContentBlock::text(message)])
 }
 
 /// Returns a result with structured content and the same JSON as text.
-fn structured(value: Value) -> CallToolResult {
+pub(crate) fn structured(value: Value) -> CallToolResult {
     let text = ContentBlock::text(decimal::untag(&value.to_string()));
     let mut result = CallToolResult::success(vec![text]);
     result.structured_content = Some(value);
     result
-}
-
-pub fn task(output: &GetOutput) -> Task {
-    let record = &output.execution;
-    let task = Task::new(
-        record.execution_id.to_string(),
-        TaskStatus::Working,
-        record.created_at.to_string(),
-        record.updated_at.to_string(),
-    );
-    let task = task.with_poll_interval_ms(POLL_MS);
-    match reasons(output).next() {
-        Some(reason) => task.with_status_message(reason.text.clone()),
-        None => task,
-    }
 }
 
 /// Returns the result of an execution that did not complete, including the outputs of any completed steps.

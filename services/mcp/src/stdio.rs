@@ -10,14 +10,15 @@ use crate::{
     handler::{AgentServer, Transport},
     numbers,
     requests::{Requests, SessionKey},
+    view::View,
 };
 
 /// Serves until the client disconnects. `wait` is how long a call waits for an approval.
-pub async fn serve(connection: Connection, wait: Duration) -> Result<(), Failure> {
+pub async fn serve(connection: Connection, wait: Duration, view: View) -> Result<(), Failure> {
     let requests = Arc::new(Requests::default());
     let connection = Arc::new(connection);
     let server = AgentServer {
-        transport: Transport::Stdio(Arc::clone(&connection)),
+        transport: Transport::Stdio(Arc::clone(&connection), view),
         wait,
         requests: Arc::clone(&requests),
         tools: Arc::default(),
@@ -29,7 +30,7 @@ pub async fn serve(connection: Connection, wait: Duration) -> Result<(), Failure
     })?;
     let result = running.waiting().await;
     if let Ok(api) = connection.api() {
-        requests.close(&api, &SessionKey::new(&api, "")).await;
+        requests.close(&api, &SessionKey::stdio()).await;
     }
     // Ignore write errors: a disconnected client cannot read the last responses.
     let _ = writing.await;

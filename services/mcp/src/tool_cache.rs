@@ -10,16 +10,16 @@ use std::{
 
 use client::api::Api;
 use contracts::{
-    ids::{PrincipalId, WorkspaceId},
+    ids::{PrincipalId, SkillKey, WorkspaceId},
     operations::action::ActionSummary,
 };
 use rmcp::ErrorData;
 
-use crate::{call::Outcome, catalogue, tools};
+use crate::{call::Outcome, catalogue, tools, view::View};
 
 const ENTRIES_MAX: usize = 512;
 
-type Key = (WorkspaceId, PrincipalId, String);
+type Key = (WorkspaceId, PrincipalId, Option<SkillKey>, String);
 
 pub struct KnownTool {
     pub action: ActionSummary,
@@ -41,20 +41,21 @@ impl KnownTool {
 }
 
 impl ToolCache {
-    pub fn get(&self, api: &Api, name: &str) -> Option<Arc<KnownTool>> {
-        self.entries().get(&key(api, name)).cloned()
+    pub fn get(&self, api: &Api, view: &View, name: &str) -> Option<Arc<KnownTool>> {
+        self.entries().get(&key(api, view, name)).cloned()
     }
 
     /// Looks up the current definition of a tool. Returns `None` if there is no such tool.
     pub async fn refresh(
         &self,
         api: &Api,
+        view: &View,
         name: &str,
     ) -> Result<Option<Arc<KnownTool>>, ErrorData> {
-        let key = key(api, name);
+        let key = key(api, view, name);
         self.entries().remove(&key);
-        let tool = catalogue::find(api, name).await?.and_then(|action| {
-            let has_output_schema = tools::tool(&action)?.output_schema.is_some();
+        let tool = catalogue::find(api, view, name).await?.and_then(|action| {
+            let has_output_schema = tools::tool(view, &action)?.output_schema.is_some();
             Some(Arc::new(KnownTool {
                 action,
                 has_output_schema,
@@ -74,10 +75,11 @@ impl ToolCache {
     }
 }
 
-fn key(api: &Api, name: &str) -> Key {
+fn key(api: &Api, view: &View, name: &str) -> Key {
     (
         api.workspace.clone(),
         api.principal.clone(),
+        view.skill.clone(),
         name.to_owned(),
     )
 }

@@ -13,7 +13,11 @@ use rmcp::{
 };
 use serde_json::{Value, json};
 
-use crate::{catalogue, declaration, plans, schema};
+use crate::{
+    catalogue::{self, Selection},
+    declaration, plans, schema, search,
+    view::View,
+};
 
 /// The `_meta` field of a tool that holds the action name used in plans.
 const ACTION: &str = "control-plane/action";
@@ -25,15 +29,28 @@ const HTTP: &str = "http";
 /// The number of tools after which a page ends. It is large because many clients read only the first page.
 const PAGE_TOOLS: usize = 2000;
 
-pub async fn list(api: &Api, mut cursor: Option<String>) -> Result<ListToolsResult, ErrorData> {
+pub async fn list(
+    api: &Api,
+    view: &View,
+    mut cursor: Option<String>,
+) -> Result<ListToolsResult, ErrorData> {
     let mut tools = Vec::new();
     if cursor.is_none() {
-        tools.extend(plans::tools());
+        tools.extend(
+            plans::tools()
+                .into_iter()
+                .filter(|it| plans::is_built_in(view, &it.name)),
+        );
         tools.extend(api.is_in_task().then(declaration::tool));
     }
+    if view.is_search {
+        tools.extend(search::tools());
+        return Ok(ListToolsResult::with_all_items(tools));
+    }
+    let selection = Selection::offered(view.skill.clone());
     loop {
-        let page = catalogue::page(api, None, cursor).await?;
-        tools.extend(page.items.iter().filter_map(tool));
+        let page = catalogue::query(api, &selection, cursor).await?;
+        tools.extend(page.items.iter().filter_map(|it| tool(view, it)));
         cursor = page.next_cursor;
         if cursor.is_none() || tools.len() >= PAGE_TOOLS {
             break;
@@ -45,7 +62,7 @@ pub async fn list(api: &Api, mut cursor: Option<String>) -> Result<ListToolsResu
 }
 
 /// Converts an action to a tool. Returns `None` if the action represents a prompt or resources.
-pub fn tool(action: &ActionSummary) -> Option<Tool> {
+pub fn tool(view: &View, action: &ActionSummary) -> Option<Tool> {
     if action.runs_in_caller == Some(true) {
         return None;
     }
@@ -60,10 +77,14 @@ pub fn tool(action: &ActionSummary) -> Option<Tool> {
             serde_json::from_value(Value::Object(listing)).unwrap_or_else(|_| derive_tool(action))
         }
         Some(
-            McpListing::Prompt(_) | McpListing::ListResources {} | McpListing::ReadResource { .. },
+            McpListing::Prompt(_)
+            | McpListing::ListResources {}
+            | McpListing::ReadResource { .. }
+            | McpListing::Complete {}
+            | McpListing::Subscribe {},
         ) => return None,
     };
-    tool.name = catalogue::action_tool_name(action).into();
+    tool.name = view.tool_name(action).into();
     tool.description = action.description.clone().map(Into::into);
     if action.is_served == Some(false) {
         let description = action.description.as_deref().unwrap_or_default();

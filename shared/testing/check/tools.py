@@ -137,6 +137,15 @@ class ApiCheck(Check):
         notes = self.notes.read_text().splitlines()[before:]
         expect(len(notes) == 8 and all("accept" in it for it in notes), "other notes than the confirmed", str(notes))
 
+    def relay_protocol(self) -> None:
+        server = [sys.executable, str(PARTS / "hotel.py")]
+        self.command("skill", "import", "mcp", "--install", "--sampling", "--", *server)
+        self.bridge("mcp", "hotel")
+        log = self.root / "replica.log"
+        command = ["controlplane", "mcp", "--listen", "127.0.0.1:0"]
+        self.processes.until(self.processes.start(command, log, cwd=self.root, env=self.env), log, "/mcp")
+        self.run(sys.executable, str(PARTS / "guest.py"), log.read_text().split()[-1])
+
 
 class Agent:
     """An agent in a separate process. Given a command, it calls the tools of the server that the command starts."""
@@ -190,6 +199,7 @@ def main() -> int:
             ("an HTTP API is attached in two commands", check.attach_api),
             ("a call happens once although the API crashes during it", check.lose_an_answer),
             ("the end user confirms calls through elicitation", check.confirm_calls),
+            ("questions and notifications are relayed, and denied tools are hidden", check.relay_protocol),
         ]
         return 0 if run_parts(parts, check.processes) else 1
 

@@ -8,11 +8,10 @@ use contracts::{
     step_error::StepError,
 };
 
-use crate::result;
+use crate::{elicitation::tool, result};
 
-/// What the execution is currently doing, which determines how long a request waits.
+/// What an unfinished execution is doing, which determines how long a request waits.
 pub(super) enum Activity {
-    Finished,
     ToolRunning,
     Processing,
     /// Waiting for something that may take long: an approver, a hold, a worker, an asynchronous tool result or an
@@ -21,16 +20,16 @@ pub(super) enum Activity {
 }
 
 pub(super) fn activity(output: &GetOutput) -> Activity {
-    let record = &output.execution;
-    if record.status.is_terminal() {
-        return Activity::Finished;
+    if tool::awaited(output).is_some() {
+        return Activity::ToolRunning;
     }
+    let record = &output.execution;
     let is_slow_wait = |kind| {
         use Standing::{
-            Approval, Caller, Capacity, Completion, Draft, Held, Paused, Start, Worker,
+            Approval, Caller, Capacity, Completion, Connection, Draft, Held, Paused, Start, Worker,
         };
         [
-            Paused, Held, Approval, Draft, Start, Worker, Capacity, Caller, Completion,
+            Paused, Held, Approval, Draft, Start, Worker, Capacity, Caller, Completion, Connection,
         ]
         .contains(&kind)
     };

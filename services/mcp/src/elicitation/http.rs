@@ -1,54 +1,67 @@
-//! Elicitation over HTTP before protocol version 2026-07-28. Such a client states its capabilities only once, and sends each
-//! answer in a separate request, which may reach another replica. The session ID therefore carries the capability, and the
-//! ID of the server's request identifies the question.
+//! Questions over HTTP before protocol version 2026-07-28. Such a client sends each answer in a separate request, which may
+//! reach another replica. The ID of the server's request therefore identifies the question.
+
+use std::sync::Arc;
 
 use axum::{
-    body::{Body, Bytes, HttpBody as _},
-    http::request::Parts,
-    response::Response,
+    Extension,
+    body::{Body, Bytes, HttpBody as _, to_bytes},
+    extract::{Request, State},
+    http::StatusCode,
+    middleware::Next,
+    response::{IntoResponse as _, Response},
 };
-use client::api::Api;
 use futures::TryStreamExt as _;
-use rmcp::model::{ClientCapabilities, ElicitResult};
-use serde::Deserialize as _;
+use serde::Deserialize;
 use serde_json::Value;
 
-use super::{Asked, META, QuestionKey, shows_forms};
-use crate::http::SESSION_ID;
+use super::{META, QuestionKey, tool};
+use crate::{abilities, authorization, handler::HttpCaller, requests::Requests};
 
-const FORMS_SUFFIX: &str = ".forms";
-const METHOD: &str = "elicitation/create";
+/// A JSON-RPC message that may be a response.
+#[derive(Deserialize)]
+struct Message {
+    id: String,
+    method: Option<String>,
+    result: Option<Value>,
+}
 
-/// Returns the end of the session ID for a client that sent these `initialize` parameters.
-pub fn session_suffix(params: &Value) -> &'static str {
-    let client = params
-        .get("capabilities")
-        .and_then(|it| ClientCapabilities::deserialize(it).ok());
-    if client.is_some_and(|it| shows_forms(&it)) {
-        FORMS_SUFFIX
-    } else {
-        ""
+/// HTTP middleware that stores answers, and identifies the questions in a response.
+pub async fn relay(
+    State(requests): State<Arc<Requests>>,
+    Extension(caller): Extension<HttpCaller>,
+    request: Request,
+    next: Next,
+) -> Response {
+    if !abilities::session_has_any(request.headers()) {
+        return next.run(request).await;
     }
-}
-
-pub fn session_shows_forms(request: &Parts) -> bool {
-    let id = request.headers.get(SESSION_ID);
-    id.is_some_and(|it| it.as_bytes().ends_with(FORMS_SUFFIX.as_bytes()))
-}
-
-/// Handles a client's response. Returns false unless it belongs to a question.
-pub async fn receive(asked: &Asked, api: &Api, id: &Value, result: &Value) -> bool {
-    let Some(key) = id.as_str().and_then(QuestionKey::parse) else {
-        return false;
+    let (parts, body) = request.into_parts();
+    // An outer layer has already read the body and limited its size.
+    let Ok(body) = to_bytes(body, usize::MAX).await else {
+        return StatusCode::INTERNAL_SERVER_ERROR.into_response();
     };
-    asked
-        .settle(api, key, ElicitResult::deserialize(result).ok())
-        .await;
-    true
+    if let Ok(Message {
+        id,
+        method: None,
+        result,
+    }) = serde_json::from_slice(&body)
+        && let Some(key) = QuestionKey::parse(&id)
+    {
+        return match requests.settle(&caller.api, key, result).await {
+            Ok(_) => StatusCode::ACCEPTED.into_response(),
+            // To a client, status 404 would mean that its session has ended.
+            Err(failure) if matches!(failure.status(), Some(403 | 404 | 410)) => {
+                (StatusCode::BAD_REQUEST, failure.to_string()).into_response()
+            }
+            Err(failure) => authorization::rejection(&failure),
+        };
+    }
+    identify_questions(next.run(Request::from_parts(parts, body.into())).await)
 }
 
 /// Gives each question in a stream its key as the request ID. `rmcp` numbers the requests of every stream from 0.
-pub fn identify_questions(response: Response) -> Response {
+fn identify_questions(response: Response) -> Response {
     if response.body().size_hint().exact().is_some() {
         return response;
     }
@@ -59,12 +72,13 @@ pub fn identify_questions(response: Response) -> Response {
 fn with_key_as_id(event: &[u8]) -> Option<Bytes> {
     let text = str::from_utf8(event)
         .ok()
-        .filter(|it| it.contains(METHOD))?;
+        .filter(|it| it.contains(META) || it.contains(tool::META))?;
     let data = text.lines().find_map(|it| it.strip_prefix("data: "))?;
     let mut request: Value = serde_json::from_str(data).ok()?;
-    let key = request
-        .pointer("/params/_meta")?
-        .get(META)?
+    let meta = request.pointer("/params/_meta")?;
+    let key = meta
+        .get(tool::META)
+        .or_else(|| meta.get(META))?
         .get("key")?
         .clone();
     *request.get_mut("id")? = key;

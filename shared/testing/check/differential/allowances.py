@@ -8,12 +8,12 @@ REASONS = {
     "clock": "the server puts the current time in the result, so times are masked on both sides",
     "schema": "the control plane rejects arguments that violate the input schema in its own words, without calling "
     "the server; both sides must report an error",
-    "tasks": "tasks are not forwarded to the server, so listed tools lack `execution.taskSupport`",
+    "tasks": "the bridge waits for a server's tasks, so listed tools lack `execution.taskSupport`",
 }
 NOT_COMPARED = (
     "`_meta` keys that start with `control-plane/`, the `<skill>__` prefix of names, and the sandbox's path",
     "the envelope that protocol revision 2026-07-28 adds to every result",
-    "not forwarded: log notifications, resource subscriptions, completions, sampling, elicitation and roots",
+    "log notifications, subscriptions, completions, sampling and elicitation, which `tools.py` checks, and roots",
 )
 
 ENVELOPE = ("resultType", "ttlMs", "cacheScope")
