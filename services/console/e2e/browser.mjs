@@ -78,7 +78,10 @@ async function serveBuild(context, base, dist) {
   const policy = (await fetch(base)).headers.get('Content-Security-Policy');
   await context.route(
     (url) =>
-      url.origin === base && !/^\/(v1|session|connections|connection-previews)(\/|$)/.test(url.pathname),
+      url.origin === base &&
+      !/^\/(v1|session|oauth\/clients|oauth\/consent|connections|connection-previews)(\/|$)/.test(
+        url.pathname,
+      ),
     (route) => {
       const { pathname } = new URL(route.request().url());
       const path = dist + (pathname.startsWith('/assets/') ? pathname : '/index.html');

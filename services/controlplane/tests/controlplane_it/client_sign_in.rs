@@ -225,6 +225,10 @@ async fn invalid_requests_get_no_code(world: &World, client: &Client, user: &str
 }
 
 async fn a_command_allows_a_client_once(world: &World, client: &Client) {
+    let page = send(client.get("/oauth/authorize")).await;
+    assert_eq!(page.status(), 200);
+    let policy = page.headers()["content-security-policy"].to_str().unwrap();
+    assert!(policy.contains("frame-ancestors 'none'"));
     let prompt = body(client.get(&client.consent_path(&[]))).await;
     let command = ["mcp", "--allow", text(&prompt, "code")];
     assert_eq!(world.ask(&command)["client"], "Editor");
