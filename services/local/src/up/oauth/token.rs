@@ -207,7 +207,7 @@ async fn redeem_code(
     issuer: &str,
 ) -> Result<SignIn, OAuthError> {
     let invalid = |description: &str| ErrorCode::InvalidGrant.because(description);
-    let (Some(code), Some(verifier)) = (&request.code, &request.code_verifier) else {
+    let Some((code, verifier)) = request.code.as_ref().zip(request.code_verifier.as_ref()) else {
         return Err(ErrorCode::InvalidRequest.because("send both `code` and `code_verifier`"));
     };
     let grant = server.codes.get(code);

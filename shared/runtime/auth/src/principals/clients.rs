@@ -50,14 +50,14 @@ pub fn display_name(declared: &str) -> String {
 impl Principal {
     /// Returns the principal of this user's client. Services and agents act for nobody, and are returned unchanged.
     pub(crate) fn through_client(self, name: Option<&str>) -> Self {
-        let (Some(name), ActorType::User) = (name, self.actor.kind) else {
+        if name.is_none() || self.actor.kind != ActorType::User {
             return self;
-        };
+        }
         Self {
             actor: Actor {
                 kind: ActorType::Agent,
                 grants: confined_grants(&self.actor),
-                client: Some(display_name(name)),
+                client: name.map(display_name),
                 ..self.actor
             },
             workspace: self.workspace,
