@@ -19,7 +19,9 @@ class Caller:
         self.subject = f"cp.skill.demo.{skill['entryPoint']}"
 
     def command(self, user: str, **command: object) -> Any:
-        return self.request(f"{self.subject}.connections", {"skill": self.skill["key"], "user": user, "command": command})
+        return self.request(
+            f"{self.subject}.connections", {"skill": self.skill["key"], "user": user, "command": command}
+        )
 
     def call(self, action: str, user: str | None = None, connection: str | None = None) -> Any:
         session = uuid.UUID(connection).hex * 2 if connection else "0" * 64

@@ -32,7 +32,9 @@ class HostedNotes:
 
     def control(self, command: str = "state") -> dict[str, list[str]]:
         """Runs a command of `main.ts`."""
-        with urllib.request.urlopen(urllib.parse.urljoin(self.url, f"/control/{command}"), timeout=WITHIN_S) as response:
+        with urllib.request.urlopen(
+            urllib.parse.urljoin(self.url, f"/control/{command}"), timeout=WITHIN_S
+        ) as response:
             state: dict[str, list[str]] = json.load(response)
         return state
 

@@ -25,7 +25,9 @@ REDIRECT_URI = "http://127.0.0.1:4000/accounts"
 
 
 def expect_account(reply: Any, account: str) -> None:
-    expect("output" in reply and json.loads(reply["output"]["text"])["account"] == account, f"not {account}", str(reply))
+    expect(
+        "output" in reply and json.loads(reply["output"]["text"])["account"] == account, f"not {account}", str(reply)
+    )
 
 
 def expect_error(reply: Any, code: str) -> None:
@@ -48,7 +50,9 @@ class SignIns(Check):
         self.hosted = HostedNotes(self.root / "hosted", self.processes)
         log = self.root / "broker.log"
         program = self.env.get("CONTROL_PLANE_NATS_SERVER") or self.run(str(ROOT / "deploy/get-nats-server")).strip()
-        self.processes.until(self.processes.start([program, "-a", "127.0.0.1", "-p", "-1"], log), log, "Server is ready")
+        self.processes.until(
+            self.processes.start([program, "-a", "127.0.0.1", "-p", "-1"], log), log, "Server is ready"
+        )
         self.port = int(re.findall(r"connections on 127.0.0.1:(\d+)", log.read_text())[0])
 
     def launch(self, ready: str, *words: str) -> tuple[subprocess.Popen[bytes], Path]:
